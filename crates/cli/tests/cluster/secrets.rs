@@ -90,8 +90,8 @@ fn no_secret_is_written_shown_or_passed_on() {
 
     drop((a, b));
     for secret in secrets {
-        // The number of an access token is no secret, so it is looked for without.
-        let secret = secret.rsplit_once('_').map_or(&*secret, |(_, secret)| secret);
+        // The number of an access token is no secret, so it is looked for without. The secret may have a `_` of its own.
+        let secret = secret.splitn(3, '_').last().unwrap();
         assert_eq!(files_with(folder.path(), secret), [""; 0], "{secret}");
         assert!(shown.iter().all(|answer| !answer.contains(secret)), "{secret}");
     }
