@@ -344,11 +344,3 @@ impl From<&AccessToken> for AdminTokenRequest {
         Self { id: token.id().to_string(), sha256: token.hash().hex() }
     }
 }
-
-/// Turn an access token into the session of a browser.
-#[derive(Clone, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct LoginRequest {
-    /// The access token.
-    pub access_token: String,
-}

@@ -24,9 +24,8 @@ mod request;
 mod view;
 
 pub use access::{
-    AccessTokenRequest, AdminTokenRequest, CallerRequest, LimitsBody, LoginRequest, ModeBody, ModeRequest,
-    NewAccessToken, RoleRequest, RuleBody, access_right, access_scope, access_token_id, caller_name,
-    role_name,
+    AccessTokenRequest, AdminTokenRequest, CallerRequest, LimitsBody, ModeBody, ModeRequest, NewAccessToken,
+    RoleRequest, RuleBody, access_right, access_scope, access_token_id, caller_name, role_name,
 };
 pub use access_token::AccessToken;
 pub use access_view::{

@@ -73,7 +73,7 @@ impl TokenCounts {
     fn of(&mut self, kind: AccessTokenKind) -> &mut u32 {
         match kind {
             AccessTokenKind::Issued => &mut self.issued,
-            AccessTokenKind::Session => &mut self.sessions,
+            AccessTokenKind::Session { .. } => &mut self.sessions,
         }
     }
 }
@@ -81,8 +81,6 @@ impl TokenCounts {
 /// What a call needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AccessNeed {
-    /// Nothing: everybody may.
-    Nothing,
     /// A caller, whichever it is.
     AnyCaller,
     /// A rule that allows this.
@@ -232,7 +230,7 @@ impl AccessState {
                 let record = self.token(*id).filter(|record| record.hash == *hash)?;
                 let by = match record.kind {
                     AccessTokenKind::Issued => CallerProof::Token(*id),
-                    AccessTokenKind::Session => CallerProof::Session(*id),
+                    AccessTokenKind::Session { .. } => CallerProof::Session(*id),
                 };
                 Some(ProvenCaller { name: record.caller.clone(), by })
             }
@@ -259,7 +257,7 @@ impl AccessState {
         need: &AccessNeed,
     ) -> AccessVerdict {
         let refusal = match (need, caller) {
-            (AccessNeed::Nothing, _) | (AccessNeed::AnyCaller, Some(_)) => None,
+            (AccessNeed::AnyCaller, Some(_)) => None,
             (AccessNeed::AnyCaller | AccessNeed::Rule(..), None) => Some(AccessRefusal::Unauthenticated),
             (AccessNeed::Rule(right, scope), Some(proven)) => {
                 let is_allowed = match proven.by {
@@ -316,7 +314,7 @@ impl AccessState {
         self.callers.remove_cow(name);
         let tokens = self.tokens().filter(|(_, record)| record.caller == *name);
         for id in tokens.map(|(id, _)| id).collect::<Vec<_>>() {
-            self.remove_token(id);
+            self.take_token(id);
         }
     }
 
@@ -328,7 +326,7 @@ impl AccessState {
     }
 
     pub(crate) fn put_token(&mut self, id: AccessTokenId, record: AccessTokenRecord) {
-        self.remove_token(id);
+        self.take_token(id);
         if let Some(ends_at) = record.ends_at {
             self.ends.insert_cow((ends_at, id), ());
         }
@@ -336,8 +334,20 @@ impl AccessState {
         self.tokens.insert_cow(id, Arc::new(record));
     }
 
+    /// Removes an access token, and the sessions that were begun with it.
     pub(crate) fn remove_token(&mut self, id: AccessTokenId) {
-        let Some(record) = self.tokens.remove_cow(&id) else { return };
+        let Some(removed) = self.take_token(id) else { return };
+        let session = AccessTokenKind::Session { of: id };
+        if removed.kind == AccessTokenKind::Issued && self.count_of(&removed.caller, session) > 0 {
+            let sessions = self.tokens().filter(|(_, record)| record.kind == session);
+            for id in sessions.map(|(id, _)| id).collect::<Vec<_>>() {
+                self.take_token(id);
+            }
+        }
+    }
+
+    fn take_token(&mut self, id: AccessTokenId) -> Option<Arc<AccessTokenRecord>> {
+        let record = self.tokens.remove_cow(&id)?;
         if let Some(ends_at) = record.ends_at {
             self.ends.remove_cow(&(ends_at, id));
         }
@@ -346,6 +356,7 @@ impl AccessState {
         if *counts == TokenCounts::default() {
             self.counts.remove_cow(&record.caller);
         }
+        Some(record)
     }
 
     /// Whose identity it is.
@@ -367,7 +378,7 @@ impl AccessState {
         let mut ends = self.ends.into_iter().map(|((_, id), ())| *id);
         ends.find(|id| {
             self.token(*id)
-                .is_some_and(|record| record.kind == AccessTokenKind::Session && record.caller == *caller)
+                .is_some_and(|record| record.kind != AccessTokenKind::Issued && record.caller == *caller)
         })
     }
 

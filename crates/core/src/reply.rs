@@ -435,6 +435,8 @@ pub enum ChangeAccessRefusal {
         /// Whom it proves.
         caller: CallerName,
     },
+    /// The access token that a session was to begin with isn't in force any more.
+    SessionWithoutToken,
     /// There is an access token with this number, and another secret.
     TokenIdTaken {
         /// The number.

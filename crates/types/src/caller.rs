@@ -1,6 +1,6 @@
 //! What a cluster knows of a caller, and of an access token.
 
-use crate::access::{AccessNote, AccessTokenHash, CallerName, Identity, RoleName};
+use crate::access::{AccessNote, AccessTokenHash, AccessTokenId, CallerName, Identity, RoleName};
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
 
@@ -48,6 +48,9 @@ pub struct AccessTokenRecord {
 pub enum AccessTokenKind {
     /// Made for a program or a person.
     Issued,
-    /// The session of a browser, which showed another access token.
-    Session,
+    /// The session of a browser. It ends with the access token that the browser showed, at the latest.
+    Session {
+        /// That access token.
+        of: AccessTokenId,
+    },
 }

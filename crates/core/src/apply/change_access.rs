@@ -156,6 +156,12 @@ impl AccessState {
         if self.caller(&record.caller).is_none() {
             return Err(ChangeAccessRefusal::UnknownCaller { caller: record.caller.clone() });
         }
+        // The access token may have been removed between the login's admission and this entry.
+        if let AccessTokenKind::Session { of } = record.kind
+            && self.token(of).is_none()
+        {
+            return Err(ChangeAccessRefusal::SessionWithoutToken);
+        }
         // Whoever draws an id again by chance mustn't take away another caller's token.
         if before.is_some_and(|before| before.hash != record.hash || before.caller != record.caller) {
             return Err(ChangeAccessRefusal::TokenIdTaken { id });
@@ -169,12 +175,12 @@ impl AccessState {
                 AccessTokenKind::Issued if count >= TOKENS_PER_CALLER_MAX => {
                     return Err(over(AccessLimit::TokensOfCaller, TOKENS_PER_CALLER_MAX as usize));
                 }
-                AccessTokenKind::Session if count >= SESSIONS_PER_CALLER_MAX => {
+                AccessTokenKind::Session { .. } if count >= SESSIONS_PER_CALLER_MAX => {
                     self.first_session_of(&record.caller)
                         .into_iter()
                         .for_each(|first| self.remove_token(first));
                 }
-                AccessTokenKind::Issued | AccessTokenKind::Session => {}
+                AccessTokenKind::Issued | AccessTokenKind::Session { .. } => {}
             }
         }
         self.put_token(id, record.clone());

@@ -139,10 +139,13 @@ fn read_rule(reader: &mut ByteReader<'_>) -> Result<AccessRule, DecodeError> {
 fn write_token(writer: &mut ByteWriter, record: &AccessTokenRecord) {
     writer.text(record.caller.as_str());
     writer.bytes.extend_from_slice(record.hash.as_bytes());
-    writer.u8(match record.kind {
-        AccessTokenKind::Issued => 0,
-        AccessTokenKind::Session => 1,
-    });
+    match record.kind {
+        AccessTokenKind::Issued => writer.u8(0),
+        AccessTokenKind::Session { of } => {
+            writer.u8(1);
+            writer.bytes.extend_from_slice(of.as_bytes());
+        }
+    }
     writer.option(record.ends_at, ByteWriter::time);
     writer.option(record.note.as_ref(), |writer, note| writer.text(note.as_str()));
 }
@@ -153,7 +156,9 @@ fn read_token(reader: &mut ByteReader<'_>) -> Result<AccessTokenRecord, DecodeEr
         hash: AccessTokenHash::from_bytes(reader.array("hash")?),
         kind: match reader.u8("kind of access token")? {
             0 => AccessTokenKind::Issued,
-            1 => AccessTokenKind::Session,
+            1 => AccessTokenKind::Session {
+                of: AccessTokenId::from_bytes(reader.array("access token of a session")?),
+            },
             found => {
                 return Err(DecodeError::Meaningless { what: "kind of access token", found: found.into() });
             }

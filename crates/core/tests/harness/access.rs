@@ -37,9 +37,11 @@ fn one(words: &[&str]) -> AccessChange {
             AccessChange::PutRole { role: role(), rules: words[2..].iter().map(|text| rule(text)).collect() }
         }
         "drop-role" => AccessChange::RemoveRole { role: role() },
-        "token" | "session" => {
-            let kind = if words[0] == "token" { AccessTokenKind::Issued } else { AccessTokenKind::Session };
-            let ends_at = words.get(3).and_then(|text| text.strip_prefix("ends="));
+        "token" => {
+            let field = |name: &str| words.iter().find_map(|text| text.strip_prefix(name));
+            let kind = field("session-of=")
+                .map_or(AccessTokenKind::Issued, |of| AccessTokenKind::Session { of: id(of) });
+            let ends_at = field("ends=");
             let record = AccessTokenRecord {
                 caller: CallerName::parse(words[2]).unwrap(),
                 hash: hash(words[1]),

@@ -140,6 +140,7 @@ pub(super) fn change_access(reply: &ChangeAccessReply) -> Option<DenialReason> {
     let ChangeAccessReply::Refused(refusal) = reply else { return None };
     Some(DenialReason::of(match refusal {
         ChangeAccessRefusal::OtherRevision { .. } => Code::AccessChanged,
+        ChangeAccessRefusal::SessionWithoutToken => Code::Unauthenticated,
         ChangeAccessRefusal::LastAdmin => Code::LastAdmin,
         ChangeAccessRefusal::OverLimit { .. } => Code::OverLimit,
         ChangeAccessRefusal::UnknownRole { .. }

@@ -175,13 +175,12 @@ impl Service {
         hash: AccessTokenHash,
         from: &CallSource,
     ) -> Outcome<AccessChangeBody> {
-        let admitted = self.admit(from, CallKind::WhoAmI, AccessScope::everything()).await?;
-        let issued = admitted.proven().filter(|proven| matches!(proven.by, CallerProof::Token(_)));
-        let Some(ProvenCaller { name, .. }) = issued else {
+        let admitted = self.admit(from, CallKind::Login, AccessScope::everything()).await?;
+        let Some(ProvenCaller { name, by: CallerProof::Token(shown) }) = admitted.proven() else {
             return Err(self.refuse(refusal::unauthenticated()));
         };
         let ends_at = Some(self.replica.local_view(kunci_core::LockTable::now).value.plus_ms(SESSION_MS));
-        let kind = AccessTokenKind::Session;
+        let kind = AccessTokenKind::Session { of: *shown };
         let record = AccessTokenRecord { caller: name.clone(), hash, kind, ends_at, note: None };
         let changes = vec![AccessChange::PutToken { id, record }];
         self.changed_access(ChangeAccess { replaces: None, changes }, &admitted).await
@@ -260,7 +259,7 @@ fn access_body(access: &AccessState, now: ClusterTime, revision: Revision) -> Ac
     let token = |(id, record): (AccessTokenId, &AccessTokenRecord)| AccessTokenBody {
         id: id.to_string(),
         caller: record.caller.to_string(),
-        is_session: record.kind == AccessTokenKind::Session,
+        is_session: matches!(record.kind, AccessTokenKind::Session { .. }),
         ends_in_ms: record.ends_at.map(|at| at.ms_since(now)),
         note: record.note.as_ref().map(ToString::to_string),
     };

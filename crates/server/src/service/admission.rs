@@ -278,7 +278,7 @@ impl Service {
         let Some(audit) = &self.audit else { return };
         let resource = match need {
             AccessNeed::Rule(_, AccessScope::Resource(resource)) => Some(resource.clone()),
-            AccessNeed::Rule(_, AccessScope::Prefix(_)) | AccessNeed::AnyCaller | AccessNeed::Nothing => None,
+            AccessNeed::Rule(_, AccessScope::Prefix(_)) | AccessNeed::AnyCaller => None,
         };
         audit.denied(Denied {
             action: kind.action(),

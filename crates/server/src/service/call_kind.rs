@@ -37,6 +37,8 @@ pub(crate) enum CallKind {
     ChangeMembers,
     TransferLead,
     WhoAmI,
+    /// Begin the session of a browser.
+    Login,
     /// End the session of a browser.
     Logout,
 }
@@ -70,7 +72,7 @@ impl CallKind {
             Self::ReadCluster | Self::ReadMetrics => Needed::Right(AccessRight::Monitor),
             Self::ChangeMembers | Self::TransferLead => Needed::Right(AccessRight::Cluster),
             // The limits concern every caller, and so does what it may do itself.
-            Self::ReadPolicy | Self::WhoAmI | Self::Logout => Needed::AnyCaller,
+            Self::ReadPolicy | Self::WhoAmI | Self::Login | Self::Logout => Needed::AnyCaller,
         }
     }
 
@@ -95,7 +97,8 @@ impl CallKind {
             | Self::Hot
             | Self::Expiring
             | Self::Events
-            | Self::SearchAudit => true,
+            | Self::SearchAudit
+            | Self::Login => true,
             Self::Renew
             | Self::Release
             | Self::Cancel
@@ -140,6 +143,7 @@ impl CallKind {
             | Self::ReadCluster
             | Self::ReadMetrics
             | Self::WhoAmI
+            | Self::Login
             | Self::Logout => Action::Read,
         }
     }

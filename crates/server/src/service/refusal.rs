@@ -249,6 +249,7 @@ pub(super) fn access_unchanged(refusal: &ChangeAccessRefusal) -> Problem {
                 format!("the state of access in force is of revision {current}; read it again"),
             )
         },
+        ChangeAccessRefusal::SessionWithoutToken => unauthenticated(),
         ChangeAccessRefusal::LastAdmin => Problem::new(
             Code::LastAdmin,
             "no caller would be left that may change access and has an access token without end, or a certificate",
