@@ -1,11 +1,12 @@
 //! Gathers the commands of many callers into few log entries.
 //!
-//! Owns: the content of the next entry: renewals first, then the other commands in order of arrival, or with a fair share for
-//! each caller when there are too many (`fair_queue`). A few entries are in flight at a time; commands that arrive meanwhile
-//! form the next. The queue is bounded, and a command beyond the bound is refused at once. An entry that the library puts off is tried again, in its turn. Acquires that waited too
-//! long here are handled by `late`. Never: delays a command to wait for others.
+//! Owns: the content of the next entry: renewals first, then the other commands; each in order of arrival, or with a fair share
+//! for each caller when there are too many (`fair_queue`). A few entries are in flight at a time; commands that arrive meanwhile
+//! form the next. The queues are bounded, and a command beyond the bound is refused at once. An entry that the library puts off
+//! is tried again, in its turn. Acquires that waited too long here are handled by `late`. Never: delays a command to wait for
+//! others.
 
-use crate::fair_queue::{FairQueue, NotQueued};
+use crate::fair_queue::{FairQueue, NotQueued, Weighted};
 use crate::late::LateAcquires;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::measures::Measures;
@@ -23,17 +24,21 @@ use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// The most commands that wait to be proposed, without renewals: some ten seconds at the design's rate of 6,000 a
 /// second.
 const WAITING_MAX: usize = 65_536;
-/// The most renew commands that wait to be proposed. They have a bound of their own, so that a flood of acquires can't
+/// The most leases whose renewals wait to be proposed. They have a bound of their own, so that a flood of acquires can't
 /// cost a live holder its lease.
-const RENEWALS_WAITING_MAX: usize = 65_536;
+const RENEWALS_WAITING_MAX: usize = 262_144;
 /// The weight of one entry's commands, where each lease to renew counts as one.
 const ENTRY_WEIGHT_MAX: usize = 2_048;
+/// An entry that is full of renewals still takes this many other commands: no quota limits renewals, and a flood of them
+/// mustn't keep out all acquires and releases.
+const OTHERS_MIN: usize = 256;
 /// Entries in flight at a time: enough to keep disk and network busy, few enough that commands gather in the next one.
 const ENTRIES_IN_FLIGHT: usize = 4;
 /// How long a proposed entry may take before its commands' outcomes count as unknown.
@@ -54,42 +59,40 @@ pub(crate) struct Proposal {
 /// The queue of commands to propose.
 #[derive(Clone)]
 pub(crate) struct Batcher {
-    renewals: mpsc::Sender<Proposal>,
+    renewals: Arc<FairQueue>,
     others: Arc<FairQueue>,
     time: Arc<Notify>,
     measures: Arc<Measures>,
+    /// Ends the loop when the last handle is gone.
+    _end: Arc<DropGuard>,
 }
 
 impl Batcher {
     /// Starts the loop that forms entries. It ends when the last handle is gone.
     pub(crate) fn start(raft: Raft, machine: Arc<Machine>, term: Arc<LeaderTerm>) -> Self {
-        let (renewals, renewals_in) = mpsc::channel(RENEWALS_WAITING_MAX);
+        let renewals = Arc::new(FairQueue::new(RENEWALS_WAITING_MAX));
         let others = Arc::new(FairQueue::new(WAITING_MAX));
         let time = Arc::<Notify>::default();
         let measures = Arc::clone(&machine.measures);
+        let end = CancellationToken::new();
         let forming = BatchLoop {
             raft,
             machine,
             term,
-            renewals: renewals_in,
+            renewals: Arc::clone(&renewals),
             others: Arc::clone(&others),
             time: Arc::clone(&time),
             turn: Arc::default(),
+            end: end.clone(),
         };
         kunci_process::spawn(forming.run());
-        Self { renewals, others, time, measures }
+        Self { renewals, others, time, measures, _end: Arc::new(end.drop_guard()) }
     }
 
     /// Queues a command, or refuses it at once and gives it back.
     pub(crate) fn submit(&self, proposal: Proposal) -> Result<(), (Refusal, Box<Proposal>)> {
-        let queued = match &proposal.command {
-            Command::Renew(_) => self.renewals.try_send(proposal).map_err(|error| match error {
-                mpsc::error::TrySendError::Full(proposal) => (NotQueued::Full, proposal),
-                mpsc::error::TrySendError::Closed(proposal) => (NotQueued::Closed, proposal),
-            }),
-            _ => self.others.push(&proposal.origin.clone(), proposal),
-        };
-        queued.map_err(|(why, proposal)| match why {
+        let queue = if matches!(proposal.command, Command::Renew(_)) { &self.renewals } else { &self.others };
+        queue.push(&proposal.origin.clone(), proposal).map_err(|(why, proposal)| match why {
             NotQueued::Full => {
                 self.measures.batcher_full.count();
                 (Refusal::Overloaded, Box::new(proposal))
@@ -100,7 +103,7 @@ impl Batcher {
 
     /// How many commands wait to be proposed: renewals, and others.
     pub(crate) fn queued(&self) -> (usize, usize) {
-        (self.renewals.max_capacity() - self.renewals.capacity(), self.others.len())
+        (self.renewals.len(), self.others.len())
     }
 
     /// Asks for an entry that carries the time, with or without commands.
@@ -114,12 +117,13 @@ struct BatchLoop {
     raft: Raft,
     machine: Arc<Machine>,
     term: Arc<LeaderTerm>,
-    renewals: mpsc::Receiver<Proposal>,
+    renewals: Arc<FairQueue>,
     others: Arc<FairQueue>,
     /// Asks for an entry that carries the time.
     time: Arc<Notify>,
     /// Held while an entry is handed to the library, so that entries keep their order.
     turn: Arc<Mutex<()>>,
+    end: CancellationToken,
 }
 
 impl BatchLoop {
@@ -130,27 +134,23 @@ impl BatchLoop {
             self.propose(proposals, permit).await;
         }
         // Whoever waits for an answer hears that its outcome isn't known.
-        drop(self.others.close());
+        drop((self.renewals.close(), self.others.close()));
     }
 
     /// Waits for a command, then takes all others that wait, up to the bound of an entry.
     async fn gather(&mut self) -> Option<Vec<Proposal>> {
-        let mut gathered = Vec::new();
         tokio::select! {
             biased;
-            proposal = self.renewals.recv() => gathered.push(proposal?),
+            () = self.end.cancelled() => return None,
+            () = self.renewals.ready() => {}
             () = self.others.ready() => {}
             () = self.time.notified() => {}
         }
         // Tasks that are ready to run may submit further commands.
         tokio::task::yield_now().await;
-        let mut weight: usize = gathered.iter().map(weight_of).sum();
-        while weight < ENTRY_WEIGHT_MAX {
-            let Ok(proposal) = self.renewals.try_recv() else { break };
-            weight += weight_of(&proposal);
-            gathered.push(proposal);
-        }
-        gathered.extend(self.others.take(ENTRY_WEIGHT_MAX.saturating_sub(weight)));
+        let mut gathered = self.renewals.take(ENTRY_WEIGHT_MAX);
+        let weight: usize = gathered.iter().map(Proposal::weight).sum();
+        gathered.extend(self.others.take(ENTRY_WEIGHT_MAX.saturating_sub(weight).max(OTHERS_MIN)));
         Some(gathered)
     }
 
@@ -212,6 +212,15 @@ impl Proposal {
             observer.refused(&self.command, &self.origin, Some(refusal));
         }
         drop(self.reply.send(Err(refusal)));
+    }
+}
+
+impl Weighted for Proposal {
+    fn weight(&self) -> usize {
+        match &self.command {
+            Command::Renew(renew) => renew.leases.len().max(1),
+            _ => 1,
+        }
     }
 }
 
@@ -287,13 +296,6 @@ fn is_put_off(outcome: &ClientWriteResult<TypeConfig>) -> bool {
 /// Whether the library hasn't taken a write now, but may take it later.
 pub(crate) fn puts_off(error: &ClientWriteError<TypeConfig>) -> bool {
     matches!(error, ClientWriteError::ForwardToLeader(to) if to.reason == ForwardReason::LeaseExpired)
-}
-
-fn weight_of(proposal: &Proposal) -> usize {
-    match &proposal.command {
-        Command::Renew(renew) => renew.leases.len().max(1),
-        _ => 1,
-    }
 }
 
 type ReplySender = oneshot::Sender<Result<LogAnswer<Reply>, Refusal>>;

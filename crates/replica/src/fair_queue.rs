@@ -1,11 +1,13 @@
-//! The commands that wait to be proposed, without renewals.
+//! Commands that wait to be proposed.
 //!
 //! Owns: that one caller's flood delays its own commands and no other's. While there is room for all in the next entry, they
-//! are taken in order of arrival; beyond that, each source has an equal share. Never: the content of a command.
+//! are taken in order of arrival; beyond that, each source has an equal share, by start-time fair queueing. Never: the content
+//! of a command.
 
 use crate::batcher::Proposal;
 use kunci_types::{CallerName, ClientNetwork, Origin};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
@@ -28,19 +30,44 @@ impl CommandSource {
     }
 }
 
+/// An item of the queue.
+pub(crate) trait Weighted {
+    /// How much room it takes in the queue and in an entry: at least 1.
+    fn weight(&self) -> usize;
+}
+
 /// The queue. It is closed when its reader is gone.
 pub(crate) struct FairQueue<T = Proposal> {
     waiting: Mutex<Waiting<T>>,
-    max: usize,
+    weight_max: usize,
     more: Notify,
 }
 
 struct Waiting<T> {
-    /// In order of arrival.
-    items: VecDeque<(CommandSource, T)>,
-    /// How many there are of each source; none is kept without any.
-    counts: BTreeMap<CommandSource, usize>,
+    items: BTreeMap<QueueTurn, (CommandSource, T)>,
+    /// Only sources that have items.
+    sources: BTreeMap<CommandSource, Backlog>,
+    /// Of all items.
+    weight: usize,
+    /// The start of the item that was taken last. A source without a backlog begins just after it, so that sources which come
+    /// and go can't keep the others waiting for ever.
+    last_start: u64,
+    arrivals: u64,
     is_closed: bool,
+}
+
+/// The order in which items are taken.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct QueueTurn {
+    /// The start of its source's item before it, plus that item's weight.
+    start: u64,
+    arrival: u64,
+}
+
+/// The items of one source.
+struct Backlog {
+    weight: usize,
+    next_start: u64,
 }
 
 /// Why a command isn't queued.
@@ -52,21 +79,28 @@ pub(crate) enum NotQueued {
     Closed,
 }
 
-impl<T> FairQueue<T> {
-    pub(crate) fn new(max: usize) -> Self {
-        let waiting = Waiting { items: VecDeque::new(), counts: BTreeMap::new(), is_closed: false };
-        Self { waiting: Mutex::new(waiting), max, more: Notify::new() }
+impl<T: Weighted> FairQueue<T> {
+    pub(crate) fn new(weight_max: usize) -> Self {
+        let waiting = Waiting {
+            items: BTreeMap::new(),
+            sources: BTreeMap::new(),
+            weight: 0,
+            last_start: 0,
+            arrivals: 0,
+            is_closed: false,
+        };
+        Self { waiting: Mutex::new(waiting), weight_max, more: Notify::new() }
     }
 
-    /// Adds an item, or gives it back. One source may have as many as it leaves for all others.
+    /// Adds an item, or gives it back. One source may take as much room as it leaves for all others.
     pub(crate) fn push(&self, origin: &Origin, item: T) -> Result<(), (NotQueued, T)> {
         let source = CommandSource::of(origin);
         let mut waiting = self.lock();
         if waiting.is_closed {
             return Err((NotQueued::Closed, item));
         }
-        let left = self.max.saturating_sub(waiting.items.len());
-        let of_source = waiting.counts.get(&source).copied().unwrap_or(0);
+        let left = self.weight_max.saturating_sub(waiting.weight);
+        let of_source = waiting.sources.get(&source).map_or(0, |backlog| backlog.weight);
         if left == 0 || (source != CommandSource::Here && of_source >= left) {
             return Err((NotQueued::Full, item));
         }
@@ -93,33 +127,20 @@ impl<T> FairQueue<T> {
         }
     }
 
-    /// Takes up to `max` items: all in order of arrival if there are no more, else as many of each source, as far as it has
-    /// them.
-    pub(crate) fn take(&self, max: usize) -> Vec<T> {
+    /// Takes items until they weigh `weight` or more, an equal share of each source as far as it has them. Returns them in order
+    /// of arrival.
+    pub(crate) fn take(&self, weight: usize) -> Vec<T> {
         let mut waiting = self.lock();
-        if waiting.items.len() <= max {
-            waiting.counts.clear();
-            return waiting.items.drain(..).map(|(_, item)| item).collect();
+        let left = waiting.weight.saturating_sub(weight);
+        let mut taken = Vec::with_capacity(waiting.items.len().min(weight));
+        while waiting.weight > left
+            && let Some(next) = waiting.take_next()
+        {
+            taken.push(next);
         }
-        let mut shares = shares(&waiting.counts, max);
-        let Waiting { items, counts, .. } = &mut *waiting;
-        let mut taken = Vec::with_capacity(max);
-        let mut left = VecDeque::with_capacity(items.len());
-        for (source, item) in items.drain(..) {
-            match shares.get_mut(&source) {
-                Some(share) if *share > 0 => {
-                    *share -= 1;
-                    taken.push(item);
-                    if let Some(count) = counts.get_mut(&source) {
-                        *count -= 1;
-                    }
-                }
-                _ => left.push_back((source, item)),
-            }
-        }
-        counts.retain(|_, count| *count > 0);
-        *items = left;
-        taken
+        drop(waiting);
+        taken.sort_unstable_by_key(|(turn, _)| turn.arrival);
+        taken.into_iter().map(|(_, item)| item).collect()
     }
 
     /// How many items wait.
@@ -129,10 +150,8 @@ impl<T> FairQueue<T> {
 
     /// From now on nothing is taken, and what waits is given back.
     pub(crate) fn close(&self) -> Vec<T> {
-        let mut waiting = self.lock();
-        waiting.is_closed = true;
-        waiting.counts.clear();
-        waiting.items.drain(..).map(|(_, item)| item).collect()
+        self.lock().is_closed = true;
+        self.take(usize::MAX)
     }
 
     fn lock(&self) -> MutexGuard<'_, Waiting<T>> {
@@ -140,32 +159,49 @@ impl<T> FairQueue<T> {
     }
 }
 
-impl<T> Waiting<T> {
+impl<T: Weighted> Waiting<T> {
     fn add(&mut self, source: CommandSource, item: T) {
-        *self.counts.entry(source.clone()).or_default() += 1;
-        self.items.push_back((source, item));
+        let weight = item.weight();
+        let backlog = self
+            .sources
+            .entry(source.clone())
+            .or_insert(Backlog { weight: 0, next_start: self.last_start + 1 });
+        self.items.insert(QueueTurn { start: backlog.next_start, arrival: self.arrivals }, (source, item));
+        backlog.next_start += weight as u64;
+        backlog.weight += weight;
+        self.weight += weight;
+        self.arrivals += 1;
     }
-}
 
-/// How many items each source may have taken, `max` in all, of more than `max`. Whoever has fewer than an equal share leaves
-/// the rest to the others.
-fn shares(counts: &BTreeMap<CommandSource, usize>, max: usize) -> BTreeMap<CommandSource, usize> {
-    let mut by_count: Vec<(&CommandSource, usize)> =
-        counts.iter().map(|(source, count)| (source, *count)).collect();
-    by_count.sort_by_key(|(_, count)| *count);
-    let (mut room, mut sources) = (max, by_count.len());
-    let share = |(source, count): (&CommandSource, usize)| {
-        let share = count.min(room.div_ceil(sources.max(1)));
-        room -= share;
-        sources -= 1;
-        (source.clone(), share)
-    };
-    by_count.into_iter().map(share).collect()
+    fn take_next(&mut self) -> Option<(QueueTurn, T)> {
+        let (turn, (source, item)) = self.items.pop_first()?;
+        self.last_start = turn.start;
+        self.weight -= item.weight();
+        if let Entry::Occupied(mut backlog) = self.sources.entry(source) {
+            backlog.get_mut().weight -= item.weight();
+            if backlog.get().weight == 0 {
+                backlog.remove();
+            }
+        }
+        Some((turn, item))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Weighted for u32 {
+        fn weight(&self) -> usize {
+            1
+        }
+    }
+
+    impl Weighted for &str {
+        fn weight(&self) -> usize {
+            self.len()
+        }
+    }
 
     fn of(caller: &str) -> Origin {
         Origin { caller: Some(CallerName::from_log(caller)), address: None }
@@ -186,7 +222,7 @@ mod tests {
 
     #[test]
     fn a_flood_delays_its_own_caller_alone() {
-        let queue = FairQueue::new(1_000);
+        let queue = FairQueue::<u32>::new(1_000);
         (0..400).for_each(|item| queue.push(&of("loud"), item).unwrap());
         (400..403).for_each(|item| queue.push(&of("quiet"), item).unwrap());
         let taken = queue.take(10);
@@ -196,25 +232,33 @@ mod tests {
 
     #[test]
     fn whoever_takes_all_there_is_leaves_as_much_for_the_others() {
-        let queue = FairQueue::new(10);
+        let queue = FairQueue::<u32>::new(10);
         let pushed = (0..20).filter(|item| queue.push(&of("loud"), *item).is_ok()).count();
         assert_eq!(pushed, 5);
         assert_eq!(queue.push(&of("loud"), 7), Err((NotQueued::Full, 7)));
         assert!(queue.push(&of("quiet"), 8).is_ok());
-        let here = FairQueue::new(10);
+        let here = FairQueue::<u32>::new(10);
         assert_eq!((0..20).filter(|item| here.push(&Origin::UNKNOWN, *item).is_ok()).count(), 10);
         assert_eq!(here.close().len(), 10);
         assert_eq!(here.push(&Origin::UNKNOWN, 1), Err((NotQueued::Closed, 1)));
     }
 
     #[test]
-    fn shares_are_equal_as_far_as_they_are_used() {
-        let counts = |all: &[usize]| {
-            (0..).zip(all).map(|(name, count)| (CommandSource::of(&of(&format!("{name}"))), *count)).collect()
-        };
-        let found = |all: &[usize], max| shares(&counts(all), max).into_values().collect::<Vec<_>>();
-        assert_eq!(found(&[1, 100, 100], 11), [1, 5, 5]);
-        assert_eq!(found(&[100, 2, 3], 50), [45, 2, 3]);
-        assert_eq!(found(&[9, 9, 9], 2).iter().sum::<usize>(), 2);
+    fn shares_go_by_weight_and_a_newcomer_passes_a_backlog() {
+        let queue = FairQueue::new(1_000);
+        (0..50).for_each(|_| queue.push(&of("loud"), "llll").unwrap());
+        assert_eq!(queue.take(1), ["llll"]);
+        (0..50).for_each(|_| queue.push(&of("quiet"), "q").unwrap());
+        assert_eq!(queue.take(15).concat(), "llllllllqqqqqqq");
+    }
+
+    #[test]
+    fn sources_that_come_and_go_starve_no_backlog() {
+        let queue = filled(100, &[("steady", 1), ("steady", 2), ("steady", 3)]);
+        let taken = (0..9).flat_map(|caller| {
+            queue.push(&of(&format!("{caller}")), 0).unwrap();
+            queue.take(1)
+        });
+        assert_eq!(taken.filter(|item| *item > 0).collect::<Vec<_>>(), [1, 2, 3]);
     }
 }

@@ -15,7 +15,9 @@ use kunci_replica::data_folder::{DataFolder, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{EntryBytes, LogId, Payload};
 use kunci_replica::{AcquireCall, CallOutcome, Member, Refusal, Replica, ReplicaConfig};
-use kunci_types::{Attempt, Caller, LeaseId, LockDelay, Owner, RequestId, ResourceName, Ttl, Wait};
+use kunci_types::{
+    Attempt, Caller, CallerName, LeaseId, LockDelay, Origin, Owner, RequestId, ResourceName, Ttl, Wait,
+};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -314,6 +316,30 @@ async fn append_of_a_later_release(data: &Path) {
     later.log_id = LogId { index: last.index + 1, ..last };
     later.payload = Payload::Normal(EntryBytes(bytes.into()));
     log_store_support::append(&mut log, [later]).await.unwrap();
+}
+
+/// No quota limits renewals. So a caller can send any number of them, and must pay for that alone.
+#[tokio::test]
+async fn a_flood_of_renewals_holds_up_no_other_callers_renewal_or_release() {
+    let data = tempfile::tempdir().unwrap();
+    let replica = open(data.path()).await;
+    let of = |caller| Origin { caller: Some(CallerName::from_log(caller)), address: None };
+    let proof = || Proof::LeaseId(LeaseId::from_bytes([9; 16]));
+    let renew = |count| {
+        Command::Renew(Renew {
+            leases: vec![Renewal { resource: name("r"), proof: proof(), ttl: None }; count],
+        })
+    };
+    let release = Command::Release(Release { resource: name("r"), proof: proof() });
+    // On this one thread nothing is proposed until all of these have been submitted.
+    let flood = (0..20).map(|_| replica.propose_from(renew(1_000), of("loud")));
+    let quiet = [renew(1), release].map(|command| replica.propose_from(command, of("quiet")));
+    let answers = futures::future::join_all(flood.chain(quiet)).await;
+
+    let entries: Vec<_> = answers.into_iter().map(|answer| answer.unwrap().position.index).collect();
+    assert!(entries[0] < entries[19], "the flood takes several entries");
+    assert_eq!(entries[20..], [entries[0]; 2]);
+    replica.stop().await;
 }
 
 /// Case C114 and its kind: beyond its bound the queue refuses at once, and renewals keep their own place.
