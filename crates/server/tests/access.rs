@@ -303,6 +303,36 @@ async fn waits_streams_and_connections_end_within_a_second_of_losing_their_right
     assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
 }
 
+#[tokio::test]
+async fn a_callers_rate_counts_every_acquire_and_read_and_nothing_that_keeps_or_ends_a_lease() {
+    let node = Node::start().await;
+    make(&node, "", "jobs", json!([{"rights": ["lock", "read"], "prefix": "a/"}])).await;
+    put(&node, "", "callers/jobs", json!({"roles": ["jobs"], "limits": {"requestsPerSecondMax": 1}})).await;
+    close(&node).await;
+    let refused_of_twenty = async |line: &str| {
+        let mut client = node.connect().await;
+        let lines = format!("{line}\n").repeat(20);
+        client.send(&format!("H 2 token={}\n{lines}", token("jobs").reveal())).await;
+        let mut answers = String::new();
+        while answers.matches('\n').count() < 21 {
+            answers += &client.read_until("\n").await;
+        }
+        answers.matches("code=rate_limited").count()
+    };
+    for line in ["A a/1 30 try", "Q a/1", "A forbidden 30 try", "Q forbidden"] {
+        assert!(refused_of_twenty(line).await >= 15, "{line}");
+    }
+    let lease = "A".repeat(22);
+    for line in [&format!("N a/1 {lease}"), &format!("R a/1 {lease}"), "C a/1 req"] {
+        assert_eq!(refused_of_twenty(line).await, 0, "{line}");
+    }
+    until("HTTP refuses too", async || {
+        let reply = call_as(node.address, "jobs", "GET", "/locks/a%2F1", &Value::Null).await;
+        reply.is(429, "rate_limited") && reply.headers["retry-after"] == "1"
+    })
+    .await;
+}
+
 /// S5: the identity of a request is the caller and the request id, and no other caller gets its answer.
 #[tokio::test]
 async fn the_same_request_of_another_caller_is_another_request() {

@@ -11,7 +11,12 @@ use kunci_replica::AccessInForce;
 use kunci_types::{
     AccessScope, AccessTokenId, Caller, ClientAddress, Credentials, Origin, Owner, ResourceName, ShownToken,
 };
+use std::time::Duration;
 use tokio::sync::watch;
+
+/// How long the leader holds back the refusal of a caller that is over its rate. A client that asks again as soon as it is
+/// refused would otherwise take more processor time than one that is served.
+const OVER_RATE_PAUSE: Duration = Duration::from_millis(50);
 
 /// Where a call comes from, and what its client showed to prove who it is.
 #[derive(Clone, Debug, Default)]
@@ -34,7 +39,6 @@ pub(crate) struct AdmittedCall {
 struct AccessDecision {
     caller: Option<ProvenCaller>,
     verdict: AccessVerdict,
-    requests_per_second_max: u64,
     /// Where the caller has the right, for one that it is refused.
     elsewhere: Vec<AccessScope>,
 }
@@ -74,20 +78,18 @@ impl AdmittedCall {
 
 impl AccessDecision {
     fn of(access: &AccessInForce, source: &CallSource, need: &AccessNeed) -> Self {
-        let AccessInForce { state, requests_per_second_max, .. } = access;
+        let state = &access.state;
         #[cfg(kunci_plants)]
         let state = &kunci_replica::planted::known_access(state);
         let caller = state.prove(&source.credentials);
         let verdict = state.verdict(caller.as_ref(), &source.credentials, need);
-        let record = caller.as_ref().and_then(|proven| state.caller(&proven.name));
-        let own = record.and_then(|record| record.limits.requests_per_second_max);
         let elsewhere = match (&verdict, need, &caller) {
             (AccessVerdict::Refused(AccessRefusal::Forbidden), AccessNeed::Rule(right, _), Some(proven)) => {
                 state.scopes_of(&proven.name, *right)
             }
             _ => Vec::new(),
         };
-        Self { caller, verdict, requests_per_second_max: own.unwrap_or(*requests_per_second_max), elsewhere }
+        Self { caller, verdict, elsewhere }
     }
 }
 
@@ -106,6 +108,10 @@ impl Service {
         let need = kind.need(scope);
         let decide = |access: &AccessInForce| AccessDecision::of(access, source, &need);
         let mut decision = decide(&self.replica.access().borrow());
+        if let Some(problem) = self.over_rate(source, kind, &need, decision.caller.as_ref()) {
+            Box::pin(kunci_process::sleep(OVER_RATE_PAUSE)).await;
+            return Err(self.refuse(problem));
+        }
         if let AccessVerdict::Refused(_) = decision.verdict {
             // A leader that was deposed and doesn't know it may have old rules. What they allow it can't carry out, but it
             // could refuse what newer ones allow.
@@ -138,6 +144,9 @@ impl Service {
     ) -> Result<AdmittedCall, Box<Refused>> {
         let need = kind.need(scope);
         let decision = AccessDecision::of(&self.replica.access().borrow(), source, &need);
+        if let Some(problem) = self.over_rate(source, kind, &need, decision.caller.as_ref()) {
+            return Err(self.refuse(problem));
+        }
         self.admitted(source, kind, need, decision)
     }
 
@@ -175,10 +184,15 @@ impl Service {
         }
         let refused = resources.iter().zip(verdicts).map(|(resource, verdict)| {
             let need = kind.need(AccessScope::Resource(resource.clone()));
-            self.judged(source, kind, &need, caller.as_ref(), verdict)
-                .map(|refusal| refusal::not_admitted(refusal, &need, caller.as_ref(), &[]))
+            self.over_rate(source, kind, &need, caller.as_ref()).or_else(|| {
+                let refusal = self.judged(source, kind, &need, caller.as_ref(), verdict)?;
+                Some(refusal::not_admitted(refusal, &need, caller.as_ref(), &[]))
+            })
         });
-        let refused = refused.collect();
+        let refused: Vec<Option<Problem>> = refused.collect();
+        if refused.iter().flatten().any(|problem| problem.code == Code::RateLimited) {
+            kunci_process::sleep(OVER_RATE_PAUSE).await;
+        }
         Ok((AdmittedCall { source: source.clone(), caller, need: AccessNeed::AnyCaller }, refused))
     }
 
@@ -225,23 +239,33 @@ impl Service {
         need: AccessNeed,
         decision: AccessDecision,
     ) -> Result<AdmittedCall, Box<Refused>> {
-        let AccessDecision { caller, verdict, requests_per_second_max, elsewhere } = decision;
+        let AccessDecision { caller, verdict, elsewhere } = decision;
         if let Some(refusal) = self.judged(source, kind, &need, caller.as_ref(), verdict) {
             let problem = refusal::not_admitted(refusal, &need, caller.as_ref(), &elsewhere);
             return Err(match refusal {
-                // Whoever can't say who he is learns nothing, not even how much happens here.
+                // A client that proves no caller learns nothing, not even how much happens here.
                 AccessRefusal::Unauthenticated => self.counted(Refused::without_state(problem)),
                 AccessRefusal::Forbidden => self.refuse(problem),
             });
         }
-        if let Some(proven) = caller.as_ref().filter(|_| kind.is_rate_limited())
-            && !self.rates.take(&proven.name, requests_per_second_max, kunci_process::now())
-        {
-            let problem = refusal::rate_limited(requests_per_second_max);
-            self.record_denied(source, kind, &need, Some(proven), (problem.code, None));
-            return Err(self.refuse(problem));
-        }
         Ok(AdmittedCall { source: source.clone(), caller, need })
+    }
+
+    /// Counts a call against its caller's requests a second, whether or not the rules allow it; the refusal of one too many.
+    fn over_rate(
+        &self,
+        source: &CallSource,
+        kind: CallKind,
+        need: &AccessNeed,
+        caller: Option<&ProvenCaller>,
+    ) -> Option<Problem> {
+        let proven = caller.filter(|_| kind.is_rate_limited())?;
+        let max = requests_per_second_max(&self.replica.access().borrow(), proven);
+        if self.rates.take(&proven.name, max, kunci_process::now()) {
+            return None;
+        }
+        self.record_denied(source, kind, need, caller, (Code::RateLimited, None));
+        Some(refusal::rate_limited(max))
     }
 
     /// The refusal, if it is one; counts and records what is refused, or would be if access were required.
@@ -292,6 +316,12 @@ impl Service {
             reason,
         });
     }
+}
+
+/// The caller's own limit, or else the policy's.
+fn requests_per_second_max(access: &AccessInForce, caller: &ProvenCaller) -> u64 {
+    let own = access.state.caller(&caller.name).and_then(|record| record.limits.requests_per_second_max);
+    own.unwrap_or(access.requests_per_second_max)
 }
 
 /// The number of the access token that was shown, whether or not it is in force.

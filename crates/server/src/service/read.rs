@@ -55,7 +55,10 @@ impl Service {
         let (revision, position) = (answered.revision.get(), answered.position);
         let named = resources.into_iter().zip(answered.value).zip(refused);
         let body = named.map(|((resource, status), refused)| match refused {
-            Some(problem) => Err(Box::new(problem)),
+            Some(problem) => {
+                self.counters.count_refusal(problem.code);
+                Err(Box::new(problem))
+            }
             None => Ok(StatusBody {
                 status: listed(ListedResource { resource, status }),
                 revision: Some(revision),
