@@ -144,8 +144,8 @@ fn the_table_here_has_every_call_of_the_openapi_document() {
     assert_eq!(documented.collect::<BTreeSet<String>>(), here);
 }
 
-/// Without credentials, with each right alone, and with each right for other resources, at the leader and through another
-/// node: a call goes on only with the right that it needs.
+/// Without credentials, with each right alone, and with each right for other resources, through each node and under two
+/// leaders: a call goes on only with the right that it needs.
 #[tokio::test]
 async fn every_call_needs_its_right_and_no_other() {
     let nodes = three().await;
@@ -157,36 +157,45 @@ async fn every_call_needs_its_right_and_no_other() {
         make(&nodes[0], "", &format!("other-{right}"), rules).await;
     }
     close(&nodes[0]).await;
-    for node in &nodes[..2] {
-        for (method, path, body, needed) in calls() {
-            let asked = async |caller: &str| call_as(node.address, caller, method, path, &body).await;
-            let without = asked("").await;
-            assert_eq!(without.status == 401, needed != PUBLIC, "{method} {path}: {}", without.text);
-            let tells_nothing = without.text.is_empty() || without.body["revision"] == 0;
-            assert!(needed == PUBLIC || tells_nothing, "{}", without.text);
-            if needed == PUBLIC {
-                continue;
+    for node in &nodes {
+        walk_calls(node).await;
+    }
+    let moved = call_as(nodes[0].address, "root", "POST", "/cluster/transfer", &json!({})).await;
+    assert_eq!(moved.status, 200, "{}", moved.text);
+    for node in &nodes {
+        walk_calls(node).await;
+    }
+}
+
+async fn walk_calls(node: &Node) {
+    for (method, path, body, needed) in calls() {
+        let asked = async |caller: &str| call_as(node.address, caller, method, path, &body).await;
+        let without = asked("").await;
+        assert_eq!(without.status == 401, needed != PUBLIC, "{method} {path}: {}", without.text);
+        let tells_nothing = without.text.is_empty() || without.body["revision"] == 0;
+        assert!(needed == PUBLIC || tells_nothing, "{}", without.text);
+        if needed == PUBLIC {
+            continue;
+        }
+        for right in RIGHTS {
+            let reply = asked(right).await;
+            let is_allowed = needed == ANY || needed == right;
+            let of_one = &reply.body["results"][0]["problem"];
+            let is_refused = matches!(reply.status, 401 | 403) || of_one["code"] == "forbidden";
+            assert_eq!(
+                is_refused, !is_allowed,
+                "{method} {path} with {right}: {} {}",
+                reply.status, reply.text
+            );
+            if is_refused && of_one.is_null() && !path.starts_with("/events") {
+                assert!(reply.is(403, "forbidden") && reply.body["right"] == needed, "{}", reply.text);
             }
-            for right in RIGHTS {
-                let reply = asked(right).await;
-                let is_allowed = needed == ANY || needed == right;
-                let of_one = &reply.body["results"][0]["problem"];
-                let is_refused = matches!(reply.status, 401 | 403) || of_one["code"] == "forbidden";
-                assert_eq!(
-                    is_refused, !is_allowed,
-                    "{method} {path} with {right}: {} {}",
-                    reply.status, reply.text
-                );
-                if is_refused && of_one.is_null() && !path.starts_with("/events") {
-                    assert!(reply.is(403, "forbidden") && reply.body["right"] == needed, "{}", reply.text);
-                }
-            }
-            for right in OF_RESOURCES.iter().filter(|_| needed != ANY) {
-                let reply = asked(&format!("other-{right}")).await;
-                let of_one = &reply.body["results"][0]["problem"]["code"];
-                let is_refused = reply.status == 403 || of_one == "forbidden";
-                assert!(is_refused, "{method} {path} with {right} for others: {}", reply.text);
-            }
+        }
+        for right in OF_RESOURCES.iter().filter(|_| needed != ANY) {
+            let reply = asked(&format!("other-{right}")).await;
+            let of_one = &reply.body["results"][0]["problem"]["code"];
+            let is_refused = reply.status == 403 || of_one == "forbidden";
+            assert!(is_refused, "{method} {path} with {right} for others: {}", reply.text);
         }
     }
 }
