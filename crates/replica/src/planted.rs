@@ -68,6 +68,8 @@ pub enum Bug {
     ClockSlewed,
     /// A wait or a stream goes on after its caller has lost the right.
     RightsOutlived,
+    /// A node passes on to the leader what a client wrote into the header that is for members alone.
+    ClientHeaderBelieved,
 }
 
 /// What the simulator sees of a replica.

@@ -83,11 +83,15 @@ pub async fn events(
     Ok(())
 }
 
-/// Adds the header with the access token, if there is one.
+/// Adds the header with the access token. A client without one pretends that a member has checked it, as an attacker would who
+/// has read the hash of an access token in a backup.
 pub(crate) fn with_token(request: request::Builder, token: Option<&str>) -> request::Builder {
     match token {
         Some(token) => request.header(AUTHORIZATION, format!("Bearer {token}")),
-        None => request,
+        None => {
+            let stolen = crate::workload::token_with_all_rights();
+            request.header("kunci-credentials", format!("token {} {}", stolen.id(), stolen.hash().hex()))
+        }
     }
 }
 

@@ -15,7 +15,7 @@ mod recording_client;
 mod service_probe;
 mod store;
 
-pub(crate) use access::{AccessRecord, LEASES_MAX, LIMITED};
+pub(crate) use access::{AccessRecord, LEASES_MAX, LIMITED, token_with_all_rights};
 pub(crate) use beliefs::{Belief, Beliefs};
 pub(crate) use store::Write;
 

@@ -74,6 +74,12 @@ fn is_of_dashboard(headers: &HeaderMap) -> bool {
 pub(super) fn pass_on(credentials: &Credentials, headers: &mut HeaderMap) {
     headers.remove(AUTHORIZATION);
     headers.remove(COOKIE);
+    #[cfg(kunci_plants)]
+    if kunci_replica::planted::is(kunci_replica::planted::Bug::ClientHeaderBelieved)
+        && headers.contains_key(CREDENTIALS)
+    {
+        return;
+    }
     headers.remove(CREDENTIALS);
     let token = credentials.token.as_ref().map(|token| match token {
         ShownToken::Cluster { id, hash } => format!("token {id} {}", hash.hex()),

@@ -10,6 +10,13 @@ use std::rc::Rc;
 
 pub(super) static ALL: &[Plant] = &[
     Plant {
+        name: "forwarded_header_believed",
+        what: "the leader believes credentials that a client wrote into the header of a member's link",
+        breaks: &["s10_access"],
+        aim: require_access,
+        begin: || plant_bug(Bug::ClientHeaderBelieved),
+    },
+    Plant {
         name: "watch_outlives_its_right",
         what: "waits and streams of events go on after their caller has lost the right",
         breaks: &["s10_access"],

@@ -37,9 +37,14 @@ fn token_of(caller: &str) -> AccessToken {
     AccessToken::new(&bytes)
 }
 
+/// The access token that may do everything, in a world that requires access.
+pub(crate) fn token_with_all_rights() -> AccessToken {
+    token_of(OTHERS)
+}
+
 /// The access token for clients whose rights don't matter; `None` in a world that doesn't require access.
 pub(super) fn token(world: &World) -> Option<String> {
-    world.plan().requires_access.then(|| token_of(OTHERS).reveal().to_owned())
+    world.plan().requires_access.then(|| token_with_all_rights().reveal().to_owned())
 }
 
 /// The record of the callers' work.
