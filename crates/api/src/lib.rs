@@ -20,7 +20,9 @@ pub mod native;
 mod number;
 mod policy;
 mod problem;
+mod protocol;
 mod request;
+mod rule_text;
 mod view;
 
 pub use access::{
@@ -48,6 +50,7 @@ pub use membership::{
 };
 pub use policy::{PolicyAnswer, PolicyBody, PolicyChangeRequest};
 pub use problem::Problem;
+pub use protocol::{FIRST_BYTES_MAX, Protocol};
 pub use request::{
     AcquireRequest, Asked, CancelRequest, Cancelled, FencingRejection, FencingRejectionBody,
     FencingRejectionRequest, ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, ReleaseRequest,

@@ -3,8 +3,8 @@
 //! Owns: taking connections, and that each goes to the server for the protocol of its first bytes. Never: reads a
 //! request.
 
-mod protocol;
 mod recognized;
+mod refusal;
 mod secured;
 mod tls;
 
@@ -12,10 +12,11 @@ use crate::http::HttpServer;
 use crate::native::NativeServer;
 use crate::streams::{ClientStream, Listener, end};
 use crate::tcp::Accepting;
+use kunci_api::Protocol;
 use kunci_process::{SharedSlots, sleep, timeout};
 use kunci_types::ClientAddress;
-use protocol::Protocol;
 use recognized::Recognized;
+use refusal::refusal;
 use secured::Secured;
 use std::io;
 use std::sync::Arc;
@@ -157,7 +158,7 @@ impl<S: ClientStream> Dispatcher<S> {
 /// Tells a connection why it isn't served, and ends it.
 async fn refuse(protocol: Protocol, stream: &impl ClientStream) {
     // An empty socket takes this much at once.
-    if stream.try_write(&protocol.refusal()).is_ok() {
+    if stream.try_write(&refusal(protocol)).is_ok() {
         drop(timeout(REFUSAL_WITHIN, end(stream)).await);
     }
 }

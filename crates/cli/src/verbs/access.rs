@@ -3,7 +3,6 @@
 //! Owns: the verbs, and what they print. Never: whether something is allowed; the cluster decides that.
 
 mod args;
-mod rule;
 mod token;
 
 use crate::duration::human;
@@ -12,7 +11,6 @@ use crate::output::{Output, or_dash, table};
 pub(crate) use args::AccessArgs;
 use args::{AccessVerb, CallerVerb, RoleVerb, TokenVerb};
 use kunci_api::{AccessBody, AccessChangeBody, CallerRequest, LimitsBody, ModeRequest, RoleRequest};
-pub(crate) use rule::rule_text;
 pub(crate) use token::{draw, write_token};
 
 /// Does what is asked.
@@ -86,7 +84,7 @@ fn status(access: &AccessBody) -> String {
     });
     let callers: Vec<_> = callers.collect();
     let roles = access.roles.iter().flat_map(|role| {
-        role.rules.iter().map(|rule| vec![role.role.clone(), rule_text(rule)]).collect::<Vec<_>>()
+        role.rules.iter().map(|rule| vec![role.role.clone(), rule.to_string()]).collect::<Vec<_>>()
     });
     let roles: Vec<_> = roles.collect();
     let mut text = mode.to_owned();

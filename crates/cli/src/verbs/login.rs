@@ -6,7 +6,6 @@ use crate::args::{AskArgs, EndpointsArgs};
 use crate::exit::{CODES, Exit, Failure};
 use crate::login_file;
 use crate::output::Output;
-use crate::verbs::access::rule_text;
 use clap::Args;
 use kunci_api::WhoAmIBody;
 use kunci_client::unstable::Calls;
@@ -93,6 +92,6 @@ fn human_form(me: &WhoAmIBody) -> String {
         (None, _) => String::new(),
     };
     let roles = if me.roles.is_empty() { String::new() } else { format!("\nroles: {}", me.roles.join(", ")) };
-    let rules: String = me.rules.iter().map(|rule| format!("\nmay {}", rule_text(rule))).collect();
+    let rules: String = me.rules.iter().map(|rule| format!("\nmay {rule}")).collect();
     format!("{}{by}{roles}{rules}", name(me))
 }

@@ -2,10 +2,10 @@
 //!
 //! Owns: that the protocol's task reads these bytes again. Never: reads more than recognizing takes.
 
-use super::protocol::{FIRST_BYTES_MAX, Protocol};
 use super::secured::Secured;
 use super::tls::ClientTls;
 use crate::streams::ClientStream;
+use kunci_api::{FIRST_BYTES_MAX, Protocol};
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::SocketAddr;

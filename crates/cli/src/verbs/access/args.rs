@@ -1,6 +1,5 @@
 //! The options of `kunci access`.
 
-use super::rule::read_rule;
 use crate::args::AskArgs;
 use crate::exit::{CODES, Exit, Failure};
 use crate::output::{Form, Output};
@@ -125,7 +124,7 @@ pub(super) enum RoleVerb {
         /// Its name.
         role: String,
         /// What it allows: `RIGHTS prefix TEXT`, `RIGHTS resource NAME`, or just `RIGHTS` for everything; may be given again.
-        #[arg(long = "rule", value_name = "RULE", value_parser = read_rule, required = true)]
+        #[arg(long = "rule", value_name = "RULE", required = true)]
         rules: Vec<RuleBody>,
         #[command(flatten)]
         ask: AskArgs,
