@@ -1,6 +1,7 @@
 //! The faults, each shown on a running cluster.
 
 mod asking;
+mod callers;
 mod disks;
 mod everything;
 mod flood;
@@ -9,6 +10,7 @@ mod late_writer;
 mod leader_death;
 mod leases;
 mod members;
+mod neighbour;
 mod preferred;
 mod queues;
 mod restarts;

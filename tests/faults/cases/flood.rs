@@ -1,9 +1,9 @@
 //! More than the cluster can commit.
 
 use super::asking::{Ask, acquire, client, keep};
+use super::callers::{ask_quietly, make_caller};
 use super::scene::Scene;
 use crate::world::DiskFault;
-use kunci_api::AccessToken;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -92,7 +92,7 @@ async fn flood(address: SocketAddr) -> Seen {
         let asks = asks.clone();
         flood.spawn(async move { ask_natively(address, &asks).await });
     }
-    let (ended, quiet) = (CancellationToken::new(), make_caller(address).await);
+    let (ended, quiet) = (CancellationToken::new(), make_caller(address, "quiet", "{}").await);
     let quiet = tokio::spawn(ask_quietly(address, quiet, ended.clone()));
     let mut over_http = JoinSet::new();
     over_http.spawn(refused_over_http(address));
@@ -107,43 +107,6 @@ async fn flood(address: SocketAddr) -> Seen {
     seen.quiet = quiet.await.unwrap();
     seen.over_http = over_http.try_join_next().map(Result::unwrap);
     seen
-}
-
-/// Makes a caller, and gives its access token.
-async fn make_caller(address: SocketAddr) -> AccessToken {
-    let token = AccessToken::new(&[7; 40]);
-    let body = format!(r#"{{"caller":"quiet","sha256":"{}"}}"#, token.hash().hex());
-    let path = format!("tokens/{}", token.id());
-    for (path, body) in [("callers/quiet", "{}".to_owned()), (path.as_str(), body)] {
-        let mut stream = TcpStream::connect(address).await.unwrap();
-        let ask = format!(
-            "PUT /access/{path} HTTP/1.1\r\nhost: {address}\r\ncontent-type: application/json\r\n\
-             content-length: {}\r\nconnection: close\r\n\r\n{body}",
-            body.len()
-        );
-        stream.write_all(ask.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
-    }
-    token
-}
-
-/// Acquires one lock after the other until `ended`; each has to be granted.
-async fn ask_quietly(address: SocketAddr, token: AccessToken, ended: CancellationToken) -> Vec<Duration> {
-    let (read, mut write) = TcpStream::connect(address).await.unwrap().into_split();
-    let mut lines = BufReader::new(read).lines();
-    write.write_all(format!("H 2 token={}\n", token.reveal()).as_bytes()).await.unwrap();
-    assert!(lines.next_line().await.unwrap().unwrap().contains("caller=quiet"));
-    let mut took = Vec::new();
-    while !ended.is_cancelled() {
-        let began = Instant::now();
-        write.write_all(format!("A quiet/{} 60 try\n", took.len()).as_bytes()).await.unwrap();
-        let answer = lines.next_line().await.unwrap().unwrap();
-        assert!(answer.starts_with("A A quiet/"), "{answer}");
-        took.push(began.elapsed());
-    }
-    took
 }
 
 /// Says all lines at once, and counts the answers by what they are.
