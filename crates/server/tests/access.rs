@@ -200,6 +200,53 @@ async fn walk_calls(node: &Node) {
     }
 }
 
+#[tokio::test]
+async fn a_reader_of_one_prefix_is_told_nothing_of_another() {
+    let node = Node::start().await;
+    make(&node, "", "jobs", json!([{"rights": ["read"], "prefix": "a/"}])).await;
+    close(&node).await;
+    let read = async |path: &str| call_as(node.address, "jobs", "GET", path, &Value::Null).await;
+    let while_free = read("/locks/hidden").await;
+    let mut stream = node.connect().await;
+    say_as(&mut stream, "jobs", "GET", "/events?prefix=a%2F", &Value::Null).await;
+    stream.read_until("id: ").await;
+    for (resource, owner) in [("a", "hidden"), ("hidden", "hidden"), ("a%2F1", "visible")] {
+        let path = format!("/locks/{resource}/acquire");
+        assert_eq!(
+            call_as(node.address, "root", "POST", &path, &json!({"clientId": owner})).await.status,
+            200
+        );
+    }
+
+    let mut told = vec![stream.read_until("visible").await];
+    for path in ["/locks?prefix=a%2F", "/locks?prefix=a%2F&after=0", "/locks/a%2F1/history"] {
+        told.push(read(path).await.text);
+    }
+    assert!(told.iter().all(|text| text.contains("visible") && !text.contains("hidden")), "{told:?}");
+    let mut while_held = read("/locks/hidden").await;
+    while_held.body["revision"] = while_free.body["revision"].clone();
+    assert_eq!((while_held.status, while_held.body), (403, while_free.body));
+}
+
+#[tokio::test]
+async fn neither_the_answer_nor_its_time_tells_whether_the_id_of_an_access_token_exists() {
+    let node = Node::start().await;
+    make(&node, "", "known-id", json!([])).await;
+    close(&node).await;
+    // The first eight letters of a name make its token's id.
+    let shown = ["known-id, wrong secret", "other-id, wrong secret"];
+    assert_eq!(token(shown[0]).id(), token("known-id").id());
+    let (mut answers, mut fastest) = (BTreeSet::new(), [Duration::MAX; 2]);
+    for turn in 0..400 {
+        let began = Instant::now();
+        let reply = call_as(node.address, shown[turn % 2], "GET", "/whoami", &Value::Null).await;
+        fastest[turn % 2] = fastest[turn % 2].min(began.elapsed());
+        answers.insert((reply.status, reply.text));
+    }
+    assert_eq!(answers.iter().map(|(status, _)| *status).collect::<Vec<_>>(), [401]);
+    assert!(fastest[0] < 2 * fastest[1] && fastest[1] < 2 * fastest[0], "{fastest:?}");
+}
+
 /// The lines of the native protocol, at the leader: the same rights.
 #[tokio::test]
 async fn every_line_needs_its_right_and_a_hello_can_take_the_place_of_another() {
