@@ -34,7 +34,7 @@ pub(crate) fn run(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
 pub(crate) fn run_without_fence(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
     let reports = Reports::empty(repo)?;
     let mut build = run::cargo_command(repo);
-    build.args(["test", "--locked", "--package", "kunci-cli", "--test", "zombie", "--no-run"]);
+    build.args(["test", "--locked", "--workspace", "--test", "zombie", "--no-run"]);
     run::shown(build)?;
     let mut command = test(repo, only);
     command.env(REPORT, &reports.folder).env(WITHOUT_FENCE, "1");
@@ -55,10 +55,9 @@ pub(crate) fn run_without_fence(repo: &Repo, only: Option<&str>) -> anyhow::Resu
     bail!("{lost} values of newer holders were destroyed by late writes: this is what the fence is for");
 }
 
-/// What CI checks: with the fence nothing gets through, and without it this very program shows the loss at every target
-/// and ends with 1.
-pub(crate) fn check(repo: &Repo) -> anyhow::Result<()> {
-    run(repo, None)?;
+/// What CI checks: without the fence this very program shows the loss at every target and ends with 1. The rounds with the
+/// fence are among the tests.
+pub(crate) fn check() -> anyhow::Result<()> {
     let program = std::env::current_exe().context("find this program")?;
     let mut command = Command::new(program);
     command.args(["zombie", "--without-fence"]).stdin(Stdio::null());
@@ -85,7 +84,8 @@ fn shows_loss(report: &str, target: &str) -> bool {
 
 fn test(repo: &Repo, only: Option<&str>) -> Command {
     let mut command = run::cargo_command(repo);
-    command.args(["test", "--locked", "--package", "kunci-cli", "--test", "zombie"]);
+    // With one package cargo would choose other features than for all tests, and build everything a second time.
+    command.args(["test", "--locked", "--workspace", "--test", "zombie"]);
     if let Some(target) = only {
         command.args(["--", &format!("{target}::")]);
     }
