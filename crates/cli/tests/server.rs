@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
@@ -115,15 +115,16 @@ fn an_empty_folder_on_loopback_forms_a_cluster_and_says_so() {
 fn an_empty_folder_beyond_loopback_forms_nothing_and_waits_to_be_told() {
     let folder = tempfile::tempdir().unwrap();
     // Clients use loopback, for the test's sake; the address for peers makes it a node that others can reach.
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let http = SocketAddr::from(([127, 0, 0, 1], port));
-    let arguments = ["--without-tls", "--listen", &http.to_string(), "--peer", "0.0.0.0:0"];
+    let arguments = ["--without-tls", "--listen", "127.0.0.1:0", "--peer", "0.0.0.0:0"];
     let mut node = Node::spawn(folder.path(), "node", &arguments);
     assert!(
         node.says("doesn't form a cluster by itself, since other machines can reach it"),
         "{}",
         node.words()
     );
+    let words = node.words();
+    let (_, rest) = words.split_once("kunci cluster init --endpoints ").unwrap();
+    let http: SocketAddr = rest.split_once(". ").unwrap().0.parse().unwrap();
 
     let get = |path: &str| {
         answer(request(http, &format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")))

@@ -1,9 +1,9 @@
 //! Clusters for tests: single nodes that wait to be told, and whole ones by `kunci dev-cluster`.
 
-use crate::node::{Node, call, free_port};
+use crate::node::{Node, call, free_port, is_free_port};
 use serde_json::{Value, json};
 use std::fs::File;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -122,9 +122,8 @@ pub(crate) fn free_base_port() -> u16 {
     let start = 12_000 + u16::try_from(std::process::id() % 170).unwrap() * 100;
     until("a block of ports is free", || {
         let base = start + NEXT.fetch_add(1, Ordering::Relaxed) % 20 * 100;
-        let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
         let block = (0..9).flat_map(|node| (0..3).map(move |offset| base + 10 * node + offset));
-        block.into_iter().all(is_free).then_some(base)
+        block.into_iter().all(is_free_port).then_some(base)
     })
 }
 

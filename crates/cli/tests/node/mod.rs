@@ -4,9 +4,10 @@
 
 use serde_json::Value;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 /// A running `kunci server`; killed when dropped.
@@ -80,9 +81,24 @@ impl Drop for Node {
     }
 }
 
-/// A port that was free a moment ago.
+/// A free port that no other test of this process gets. It is below those that the system hands out, so nobody takes it
+/// before its node listens, or while that is down; and below the blocks of whole clusters.
 pub(crate) fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
+    const FIRST: u32 = 10_000;
+    const COUNT: u32 = 2_000;
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    // Processes that were started one after the other begin far apart.
+    let start = std::process::id() % COUNT * 763;
+    (0..COUNT)
+        .map(|_| u16::try_from(FIRST + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT).unwrap())
+        .find(|port| is_free_port(*port))
+        .unwrap()
+}
+
+/// Whether nobody listens there. Not tried by listening: a child that another thread is just starting would keep that
+/// socket open until its `exec`.
+pub(crate) fn is_free_port(port: u16) -> bool {
+    TcpStream::connect(("127.0.0.1", port)).is_err()
 }
 
 /// One HTTP call on a connection of its own: status and JSON body.
