@@ -45,6 +45,9 @@ impl Drop for Proxy {
 
 impl Proxy {
     fn start(program: &str, arguments: &[&str], file: &Path) -> Self {
+        // A health check that came before the node would take it out for seconds, even if one call got through.
+        let http = std::net::SocketAddr::from(([127, 0, 0, 1], 7400));
+        until("the node is ready", || matches!(node::call(http, "GET", "/readyz", None), Ok((200, _))));
         let proxy = Command::new(program).args(arguments).arg(file).stdin(Stdio::null()).spawn().unwrap();
         let proxy = Self(proxy);
         until("the node answers through the proxy", || {

@@ -94,6 +94,15 @@ fn acquire(http: SocketAddr, body: &str) -> TcpStream {
     )
 }
 
+/// Waits for up to ten seconds until somebody is in the queue of `a`.
+fn has_waiter(http: SocketAddr) -> bool {
+    let status = "GET /locks/a HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
+    (0..200).any(|_| {
+        std::thread::sleep(Duration::from_millis(50));
+        answer(request(http, status)).contains("\"queueLength\":1")
+    })
+}
+
 #[test]
 fn an_empty_folder_on_loopback_forms_a_cluster_and_says_so() {
     let folder = tempfile::tempdir().unwrap();
@@ -216,7 +225,7 @@ fn the_native_protocol_is_served_where_the_node_says_until_it_stops() {
     holder.read_exact(&mut granted).unwrap();
     assert_eq!(&granted, b"A A ");
     let waiting = request(node.address(), "A a 30 60 req=w-1\n");
-    std::thread::sleep(Duration::from_millis(300));
+    assert!(has_waiter(node.address()), "{}", node.words());
 
     node.signal("TERM");
 
@@ -233,7 +242,7 @@ fn a_stop_ends_waiting_calls_with_a_retriable_answer() {
     let http = node.address();
     assert!(answer(acquire(http, r#"{"clientId":"holder"}"#)).starts_with("HTTP/1.1 200 "));
     let waiting = acquire(http, r#"{"clientId":"waiter","waitTimeoutMs":60000}"#);
-    std::thread::sleep(Duration::from_millis(300));
+    assert!(has_waiter(http), "{}", node.words());
 
     node.signal("TERM");
 

@@ -121,7 +121,13 @@ async fn a_connection_too_many_is_told_so_and_the_others_go_on() {
     let folder = tempfile::tempdir().unwrap();
     let (proxy, _) = start_with(&folder, "[limits]\nconnections_max = 2\n").await;
     let _idle = TcpStream::connect(proxy).await.unwrap();
-    assert!(successor(proxy).await.starts_with("HTTP/1.1 200"));
+    let mut second = BufReader::new(put(proxy, "/x", 2, 0).await);
+    let mut answer = String::new();
+    timeout(SOON, second.read_line(&mut answer)).await.unwrap().unwrap();
+    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    // Its place is free only when the proxy has closed it too.
+    second.get_mut().shutdown().await.unwrap();
+    timeout(SOON, second.read_to_string(&mut answer)).await.unwrap().unwrap();
     let held = put(proxy, "/slow", 3, 1).await;
 
     assert!(successor(proxy).await.starts_with("HTTP/1.1 503"));

@@ -51,11 +51,14 @@ fn where_the_policy_allows_no_such_lease_the_wrapper_stays_until_the_rest_fits()
     assert_eq!(ran.code, Some(0), "{ran:?}");
     assert!(ran.stderr.contains("a lease lasts 4s at most: staying until that is enough"), "{ran:?}");
 
-    let wrapper = job(&server, "http", "--at-least 10m --ttl 3s", "true").spawn().unwrap();
-    std::thread::sleep(Duration::from_millis(3_500));
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let said = || std::fs::read_to_string(log.path()).unwrap();
+    let mut command = job(&server, "http", "--at-least 10m --ttl 3s", "true");
+    let wrapper = command.stderr(log.reopen().unwrap()).spawn().unwrap();
+    until("it has the lock, and stays", || said().contains("staying until that is enough"));
     signal(wrapper.id(), "TERM");
     let ran = finish(wrapper);
-    assert!(ran.stderr.contains("asked to end; it is free when its lease ends"), "{ran:?}");
+    assert!(said().contains("asked to end; it is free when its lease ends"), "{ran:?}: {}", said());
 }
 
 #[test]
