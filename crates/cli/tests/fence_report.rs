@@ -36,6 +36,13 @@ fn a_reported_rejection_is_counted_and_logged_with_both_tokens() {
     });
     let (status, metrics) = call(node.http(), "GET", "/metrics", None).unwrap();
     assert_eq!(status, 200, "{metrics}");
+    // The log is written by a thread of its own.
+    for _ in 0..600 {
+        if node.words().contains("refused a stale token") {
+            break;
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
     let words = node.words();
     let line = words
         .lines()

@@ -196,7 +196,10 @@ mod tests {
         let mut kept = vec![0; (said - dropped) * line.len()];
         reader.read_exact(&mut kept).unwrap();
         assert!(kept.chunks(line.len()).all(|found| found == line), "whole lines");
-        assert_eq!(told.recv_timeout(SOON).unwrap(), u64::try_from(dropped).unwrap());
+        // A write that still fitted into the pipe may have told of those that were dropped until then.
+        let dropped = u64::try_from(dropped).unwrap();
+        let all = std::iter::from_fn(|| told.recv_timeout(SOON).ok()).find(|count| *count >= dropped);
+        assert_eq!(all, Some(dropped));
     }
 
     #[test]

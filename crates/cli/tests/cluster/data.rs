@@ -62,7 +62,9 @@ fn no_other_account_can_read_the_data_of_a_node() {
     std::fs::set_permissions(&data, std::fs::Permissions::from_mode(0o755)).unwrap();
     let again = start(&data, &[]);
     assert_eq!(mode(&data), 0o700);
-    assert!(again.words().contains("was open to other accounts of this machine"), "{}", again.words());
+    until("it says so", || {
+        again.words().contains("was open to other accounts of this machine").then_some(())
+    });
 }
 
 /// A volume that isn't mounted looks like the empty folder of a new node: the node warns, and refuses to start if the
@@ -73,8 +75,8 @@ fn an_empty_folder_where_data_is_expected_is_refused() {
     let data = folder.path().join("data");
     let first = start(&data, &[]);
     acquire(first.http(), "a", "w");
-    let words = first.words();
-    assert!(words.contains("WARN") && words.contains("its fencing tokens begin at 1"), "{words}");
+    until("it says so", || first.words().contains("its fencing tokens begin at 1").then_some(()));
+    assert!(first.words().contains("WARN"), "{}", first.words());
     first.kill();
 
     let expecting = start(&data, &["--expect-data"]);
