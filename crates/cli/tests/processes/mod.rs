@@ -23,17 +23,14 @@ pub(crate) fn run(command: &mut Command) -> Ran {
 
 /// Waits for the end. A run that doesn't end is killed, and fails the test.
 pub(crate) fn finish(child: Child) -> Ran {
-    let (began_at, id) = (Instant::now(), child.id());
+    let id = child.id();
+    let (tell, ended) = std::sync::mpsc::channel();
     // The output is read during the run, since it may be more than a pipe holds.
-    let ending = std::thread::spawn(move || child.wait_with_output().unwrap());
-    while !ending.is_finished() {
-        if began_at.elapsed() > PATIENCE {
-            signal(id, "KILL");
-            panic!("no end after {PATIENCE:?}: {:?}", ending.join());
-        }
-        std::thread::sleep(Duration::from_millis(1));
-    }
-    let Output { status, stdout, stderr } = ending.join().unwrap();
+    std::thread::spawn(move || drop(tell.send(child.wait_with_output().unwrap())));
+    let Ok(Output { status, stdout, stderr }) = ended.recv_timeout(PATIENCE) else {
+        signal(id, "KILL");
+        panic!("no end after {PATIENCE:?}: {:?}", ended.recv());
+    };
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
     Ran { code: status.code(), stdout: text(stdout), stderr: text(stderr) }
 }
