@@ -26,7 +26,10 @@ async fn answer(node: &Node, pieces: &[&[u8]]) -> Vec<u8> {
         stream.write_all(piece).await.unwrap();
         sleep(Duration::from_millis(20)).await;
     }
-    stream.shutdown().await.unwrap();
+    // Over HTTP a client that closes its side before the answer has gone; there the request asks for the end.
+    if !pieces.concat().starts_with(b"GET ") {
+        stream.shutdown().await.unwrap();
+    }
     let mut answer = Vec::new();
     timeout(SOON, stream.read_to_end(&mut answer)).await.unwrap().unwrap();
     answer
