@@ -87,12 +87,14 @@ async fn flood(address: SocketAddr) -> Seen {
     assert_eq!(holder.keys().collect::<Vec<_>>(), ["A"], "{holder:?}");
     let mut asks = String::new();
     (0..REQUESTS).for_each(|number| writeln!(asks, "A flood/one 60 try #{number}").unwrap());
+    // Before the flood: these calls prove no caller either, so they would share its queue and its refusals.
+    let quiet = make_caller(address, "quiet", "{}").await;
     let mut flood = JoinSet::new();
     for _ in 0..CONNECTIONS {
         let asks = asks.clone();
         flood.spawn(async move { ask_natively(address, &asks).await });
     }
-    let (ended, quiet) = (CancellationToken::new(), make_caller(address, "quiet", "{}").await);
+    let ended = CancellationToken::new();
     let quiet = tokio::spawn(ask_quietly(address, quiet, ended.clone()));
     let mut over_http = JoinSet::new();
     over_http.spawn(refused_over_http(address));
