@@ -85,7 +85,8 @@ pub(crate) fn kunci(endpoints: Option<&str>, words: &str) -> Command {
 /// A script of two processes that write their ids to a file, and that TERM doesn't end.
 pub(crate) fn deaf_pair(file: &Path) -> String {
     let deaf = format!("trap '' TERM; echo $$ >> {}; while :; do sleep 0.02; done", file.display());
-    format!("sh -c \"{deaf}\" & {deaf}")
+    // Without the backslashes the outer shell would put in its own process id for both.
+    format!("sh -c \"{}\" & {deaf}", deaf.replace('$', r"\$"))
 }
 
 /// A running `kunci exec` whose command has two processes.
