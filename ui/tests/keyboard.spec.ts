@@ -58,7 +58,7 @@ test("colours can be chosen, and the choice is kept", async ({ page, cluster }) 
   await page.goto(`${cluster.url(0)}/`);
   const ground = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
   expect(await ground()).toBe("rgb(255, 255, 255)");
-  await page.getByRole("button", { name: "Theme: auto" }).click();
+  await page.getByRole("button", { name: "Theme: system" }).click();
   await page.getByRole("button", { name: "Theme: light" }).click();
   expect(await ground()).toBe("rgb(20, 24, 29)");
   await page.reload();

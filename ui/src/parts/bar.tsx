@@ -11,7 +11,6 @@ const THEMES: Theme[] = ["system", "light", "dark"];
 
 export function TopBar() {
   const view = route.value.view === "lock" ? "locks" : route.value.view;
-  const colours = theme.value === "system" ? "auto" : theme.value;
   const next = THEMES[(THEMES.indexOf(theme.value) + 1) % THEMES.length] ?? "system";
   return (
     <header class="top">
@@ -30,9 +29,8 @@ export function TopBar() {
       <span class="gap" />
       <Here />
       <Who />
-      <button type="button" class="quiet" aria-label={`Theme: ${colours}`} onClick={() => choose(next)} title={`colours: ${theme.value}; click for ${next}`}>
-        <span class="wide">Theme: </span>
-        {colours}
+      <button type="button" class="quiet" aria-label={`Theme: ${theme.value}`} onClick={() => choose(next)} title={`colours: ${theme.value}; click for ${next}`}>
+        Theme<span class="wide">: {theme.value}</span>
       </button>
       <button type="button" class="quiet" onClick={() => (helpIsOpen.value = true)} aria-label="Keys">
         ?
