@@ -62,7 +62,10 @@ impl LockTable {
 /// Whether nobody may be able to change access after it.
 fn can_lock_out(change: &AccessChange) -> bool {
     match change {
-        AccessChange::PutToken { .. } => false,
+        // The last access token without an end may be put again with one.
+        AccessChange::PutToken { record, .. } => {
+            record.kind == AccessTokenKind::Issued && record.ends_at.is_some()
+        }
         AccessChange::SetMode(_)
         | AccessChange::PutCaller { .. }
         | AccessChange::RemoveCaller { .. }
