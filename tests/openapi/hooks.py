@@ -24,3 +24,6 @@ def before_call(context, case, kwargs):
         wait = case.body.get("waitTimeoutMs")
         if type(wait) is int and WAIT_MS_MAX < wait <= NUMBER_MAX:
             case.body["waitTimeoutMs"] = WAIT_MS_MAX
+        # From then on the node would refuse all other calls. crates/server/tests/access.rs tries each in that mode.
+        if case.body.get("mode") == "required":
+            case.body["mode"] = "trial"

@@ -3,10 +3,13 @@
 //! Owns: one row for each name, which has the same form wherever it stands. Never: a limit of the policy.
 
 use kunci_api::AuditRecord;
+use kunci_types::AccessRight;
 use serde_json::{Value, json};
 
 /// Text without control characters, and without white space at its ends.
 const NAME: &str = r"^[^\x00-\x20\x7f-\xa0]([^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7f-\xa0])?$";
+/// A name in a certificate, with its kind.
+const IDENTITY: &str = r"^(dns|uri|email):[^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7f-\xa0]$";
 /// `host:port`.
 const ADDRESS: &str = r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$";
 /// Milliseconds since 1970, or RFC 3339.
@@ -70,6 +73,23 @@ pub(super) fn complete(document: &mut Value) {
         "Kunci-Leader": header(false, "The leader's address for clients as `host:port`, when a leader is known.", "^.+:[0-9]+$"),
         "Retry-After": header(false, "When to ask again, in s: with 429 and 503.", "^[0-9]+$"),
     });
+    complete_access(document);
+}
+
+/// Adds how a client proves who it is, and the form of a rule.
+fn complete_access(document: &mut Value) {
+    document["components"]["securitySchemes"] = json!({
+        "accessToken": {
+            "type": "http",
+            "scheme": "bearer",
+            "description": "An access token. An open cluster needs none, and neither does a client whose certificate proves a caller.",
+        },
+    });
+    document["security"] = json!([{ "accessToken": [] }, {}]);
+    document["components"]["schemas"]["RuleBody"]["oneOf"] = json!([
+        { "required": ["prefix"], "properties": { "resource": false } },
+        { "required": ["resource"], "properties": { "prefix": false } },
+    ]);
 }
 
 fn members(of: Option<&mut Value>) -> impl Iterator<Item = (&String, &mut Value)> {
@@ -103,18 +123,28 @@ fn headers(status: &str) -> Value {
 
 fn shape(name: &str, schema: &mut Value) {
     let is_text = schema["type"] == "string";
+    let has_texts = schema["items"]["type"] == "string";
+    let rights: Vec<&str> = AccessRight::ALL.iter().map(|right| right.as_str()).collect();
     let more = match name {
         "resource" if is_text => json!({ "minLength": 1, "maxLength": 256, "pattern": NAME }),
-        "clientId" | "requestId" | "owner" | "holder" if is_text => {
+        "clientId" | "requestId" | "owner" | "holder" | "caller" | "role" if is_text => {
             json!({ "minLength": 1, "maxLength": 128, "pattern": NAME })
         }
-        "reason" if is_text => json!({ "minLength": 1, "maxLength": 256, "pattern": NAME }),
+        "reason" | "note" if is_text => json!({ "minLength": 1, "maxLength": 256, "pattern": NAME }),
         "leaseId" if is_text => json!({ "pattern": "^[A-Za-z0-9_-]{21}[AQgw]$" }),
+        "id" | "tokenId" if is_text => json!({ "pattern": "^[0-9a-f]{16}$" }),
+        "sha256" => json!({ "pattern": "^[0-9a-f]{64}$" }),
+        "right" => json!({ "enum": rights }),
+        "rights" => json!({ "items": { "type": "string", "enum": rights } }),
+        "roles" if has_texts => {
+            json!({ "items": { "type": "string", "minLength": 1, "maxLength": 128, "pattern": NAME } })
+        }
+        "identities" => json!({ "items": { "type": "string", "maxLength": 512, "pattern": IDENTITY } }),
         "peer" if is_text => json!({ "pattern": ADDRESS }),
         "from" | "to" if is_text => json!({ "pattern": TIME }),
         "before" if is_text => json!({ "pattern": r"^[0-9]+\.[0-9]+$" }),
         "fencingToken" | "token" | "current" => json!({ "minimum": 1, "maximum": NUMBER_MAX }),
-        "nodeId" | "to" => json!({ "minimum": 1 }),
+        "nodeId" | "to" | "lifetimeMs" => json!({ "minimum": 1 }),
         "revision" | "policyRevision" | "replaces" | "after" | "Last-Event-ID" if !is_text => {
             json!({ "maximum": NUMBER_MAX })
         }
