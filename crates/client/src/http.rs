@@ -32,6 +32,8 @@ use stream::{Dialer, OwnTasks};
 
 /// How long an answer may take without a wait in the queue, and how long any body may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// How long a late answer is waited for, as on a native connection.
+const LATE_ANSWER_WITHIN: Duration = Duration::from_secs(60);
 /// A server that is silent for this long is asked whether it is alive, and then again at growing intervals.
 const ASK_AFTER: Duration = Duration::from_secs(1);
 const ASK_EVERY_MAX: Duration = Duration::from_secs(10);
@@ -59,12 +61,14 @@ pub(crate) struct HttpCall {
     path: String,
     body: Option<Bytes>,
     answer_within: Duration,
+    /// Whether the call stays open while the server is silent.
+    outlasts_silence: bool,
 }
 
 impl HttpCall {
     /// A read.
     pub(crate) fn get(path: impl Into<String>) -> Self {
-        Self { method: Method::GET, path: path.into(), body: None, answer_within: ANSWER_WITHIN }
+        Self { method: Method::GET, path: path.into(), body: None, answer_within: ANSWER_WITHIN, outlasts_silence: false }
     }
 
     /// A change that is answered as soon as it is committed.
@@ -88,6 +92,12 @@ impl HttpCall {
     #[must_use]
     pub(crate) fn within(self, answer_within: Duration) -> Self {
         Self { answer_within, ..self }
+    }
+
+    /// The same call, kept open for a late answer. Its caller needs a limit of its own to turn to another server.
+    #[must_use]
+    pub(crate) fn heard_late(self) -> Self {
+        Self { answer_within: LATE_ANSWER_WITHIN, outlasts_silence: true, ..self }
     }
 
     /// Whether it changes nothing.
@@ -173,8 +183,8 @@ impl HttpServer {
         }
     }
 
-    /// Sends a call and waits for the head of its answer, for the call's time limit and only while the server is alive.
-    /// Every kind of call uses this, so none waits for ever.
+    /// Sends a call and waits for the head of its answer, for the call's time limit and only while the server is alive,
+    /// unless a late answer counts. Every kind of call uses this, so none waits for ever.
     async fn send(
         &self,
         call: &HttpCall,
@@ -185,7 +195,7 @@ impl HttpServer {
             answered = timeout(call.answer_within, self.exchange(call, last_event_id)) => {
                 answered.unwrap_or_else(|_| Err(self.no_answer(&format!("none within {:?}", call.answer_within))))
             }
-            silent = self.falls_silent(ASK_AFTER) => Err(silent),
+            silent = self.falls_silent(ASK_AFTER), if !call.outlasts_silence => Err(silent),
         }
     }
 

@@ -116,7 +116,7 @@ impl Request {
         match self {
             Self::Acquire(acquire) => acquire.call(longest_wait_ms),
             Self::Renew(renewed) => {
-                HttpCall::post(post(&renewed.resource, "renew"), &RenewRequest::from(renewed))
+                HttpCall::post(post(&renewed.resource, "renew"), &RenewRequest::from(renewed)).heard_late()
             }
             Self::Release { resource, proof } => {
                 HttpCall::post(post(resource, "release"), &ReleaseRequest::from(proof))

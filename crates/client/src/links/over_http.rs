@@ -39,12 +39,17 @@ impl HttpLinkKeeper {
                 },
                 // Another caller may have waited in vain.
                 Ok(()) = changes.changed() => {}
-                () = sleep(RETRY_EVERY), if self.standing.is_down() => if self.server.lives().await {
+                is_alive = self.lives_after_a_pause(), if self.standing.is_down() => if is_alive {
                     self.standing.heard_now();
                     self.standing.set(Health::Up);
                 },
             }
         }
+    }
+
+    async fn lives_after_a_pause(&self) -> bool {
+        sleep(RETRY_EVERY).await;
+        self.server.lives().await
     }
 
     async fn carry(&self, order: LinkRequest) {
@@ -73,5 +78,58 @@ impl HttpLinkKeeper {
             }
         };
         LinkRequest::answer(reply, told);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::link::Link;
+    use super::*;
+    use crate::access_secret::AccessSecret;
+    use crate::connector::{BoxedStream, Connector, NodeConnector};
+    use crate::decision::Decision;
+    use crate::request::Request;
+    use futures::future::BoxFuture;
+    use kunci_api::{Proof, Renewed, parse_lease_id};
+    use kunci_types::ResourceName;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio_util::sync::CancellationToken;
+
+    const ANSWERS_AFTER: Duration = Duration::from_secs(7);
+
+    /// Answers every call late, as a renewal.
+    #[derive(Debug)]
+    struct SlowServer;
+
+    impl Connector for SlowServer {
+        fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, std::io::Result<BoxedStream>> {
+            let (near, mut far) = tokio::io::duplex(4_096);
+            kunci_process::spawn(async move {
+                sleep(ANSWERS_AFTER).await;
+                let body = r#"{"renewed":true,"remainingMs":60000}"#;
+                let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+                far.write_all(answer.as_bytes()).await?;
+                far.read_to_end(&mut Vec::new()).await
+            });
+            Box::pin(async move { Ok(Box::new(near) as BoxedStream) })
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_server_is_left_and_its_late_renewal_counts_at_once() {
+        let connector = NodeConnector::new(Arc::new(SlowServer), None, AccessSecret::default());
+        let server = HttpServer::new("http://a:1", connector);
+        let link = Link::over_http(0, server, Arc::default(), CancellationToken::new());
+        let proof = Proof::LeaseId(parse_lease_id("AAAAAAAAAAAAAAAAAAAAAA").unwrap());
+        let renewed = Renewed { resource: ResourceName::parse("r").unwrap(), proof, ttl: None };
+        let sent_at = kunci_process::now();
+
+        let told = link.call(Request::Renew(renewed), Some(Duration::from_secs(2))).await;
+        let Told::NotYet { late, .. } = told else { panic!("{told:?}") };
+        assert_eq!(link.health(), Health::Down);
+
+        let answer = late.answer().await;
+        assert!(matches!(answer, Some(Answered::Decided(Decision::Renewed(_)))), "{answer:?}");
+        assert!(kunci_process::now() < sent_at + ANSWERS_AFTER + Duration::from_secs(1));
     }
 }
