@@ -134,6 +134,12 @@ impl Failure {
         Self { exit: Exit::Done, text: String::new(), code: None, body: None }
     }
 
+    /// This failure to print, for an answer that can't be asked for again. Then a closed pipe is no success either.
+    pub(crate) fn with_loss(&self, loss: &str) -> Self {
+        let why = if self.text.is_empty() { "standard output is closed" } else { &self.text };
+        Self::new(Exit::Unwritten, format!("{why}; {loss}"))
+    }
+
     /// Leaves the body out: standard output has the whole answer already.
     pub(crate) fn without_body(self) -> Self {
         Self { body: None, ..self }

@@ -2,10 +2,10 @@
 //!
 //! Owns: their rights, and that nobody reads half of one. Never: what stands in them.
 
-use std::fs::Permissions;
+use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Rights of a file that only its owner may read.
 pub(crate) const SECRET: u32 = 0o600;
@@ -14,11 +14,34 @@ pub(crate) const PUBLIC: u32 = 0o644;
 
 /// Writes a file in one step, so that no reader sees half of it.
 pub(crate) fn write(file: &Path, text: &str, rights: u32) -> io::Result<()> {
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let mut written =
-        tempfile::Builder::new().permissions(Permissions::from_mode(rights)).tempfile_in(folder)?;
-    written.write_all(text.as_bytes())?;
-    written.as_file().sync_all()?;
-    written.persist(file)?;
-    Ok(())
+    let draft = write_beside(file, text, rights)?;
+    put_in_place(&draft, file).inspect_err(|_| discard(&draft))
+}
+
+/// Writes a draft of a file into the same folder, and returns its name.
+pub(crate) fn write_beside(file: &Path, text: &str, rights: u32) -> io::Result<PathBuf> {
+    let mut prefix = file.file_name().unwrap_or_default().to_owned();
+    prefix.push(".new-");
+    let rights = Permissions::from_mode(rights);
+    let mut draft = tempfile::Builder::new().prefix(&prefix).permissions(rights).tempfile_in(folder_of(file))?;
+    draft.write_all(text.as_bytes())?;
+    draft.as_file().sync_all()?;
+    Ok(draft.into_temp_path().keep()?)
+}
+
+/// Replaces a file by its draft, so that a loss of power doesn't bring the old one back.
+pub(crate) fn put_in_place(draft: &Path, file: &Path) -> io::Result<()> {
+    let folder = File::open(folder_of(file))?;
+    std::fs::rename(draft, file)?;
+    folder.sync_all()
+}
+
+/// Removes a draft.
+pub(crate) fn discard(draft: &Path) {
+    // One that stays does no harm, and the user is told of the failure that came before.
+    let _ = std::fs::remove_file(draft);
+}
+
+fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -87,7 +87,6 @@ fn human_form(resource: &ResourceName, grant: &GrantBody) -> String {
 /// Releases a lease whose id couldn't be printed: nobody could release it, and it would block the resource until its
 /// end.
 async fn give_back(calls: &Calls, resource: ResourceName, grant: &GrantBody, unwritten: Failure) -> Failure {
-    let why = if unwritten.text.is_empty() { "standard output is closed" } else { &unwritten.text };
     let released = match parse_lease_id(&grant.lease_id) {
         Ok(lease_id) => {
             calls.release(resource, Proof::LeaseId(lease_id)).await.map_err(|error| error.to_string())
@@ -98,5 +97,5 @@ async fn give_back(calls: &Calls, resource: ResourceName, grant: &GrantBody, unw
         Ok(_) => "so the lock was given back".to_owned(),
         Err(error) => format!("and the lock couldn't be given back ({error}): it ends by itself"),
     };
-    Failure::new(Exit::Unwritten, format!("{why}; nobody has read the lease id, {then}"))
+    unwritten.with_loss(&format!("nobody has read the lease id, {then}"))
 }

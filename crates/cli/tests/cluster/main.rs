@@ -4,6 +4,7 @@
 //! tests/faults.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
+mod access_tokens;
 mod alerts;
 mod data;
 mod dev;

@@ -12,6 +12,7 @@ mod exec_terminal;
 mod fake;
 #[path = "../processes/mod.rs"]
 mod processes;
+mod secrets;
 mod silent;
 mod support;
 mod verbs;

@@ -167,7 +167,8 @@ pub(super) struct NewTokenArgs {
     /// How many days it is good for. Without it, until it is removed.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=36_500), value_name = "N")]
     pub(super) days: Option<u32>,
-    /// Write it to this file, which only its owner can read, in place of printing it.
+    /// Write it to this file, which only its owner can read, in place of printing it. The file is replaced only once
+    /// the new token is in force.
     #[arg(long, value_name = "FILE")]
     pub(super) file: Option<PathBuf>,
     /// For people.

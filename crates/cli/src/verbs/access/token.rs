@@ -7,7 +7,8 @@ use crate::exit::{Exit, Failure};
 use crate::files::{self, SECRET};
 use crate::output::{Form, Output};
 use kunci_api::{AccessToken, AccessTokenRequest};
-use kunci_client::unstable::{Randomness as _, SystemRandomness};
+use kunci_client::Certainty;
+use kunci_client::unstable::{Calls, Randomness as _, SystemRandomness};
 use serde::Serialize;
 use std::path::Path;
 
@@ -32,27 +33,62 @@ pub(super) async fn new(args: &NewTokenArgs, output: &Output) -> Result<(), Fail
         note: args.note.clone(),
     };
     let calls = args.ask.reads()?;
-    // Written first: a token that is in force and that nobody has would be of no use.
-    if let Some(file) = &args.file {
-        write_token(file, &token)?;
+    let id = token.id().to_string();
+    match &args.file {
+        Some(file) => put_with_file(&calls, &token, &request, file).await?,
+        None => drop(calls.put_access_token(&id, &request).await?),
     }
-    calls.put_access_token(&token.id().to_string(), &request).await?;
     let shown = args.file.is_none().then(|| token.reveal());
-    match output.form() {
+    let printed = match output.form() {
         Form::Json => {
-            let drawn = Drawn { id: token.id().to_string(), caller: &args.caller, access_token: shown };
-            output.answer(&drawn, |_| String::new())?;
+            let drawn = Drawn { id: id.clone(), caller: &args.caller, access_token: shown };
+            output.answer(&drawn, |_| String::new())
         }
         // Alone on standard output, so that a script can take it from there.
-        Form::Human => shown.map_or(Ok(()), |text| output.line(text))?,
+        Form::Human => shown.map_or(Ok(()), |text| output.line(text)),
+    };
+    if let (Err(unwritten), Some(_)) = (&printed, shown) {
+        return Err(take_back(&calls, &id, unwritten).await);
     }
-    output.say(&format!(
-        "access token {} of {} is in force{}",
-        token.id(),
-        args.caller,
-        if args.file.is_some() { "" } else { "; it isn't shown again" }
-    ));
-    Ok(())
+    let once = if shown.is_some() { "; it isn't shown again" } else { "" };
+    output.say(&format!("access token {id} of {} is in force{once}", args.caller));
+    printed
+}
+
+/// Puts a token in force, and only then in the place of the one in `file`, which a program may be using.
+async fn put_with_file(
+    calls: &Calls,
+    token: &AccessToken,
+    request: &AccessTokenRequest,
+    file: &Path,
+) -> Result<(), Failure> {
+    // Written first: a token that is in force and that nobody has would be of no use.
+    let draft = files::write_beside(file, &format!("{}\n", token.reveal()), SECRET)
+        .map_err(|error| Failure::new(Exit::Refused, format!("write {}: {error}", file.display())))?;
+    let (id, old, new) = (token.id().to_string(), file.display(), draft.display());
+    match calls.put_access_token(&id, request).await {
+        Ok(_) => files::put_in_place(&draft, file).map_err(|error| {
+            let text = format!("move {new} to {old}: {error}; its access token {id} is in force");
+            Failure::new(Exit::Unwritten, text)
+        }),
+        Err(error) if error.certainty() == Certainty::Unknown => {
+            let fix = format!("if `kunci access token ls` lists {id}, move {new} to {old}, else remove it");
+            Err(Failure::new(Exit::Unknown, format!("{error}; {fix}")))
+        }
+        Err(error) => {
+            files::discard(&draft);
+            Err(error.into())
+        }
+    }
+}
+
+/// Removes a token that couldn't be printed.
+async fn take_back(calls: &Calls, id: &str, unwritten: &Failure) -> Failure {
+    let then = match calls.remove_access_token(id).await {
+        Ok(_) => "so it was removed".to_owned(),
+        Err(error) => format!("and it couldn't be removed ({error}): run `kunci access token remove {id}`"),
+    };
+    unwritten.with_loss(&format!("nobody has read access token {id}, {then}"))
 }
 
 /// Draws an access token.

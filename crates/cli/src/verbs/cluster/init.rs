@@ -45,10 +45,14 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
             return Err(error.into());
         }
     };
-    output.answer(&Formed { body: &body, admin_token: shown }, |formed| {
+    let printed = output.answer(&Formed { body: &body, admin_token: shown }, |formed| {
         let id = &formed.body.cluster_id;
         let token = shown.map(|token| format!("\naccess token of admin: {token}")).unwrap_or_default();
         format!("formed cluster {id}, with this node as its only member{token}")
+    });
+    printed.map_err(|unwritten| match shown {
+        Some(token) => unwritten.with_loss(&format!("the cluster is formed, and its first access token is {token}")),
+        None => unwritten,
     })?;
     if shown.is_some() {
         output.say("the access token isn't shown again; `kunci login` keeps it for your account");
@@ -63,10 +67,11 @@ fn admin_token(args: &InitArgs) -> Result<AccessToken, Failure> {
     match std::fs::read_to_string(file) {
         Ok(text) => AccessToken::parse(text.trim())
             .map_err(|error| Failure::usage(format!("--admin-token-file {}: {error}", file.display()))),
-        Err(_) => {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             let token = draw()?;
             write_token(file, &token)?;
             Ok(token)
         }
+        Err(error) => Err(Failure::usage(format!("read --admin-token-file {}: {error}", file.display()))),
     }
 }

@@ -1,0 +1,63 @@
+//! Access tokens on the command line, when something goes wrong.
+
+use crate::support::{Single, done, refused, words};
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::Command;
+
+/// Forms a cluster of this node; the options by which its administrator asks it.
+fn form(node: &Single, token_file: &Path) -> String {
+    let (url, file) = (node.url(), token_file.display());
+    done(&format!("cluster init --endpoints {url} --admin-token-file {file}"));
+    format!("--endpoints {url} --access-token-file {file}")
+}
+
+fn command(line: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_kunci"));
+    command.args(line.split(' '));
+    command
+}
+
+/// The messages of a run whose standard output is full.
+fn unprinted(line: &str) -> String {
+    let output = command(line).stdout(File::create("/dev/full").unwrap()).output().unwrap();
+    assert_eq!(output.status.code(), Some(74), "{}", words(&output));
+    words(&output)
+}
+
+#[test]
+fn a_refused_access_token_leaves_the_old_one_in_its_file() {
+    let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (node, file) = (Single::start(data.path(), "a", &[]), folder.path().join("token"));
+    let admin = form(&node, &file);
+    let old = fs::read(&file).unwrap();
+    let new = format!("access token new admin --file {}", file.display());
+
+    refused(1, &format!("{new} --endpoints {}", node.url()));
+    assert_eq!(fs::read(&file).unwrap(), old);
+    done(&format!("{new} {admin}"));
+    assert_ne!(fs::read(&file).unwrap(), old);
+    assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn an_unprinted_access_token_is_told_if_it_is_the_first_and_else_removed() {
+    let folder = tempfile::tempdir().unwrap();
+    let (node, file) = (Single::start(folder.path(), "a", &[]), folder.path().join("token"));
+    let said = unprinted(&format!("cluster init --endpoints {}", node.url()));
+    fs::write(&file, said.split_once("its first access token is ").unwrap().1).unwrap();
+    let admin = format!("--endpoints {} --access-token-file {}", node.url(), file.display());
+
+    let said = unprinted(&format!("access token new admin {admin}"));
+    let named = said.split_once("nobody has read access token ").unwrap().1;
+    let id = named.split_once(", so it was removed").unwrap().0;
+    assert!(!done(&format!("access token ls {admin}")).contains(id));
+}
+
+#[test]
+fn an_admin_token_file_that_cannot_be_read_is_not_written_over() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, [0xff]).unwrap();
+    refused(2, &format!("cluster init --endpoints 127.0.0.1:1 --admin-token-file {}", file.path().display()));
+    assert_eq!(fs::read(&file).unwrap(), [0xff]);
+}
