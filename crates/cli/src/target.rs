@@ -6,6 +6,7 @@ use crate::args::SecurityArgs;
 use crate::exit::Failure;
 use kunci_client::unstable::Calls;
 use kunci_client::{Client, ClientBuilder, ENDPOINTS_DEFAULT, Endpoints};
+use std::path::Path;
 use std::time::Duration;
 
 /// The variable that names the cluster where no option does.
@@ -59,7 +60,16 @@ impl Target {
         };
         let endpoints = Endpoints::new(addresses.split(',').filter(|text| !text.is_empty()).map(address));
         let endpoints = endpoints.map_err(|error| Failure::usage(error.to_string()))?;
-        Ok(Self { endpoints, ..self.clone() })
+        let security = match (self.endpoints.scheme(), endpoints.scheme()) {
+            (Some("https"), Some("http")) => self.security.without_login(),
+            _ => self.security.clone(),
+        };
+        Ok(Self { endpoints, named_by: self.named_by, security })
+    }
+
+    /// The file with the authority of its nodes.
+    pub(crate) fn ca(&self) -> Option<&Path> {
+        self.security.ca()
     }
 
     /// Begins a client of it.

@@ -3,11 +3,11 @@
 //! Owns: the order option, environment. Never: opens a file.
 
 use crate::exit::Failure;
-use crate::login_file;
+use crate::login_file::Logins;
 use clap::Args;
 use kunci_api::native::Secret;
 use kunci_client::{Client, ClientBuilder, Endpoints};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The variables that name the files where no option does.
 const CA: &str = "KUNCI_CA_FILE";
@@ -40,25 +40,42 @@ pub(crate) struct SecurityArgs {
     /// From the environment only: every account of a machine sees arguments.
     #[arg(skip)]
     access_token: Option<Secret>,
+    /// The file that `kunci login` kept, if no other access token was named.
+    #[arg(skip)]
+    login: Option<PathBuf>,
 }
 
 impl SecurityArgs {
-    /// These options; the environment fills in the ones that weren't given, and `kunci login` the access token.
+    /// These options; the environment fills in the ones that weren't given, and then `kunci login`.
     pub(crate) fn or_environment(&self, endpoints: &Endpoints) -> Self {
         // An empty variable counts as unset.
         let named = |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let Self { ca, cert, key, access_token_file, .. } = self.clone();
-        let mut access_token_file = access_token_file.or_else(|| named(TOKEN_FILE));
+        let access_token_file = access_token_file.or_else(|| named(TOKEN_FILE));
         let access_token =
             std::env::var(TOKEN).ok().filter(|token| !token.is_empty() && access_token_file.is_none());
-        if access_token.is_none() {
-            access_token_file = access_token_file.or_else(|| login_file::find(endpoints));
-        }
+        let ca = ca.or_else(|| named(CA)).or_else(|| Logins::own()?.authority(endpoints));
+        let logins = Logins::own().filter(|_| access_token.is_none() && access_token_file.is_none());
+        let login = logins.and_then(|logins| logins.token(endpoints, ca.as_deref()));
         // A certificate and its key belong together.
         let (cert, key) =
             if cert.is_some() || key.is_some() { (cert, key) } else { (named(CERT), named(KEY)) };
         let access_token = access_token.map(Secret::new);
-        Self { ca: ca.or_else(|| named(CA)), cert, key, access_token_file, access_token }
+        Self { ca, cert, key, access_token_file, access_token, login }
+    }
+
+    /// The same without the access token of `kunci login`.
+    pub(crate) fn without_login(&self) -> Self {
+        Self { login: None, ..self.clone() }
+    }
+
+    fn token_file(&self) -> Option<&Path> {
+        self.access_token_file.as_deref().or(self.login.as_deref())
+    }
+
+    /// The file with the authority of the nodes.
+    pub(crate) fn ca(&self) -> Option<&Path> {
+        self.ca.as_deref()
     }
 
     /// Begins a client that uses these files.
@@ -67,7 +84,7 @@ impl SecurityArgs {
         if let Some(ca) = &self.ca {
             builder = builder.ca(ca);
         }
-        if let Some(file) = &self.access_token_file {
+        if let Some(file) = self.token_file() {
             builder = builder.access_token_file(file);
         } else if let Some(token) = &self.access_token {
             builder = builder.access_token(token.reveal());
@@ -87,7 +104,7 @@ impl SecurityArgs {
 
     /// The file with the access token, as the variable that names it.
     pub(crate) fn token_variable(&self) -> Option<(&'static str, String)> {
-        Some((TOKEN_FILE, self.access_token_file.as_ref()?.to_str()?.to_owned()))
+        Some((TOKEN_FILE, self.token_file()?.to_str()?.to_owned()))
     }
 
     /// The variables by which another `kunci` finds the same certificates.

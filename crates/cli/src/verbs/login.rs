@@ -4,7 +4,7 @@
 
 use crate::args::{AskArgs, EndpointsArgs};
 use crate::exit::{CODES, Exit, Failure};
-use crate::login_file;
+use crate::login_file::Logins;
 use crate::output::Output;
 use clap::Args;
 use kunci_api::WhoAmIBody;
@@ -18,7 +18,8 @@ use std::io::{IsTerminal as _, Read as _};
   kunci login --endpoints db1:7400 <token.txt       reads it from a file
 
 The token is kept in ~/.config/kunci/access-tokens, where only your account can read it, for commands that name the same
-address. Programs name a file outright, with --access-token-file or KUNCI_ACCESS_TOKEN_FILE.")]
+addresses, or some of them. A login over TLS keeps the authority of --ca too, and its token is never sent in plain text.
+Programs name a file outright, with --access-token-file or KUNCI_ACCESS_TOKEN_FILE.")]
 pub(crate) struct LoginArgs {
     #[command(flatten)]
     cluster: EndpointsArgs,
@@ -46,7 +47,8 @@ pub(crate) async fn login(args: &LoginArgs, output: &Output) -> Result<Exit, Fai
     let token = token.trim();
     let client = target.builder()?.access_token(token).build(target.endpoints.addresses())?;
     let me = Calls::of(&client).who_am_i().await?;
-    login_file::keep(&target.endpoints, token)
+    Logins::own().ok_or_else(|| std::io::Error::other("neither HOME nor XDG_CONFIG_HOME is set"))
+        .and_then(|logins| logins.keep(&target.endpoints, target.ca(), token))
         .map_err(|error| Failure::new(Exit::Refused, format!("keep the access token: {error}")))?;
     output.line(&format!("logged in at {} as {}", target.addresses(), name(&me)))?;
     Ok(Exit::Done)
@@ -65,7 +67,7 @@ fn read_token() -> std::io::Result<String> {
 /// Forgets the access token of a cluster. It stays good: `kunci access token remove` ends it.
 pub(crate) fn logout(args: &LogoutArgs, output: &Output) -> Result<Exit, Failure> {
     let target = args.cluster.target()?;
-    let was_there = login_file::forget(&target.endpoints)
+    let was_there = Logins::own().map_or(Ok(false), |logins| logins.forget(&target.endpoints))
         .map_err(|error| Failure::new(Exit::Refused, format!("remove the access token: {error}")))?;
     output.line(&match was_there {
         true => format!("logged out at {}", target.addresses()),
