@@ -4,7 +4,7 @@
 //! its hash on the way in, and nothing on the way out.
 
 use crate::access_token::AccessToken;
-use crate::body::objects;
+use crate::body::{object, objects};
 use crate::invalid::Invalid;
 use crate::number::{if_there, whole_if_there};
 use kunci_types::{
@@ -163,7 +163,7 @@ pub struct CallerRequest {
     #[serde(default)]
     pub identities: Vec<String>,
     /// Its own limits.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "object")]
     pub limits: LimitsBody,
     /// For people: up to 256 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]

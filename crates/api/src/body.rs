@@ -38,6 +38,11 @@ pub(crate) fn object<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) ->
     Object::deserialize(from).map(|Object(value)| value)
 }
 
+/// Reads a field whose value is an object, and that may be left out.
+pub(crate) fn object_if_there<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {
+    object(from).map(Some)
+}
+
 /// Reads a field whose value is a list of objects.
 pub(crate) fn objects<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<T>, D::Error> {
     let all = Vec::<Object<T>>::deserialize(from)?;

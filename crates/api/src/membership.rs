@@ -4,6 +4,7 @@
 
 use crate::access::AdminTokenRequest;
 use crate::access_token::AccessToken;
+use crate::body::object_if_there;
 use crate::invalid::Invalid;
 use crate::number::{if_there, whole, whole_if_there};
 use kunci_types::{AccessTokenHash, AccessTokenId, Revision};
@@ -55,7 +56,7 @@ pub struct InitRequest {
     token_floor: Option<u64>,
     /// The first access token. With it, clients have to prove who they are from the beginning; without it, the cluster is
     /// open to whoever reaches it.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "object_if_there")]
     #[schema(nullable = false)]
     admin_token: Option<AdminTokenRequest>,
 }

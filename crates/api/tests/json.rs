@@ -3,7 +3,7 @@
 #![expect(clippy::panic, reason = "a test fails by panicking")]
 
 use kunci_api::{
-    AcquireRequest, AddRequest, CancelRequest, Code, FencingRejectionRequest, ForceReleaseRequest,
+    AcquireRequest, AddRequest, CallerRequest, CancelRequest, Code, FencingRejectionRequest, ForceReleaseRequest,
     InitRequest, Invalid, PolicyBody, PolicyChangeRequest, Problem, ReleaseRequest, RemoveRequest,
     RenewManyRequest, RenewRequest, ReplaceRequest, TransferRequest, parse,
 };
@@ -100,6 +100,8 @@ fn an_array_is_never_an_object() {
     check::<RenewManyRequest>(r#"{"leases":[["r","AAAAAAAAAAAAAAAAAAAAAA"]]}"#, Some("leases[0]"));
     check::<PolicyChangeRequest>(r#"[0,{}]"#, None);
     check::<PolicyChangeRequest>(r#"{"replaces":0,"policy":[1000]}"#, Some("policy"));
+    check::<CallerRequest>(r#"{"limits":[]}"#, Some("limits"));
+    check::<InitRequest>(r#"{"adminToken":["id","hash"]}"#, Some("adminToken"));
     for members in ["[]", "[1]", "[\"10.0.0.7:7401\"]", "[2,\"10.0.0.7:7401\"]"] {
         check::<InitRequest>(members, None);
         check::<AddRequest>(members, None);
