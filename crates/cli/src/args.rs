@@ -20,7 +20,7 @@ pub(crate) use dashed::with_plain_lease_ids;
 pub(crate) use endpoints::{AskArgs, EndpointsArgs};
 pub(crate) use exec::ExecArgs;
 pub(crate) use proof::ProofArgs;
-pub(crate) use security::{SecurityArgs, TOKEN, VARIABLES};
+pub(crate) use security::{SecurityArgs, TOKEN, TOKEN_FILE, VARIABLES};
 pub(crate) use top::TopArgs;
 
 use crate::duration::{parse, parse_positive, parse_wait};

@@ -4,6 +4,7 @@
 //! isn't in `--json` too.
 
 mod args;
+mod core_dump;
 mod dev_cluster;
 mod duration;
 mod exec;
@@ -37,6 +38,7 @@ use std::process::ExitCode;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
+    core_dump::switch_off();
     let cli = match Cli::try_parse_from(args::with_plain_lease_ids(std::env::args_os())) {
         Ok(cli) => cli,
         Err(error) => {

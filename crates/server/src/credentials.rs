@@ -4,6 +4,7 @@
 
 use kunci_api::AccessToken;
 use kunci_types::{CallerName, Credentials, Identity, ShownToken};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 /// A node token has at least this many bytes, so that nobody guesses one.
@@ -45,7 +46,23 @@ impl ProofSettings {
             tracing::warn!("the node token isn't used: expected at least {NODE_TOKEN_BYTES_MIN} bytes");
             return false;
         }
-        AccessToken::hash_of(kept) == AccessToken::hash_of(text)
+        let is_it = AccessToken::hash_of(kept) == AccessToken::hash_of(text);
+        if is_it {
+            // The file may have been written after the start.
+            self.look_at_node_token().await;
+        }
+        is_it
+    }
+
+    /// Warns when every account can read or change the node token. It counts all the same: Kubernetes mounts secrets so.
+    pub(crate) async fn look_at_node_token(&self) {
+        let Some(file) = self.node_token_file.clone() else { return };
+        let name = file.display().to_string();
+        if let Ok(Ok(found)) = kunci_process::blocking(move || std::fs::metadata(file)).await
+            && found.permissions().mode() & 0o006 != 0
+        {
+            tracing::warn!("every account of this machine can use the node token, and so change access: chmod o= {name}");
+        }
     }
 
     /// The credentials of a client that showed the node token of `node`.

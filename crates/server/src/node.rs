@@ -28,7 +28,7 @@ use tracing::error;
 
 pub use inputs::{Founding, NodeInputs, StopSignals};
 pub use reload::ReadSettings;
-pub use secrets::make_files_private;
+pub use secrets::{leave_no_core, make_files_private};
 
 /// The exit code of a process that has failed: `EX_SOFTWARE` of sysexits.
 pub const EXIT_FATAL: i32 = 70;
@@ -68,7 +68,7 @@ pub async fn run(settings: &Settings, given: Layers, read: ReadSettings) -> Node
 
 async fn started(settings: &Settings, reload: impl FnOnce(Certificates) -> Reload) -> NodeEnd {
     raise_open_files_max();
-    secrets::leave_no_core();
+    leave_no_core();
     let signals = match Signals::catch() {
         Ok(signals) => signals,
         Err(error) => {
@@ -85,6 +85,7 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates) -> Reloa
             return NodeEnd::NotStarted;
         }
     };
+    settings.http_limits.proof.look_at_node_token().await;
     let certificates = Certificates::new(clients, security.clone());
     let signals = NodeSignals { signals, reload: Arc::new(reload(certificates.clone())) };
     if beginning::is_data_missing(settings) {

@@ -30,7 +30,8 @@ pub(crate) struct ExecArgs {
     /// End with 0 instead of 75 when somebody else has the lock.
     #[arg(long)]
     pub(crate) skip_ok: bool,
-    /// Let the command have your access token, too. Without this KUNCI_ACCESS_TOKEN isn't in its environment.
+    /// Let the command have your access token, too. Without this neither KUNCI_ACCESS_TOKEN nor
+    /// KUNCI_ACCESS_TOKEN_FILE is in its environment.
     #[arg(long)]
     pub(crate) pass_access_token: bool,
     /// Pass resource and token to the fence in PostgreSQL, through PGOPTIONS: see docs/fencing.md.

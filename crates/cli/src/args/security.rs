@@ -13,7 +13,8 @@ use std::path::{Path, PathBuf};
 const CA: &str = "KUNCI_CA_FILE";
 const CERT: &str = "KUNCI_CERT_FILE";
 const KEY: &str = "KUNCI_KEY_FILE";
-const TOKEN_FILE: &str = "KUNCI_ACCESS_TOKEN_FILE";
+/// The file with the access token.
+pub(crate) const TOKEN_FILE: &str = "KUNCI_ACCESS_TOKEN_FILE";
 /// The access token itself.
 pub(crate) const TOKEN: &str = "KUNCI_ACCESS_TOKEN";
 

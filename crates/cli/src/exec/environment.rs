@@ -3,7 +3,7 @@
 //! Owns: their names. Never: passes on a variable that names another cluster than the lock's.
 
 use super::lock::ExecLock;
-use crate::args::{ExecArgs, TOKEN};
+use crate::args::{ExecArgs, TOKEN, TOKEN_FILE};
 use crate::target::Target;
 use crate::waiting::{HELD, line_of};
 use kunci_api::lease_id_text;
@@ -14,7 +14,7 @@ use std::process::Command;
 pub(super) struct Environment {
     variables: Vec<(&'static str, String)>,
     /// Not to be inherited.
-    removed: Option<&'static str>,
+    removed: &'static [&'static str],
 }
 
 impl Environment {
@@ -25,7 +25,7 @@ impl Environment {
         if args.pass_access_token {
             target.token_variable().into_iter().for_each(|(name, value)| environment.set(name, value));
         } else {
-            environment.removed = Some(TOKEN);
+            environment.removed = &[TOKEN, TOKEN_FILE];
         }
         environment.set("KUNCI_FENCING_TOKEN", token.to_string());
         environment.set("KUNCI_LEASE_ID", lease_id_text(&lock.held.lease_id()));
@@ -43,7 +43,7 @@ impl Environment {
 
     /// Gives them to a command.
     pub(super) fn give_to(&self, command: &mut Command) {
-        if let Some(name) = self.removed {
+        for name in self.removed {
             command.env_remove(name);
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));

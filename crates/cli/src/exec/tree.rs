@@ -9,11 +9,12 @@
 
 use super::environment::Environment;
 use super::guard::Guard;
+use crate::core_dump;
 use crate::parent::die_with;
 use crate::proc::{self, Process};
 use crate::signals::Inherited;
 use rustix::io::Errno;
-use rustix::process::{
+use rustix::process::{Resource, setrlimit,
     Pid, Signal, WaitOptions, WaitStatus, getpid, kill_process, kill_process_group, set_child_subreaper,
     test_kill_process, wait,
 };
@@ -86,8 +87,10 @@ impl Tree {
         }
         environment.give_to(&mut child);
         let wrapper = getpid();
+        let core_limit = core_dump::inherited_limit();
         let before_exec = move || {
             die_with(wrapper)?;
+            setrlimit(Resource::Core, core_limit)?;
             inherited.restore()
         };
         #[expect(

@@ -1,7 +1,8 @@
 //! Access tokens on the command line, when something goes wrong.
 
-use crate::support::{Single, done, refused, words};
+use crate::support::{Single, done, refused, until, words};
 use std::fs::{self, File};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -60,4 +61,12 @@ fn an_admin_token_file_that_cannot_be_read_is_not_written_over() {
     fs::write(&file, [0xff]).unwrap();
     refused(2, &format!("cluster init --endpoints 127.0.0.1:1 --admin-token-file {}", file.path().display()));
     assert_eq!(fs::read(&file).unwrap(), [0xff]);
+}
+
+#[test]
+fn a_node_warns_of_a_node_token_that_every_account_can_read() {
+    let (folder, file) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
+    let single = Single::start(folder.path(), "a", &["--node-token-file", file.path().to_str().unwrap()]);
+    until("it warns", || single.node.words().contains("can use the node token").then_some(()));
 }

@@ -1,7 +1,7 @@
 //! Secrets that a command holds are neither lost nor passed on.
 
 use crate::fake::{Fake, Weather};
-use crate::support::{kunci, run};
+use crate::support::{exec, kunci, run};
 use std::fs;
 
 #[test]
@@ -19,4 +19,28 @@ fn an_access_token_with_an_unknown_outcome_is_kept_beside_the_old_one() {
     let draft = files.find(|path| *path != file).unwrap();
     assert!(ran.stderr.contains(draft.to_str().unwrap()), "{ran:?}");
     assert!(fs::read_to_string(draft).unwrap().starts_with("kunci_"));
+}
+
+#[test]
+fn the_command_learns_of_the_access_token_file_only_when_asked() {
+    let (fake, file) = (Fake::start(), tempfile::NamedTempFile::new().unwrap());
+    fs::write(&file, "secret").unwrap();
+    for (options, seen) in [("", ""), ("--pass-access-token", file.path().to_str().unwrap())] {
+        let mut command = exec(&fake, options, "echo $KUNCI_ACCESS_TOKEN_FILE");
+        let ran = run(command.env("KUNCI_ACCESS_TOKEN_FILE", file.path()));
+        assert_eq!((ran.code, ran.stdout.trim()), (Some(0), seen), "{ran:?}");
+    }
+}
+
+#[test]
+fn exec_leaves_no_core_and_its_command_keeps_the_limit() {
+    let soft_and_hard = |limits: &str| -> Vec<String> {
+        let line = limits.lines().find_map(|line| line.strip_prefix("Max core file size")).unwrap();
+        line.split_whitespace().take(2).map(str::to_owned).collect()
+    };
+    let fake = Fake::start();
+    let of = |id: &str| soft_and_hard(&run(&mut exec(&fake, "", &format!("cat /proc/{id}/limits"))).stdout);
+    let own = soft_and_hard(&fs::read_to_string("/proc/self/limits").unwrap());
+    assert_eq!(of("$PPID")[0], if own[1] == "0" { "0" } else { "1" });
+    assert_eq!(of("self"), own);
 }

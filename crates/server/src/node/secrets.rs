@@ -20,7 +20,7 @@ pub fn make_files_private() {
 }
 
 /// From now on the system keeps no picture of this process's memory when it dies.
-pub(super) fn leave_no_core() {
+pub fn leave_no_core() {
     let limit = getrlimit(Resource::Core);
     if limit.maximum == Some(0) {
         return;

@@ -1,0 +1,19 @@
+//! Core dumps, which would hold access tokens, keys and lease ids.
+//!
+//! Owns: that this process leaves none, and the limit that it began with. Never: decides for the command of `exec`.
+
+use rustix::process::{Resource, Rlimit, getrlimit};
+use std::sync::LazyLock;
+
+static INHERITED: LazyLock<Rlimit> = LazyLock::new(|| getrlimit(Resource::Core));
+
+/// From now on this process leaves no core dump.
+pub(crate) fn switch_off() {
+    LazyLock::force(&INHERITED);
+    kunci_server::node::leave_no_core();
+}
+
+/// The limit on core dumps that this process began with.
+pub(crate) fn inherited_limit() -> Rlimit {
+    *INHERITED
+}
