@@ -7,6 +7,7 @@
 //! The way of a record: `Audit` is shown what was applied, and puts it in the `queue`; the `writer`, a thread of its own,
 //! lets `project` make lines of it, and puts those in the `files`. `read` and `search` are for those who ask.
 
+mod denial_budget;
 mod denied;
 mod files;
 mod held;

@@ -3,6 +3,7 @@
 //! Owns: the bound. Events that don't fit are counted, and a line tells how many are missing in their place. Never:
 //! waits for space, except while a node starts.
 
+use super::denial_budget::DenialBudget;
 use super::denied::Denied;
 use kunci_replica::{ObservedContent, ObservedEntry};
 use kunci_types::{LogIndex, NodeId};
@@ -10,7 +11,6 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Commands and events that may wait: some two seconds at full speed, at about 500 bytes each.
 const WEIGHT_MAX: usize = 131_072;
@@ -19,9 +19,6 @@ const WEIGHT_MAX: usize = 131_072;
 const PATIENCE: Duration = Duration::from_secs(2);
 /// From one look for room to the next.
 const ROOM_EVERY: Duration = Duration::from_millis(1);
-/// Refusals of this node itself that are recorded in a [`WINDOW`]. Who is denied in a loop mustn't wash out what others did.
-const DENIED_MAX: u32 = 200;
-const WINDOW: Duration = Duration::from_secs(1);
 
 /// An input of the writer.
 #[derive(Debug)]
@@ -82,7 +79,7 @@ struct WaitingRecords {
     weight: usize,
     weight_max: usize,
     missing: MissingRecords,
-    denied: Option<(Instant, u32)>,
+    denied: DenialBudget,
     /// Up to which entry one may wait for room, and for how much longer in all.
     starting: Option<(LogIndex, Duration)>,
     phase: QueuePhase,
@@ -157,12 +154,7 @@ impl Queue {
     pub(super) fn push_denied(&self, denied: Denied) {
         let now = kunci_process::now();
         let mut waiting = self.waiting();
-        let (began, count) = match waiting.denied {
-            Some((began, count)) if now.saturating_duration_since(began) < WINDOW => (began, count),
-            _ => (now, 0),
-        };
-        waiting.denied = Some((began, count + 1));
-        if count >= DENIED_MAX {
+        if !waiting.denied.take(&denied.origin, now) {
             waiting.missing.count += 1;
             self.counts.missing.fetch_add(1, Ordering::Relaxed);
             return;
@@ -262,6 +254,7 @@ fn weight_of(seen: &ObservedEntry) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use super::super::denial_budget::PER_CLIENT_MAX;
     use super::*;
     use kunci_types::{ClusterTime, Origin};
     use std::collections::BTreeSet;
@@ -325,7 +318,7 @@ mod tests {
     #[test]
     fn a_flood_of_refusals_is_recorded_in_part_and_counted() {
         let queue = Queue::default();
-        for _ in 0..DENIED_MAX + 7 {
+        for _ in 0..PER_CLIENT_MAX + 7 {
             queue.push_denied(Denied {
                 access_token: None,
                 reason: None,
@@ -349,6 +342,6 @@ mod tests {
                 other => panic!("{other:?}"),
             }
         }
-        assert_eq!(denied, DENIED_MAX);
+        assert_eq!(denied, PER_CLIENT_MAX);
     }
 }
