@@ -130,6 +130,8 @@ pub async fn live<L: Listener>(
     };
     replica.observer = audit.clone().map(|audit| Arc::new(audit) as Arc<dyn Observer>);
     let mut running = RunningServers::new(http_limits, native_limits, &replica.member, &certificates, audit);
+    // Certificates may be replaced during the wait for a cluster, too.
+    kunci_process::spawn(certificates.clone().keep_up());
     let servers = running.servers.clone();
     let beginning = Beginning { storage, config: replica, founding, peers, servers: &servers };
     let begun = if beginning.is_awaited() {
@@ -152,7 +154,6 @@ pub async fn live<L: Listener>(
         }
         Err(signal) => return running.stop(None, signal, &mut signals).await,
     };
-    kunci_process::spawn(certificates.keep_up());
     kunci_process::spawn(leader_notice::announce(replica.clone(), listen));
     kunci_process::spawn(leader_notice::tell(replica.clone(), data));
     entered(&replica);
@@ -184,5 +185,57 @@ fn raise_open_files_max() {
     let limit = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
         tracing::debug!(%error, "the limit of open files stays as it is");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clients::{ClientTls, ClientTlsFiles};
+    use crate::http::HttpLimits;
+    use crate::native::NativeLimits;
+    use kunci_replica::{Member, PeerEndpoint, PeerSecurity, ReplicaConfig, Storage};
+    use std::net::SocketAddr;
+    use std::time::Duration;
+
+    struct NeverStopped;
+
+    impl StopSignals for NeverStopped {
+        async fn next(&mut self) -> i32 {
+            std::future::pending().await
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_waits_for_a_cluster_takes_up_a_new_certificate() {
+        let folder = tempfile::tempdir().unwrap();
+        let [cert, key, data] = ["cert", "key", "data"].map(|name| folder.path().join(name));
+        let files = ClientTlsFiles { cert, key, client_ca: None, is_client_cert_required: false };
+        let issue = || {
+            let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
+            std::fs::write(&files.cert, made.cert.pem()).unwrap();
+            std::fs::write(&files.key, made.signing_key.serialize_pem()).unwrap();
+        };
+        issue();
+        let certificates = Certificates::new(Some(ClientTls::load(files.clone()).unwrap()), PeerSecurity::Plain);
+        let listen = SocketAddr::from(([127, 0, 0, 1], 0));
+        let inputs = NodeInputs {
+            listener: tokio::net::TcpListener::bind(listen).await.unwrap(),
+            listen,
+            certificates: certificates.clone(),
+            peers: PeerEndpoint::bind(listen, PeerSecurity::Plain).await.unwrap(),
+            storage: Storage::system(),
+            replica: ReplicaConfig::new(&data, Member::default()),
+            audit: None,
+            http_limits: HttpLimits::default(),
+            native_limits: NativeLimits::default(),
+            founding: Founding::WhenAsked,
+        };
+        issue();
+
+        let ended = kunci_process::timeout(Duration::from_secs(25), live(inputs, NeverStopped, |_| {})).await;
+
+        assert_eq!(ended.ok(), None);
+        assert_eq!(certificates.reloads(), [1, 0]);
     }
 }
