@@ -3,9 +3,10 @@
 //! Owns: asking for the holder during a wait, when the user is told, and the text, which is the same for each verb.
 //! Never: waits for the lock itself.
 
+use crate::args::WaitArguments;
 use crate::duration::human;
 use crate::exit::Failure;
-use crate::output::Output;
+use crate::output::{Output, quoted};
 use crate::refusal::with_fix;
 use crate::trouble::patiently;
 use kunci_api::Code;
@@ -39,15 +40,18 @@ enum Obstacle {
 pub(crate) struct Queueing<'a> {
     calls: Calls,
     resource: &'a ResourceName,
+    wait: WaitArguments,
     output: &'a Output,
+    /// Whether the cluster has refused to tell this caller who holds the lock.
+    is_status_forbidden: bool,
     /// The best place so far. Nobody jumps the queue, so a worse one is an old answer.
     place_at_most: u64,
 }
 
 impl<'a> Queueing<'a> {
     /// Says nothing yet.
-    pub(crate) fn new(calls: Calls, resource: &'a ResourceName, output: &'a Output) -> Self {
-        Self { calls, resource, output, place_at_most: u64::MAX }
+    pub(crate) fn new(calls: Calls, resource: &'a ResourceName, wait: WaitArguments, output: &'a Output) -> Self {
+        Self { calls, resource, wait, output, is_status_forbidden: false, place_at_most: u64::MAX }
     }
 
     /// Tells the user who holds the lock while `acquiring` runs: once after a moment, then at each change. Also tells
@@ -85,17 +89,26 @@ impl<'a> Queueing<'a> {
 
     async fn talk(&mut self) -> Infallible {
         let (mut pause, mut said) = (SAID_AFTER, None);
-        loop {
+        let resource = quoted(self.resource.as_str());
+        let limit = match self.wait {
+            WaitArguments::NoLimit => "; the wait has no limit, --wait sets one",
+            WaitArguments::Try | WaitArguments::UpTo(_) => "",
+        };
+        while !self.is_status_forbidden {
             sleep(pause).await;
             pause = (pause * 2).min(LOOK_EVERY_MAX);
             let Some((obstacle, words)) = self.look().await else { continue };
             let found = Some((obstacle, self.place_at_most));
             if said != found {
                 let place = self.place().unwrap_or_default();
-                self.output.say(&format!("waiting for {} ({place}): {words}", self.resource));
+                self.output.say(&format!("waiting for {resource} ({place}): {words}{limit}"));
                 said = found;
             }
         }
+        if self.wait != WaitArguments::Try {
+            self.output.say(&format!("waiting for {resource}: you may not read who holds it{limit}"));
+        }
+        std::future::pending().await
     }
 
     /// The place in the queue, if it is known.
@@ -111,7 +124,9 @@ impl<'a> Queueing<'a> {
     /// free.
     async fn look(&mut self) -> Option<(Obstacle, String)> {
         let looked = timeout(LOOK_MAX, self.calls.status(self.resource.clone())).await;
-        let status = looked.ok()?.ok()?.status;
+        let looked = looked.ok()?.map_err(|error| Failure::from(error).code);
+        self.is_status_forbidden = matches!(looked, Err(Some(Code::Forbidden)));
+        let status = looked.ok()?.status;
         self.place_at_most = self.place_at_most.min(status.queue_length);
         if let Some(ms) = status.lock_delay_ms {
             return Some((Obstacle::LockDelay, format!("closed by a lock-delay for another {}", human(ms))));
@@ -124,7 +139,7 @@ impl<'a> Queueing<'a> {
             }
             false => "",
         };
-        let words = format!("held by {owner} under fencing token {token}{since}{own}");
+        let words = format!("held by {} under fencing token {token}{since}{own}", quoted(&owner));
         Some((Obstacle::Holder { owner, token }, words))
     }
 }

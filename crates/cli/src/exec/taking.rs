@@ -40,7 +40,7 @@ pub(super) async fn take(
     let resource = names::resource(&args.resource).map_err(NotTaken::Refused)?;
     let client = target.client(args.asking.patience).map_err(NotTaken::Refused)?;
     let lock = request(&client, &resource, &args.asking).map_err(NotTaken::Refused)?.ttl(settings.ttl());
-    let mut queueing = Queueing::new(Calls::of(&client), &resource, output);
+    let mut queueing = Queueing::new(Calls::of(&client), &resource, args.waiting.wait(), output);
     let acquired = tokio::select! {
         biased;
         signal = signals.next_ending() => Err(NotTaken::Interrupted(signal)),

@@ -28,7 +28,7 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
         Failure::new(Exit::Unavailable, format!("catch signals: {error}; nothing was asked"))
     })?;
     let calls = Calls::of(&client);
-    let mut queueing = Queueing::new(calls.clone(), &resource, output);
+    let mut queueing = Queueing::new(calls.clone(), &resource, args.waiting.wait(), output);
     let granting = grant(&calls, lock, args.waiting.wait());
     let granted = tokio::select! {
         biased;

@@ -70,3 +70,26 @@ fn a_node_warns_of_a_node_token_that_every_account_can_read() {
     let single = Single::start(folder.path(), "a", &["--node-token-file", file.path().to_str().unwrap()]);
     until("it warns", || single.node.words().contains("can use the node token").then_some(()));
 }
+
+#[test]
+fn a_waiter_hears_of_its_unlimited_wait_with_or_without_the_right_to_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let (node, file) = (Single::start(folder.path(), "a", &[]), folder.path().join("job"));
+    let admin = form(&node, &folder.path().join("admin"));
+    done(&format!("access role put locking --rule lock {admin}"));
+    done(&format!("access caller put job --role locking {admin}"));
+    done(&format!("access token new job --file {} {admin}", file.display()));
+    let job = format!("--endpoints {} --access-token-file {}", node.url(), file.display());
+    let held = command(&format!("acquire --ttl 5m {job}")).args(["a b", "--owner", "c d"]).output().unwrap();
+    assert!(held.status.success(), "{}", words(&held));
+
+    for (caller, hears) in [(admin, r#"held by "c d" under"#), (job, "you may not read who holds it")] {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let mut acquire = command(&format!("acquire {caller}"));
+        let mut waiter = acquire.arg("a b").stderr(log.reopen().unwrap()).spawn().unwrap();
+        let said = until("it is told", || fs::read_to_string(&log).ok().filter(|said| said.contains("has no limit")));
+        waiter.kill().unwrap();
+        waiter.wait().unwrap();
+        assert!(said.contains(r#"waiting for "a b""#) && said.contains(hears), "{said}");
+    }
+}

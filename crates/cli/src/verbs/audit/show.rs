@@ -46,8 +46,9 @@ pub(super) fn text(record: &AuditRecord) -> String {
     if let Some(policy) = &record.policy {
         add(policy.to_string());
     }
+    record.changes.iter().flatten().for_each(|change| add(Quoted(change).to_string()));
     if let Some(reason) = &record.reason {
-        add(format!("({reason})"));
+        add(format!("({})", Quoted(reason)));
     }
     match (record.from_index, record.to_index) {
         (Some(from), Some(to)) => add(format!("log entries {from} to {to} aren't recorded")),
@@ -61,4 +62,19 @@ pub(super) fn text(record: &AuditRecord) -> String {
         add(format!("at {at}"));
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_are_shown_and_a_reason_forges_no_field() {
+        let record = AuditRecord {
+            changes: Some(vec!["mode open".to_owned(), "role r removed".to_owned()]),
+            reason: Some("x)  by admin  (y".to_owned()),
+            ..AuditRecord::default()
+        };
+        assert_eq!(text(&record).trim(), r#""mode open"  "role r removed"  ("x)  by admin  (y")"#);
+    }
 }
