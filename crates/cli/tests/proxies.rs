@@ -263,7 +263,7 @@ fn connections_of_clients() -> u64 {
     opened.unwrap().trim().parse().unwrap()
 }
 
-/// nginx with only `proxy_pass`, as people begin: HTTP/1.0 and with buffers.
+/// C144: nginx with only `proxy_pass`, as people begin: HTTP/1.0 and with buffers.
 #[test]
 fn events_come_at_once_through_an_nginx_that_knows_nothing_of_them() {
     if !is_alone("events_come_at_once_through_an_nginx_that_knows_nothing_of_them") {

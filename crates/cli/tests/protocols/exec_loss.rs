@@ -1,6 +1,6 @@
 //! `kunci exec` over the native protocol: the lock is lost, or nearly.
 
-use crate::support::{Server, Supervised, deaf_pair, exec, finish, signal, until};
+use crate::support::{Server, Supervised, deaf_pair, exec, finish, kunci, signal, until};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -14,6 +14,28 @@ fn when_the_lease_is_forced_to_end_the_whole_group_is_ended_and_the_code_is_76()
     let ran = finish(running.wrapper);
     assert_eq!(ran.code, Some(76), "{ran:?}");
     assert!(ran.stderr.contains("the lock on r is lost, the server says: an operator ended it"), "{ran:?}");
+}
+
+/// The first renewal would tell it only after 20 s.
+#[test]
+fn a_forced_release_is_heard_long_before_the_next_renewal() {
+    let server = Server::start();
+    for protocol in ["native", "http"] {
+        let running = Supervised::start(
+            |file| format!("sleep 60 & printf '%s\\n' $$ $! > {}; wait", file.display()),
+            |script| {
+                let mut command = kunci("exec --ttl 60s");
+                command.args(server.option(protocol)).args([protocol, "--", "sh", "-c", script]);
+                command
+            },
+        );
+        server.force(protocol);
+        let forced_at = Instant::now();
+        let ran = finish(running.wrapper);
+        assert!(forced_at.elapsed() < Duration::from_secs(10), "{protocol}: {:?}", forced_at.elapsed());
+        assert_eq!(ran.code, Some(76), "{protocol}: {ran:?}");
+        assert!(ran.stderr.contains("an operator ended it"), "{protocol}: {ran:?}");
+    }
 }
 
 /// C87: the server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
