@@ -3,9 +3,9 @@
 #![expect(clippy::panic, reason = "a test fails by panicking")]
 
 use kunci_api::{
-    AcquireRequest, AddRequest, CallerRequest, CancelRequest, Code, FencingRejectionRequest, ForceReleaseRequest,
-    InitRequest, Invalid, PolicyBody, PolicyChangeRequest, Problem, ReleaseRequest, RemoveRequest,
-    RenewManyRequest, RenewRequest, ReplaceRequest, TransferRequest, parse,
+    AcquireRequest, AddRequest, CallerRequest, CancelRequest, Code, FencingRejectionRequest,
+    ForceReleaseRequest, InitRequest, Invalid, PolicyBody, PolicyChangeRequest, Problem, ReleaseRequest,
+    RemoveRequest, RenewManyRequest, RenewRequest, ReplaceRequest, TransferRequest, parse,
 };
 use kunci_types::{Policy, Revision, Ttl, Wait};
 use serde_json::{Value, json};

@@ -23,7 +23,8 @@ pub(crate) fn write_beside(file: &Path, text: &str, rights: u32) -> io::Result<P
     let mut prefix = file.file_name().unwrap_or_default().to_owned();
     prefix.push(".new-");
     let rights = Permissions::from_mode(rights);
-    let mut draft = tempfile::Builder::new().prefix(&prefix).permissions(rights).tempfile_in(folder_of(file))?;
+    let mut draft =
+        tempfile::Builder::new().prefix(&prefix).permissions(rights).tempfile_in(folder_of(file))?;
     draft.write_all(text.as_bytes())?;
     draft.as_file().sync_all()?;
     Ok(draft.into_temp_path().keep()?)

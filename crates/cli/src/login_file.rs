@@ -27,7 +27,8 @@ impl Logins {
     /// Those of this account; none without a home.
     pub(crate) fn own() -> Option<Self> {
         let folder = |name| std::env::var_os(name).map(PathBuf::from).filter(|folder| folder.is_absolute());
-        let settings = folder("XDG_CONFIG_HOME").or_else(|| folder("HOME").map(|home| home.join(".config")))?;
+        let settings =
+            folder("XDG_CONFIG_HOME").or_else(|| folder("HOME").map(|home| home.join(".config")))?;
         Some(Self { folder: settings.join("kunci/access-tokens") })
     }
 
@@ -53,7 +54,9 @@ impl Logins {
         fs::set_permissions(&self.folder, Permissions::from_mode(PRIVATE))?;
         let token = format!("{token}\n");
         let token_for = |kind| (kind == kind_of_token(endpoints, ca)).then_some(&token);
-        for (kind, text) in [(AUTHORITY, authority.as_ref()), (TLS, token_for(TLS)), (PLAIN, token_for(PLAIN))] {
+        for (kind, text) in
+            [(AUTHORITY, authority.as_ref()), (TLS, token_for(TLS)), (PLAIN, token_for(PLAIN))]
+        {
             for file in self.files(kind, endpoints) {
                 match text {
                     Some(text) => files::write(&file, text, SECRET)?,

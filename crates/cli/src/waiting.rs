@@ -50,7 +50,12 @@ pub(crate) struct Queueing<'a> {
 
 impl<'a> Queueing<'a> {
     /// Says nothing yet.
-    pub(crate) fn new(calls: Calls, resource: &'a ResourceName, wait: WaitArguments, output: &'a Output) -> Self {
+    pub(crate) fn new(
+        calls: Calls,
+        resource: &'a ResourceName,
+        wait: WaitArguments,
+        output: &'a Output,
+    ) -> Self {
         Self { calls, resource, wait, output, is_status_forbidden: false, place_at_most: u64::MAX }
     }
 

@@ -68,7 +68,13 @@ pub(crate) struct HttpCall {
 impl HttpCall {
     /// A read.
     pub(crate) fn get(path: impl Into<String>) -> Self {
-        Self { method: Method::GET, path: path.into(), body: None, answer_within: ANSWER_WITHIN, outlasts_silence: false }
+        Self {
+            method: Method::GET,
+            path: path.into(),
+            body: None,
+            answer_within: ANSWER_WITHIN,
+            outlasts_silence: false,
+        }
     }
 
     /// A change that is answered as soon as it is committed.

@@ -61,7 +61,9 @@ impl ProofSettings {
         if let Ok(Ok(found)) = kunci_process::blocking(move || std::fs::metadata(file)).await
             && found.permissions().mode() & 0o006 != 0
         {
-            tracing::warn!("every account of this machine can use the node token, and so change access: chmod o= {name}");
+            tracing::warn!(
+                "every account of this machine can use the node token, and so change access: chmod o= {name}"
+            );
         }
     }
 

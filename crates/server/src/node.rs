@@ -217,7 +217,8 @@ mod tests {
             std::fs::write(&files.key, made.signing_key.serialize_pem()).unwrap();
         };
         issue();
-        let certificates = Certificates::new(Some(ClientTls::load(files.clone()).unwrap()), PeerSecurity::Plain);
+        let certificates =
+            Certificates::new(Some(ClientTls::load(files.clone()).unwrap()), PeerSecurity::Plain);
         let listen = SocketAddr::from(([127, 0, 0, 1], 0));
         let inputs = NodeInputs {
             listener: tokio::net::TcpListener::bind(listen).await.unwrap(),

@@ -14,9 +14,9 @@ use crate::parent::die_with;
 use crate::proc::{self, Process};
 use crate::signals::Inherited;
 use rustix::io::Errno;
-use rustix::process::{Resource, setrlimit,
-    Pid, Signal, WaitOptions, WaitStatus, getpid, kill_process, kill_process_group, set_child_subreaper,
-    test_kill_process, wait,
+use rustix::process::{
+    Pid, Resource, Signal, WaitOptions, WaitStatus, getpid, kill_process, kill_process_group,
+    set_child_subreaper, setrlimit, test_kill_process, wait,
 };
 use std::ffi::OsString;
 use std::io;

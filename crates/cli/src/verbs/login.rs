@@ -47,7 +47,8 @@ pub(crate) async fn login(args: &LoginArgs, output: &Output) -> Result<Exit, Fai
     let token = token.trim();
     let client = target.builder()?.access_token(token).build(target.endpoints.addresses())?;
     let me = Calls::of(&client).who_am_i().await?;
-    Logins::own().ok_or_else(|| std::io::Error::other("neither HOME nor XDG_CONFIG_HOME is set"))
+    Logins::own()
+        .ok_or_else(|| std::io::Error::other("neither HOME nor XDG_CONFIG_HOME is set"))
         .and_then(|logins| logins.keep(&target.endpoints, target.ca(), token))
         .map_err(|error| Failure::new(Exit::Refused, format!("keep the access token: {error}")))?;
     output.line(&format!("logged in at {} as {}", target.addresses(), name(&me)))?;
@@ -67,7 +68,8 @@ fn read_token() -> std::io::Result<String> {
 /// Forgets the access token of a cluster. It stays good: `kunci access token remove` ends it.
 pub(crate) fn logout(args: &LogoutArgs, output: &Output) -> Result<Exit, Failure> {
     let target = args.cluster.target()?;
-    let was_there = Logins::own().map_or(Ok(false), |logins| logins.forget(&target.endpoints))
+    let was_there = Logins::own()
+        .map_or(Ok(false), |logins| logins.forget(&target.endpoints))
         .map_err(|error| Failure::new(Exit::Refused, format!("remove the access token: {error}")))?;
     output.line(&match was_there {
         true => format!("logged out at {}", target.addresses()),

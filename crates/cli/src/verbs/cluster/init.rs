@@ -51,7 +51,9 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
         format!("formed cluster {id}, with this node as its only member{token}")
     });
     printed.map_err(|unwritten| match shown {
-        Some(token) => unwritten.with_loss(&format!("the cluster is formed, and its first access token is {token}")),
+        Some(token) => {
+            unwritten.with_loss(&format!("the cluster is formed, and its first access token is {token}"))
+        }
         None => unwritten,
     })?;
     if shown.is_some() {
