@@ -81,7 +81,8 @@ fn required(help: &str) -> Vec<String> {
 fn no_verb_waits_for_ever_at_a_node_that_says_nothing() {
     let nodes = [Node::Stopped, Node::HalfALine].map(|node| (node, node.start()));
     let mut running = Vec::new();
-    for verb in verbs(&[]) {
+    // `logout` only removes a file: its endpoints say which.
+    for verb in verbs(&[]).into_iter().filter(|verb| *verb != ["logout"]) {
         let help = help(&verb);
         for (node, address) in nodes {
             let asks = help.contains(" --endpoints <");
