@@ -44,7 +44,7 @@ impl Timing {
         renew_every: Option<Duration>,
         answer_within: Option<Duration>,
     ) -> Result<Self, InvalidTiming> {
-        let margin = margin(ttl);
+        let margin = safety_margin(ttl);
         if ttl < TTL_MIN {
             return Err(InvalidTiming::TtlTooShort { ttl, margin });
         }
@@ -64,7 +64,7 @@ impl Timing {
 
     /// The safety margin that is subtracted from each answered remaining time.
     pub(crate) fn margin(self) -> Duration {
-        margin(self.ttl)
+        safety_margin(self.ttl)
     }
 
     /// The pause from a round of failed renewals to the next.
@@ -79,7 +79,7 @@ impl Timing {
 }
 
 /// 1 % of the TTL and 20 ms, because two machines' clocks run at different rates, and stopping takes a moment.
-fn margin(ttl: Duration) -> Duration {
+pub fn safety_margin(ttl: Duration) -> Duration {
     ttl / 100 + Duration::from_millis(20)
 }
 

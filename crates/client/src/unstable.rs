@@ -9,6 +9,7 @@ pub use crate::clock::{Alarm, BootClock, Clock, Moment, RuntimeClock};
 pub use crate::connector::{BoxedStream, ByteStream, Connector, TcpConnector};
 pub use crate::random::{Randomness, SystemRandomness};
 pub use crate::request::AcquireOne;
+pub use crate::timing::safety_margin;
 pub use crate::trouble::Trouble;
 pub use crate::watch::{Watch, Watched};
 pub use kunci_api as api;

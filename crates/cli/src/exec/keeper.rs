@@ -3,7 +3,7 @@
 //! Owns: the order TERM, KILL, deadline. Never: reads the time, or knows how the lease is renewed; the caller passes in
 //! the state of the lock.
 
-use kunci_client::unstable::Moment;
+use kunci_client::unstable::{Moment, safety_margin};
 use std::time::Duration;
 
 /// How long the kernel may take after KILL until the command's last process is gone, on a busy machine.
@@ -63,7 +63,7 @@ impl Settings {
     /// The safety margin that is subtracted from each remaining time that the server tells, since the clocks of two
     /// machines run at different speeds.
     pub(super) fn margin(self) -> Duration {
-        self.ttl / 100 + Duration::from_millis(20)
+        safety_margin(self.ttl)
     }
 
     /// How long the lease lasts without renewal.

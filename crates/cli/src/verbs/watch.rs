@@ -4,11 +4,7 @@ use crate::args::WatchArgs;
 use crate::exit::{CHECK, Exit, Failure};
 use crate::output::{Output, quoted};
 use kunci_api::{Code, EventBody};
-use kunci_client::unstable::{BootClock, Clock as _, Watched};
-use std::time::Duration;
-
-/// The pause between two attempts to connect.
-const PAUSE: Duration = Duration::from_millis(500);
+use kunci_client::unstable::{BootClock, Clock as _, Watch, Watched};
 
 /// Prints events until it is stopped. After a broken connection it continues with the next event.
 ///
@@ -37,7 +33,7 @@ pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failu
             Ok(Watched::Interrupted(why)) => why,
             Err(error) => return Err(refusal(error.into(), watch.last_seen())),
         };
-        if BootClock.now().plus(PAUSE).since(failing_since) >= args.patience {
+        if BootClock.now().plus(Watch::PAUSE).since(failing_since) >= args.patience {
             return Err(Failure::new(Exit::Unavailable, format!("{why}; {CHECK}")));
         }
         if !has_said {
