@@ -79,26 +79,6 @@ record! {
     node_id: u64;
 }
 
-impl AuditRecord {
-    /// Every value that `kind` can have.
-    pub const KINDS: [&str; 14] = [
-        "granted",
-        "renewed",
-        "released",
-        "expired",
-        "forced",
-        "abandoned",
-        "denied",
-        "policy_changed",
-        "access_changed",
-        "revision_raised",
-        "members_changed",
-        "gap",
-        "log",
-        "covered",
-    ];
-}
-
 /// Records of one node's audit log, newest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -65,6 +65,11 @@ pub struct NodeBody {
     pub applied_index: u64,
 }
 
+impl NodeBody {
+/// The `role` of a node that belongs to no cluster.
+pub const ROLE_NEW: &str = "new";
+}
+
 /// The process runs and answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LiveBody {

@@ -2,6 +2,7 @@
 //!
 //! Owns: the three states, and the reasons of a loss. Never: decides them; see `renewer`.
 
+use kunci_types::{LeaseEnd};
 use crate::clock::Moment;
 use std::fmt;
 use std::time::Duration;
@@ -45,12 +46,12 @@ pub enum Ending {
 impl Ending {
     /// Reads the reason that comes with a refusal.
     pub(crate) fn read(reason: Option<&str>) -> Self {
-        match reason {
-            Some("released") => Self::Released,
-            Some("expired") => Self::Expired,
-            Some("forced") => Self::Forced,
-            Some("abandoned") => Self::Abandoned,
-            _ => Self::Unknown,
+        match reason.and_then(LeaseEnd::parse) {
+            Some(LeaseEnd::Released) => Self::Released,
+            Some(LeaseEnd::Expired) => Self::Expired,
+            Some(LeaseEnd::Forced) => Self::Forced,
+            Some(LeaseEnd::Abandoned) => Self::Abandoned,
+            None => Self::Unknown,
         }
     }
 }

@@ -8,6 +8,8 @@ use kunci_types::{
     Revision, RoleName,
 };
 
+pub use kunci_types::{LeaseEnd, WaitEnd};
+
 /// All effects of applying one entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AppliedEntry {
@@ -43,19 +45,6 @@ pub enum SpanOf {
     Wait(WaitEnd),
     /// A lease.
     Lease(LeaseEnd),
-}
-
-/// How a wait in a queue ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WaitEnd {
-    /// With a grant.
-    Granted,
-    /// By time.
-    TimedOut,
-    /// By its client.
-    Cancelled,
-    /// Its client stayed away for longer than the waiter grace.
-    Dropped,
 }
 
 /// An answer, with its place in the log's order.
@@ -184,19 +173,6 @@ pub struct HeldBy {
     pub remaining_ms: u64,
     /// How many requests wait.
     pub queue_length: u64,
-}
-
-/// How a lease ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LeaseEnd {
-    /// By its holder.
-    Released,
-    /// By time.
-    Expired,
-    /// By an operator.
-    Forced,
-    /// By the leader, since the grant was never delivered.
-    Abandoned,
 }
 
 /// A limit of the policy that is reached.

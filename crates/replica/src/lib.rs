@@ -74,6 +74,7 @@ pub use observer::{ObservedContent, ObservedEntry, Observer};
 pub use raft_types::Member;
 pub use replica::Replica;
 pub use state_machine::StateMachine;
-pub use status::{DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, PendingChange, Readings, Role};
+pub use status::{DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, PendingChange, Readings};
+pub use kunci_types::NodeRole;
 pub use storage::Storage;
 pub use transport::{BoxedStream, CallsFrom, Invited, PeerEndpoint, PeerSecurity, PeerTls, TlsError};

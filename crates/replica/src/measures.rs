@@ -4,7 +4,7 @@
 //! format of a shown number; a number that decides anything.
 
 use crate::lead::Lead;
-use kunci_core::event::{Event, EventKind, ResourceChange};
+use kunci_types::EventName;
 use kunci_core::reply::{AppliedEntry, LeaseEnd, Placed, RenewReply, Reply, Span, SpanOf, WaitEnd};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -127,8 +127,8 @@ pub struct Measures {
     pub applied_entries: Counter,
     /// Their bytes.
     pub applied_bytes: Counter,
-    /// In the order of [`EVENT_KINDS`].
-    events: [Counter; EVENT_KINDS.len()],
+    /// In the order of [`EventName::ALL`].
+    events: [Counter; EventName::ALL.len()],
     /// Grants to a request that had waited.
     pub handoffs: Counter,
     /// Leases that were renewed in good time.
@@ -139,9 +139,9 @@ pub struct Measures {
     pub renewals_lost: Counter,
     /// Leases that were to be renewed for a time that the policy doesn't allow.
     pub renewals_rejected: Counter,
-    /// In ms, in the order of [`WAIT_ENDS`] and [`LEASE_ENDS`].
-    waits: [Histogram; WAIT_ENDS.len()],
-    holds: [Histogram; LEASE_ENDS.len()],
+    /// In ms, in the order of [`WaitEnd::ALL`] and [`LeaseEnd::ALL`].
+    waits: [Histogram; WaitEnd::ALL.len()],
+    holds: [Histogram; LeaseEnd::ALL.len()],
     /// Terms with a leader that began.
     pub elections: Counter,
     /// How often another node than before led.
@@ -154,63 +154,6 @@ pub struct Measures {
     pub snapshot: Histogram,
     /// Snapshots that came from the leader.
     pub snapshots_received: Counter,
-}
-
-/// The kinds of events, by their names on the wire.
-const EVENT_KINDS: [&str; 12] = [
-    "queued",
-    "granted",
-    "released",
-    "expired",
-    "forced",
-    "abandoned",
-    "timed_out",
-    "cancelled",
-    "dropped",
-    "policy_changed",
-    "revision_raised",
-    "access_changed",
-];
-/// How a wait ends and how a lease does, in the order of [`WaitEnd`] and [`LeaseEnd`].
-const WAIT_ENDS: [&str; 4] = ["granted", "timed_out", "cancelled", "dropped"];
-const LEASE_ENDS: [&str; 4] = ["released", "expired", "forced", "abandoned"];
-
-/// Where an event is counted.
-fn kind_of(event: &Event) -> usize {
-    match &event.kind {
-        EventKind::Resource { change, .. } => match change {
-            ResourceChange::Queued => 0,
-            ResourceChange::Granted { .. } => 1,
-            ResourceChange::Released { .. } => 2,
-            ResourceChange::Expired { .. } => 3,
-            ResourceChange::Forced { .. } => 4,
-            ResourceChange::Abandoned { .. } => 5,
-            ResourceChange::TimedOut => 6,
-            ResourceChange::Cancelled => 7,
-            ResourceChange::Dropped => 8,
-        },
-        EventKind::PolicyChanged => 9,
-        EventKind::RevisionRaised => 10,
-        EventKind::AccessChanged => 11,
-    }
-}
-
-fn wait_end(end: WaitEnd) -> usize {
-    match end {
-        WaitEnd::Granted => 0,
-        WaitEnd::TimedOut => 1,
-        WaitEnd::Cancelled => 2,
-        WaitEnd::Dropped => 3,
-    }
-}
-
-fn lease_end(end: LeaseEnd) -> usize {
-    match end {
-        LeaseEnd::Released => 0,
-        LeaseEnd::Expired => 1,
-        LeaseEnd::Forced => 2,
-        LeaseEnd::Abandoned => 3,
-    }
 }
 
 impl Default for Measures {
@@ -251,9 +194,9 @@ impl Measures {
     pub(crate) fn applied(&self, applied: &AppliedEntry, bytes: usize) {
         self.applied_entries.count();
         self.applied_bytes.add(bytes as u64);
-        let mut events = [0; EVENT_KINDS.len()];
+        let mut events = [0; EventName::ALL.len()];
         for event in &applied.events {
-            if let Some(count) = events.get_mut(kind_of(event)) {
+            if let Some(count) = events.get_mut(event.kind.name() as usize) {
                 *count += 1;
             }
         }
@@ -268,8 +211,8 @@ impl Measures {
         let mut handoffs = 0;
         for Span { ms, of } in spans {
             let histogram = match of {
-                SpanOf::Wait(end) => self.waits.get(wait_end(*end)),
-                SpanOf::Lease(end) => self.holds.get(lease_end(*end)),
+                SpanOf::Wait(end) => self.waits.get(*end as usize),
+                SpanOf::Lease(end) => self.holds.get(*end as usize),
             };
             if let Some(histogram) = histogram {
                 histogram.record(*ms);
@@ -306,16 +249,16 @@ impl Measures {
 
     /// Each kind of event, by its name on the wire, with how many were applied.
     pub fn events_by_kind(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        EVENT_KINDS.into_iter().zip(self.events.iter().map(Counter::get))
+        EventName::ALL.into_iter().map(EventName::as_str).zip(self.events.iter().map(Counter::get))
     }
 
     /// Each way for a wait to end, by its name, with how long such waits took.
     pub fn waits_by_end(&self) -> impl Iterator<Item = (&'static str, &Histogram)> {
-        WAIT_ENDS.into_iter().zip(&self.waits)
+        WaitEnd::ALL.into_iter().map(WaitEnd::as_str).zip(&self.waits)
     }
 
     /// Each way for a lease to end, by its name, with how long such leases were held.
     pub fn holds_by_end(&self) -> impl Iterator<Item = (&'static str, &Histogram)> {
-        LEASE_ENDS.into_iter().zip(&self.holds)
+        LeaseEnd::ALL.into_iter().map(LeaseEnd::as_str).zip(&self.holds)
     }
 }

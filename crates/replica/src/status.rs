@@ -6,22 +6,9 @@ use crate::member_report::MemberReport;
 use crate::raft_types::Member;
 use crate::replica::Replica;
 use crate::replica_parts::Membership;
-use kunci_types::{ClusterTime, LogIndex, NodeId, RaftTerm, Revision};
+use kunci_types::{NodeRole, ClusterTime, LogIndex, NodeId, RaftTerm, Revision};
 use openraft::ServerState;
 use std::time::Duration;
-
-/// What a node does in its cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
-    /// Orders the commands.
-    Leader,
-    /// Votes and follows.
-    Follower,
-    /// Stands for election.
-    Candidate,
-    /// Follows without a vote.
-    Learner,
-}
 
 /// The status of a node.
 #[derive(Clone, Debug)]
@@ -31,7 +18,7 @@ pub struct NodeStatus {
     /// Its cluster.
     pub cluster_id: ClusterId,
     /// What it does.
-    pub role: Role,
+    pub role: NodeRole,
     /// Who leads, as far as it knows.
     pub leader: Option<NodeId>,
     /// Whether it answers requests.
@@ -107,7 +94,7 @@ pub struct MemberStatus {
     /// The member.
     pub id: NodeId,
     /// What it does, by the membership that is committed.
-    pub role: Role,
+    pub role: NodeRole,
     /// What a change of the members that isn't committed yet will do to it.
     pub pending: Option<PendingChange>,
     /// `host:port` of its peer address.
@@ -169,10 +156,10 @@ impl Replica {
         let parts = &self.parts;
         let metrics = parts.metrics();
         let role = match metrics.state {
-            ServerState::Leader => Role::Leader,
-            ServerState::Candidate => Role::Candidate,
-            ServerState::Learner => Role::Learner,
-            ServerState::Follower | ServerState::Shutdown => Role::Follower,
+            ServerState::Leader => NodeRole::Leader,
+            ServerState::Candidate => NodeRole::Candidate,
+            ServerState::Learner => NodeRole::Learner,
+            ServerState::Follower | ServerState::Shutdown => NodeRole::Follower,
         };
         let lead = self.lead();
         let leader = match &lead {
@@ -200,7 +187,7 @@ impl Replica {
         }
     }
 
-    fn members(&self, role: Role, leader: Option<NodeId>, membership: &Membership) -> Vec<MemberStatus> {
+    fn members(&self, role: NodeRole, leader: Option<NodeId>, membership: &Membership) -> Vec<MemberStatus> {
         let parts = &self.parts;
         let mut reports = if leader == Some(parts.me.node_id) {
             parts.member_health.all_lately()
@@ -212,9 +199,9 @@ impl Replica {
             let report = reports.get(&id);
             let role = match id {
                 id if id == parts.me.node_id => role,
-                id if Some(id) == leader => Role::Leader,
-                id if membership.in_force.voters.contains(&id) => Role::Follower,
-                _ => Role::Learner,
+                id if Some(id) == leader => NodeRole::Leader,
+                id if membership.in_force.voters.contains(&id) => NodeRole::Follower,
+                _ => NodeRole::Learner,
             };
             MemberStatus {
                 id,

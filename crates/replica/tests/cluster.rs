@@ -10,7 +10,7 @@ mod replica_support;
 use cluster_support::{Cluster, Node, until};
 use cluster_words::{grant, held};
 use kunci_core::reply::Repeated;
-use kunci_replica::{ChangeRefused, Lead, NoLead, Refusal, Removal, Replica, ReplicaConfig, Role};
+use kunci_replica::{ChangeRefused, Lead, NoLead, Refusal, Removal, Replica, ReplicaConfig, NodeRole};
 use kunci_types::NodeId;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,9 +26,9 @@ async fn a_new_node_is_a_learner_until_it_has_caught_up_and_then_a_voter() {
     cluster.grow().await;
 
     let status = cluster.leader().replica.status();
-    let roles: Vec<(u64, Role)> =
+    let roles: Vec<(u64, NodeRole)> =
         status.members.iter().map(|member| (member.id.get(), member.role)).collect();
-    assert_eq!(roles, [(1, Role::Leader), (2, Role::Follower), (3, Role::Follower)]);
+    assert_eq!(roles, [(1, NodeRole::Leader), (2, NodeRole::Follower), (3, NodeRole::Follower)]);
     assert_eq!(status.ids_used, NodeId::new(3));
 
     let expected = cluster.leader().replica.local_view(kunci_core::LockTable::digest).value;

@@ -18,6 +18,7 @@ mod raft;
 mod time;
 mod token;
 mod visible;
+mod words;
 
 pub use access::{
     AccessMode, AccessNote, AccessRight, AccessRights, AccessRule, AccessScope, AccessTokenHash,
@@ -33,3 +34,4 @@ pub use raft::{LogIndex, NodeId, RaftTerm};
 pub use time::{ClusterTime, LockDelay, Ttl, Wait};
 pub use token::{FencingToken, InvalidToken, Revision};
 pub use visible::{Escaped, Quoted, Visible, is_hidden};
+pub use words::{AuditKind, EventName, LeaseEnd, LimitName, NodeRole, ProofFault, WaitEnd};

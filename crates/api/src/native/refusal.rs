@@ -2,6 +2,7 @@
 //!
 //! Owns: what is called otherwise there than over HTTP. Never: a refusal that only one of the protocols knows.
 
+use kunci_types::{LeaseEnd, ProofFault};
 use super::request::Op;
 use crate::code::{Applied, Code};
 use crate::problem::Problem;
@@ -15,16 +16,6 @@ const FIELDS: [(&str, &str); 4] = [
     ("wait_s", "waitTimeoutMs"),
     ("delay", "lockDelayMs"),
     ("key", "resource"),
-];
-
-/// How a lease ended, or why a proof proves nothing: the code of a refused renewal or release says it outright.
-const REASONS: [(&str, Code); 6] = [
-    ("released", Code::LeaseEnded),
-    ("expired", Code::LeaseEnded),
-    ("forced", Code::LeaseEnded),
-    ("abandoned", Code::LeaseEnded),
-    ("unknown_lease", Code::NotHolder),
-    ("proof_not_allowed", Code::NotHolder),
 ];
 
 /// The code and the reason that a line has for this refusal.
@@ -43,7 +34,9 @@ pub(super) fn of_code(word: String, detail: String) -> Problem {
     if let Some(code) = Code::read(&word) {
         return Problem::new(code, detail);
     }
-    let code = REASONS.iter().find(|(reason, _)| *reason == word).map(|(_, code)| *code);
+// A refused renewal or release has its reason in place of the code.
+let ended = LeaseEnd::parse(&word).map(|_| Code::LeaseEnded);
+let code = ended.or_else(|| ProofFault::parse(&word).map(|_| Code::NotHolder));
     Problem { reason: Some(word), ..Problem::new(code.unwrap_or(Code::OutcomeUnknown), detail) }
 }
 

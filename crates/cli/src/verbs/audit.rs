@@ -6,6 +6,7 @@ mod follow;
 mod held;
 mod show;
 
+use kunci_types::{AuditKind};
 use crate::duration;
 use crate::exit::{Exit, Failure};
 use crate::output::{Form, Output};
@@ -43,7 +44,7 @@ pub(crate) struct AuditArgs {
     #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
     owner: Option<String>,
     /// Only records of this kind, such as granted, released, expired, forced, denied; may be given again.
-    #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(AuditRecord::KINDS), hide_possible_values = true)]
+    #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(AuditKind::ALL.map(AuditKind::as_str)), hide_possible_values = true)]
     kind: Vec<String>,
     /// Only records of the lease with this fencing token.
     #[arg(long, value_name = "N")]

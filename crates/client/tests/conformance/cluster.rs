@@ -3,7 +3,7 @@
 use crate::step::seconds;
 use crate::weather::Weather;
 use kunci_client::{Client, Status};
-use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, Role};
+use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, NodeRole};
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
@@ -104,7 +104,7 @@ impl Cluster {
             nodes.push(node);
             until("the new node is a voter", async || {
                 let members = founder.status().members;
-                members.iter().any(|member| member.id == id && member.role == Role::Follower)
+                members.iter().any(|member| member.id == id && member.role == NodeRole::Follower)
             })
             .await;
         }

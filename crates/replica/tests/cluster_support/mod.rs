@@ -171,7 +171,7 @@ impl Cluster {
             status
                 .members
                 .iter()
-                .any(|member| member.id == node_id && member.role != kunci_replica::Role::Learner)
+                .any(|member| member.id == node_id && member.role != kunci_replica::NodeRole::Learner)
         })
         .await;
     }

@@ -2,6 +2,8 @@
 //!
 //! Owns: what the records say about it, and when they can't say. Never: a guess.
 
+use super::line::{is_of_kind};
+use kunci_types::{AuditKind, LeaseEnd};
 use super::files::AuditFile;
 use super::project::quoted;
 use super::read::{Forward, text_in_head};
@@ -63,7 +65,7 @@ impl HeldAt {
         let reduced = Forward::open(reduced).map(|line| (line, false));
         for (line, is_whole) in reduced.chain(whole) {
             let line = line?;
-            let is_gap = is_whole && line.starts_with(b"{\"kind\":\"gap\"");
+            let is_gap = is_whole && is_of_kind(&line, AuditKind::Gap);
             if is_gap || contains(&line, &sought) {
                 let Ok(record) = serde_json::from_slice::<AuditRecord>(&line) else { continue };
                 if is_gap {
@@ -106,8 +108,8 @@ impl HeldAt {
 /// Takes up a record that begins or ends a lease; says whether it does.
 fn take(leases: &mut Vec<HeldLease>, record: &AuditRecord) -> bool {
     match record.kind.as_str() {
-        "granted" => leases.push(HeldLease { grant: record.clone(), end: None }),
-        "released" | "expired" | "forced" | "abandoned" => {
+        kind if kind == AuditKind::Granted.as_str() => leases.push(HeldLease { grant: record.clone(), end: None }),
+        kind if LeaseEnd::parse(kind).is_some() => {
             let of = |lease: &&mut HeldLease| lease.grant.fencing_token == record.fencing_token;
             match leases.iter_mut().rev().find(of) {
                 Some(lease) => lease.end = Some(record.clone()),

@@ -3,8 +3,7 @@
 //! Owns: how a value is spelled, and what is shown of a lease id. Never: what belongs in a line.
 
 use super::wall_clock;
-use kunci_api::AuditRecord;
-use kunci_types::{ClientAddress, LeaseId, LogIndex};
+use kunci_types::{AuditKind, ClientAddress, LeaseId, LogIndex};
 use std::io::Write as _;
 use twox_hash::XxHash3_64;
 
@@ -47,10 +46,9 @@ pub(super) struct Line<'a> {
 
 impl<'a> Line<'a> {
     /// Begins one.
-    pub(super) fn begin(into: &'a mut Vec<u8>, times: &mut TimeText, kind: &str, wall_ms: u64) -> Self {
-        debug_assert!(AuditRecord::KINDS.contains(&kind), "`{kind}` isn't in the list of kinds");
+    pub(super) fn begin(into: &'a mut Vec<u8>, times: &mut TimeText, kind: AuditKind, wall_ms: u64) -> Self {
         into.extend_from_slice(b"{\"kind\":\"");
-        into.extend_from_slice(kind.as_bytes());
+        into.extend_from_slice(kind.as_str().as_bytes());
         into.extend_from_slice(b"\",\"wallTime\":\"");
         into.extend_from_slice(times.text(wall_ms / 1_000).as_bytes());
         let ms = wall_ms % 1_000;
@@ -159,6 +157,12 @@ pub(super) fn push_text(into: &mut Vec<u8>, text: &str) {
     into.push(b'"');
 }
 
+/// Whether a line is a record of this kind, without parsing it.
+pub(super) fn is_of_kind(line: &[u8], kind: AuditKind) -> bool {
+let rest = line.strip_prefix(b"{\"kind\":\"").and_then(|rest| rest.strip_prefix(kind.as_str().as_bytes()));
+rest.is_some_and(|rest| rest.starts_with(b"\""))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -167,7 +171,7 @@ mod tests {
     #[test]
     fn what_is_written_by_hand_reads_back_as_json() {
         let mut bytes = Vec::new();
-        let mut line = Line::begin(&mut bytes, &mut TimeText::default(), "granted", 1_700_000_000_007);
+        let mut line = Line::begin(&mut bytes, &mut TimeText::default(), AuditKind::Granted, 1_700_000_000_007);
         line.at(LogIndex::new(u64::MAX), 0);
         line.number("fencingToken", 0);
         line.text("resource", "a\"\\\u{1}é");

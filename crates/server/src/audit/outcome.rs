@@ -7,7 +7,7 @@ use kunci_core::reply::{
     AcquireRefusal, AcquireReply, CancelReply, ChangeAccessRefusal, ChangeAccessReply, ForceReleaseReply,
     LeaseEnd, NotHolder, ReleaseReply, RenewReply, Repeated, SetPolicyReply,
 };
-use kunci_types::FencingToken;
+use kunci_types::{ProofFault, FencingToken};
 
 /// The requested operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,21 +57,15 @@ impl DenialReason {
     fn not_holder(why: NotHolder) -> Self {
         match why {
             NotHolder::Ended(how) => Self::ended(how, None),
-            NotHolder::UnknownLease => Self { reason: Some("unknown_lease"), ..Self::of(Code::NotHolder) },
+            NotHolder::UnknownLease => Self { reason: Some(ProofFault::UnknownLease.as_str()), ..Self::of(Code::NotHolder) },
             NotHolder::ProofNotAllowed => {
-                Self { reason: Some("proof_not_allowed"), ..Self::of(Code::NotHolder) }
+                Self { reason: Some(ProofFault::ProofNotAllowed.as_str()), ..Self::of(Code::NotHolder) }
             }
         }
     }
 
     fn ended(how: LeaseEnd, token: Option<FencingToken>) -> Self {
-        let reason = match how {
-            LeaseEnd::Released => "released",
-            LeaseEnd::Expired => "expired",
-            LeaseEnd::Forced => "forced",
-            LeaseEnd::Abandoned => "abandoned",
-        };
-        Self { reason: Some(reason), token, ..Self::of(Code::LeaseEnded) }
+Self { reason: Some(how.as_str()), token, ..Self::of(Code::LeaseEnded) }
     }
 }
 

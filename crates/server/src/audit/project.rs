@@ -13,7 +13,7 @@ use kunci_core::command::{AccessChange, Command, Entry, Proof};
 use kunci_core::event::{AuditMark, Event, EventKind, ResourceChange};
 use kunci_core::reply::{Placed, RaiseRevisionReply, RenewReply, Reply};
 use kunci_replica::{ObservedContent, ObservedEntry};
-use kunci_types::{
+use kunci_types::{WaitEnd, AuditKind, 
     CallerName, FencingToken, LeaseId, LogIndex, NodeId, Origin, Owner, ResourceName, RoleName,
 };
 use std::sync::Arc;
@@ -57,13 +57,13 @@ impl Projector {
     }
 
     /// Begins a line about the audit log itself.
-    pub(super) fn own<'a>(&mut self, into: &'a mut Vec<u8>, kind: &str) -> Line<'a> {
+    pub(super) fn own<'a>(&mut self, into: &'a mut Vec<u8>, kind: AuditKind) -> Line<'a> {
         Line::begin(into, &mut self.times, kind, wall_clock::now_ms())
     }
 
     /// The line of what this node denied by itself.
     pub(super) fn denied(&mut self, into: &mut Vec<u8>, node_id: NodeId, denied: &Denied) {
-        let mut line = self.own(into, "denied");
+        let mut line = self.own(into, AuditKind::Denied);
         line.text("action", denied.action.as_str());
         line.text("outcome", denied.outcome);
         line.text_if("resource", denied.resource.as_ref().map(ResourceName::as_str));
@@ -102,7 +102,7 @@ impl Projector {
                 page.commands(entry, replies, events, marks);
             }
             ObservedContent::Members { voters, learners } => {
-                page.line("members_changed", |line| {
+                page.line(AuditKind::MembersChanged, |line| {
                     line.text("outcome", "done");
                     line.json(
                         "voters",
@@ -120,7 +120,7 @@ impl Projector {
 
 impl EntryContext<'_> {
     /// Writes the next record, unless it is there already.
-    fn line(&mut self, kind: &str, fill: impl FnOnce(&mut Line<'_>)) {
+    fn line(&mut self, kind: AuditKind, fill: impl FnOnce(&mut Line<'_>)) {
         let at = (self.index, self.number);
         self.number = self.number.saturating_add(1);
         if self.projector.after.is_some_and(|after| at <= after) {
@@ -169,14 +169,14 @@ impl EntryContext<'_> {
         let revision = event.revision.get();
         let (kind, outcome, token) = match change {
             ResourceChange::Queued => return,
-            ResourceChange::Granted { .. } => ("granted", "done", Some(event.revision.token())),
-            ResourceChange::Released { token } => ("released", "done", Some(*token)),
-            ResourceChange::Expired { token } => ("expired", "done", Some(*token)),
-            ResourceChange::Forced { token, .. } => ("forced", "done", Some(*token)),
-            ResourceChange::Abandoned { token } => ("abandoned", "done", Some(*token)),
-            ResourceChange::TimedOut => ("denied", "timed_out", None),
-            ResourceChange::Cancelled => ("denied", "cancelled", None),
-            ResourceChange::Dropped => ("denied", "dropped", None),
+            ResourceChange::Granted { .. } => (AuditKind::Granted, "done", Some(event.revision.token())),
+            ResourceChange::Released { token } => (AuditKind::Released, "done", Some(*token)),
+            ResourceChange::Expired { token } => (AuditKind::Expired, "done", Some(*token)),
+            ResourceChange::Forced { token, .. } => (AuditKind::Forced, "done", Some(*token)),
+            ResourceChange::Abandoned { token } => (AuditKind::Abandoned, "done", Some(*token)),
+            ResourceChange::TimedOut => (AuditKind::Denied, WaitEnd::TimedOut.as_str(), None),
+            ResourceChange::Cancelled => (AuditKind::Denied, WaitEnd::Cancelled.as_str(), None),
+            ResourceChange::Dropped => (AuditKind::Denied, WaitEnd::Dropped.as_str(), None),
         };
         // For the end of a lease the line names the client that asked for it; for everything else the client of the
         // request.
@@ -198,7 +198,7 @@ impl EntryContext<'_> {
         };
         self.line(kind, |line| {
             line.number("revision", revision);
-            if kind == "denied" {
+            if kind == AuditKind::Denied {
                 line.text("action", Action::Acquire.as_str());
             }
             line.text("outcome", outcome);
@@ -253,7 +253,7 @@ impl EntryContext<'_> {
             (Command::SetPolicy(set), Reply::SetPolicy(reply)) => {
                 let why = outcome::set_policy(reply);
                 if why.is_none() {
-                    self.line("policy_changed", |line| {
+                    self.line(AuditKind::PolicyChanged, |line| {
                         line.number("revision", revision);
                         line.text("outcome", "done");
                         from(line, origin);
@@ -266,7 +266,7 @@ impl EntryContext<'_> {
             (Command::ChangeAccess(change), Reply::ChangeAccess(reply)) => {
                 let why = outcome::change_access(reply);
                 if why.is_none() {
-                    self.line("access_changed", |line| {
+                    self.line(AuditKind::AccessChanged, |line| {
                         line.number("revision", revision);
                         line.text("outcome", "done");
                         from(line, origin);
@@ -277,7 +277,7 @@ impl EntryContext<'_> {
                 self.denied(Action::Access, revision, (None, None, None), origin, why);
             }
             (Command::RaiseRevision(_), Reply::RaiseRevision(RaiseRevisionReply::Raised)) => {
-                self.line("revision_raised", |line| {
+                self.line(AuditKind::RevisionRaised, |line| {
                     line.number("revision", revision);
                     line.text("outcome", "done");
                 });
@@ -292,7 +292,7 @@ impl EntryContext<'_> {
             self.number = self.number.saturating_add(1);
             return;
         }
-        self.line("renewed", |line| {
+        self.line(AuditKind::Renewed, |line| {
             line.number("revision", revision);
             line.text("outcome", "done");
             about(line, subject, origin, None);
@@ -309,7 +309,7 @@ impl EntryContext<'_> {
         why: Option<DenialReason>,
     ) {
         let Some(why) = why else { return };
-        self.line("denied", |line| {
+        self.line(AuditKind::Denied, |line| {
             line.number("revision", revision);
             line.text("action", action.as_str());
             line.text("outcome", why.code.as_str());

@@ -4,6 +4,7 @@
 //! Owns: which lines stay. Each group of records (those of one kind, and of denials those of one action and outcome) has the
 //! same share; what a group doesn't need is the others'. Never: which files go, and when.
 
+use kunci_types::{AuditKind};
 use super::files::{AuditFile, UNSYNCED_BYTES_MAX, reduced_path, remove_replaced, sync_names};
 use super::read::{Forward, text_in_head};
 use std::collections::HashMap;
@@ -74,7 +75,7 @@ fn write(file: &mut File, lines: &mut Vec<u8>) -> io::Result<()> {
 /// None for what is no record.
 fn group_of(line: &[u8]) -> Option<Vec<u8>> {
     let kind = text_in_head(line, b"\"kind\":\"")?;
-    if kind != b"denied" {
+    if kind != AuditKind::Denied.as_str().as_bytes() {
         return Some(kind.to_vec());
     }
     let [action, outcome] = [&b"\"action\":\""[..], b"\"outcome\":\""].map(|name| text_in_head(line, name));

@@ -2,12 +2,13 @@
 //!
 //! Owns: the filter, and how much work a search may be. Never: a file that it wasn't given.
 
+use super::line::{is_of_kind};
 use super::files::{AuditFile, files_of};
 use super::project::quoted;
 use super::read::{Backward, Forward, text_in_head};
 use super::tail::{ms_of, parse_at};
 use kunci_api::AuditRecord;
-use kunci_types::LogIndex;
+use kunci_types::{AuditKind, LogIndex};
 use std::io;
 use std::path::Path;
 
@@ -36,7 +37,7 @@ impl SearchFilter {
         // Most lines are told apart without being read.
         if let Some(resource) = &self.resource
             && !contains(line, &quoted(resource))
-            && !contains(line, b"{\"kind\":\"gap\"")
+            && !is_of_kind(line, AuditKind::Gap)
         {
             return None;
         }
@@ -49,11 +50,11 @@ impl SearchFilter {
         let wall_ms = ms_of(&record.wall_time);
         let in_time = self.from_ms.is_none_or(|from| wall_ms.is_none_or(|at| at >= from))
             && self.to_ms.is_none_or(|to| wall_ms.is_none_or(|at| at < to));
-        if record.kind == "gap" && self.kinds.is_empty() {
+        if record.kind == AuditKind::Gap.as_str() && self.kinds.is_empty() {
             return in_time;
         }
         let kind = if self.kinds.is_empty() {
-            !matches!(record.kind.as_str(), "log" | "covered")
+            !matches!(AuditKind::parse(&record.kind), Some(AuditKind::Log | AuditKind::Covered))
         } else {
             self.kinds.contains(&record.kind)
         };

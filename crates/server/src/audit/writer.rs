@@ -7,7 +7,7 @@ use super::files::{Current, free_bytes, keep, let_one_go, on_one_disk, set_apart
 use super::project::Projector;
 use super::queue::{AuditInput, MissingRecords, Queue, QueueItem};
 use super::{AuditSettings, tail, wall_clock};
-use kunci_types::{LogIndex, NodeId};
+use kunci_types::{AuditKind, LogIndex, NodeId};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -114,7 +114,7 @@ impl Writer {
             }
             AuditInput::Seen(seen) => self.count += self.projector.seen(&mut self.lines, &seen),
             AuditInput::Covered { index } => {
-                let mut line = self.projector.own(&mut self.lines, "covered");
+                let mut line = self.projector.own(&mut self.lines, AuditKind::Covered);
                 line.number("toIndex", index.get());
                 line.end();
                 self.projector.skip_to((index, u32::MAX));
@@ -143,7 +143,7 @@ impl Writer {
     }
 
     fn gap(&mut self, why: &str, from: LogIndex, to: LogIndex) {
-        let mut line = self.projector.own(&mut self.lines, "gap");
+        let mut line = self.projector.own(&mut self.lines, AuditKind::Gap);
         line.text("reason", why);
         line.number("fromIndex", from.get());
         line.number("toIndex", to.get());
@@ -161,7 +161,7 @@ impl Writer {
         if missing.entries.is_some() && entries.is_none() {
             return;
         }
-        let mut line = self.projector.own(&mut self.lines, "gap");
+        let mut line = self.projector.own(&mut self.lines, AuditKind::Gap);
         line.text("reason", "more came than could be written");
         line.number("missing", missing.count);
         if let Some((from, to)) = entries {
@@ -217,7 +217,7 @@ impl Writer {
     fn begin_file(&mut self) {
         self.began_ms = wall_clock::now_ms();
         let mut first = Vec::new();
-        let mut line = self.projector.own(&mut first, "log");
+        let mut line = self.projector.own(&mut first, AuditKind::Log);
         line.text("clusterId", &self.cluster_id);
         line.number("nodeId", self.node_id.get());
         line.end();

@@ -36,7 +36,7 @@ fn of_no_cluster(shared: &HttpConnections) -> ClusterBody {
         leader: None,
         nodes: vec![NodeBody {
             id: 0,
-            role: "new".into(),
+            role: NodeBody::ROLE_NEW.into(),
             pending: None,
             peer: me.peer.clone(),
             address: me.address.clone(),

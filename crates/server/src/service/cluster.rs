@@ -7,7 +7,7 @@ use kunci_api::{AddBody, ClusterBody, Code, NodeBody, Problem, RemoveBody, Repla
 use kunci_core::reply::Repeated;
 use kunci_replica::{
     BoxedStream, CallsFrom, ChangeRefused, DiskState, Lead, MemberStatus, NoLead, NodeStatus, PendingChange,
-    Removal, Role,
+    Removal, NodeRole,
 };
 use kunci_types::{AccessScope, NodeId};
 use std::collections::BTreeMap;
@@ -167,7 +167,7 @@ fn not_changed(refused: &ChangeRefused) -> Problem {
 fn node(member: &MemberStatus) -> NodeBody {
     NodeBody {
         id: member.id.get(),
-        role: role(member.role).into(),
+        role: member.role.as_str().into(),
         pending: member.pending.map(|pending| match pending {
             PendingChange::Joins => "joins".into(),
             PendingChange::BecomesVoter => "becomes_voter".into(),
@@ -189,19 +189,10 @@ fn node(member: &MemberStatus) -> NodeBody {
     }
 }
 
-fn role(role: Role) -> &'static str {
-    match role {
-        Role::Leader => "leader",
-        Role::Follower => "follower",
-        Role::Candidate => "candidate",
-        Role::Learner => "learner",
-    }
-}
-
 /// What an operator should look at.
 fn warnings(status: &NodeStatus) -> Vec<String> {
     let (learners, voters): (Vec<_>, Vec<_>) =
-        status.members.iter().partition(|member| member.role == Role::Learner);
+        status.members.iter().partition(|member| member.role == NodeRole::Learner);
     let mut warnings = Vec::new();
     if status.leader.is_none() {
         warnings.push("this node knows no leader".to_owned());
@@ -275,7 +266,7 @@ mod tests {
     use kunci_types::LogIndex;
     use kunci_types::{ClusterTime, Revision};
 
-    fn member(id: NodeId, role: Role, zone: Option<&str>) -> MemberStatus {
+    fn member(id: NodeId, role: NodeRole, zone: Option<&str>) -> MemberStatus {
         MemberStatus {
             id,
             role,
@@ -296,7 +287,7 @@ mod tests {
         warnings(&NodeStatus {
             node_id: NodeId::new(1),
             cluster_id: ClusterId::random().unwrap(),
-            role: Role::Leader,
+            role: NodeRole::Leader,
             leader: Some(NodeId::new(1)),
             serving: true,
             applied_index: LogIndex::new(9),
@@ -309,7 +300,7 @@ mod tests {
     }
 
     fn three() -> Vec<MemberStatus> {
-        [(1, Role::Leader, "a"), (2, Role::Follower, "b"), (3, Role::Follower, "c")]
+        [(1, NodeRole::Leader, "a"), (2, NodeRole::Follower, "b"), (3, NodeRole::Follower, "c")]
             .map(|(id, role, zone)| member(NodeId::new(id), role, Some(zone)))
             .into()
     }
@@ -338,18 +329,18 @@ mod tests {
         assert_eq!(of(down), ["node 2 isn't heard of, or its disk doesn't answer"]);
 
         let mut four = three();
-        four.push(member(NodeId::new(4), Role::Follower, None));
+        four.push(member(NodeId::new(4), NodeRole::Follower, None));
         assert_eq!(of(four), ["4 voters go on without 1, as 3 would: an odd number is better"]);
 
         let mut learning = three();
-        learning.push(member(NodeId::new(4), Role::Learner, Some("a")));
+        learning.push(member(NodeId::new(4), NodeRole::Learner, Some("a")));
         assert_eq!(of(learning), ["node 4 is a learner and still catching up: it has 7 of 9 entries"]);
 
         let mut changing = three();
         changing[2].pending = Some(PendingChange::Leaves);
         changing.push(MemberStatus {
             pending: Some(PendingChange::Joins),
-            ..member(NodeId::new(4), Role::Learner, None)
+            ..member(NodeId::new(4), NodeRole::Learner, None)
         });
         assert_eq!(
             of(changing),
@@ -359,7 +350,7 @@ mod tests {
             ]
         );
 
-        let alone = of(vec![member(NodeId::new(1), Role::Leader, None)]);
+        let alone = of(vec![member(NodeId::new(1), NodeRole::Leader, None)]);
         assert_eq!(alone, ["1 voter: when one is down nothing is served; 3 go on without one"]);
     }
 }

@@ -2,31 +2,17 @@
 //!
 //! Owns: the numbers behind `/metrics`. Never: a label that grows with resources or owners.
 
+use kunci_types::{LimitName};
 use super::rejections::Rejections;
 use kunci_api::{Code, Problem};
 use kunci_core::access::AccessRefusal;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The limits of the policy by their names there, and last the room on the disk.
-const LIMITS: [&str; 10] = [
-    "waitersPerResourceMax",
-    "waitersPerNamespaceMax",
-    "waitersMax",
-    "leasesPerNamespaceMax",
-    "leasesMax",
-    "leasesPerCallerMax",
-    "waitersPerCallerMax",
-    "requestsPerSecondPerCallerMax",
-    "outcomesMax",
-    STORAGE,
-];
-const STORAGE: &str = "storage";
-
 /// Counts since the process began.
 #[derive(Debug)]
 pub struct Counters {
     refusals: Vec<AtomicU64>,
-    limits: [AtomicU64; LIMITS.len()],
+    limits: [AtomicU64; LimitName::ALL.len()],
     pub(super) rejections: Rejections,
     /// Calls that were let through and will be refused once access is required: unauthenticated ones, and forbidden ones.
     in_trial: [AtomicU64; 2],
@@ -68,10 +54,10 @@ impl Counters {
 
     /// Counts a refusal that came of a limit.
     pub(super) fn count_limit(&self, problem: &Problem) {
-        let storage = (problem.code == Code::StorageLow).then_some(STORAGE);
+        let storage = (problem.code == Code::StorageLow).then_some(LimitName::Storage.as_str());
         let Some(limit) = problem.limit.as_deref().or(storage) else { return };
-        let at = LIMITS.iter().position(|name| *name == limit);
-        debug_assert!(at.is_some(), "{limit} has no place in LIMITS, and nobody would see that it was hit");
+        let at = LimitName::parse(limit).map(|name| name as usize);
+        debug_assert!(at.is_some(), "{limit} is no LimitName, and nobody would see that it was hit");
         if let Some(count) = at.and_then(|at| self.limits.get(at)) {
             count.fetch_add(1, Ordering::Relaxed);
         }
@@ -79,7 +65,7 @@ impl Counters {
 
     /// Each limit with how often it was the reason for a refusal.
     pub(crate) fn limits(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        LIMITS.into_iter().zip(self.limits.iter().map(|count| count.load(Ordering::Relaxed)))
+        LimitName::ALL.into_iter().map(LimitName::as_str).zip(self.limits.iter().map(|count| count.load(Ordering::Relaxed)))
     }
 
     /// Each code with how often a call was refused with it.

@@ -11,7 +11,7 @@ use kunci_core::command::Proof;
 use kunci_core::event::{Event, EventKind, ResourceChange};
 use kunci_core::view::{ListedResource, ResourceStatus, View, WaiterView};
 use kunci_replica::{LeaseEndSender, LogAnswer, Watch};
-use kunci_types::{AccessScope, FencingToken, LeaseId, ResourceName, Revision};
+use kunci_types::{AccessScope, LeaseId, ResourceName, Revision};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -291,12 +291,11 @@ pub fn event_body(event: &Event) -> EventBody {
     let body = EventBody {
         revision: event.revision.get(),
         cluster_time_ms: event.at.as_ms(),
+kind: event.kind.name().as_str().into(),
         ..EventBody::default()
     };
     match &event.kind {
-        EventKind::PolicyChanged => EventBody { kind: "policy_changed".into(), ..body },
-        EventKind::AccessChanged => EventBody { kind: "access_changed".into(), ..body },
-        EventKind::RevisionRaised => EventBody { kind: "revision_raised".into(), ..body },
+EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => body,
         EventKind::Resource { resource, owner, change } => {
             let (resource, owner) = (Some(resource.to_string()), Some(owner.to_string()));
             change_body(change, event.revision, EventBody { resource, owner, ..body })
@@ -305,27 +304,10 @@ pub fn event_body(event: &Event) -> EventBody {
 }
 
 fn change_body(change: &ResourceChange, revision: Revision, body: EventBody) -> EventBody {
-    let ended = |kind: &'static str, token: &FencingToken| EventBody {
-        kind: kind.into(),
-        fencing_token: Some(token.get()),
-        ..body.clone()
-    };
-    match change {
-        ResourceChange::Queued => EventBody { kind: "queued".into(), ..body },
-        ResourceChange::Granted { ttl_ms } => EventBody {
-            kind: "granted".into(),
-            fencing_token: Some(revision.get()),
-            ttl_ms: Some(*ttl_ms),
-            ..body
-        },
-        ResourceChange::Released { token } => ended("released", token),
-        ResourceChange::Expired { token } => ended("expired", token),
-        ResourceChange::Forced { token, reason } => {
-            EventBody { reason: Some(reason.to_string()), ..ended("forced", token) }
-        }
-        ResourceChange::Abandoned { token } => ended("abandoned", token),
-        ResourceChange::TimedOut => EventBody { kind: "timed_out".into(), ..body },
-        ResourceChange::Cancelled => EventBody { kind: "cancelled".into(), ..body },
-        ResourceChange::Dropped => EventBody { kind: "dropped".into(), ..body },
-    }
+match change {
+ResourceChange::Granted { ttl_ms } => EventBody { fencing_token: Some(revision.get()), ttl_ms: Some(*ttl_ms), ..body },
+ResourceChange::Released { token } | ResourceChange::Expired { token } | ResourceChange::Abandoned { token } => EventBody { fencing_token: Some(token.get()), ..body },
+ResourceChange::Forced { token, reason } => EventBody { fencing_token: Some(token.get()), reason: Some(reason.to_string()), ..body },
+ResourceChange::Queued | ResourceChange::TimedOut | ResourceChange::Cancelled | ResourceChange::Dropped => body,
+}
 }

@@ -8,7 +8,7 @@ use kunci_core::reply::{
     AccessLimit, AcquireRefusal, ChangeAccessRefusal, HeldBy, LeaseEnd, NotHolder, OverLimit, Repeated,
 };
 use kunci_replica::{LogAnswer, Position, Refusal};
-use kunci_types::{AccessScope, FencingToken, InvalidPolicy, OutOfPolicy, Revision};
+use kunci_types::{ProofFault, LimitName, AccessScope, FencingToken, InvalidPolicy, OutOfPolicy, Revision};
 
 /// A refusal, and its place in the order that histories are checked against.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,14 +88,14 @@ fn with_holder(problem: Problem, held_by: &HeldBy) -> Problem {
 }
 
 pub(super) fn lease_ended(how: LeaseEnd, token: Option<FencingToken>) -> Problem {
-    let (reason, detail) = match how {
-        LeaseEnd::Released => ("released", "the lease was released"),
-        LeaseEnd::Expired => ("expired", "the lease has expired"),
-        LeaseEnd::Forced => ("forced", "an operator ended the lease"),
-        LeaseEnd::Abandoned => ("abandoned", "the lease was ended because nobody was told of it in time"),
+    let detail = match how {
+        LeaseEnd::Released => "the lease was released",
+        LeaseEnd::Expired => "the lease has expired",
+        LeaseEnd::Forced => "an operator ended the lease",
+        LeaseEnd::Abandoned => "the lease was ended because nobody was told of it in time",
     };
     Problem {
-        reason: Some(reason.to_owned()),
+        reason: Some(how.as_str().to_owned()),
         fencing_token: token.map(FencingToken::get),
         ..Problem::new(Code::LeaseEnded, detail)
     }
@@ -109,9 +109,9 @@ pub(super) fn request_id_reused() -> Problem {
 pub(super) fn not_holder(why: NotHolder) -> Problem {
     let (reason, detail) = match why {
         NotHolder::Ended(how) => return lease_ended(how, None),
-        NotHolder::UnknownLease => ("unknown_lease", "no lease of this resource has this proof"),
+        NotHolder::UnknownLease => (ProofFault::UnknownLease.as_str(), "no lease of this resource has this proof"),
         NotHolder::ProofNotAllowed => {
-            ("proof_not_allowed", "the policy takes no owner and token as proof; send the lease id")
+            (ProofFault::ProofNotAllowed.as_str(), "the policy takes no owner and token as proof; send the lease id")
         }
     };
     Problem { reason: Some(reason.to_owned()), ..Problem::new(Code::NotHolder, detail) }
@@ -147,16 +147,16 @@ pub(super) fn out_of_policy(out: OutOfPolicy) -> Problem {
 
 pub(super) fn over_limit(limit: OverLimit) -> Problem {
     let (field, what, max) = match limit {
-        OverLimit::WaitersOfResource { max } => ("waitersPerResourceMax", "waiters of the resource", max),
-        OverLimit::WaitersOfNamespace { max } => ("waitersPerNamespaceMax", "waiters of the namespace", max),
-        OverLimit::Waiters { max } => ("waitersMax", "waiters in all", max),
-        OverLimit::LeasesOfNamespace { max } => ("leasesPerNamespaceMax", "leases of the namespace", max),
-        OverLimit::Leases { max } => ("leasesMax", "leases in all", max),
-        OverLimit::LeasesOfCaller { max } => ("leasesPerCallerMax", "leases of the caller", max),
-        OverLimit::WaitersOfCaller { max } => ("waitersPerCallerMax", "waiters of the caller", max),
-        OverLimit::Outcomes { max } => ("outcomesMax", "remembered outcomes", max),
+        OverLimit::WaitersOfResource { max } => (LimitName::WaitersPerResource, "waiters of the resource", max),
+        OverLimit::WaitersOfNamespace { max } => (LimitName::WaitersPerNamespace, "waiters of the namespace", max),
+        OverLimit::Waiters { max } => (LimitName::Waiters, "waiters in all", max),
+        OverLimit::LeasesOfNamespace { max } => (LimitName::LeasesPerNamespace, "leases of the namespace", max),
+        OverLimit::Leases { max } => (LimitName::Leases, "leases in all", max),
+        OverLimit::LeasesOfCaller { max } => (LimitName::LeasesPerCaller, "leases of the caller", max),
+        OverLimit::WaitersOfCaller { max } => (LimitName::WaitersPerCaller, "waiters of the caller", max),
+        OverLimit::Outcomes { max } => (LimitName::Outcomes, "remembered outcomes", max),
         OverLimit::Cancels { max } => {
-            ("outcomesMax", "remembered cancels of requests that haven't come", max)
+            (LimitName::Outcomes, "remembered cancels of requests that haven't come", max)
         }
     };
     let detail = match limit {
@@ -176,7 +176,7 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
              left for all others"
         ),
     };
-    Problem { limit: Some(field.to_owned()), max: Some(max), ..Problem::new(Code::OverLimit, detail) }
+    Problem { limit: Some(field.as_str().to_owned()), max: Some(max), ..Problem::new(Code::OverLimit, detail) }
 }
 
 pub(super) fn policy_changed(replaces: Revision, current: Revision) -> Problem {
@@ -231,7 +231,7 @@ pub(super) fn not_admitted(
 
 pub(super) fn rate_limited(max: u64) -> Problem {
     let detail = format!("the caller may send {max} acquires and reads a second, and has sent more");
-    let limit = "requestsPerSecondPerCallerMax".to_owned();
+    let limit = LimitName::RequestsPerSecondPerCaller.as_str().to_owned();
     Problem { limit: Some(limit), max: Some(max), ..Problem::new(Code::RateLimited, detail) }
 }
 

@@ -3,7 +3,7 @@
 #![allow(dead_code, reason = "each test binary uses its part")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test helper fails by panicking")]
 
-use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, Role};
+use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, NodeRole};
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
@@ -92,7 +92,7 @@ impl Node {
         let id = added.unwrap().node_id;
         until("the new node is a voter", async || {
             let status = self.replica.status();
-            status.members.iter().any(|member| member.id == id && member.role == Role::Follower)
+            status.members.iter().any(|member| member.id == id && member.role == NodeRole::Follower)
         })
         .await;
         let service = Service::new(replica.clone());

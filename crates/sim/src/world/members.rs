@@ -104,7 +104,7 @@ impl World {
         self.members().is_some_and(|members| {
             members.iter().any(|member| {
                 member.peer == peer
-                    && member.role != kunci_replica::Role::Learner
+                    && member.role != kunci_replica::NodeRole::Learner
                     && Some(member.id) != instead
             })
         })

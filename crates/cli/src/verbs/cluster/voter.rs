@@ -3,6 +3,7 @@
 //! Owns: the messages meanwhile, and the end of the wait. Never: makes the member a voter; the leader does that by
 //! itself.
 
+use kunci_types::{NodeRole};
 use crate::args::Joining;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
@@ -116,9 +117,9 @@ impl Seen {
     fn of(cluster: &ClusterBody, node_id: u64) -> Self {
         let node = |id: u64| cluster.nodes.iter().find(|node| node.id == id);
         let applied = |id| node(id).map_or(0, |node| node.applied_index);
-        match node(node_id).map(|node| &*node.role) {
+        match node(node_id).map(|node| NodeRole::parse(&node.role)) {
             None => Self::Nothing,
-            Some("learner") => {
+            Some(Some(NodeRole::Learner)) => {
                 Self::Learner { applied: applied(node_id), leader: cluster.leader.map_or(0, applied) }
             }
             Some(_) => Self::Voter,

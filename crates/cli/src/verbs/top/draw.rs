@@ -9,6 +9,7 @@ mod theme;
 
 pub(super) use theme::Theme;
 
+use kunci_types::{NodeRole};
 use super::clean::clean;
 use super::keys::{Screen, Tab};
 use super::model::{Model, NodeRow, Reach};
@@ -104,7 +105,7 @@ fn draw_alarms(frame: &mut Frame<'_>, area: Rect, alarms: &[String], theme: &The
 fn draw_nodes(frame: &mut Frame<'_>, area: Rect, rows: &[NodeRow], theme: &Theme) {
     let style = |row: &NodeRow| match &row.reach {
         Reach::No(..) | Reach::Silent(_) => theme.warning(),
-        _ if row.role == "leader" => theme.good(),
+        _ if row.role == NodeRole::Leader.as_str() => theme.good(),
         _ => theme.plain(),
     };
     Grid {

@@ -9,6 +9,7 @@ mod totals;
 pub(super) use node::{Node, NodeRow, Reach};
 pub(super) use totals::{Operation, Totals};
 
+use kunci_types::{NodeRole};
 use super::scrape::Scrape;
 use super::told::{Cluster, Detail, Event, Lock, Member};
 use kunci_client::unstable::Moment;
@@ -289,8 +290,8 @@ impl Model {
         }
         for row in &mut rows {
             // The node's own answer may be older than those of the others.
-            if row.role == "leader" && leader.is_some() && row.id != leader {
-                row.role = "follower".to_owned();
+            if row.role == NodeRole::Leader.as_str() && leader.is_some() && row.id != leader {
+                row.role = NodeRole::Follower.as_str().to_owned();
             }
         }
         rows.sort_by_key(|row| row.id.unwrap_or(u64::MAX));

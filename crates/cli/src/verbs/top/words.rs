@@ -1,5 +1,6 @@
 //! The texts of `kunci top`: the same on the live screen and in plain output.
 
+use kunci_api::{NodeBody};
 use super::clean::clean;
 use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach, Totals};
@@ -34,7 +35,7 @@ pub(super) fn node(row: &NodeRow) -> [String; 10] {
     let state = match &row.reach {
         Reach::No(..) => "UNREACHABLE",
         Reach::Silent(_) => "SILENT",
-        Reach::Yes if row.role == "new" => "no cluster",
+        Reach::Yes if row.role == NodeBody::ROLE_NEW => "no cluster",
         Reach::Yes | Reach::Unknown if !row.healthy => "UNHEALTHY",
         Reach::Yes if row.disk == "low" => "DISK LOW",
         Reach::Yes if row.disk == "stuck" => "DISK STUCK",

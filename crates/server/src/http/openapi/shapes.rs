@@ -2,7 +2,7 @@
 //!
 //! Owns: one row for each name, which has the same form wherever it stands. Never: a limit of the policy.
 
-use kunci_api::AuditRecord;
+use kunci_types::{AuditKind};
 use serde_json::{Value, json};
 
 /// Text without control characters, and without white space at its ends.
@@ -56,7 +56,7 @@ pub(super) fn complete(document: &mut Value) {
                 }
                 shape(&name, &mut parameter["schema"]);
                 if name == "kind" {
-                    let kinds = AuditRecord::KINDS.join("|");
+                    let kinds = AuditKind::ALL.map(AuditKind::as_str).join("|");
                     parameter["schema"]["pattern"] = format!("^({kinds})(,({kinds}))*$").into();
                 }
             }

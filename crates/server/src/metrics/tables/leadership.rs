@@ -1,16 +1,9 @@
 //! Who leads, and how often that changes.
 
 use crate::metrics::row::{Row, Section, Unit, label};
-use kunci_replica::{MemberStatus, NodeStatus, PendingChange, Role};
+use kunci_replica::{MemberStatus, NodeStatus, PendingChange, NodeRole};
 
 pub(super) const SECTION: Section = Section { title: "Leadership", rows: ROWS, below: "" };
-
-const ROLES: [(&str, Role); 4] = [
-    ("leader", Role::Leader),
-    ("follower", Role::Follower),
-    ("candidate", Role::Candidate),
-    ("learner", Role::Learner),
-];
 
 /// A node that is just being taken in is no member yet.
 fn members(status: &NodeStatus) -> impl Iterator<Item = &MemberStatus> {
@@ -34,8 +27,8 @@ const ROWS: &[Row] = &[
         "1 for the role that this node has, 0 for the others.",
         |from, out| {
             let Some(member) = &from.member else { return };
-            for (name, role) in ROLES {
-                out.under(&[("role", name)], (member.status.role == role).into());
+            for role in NodeRole::ALL {
+                out.under(&[("role", role.as_str())], (member.status.role == role).into());
             }
         },
     ),

@@ -1,5 +1,6 @@
 //! A cluster's figures, computed from its nodes' metrics as docs/metrics.md describes.
 
+use kunci_types::{EventName};
 use crate::verbs::top::numbers::{Numbers, add, quantile_ms};
 
 /// The rate and latencies of one kind of request.
@@ -69,7 +70,7 @@ impl Totals {
             commit: operation(nodes, "kunci_commit_duration_seconds", &[]),
             failing: sum_of(failing),
             lost: rate("kunci_renewals_total", "outcome", "lost"),
-            expired: rate("kunci_events_total", "kind", "expired"),
+            expired: rate("kunci_events_total", "kind", EventName::Expired.as_str()),
             fencing: sum_of(nodes.iter().map(|node| node.per_second("kunci_fencing_rejections_total", &[]))),
             held: largest("kunci_leases"),
             waiting: largest("kunci_waiters"),

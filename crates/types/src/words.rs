@@ -1,0 +1,184 @@
+//! The words for events, endings, roles and limits, as the protocols, the metrics and the audit log have them.
+//!
+//! Owns: their spelling. Never: the type of a field on the wire; that is text, so that a client can read a later
+//! release's words.
+
+macro_rules! words {
+    ($(#[$docs:meta])+ $name:ident { $($(#[$doc:meta])+ $variant:ident = $word:expr,)+ }) => {
+        $(#[$docs])+
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum $name {
+            $($(#[$doc])+ $variant,)+
+        }
+
+        impl $name {
+            /// All values; `value as usize` is the index of each.
+            pub const ALL: [Self; [$($name::$variant),+].len()] = [$(Self::$variant),+];
+
+            /// Its word.
+            pub const fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $word,)+ }
+            }
+
+            /// Reads a word; `None` for one that this release doesn't know.
+            pub fn parse(word: &str) -> Option<Self> {
+                Self::ALL.into_iter().find(|value| value.as_str() == word)
+            }
+        }
+    };
+}
+
+words! {
+    /// The kind of an event, without its data.
+    EventName {
+        /// A request joined the queue.
+        Queued = "queued",
+        /// A lease began.
+        Granted = "granted",
+        /// The holder ended a lease.
+        Released = "released",
+        /// Time ended a lease.
+        Expired = "expired",
+        /// An operator ended a lease.
+        Forced = "forced",
+        /// The leader ended a lease whose grant was never delivered.
+        Abandoned = "abandoned",
+        /// A wait was over.
+        TimedOut = "timed_out",
+        /// A waiter was cancelled.
+        Cancelled = "cancelled",
+        /// A waiter's client stayed away for longer than the waiter grace.
+        Dropped = "dropped",
+        /// The limits changed.
+        PolicyChanged = "policy_changed",
+        /// Revisions were raised to a floor.
+        RevisionRaised = "revision_raised",
+        /// Callers, roles, access tokens or the access mode changed.
+        AccessChanged = "access_changed",
+    }
+}
+
+words! {
+    /// How a lease ended.
+    LeaseEnd {
+        /// By its holder.
+        Released = EventName::Released.as_str(),
+        /// By time.
+        Expired = EventName::Expired.as_str(),
+        /// By an operator.
+        Forced = EventName::Forced.as_str(),
+        /// By the leader, since the grant was never delivered.
+        Abandoned = EventName::Abandoned.as_str(),
+    }
+}
+
+words! {
+    /// How a wait in a queue ended.
+    WaitEnd {
+        /// With a grant.
+        Granted = EventName::Granted.as_str(),
+        /// By time.
+        TimedOut = EventName::TimedOut.as_str(),
+        /// By its client.
+        Cancelled = EventName::Cancelled.as_str(),
+        /// Its client stayed away for longer than the waiter grace.
+        Dropped = EventName::Dropped.as_str(),
+    }
+}
+
+words! {
+    /// Why a proof names no lease.
+    ProofFault {
+        /// No lease of the resource has this proof.
+        UnknownLease = "unknown_lease",
+        /// The policy takes no owner and token as proof.
+        ProofNotAllowed = "proof_not_allowed",
+    }
+}
+
+words! {
+    /// The kind of a record in the audit log.
+    AuditKind {
+        /// A lease began.
+        Granted = EventName::Granted.as_str(),
+        /// A lease was renewed.
+        Renewed = "renewed",
+        /// The holder ended a lease.
+        Released = EventName::Released.as_str(),
+        /// Time ended a lease.
+        Expired = EventName::Expired.as_str(),
+        /// An operator ended a lease.
+        Forced = EventName::Forced.as_str(),
+        /// The leader ended a lease whose grant was never delivered.
+        Abandoned = EventName::Abandoned.as_str(),
+        /// A request was refused.
+        Denied = "denied",
+        /// The limits changed.
+        PolicyChanged = EventName::PolicyChanged.as_str(),
+        /// Callers, roles, access tokens or the access mode changed.
+        AccessChanged = EventName::AccessChanged.as_str(),
+        /// Revisions were raised to a floor.
+        RevisionRaised = EventName::RevisionRaised.as_str(),
+        /// The members changed.
+        MembersChanged = "members_changed",
+        /// Records are missing.
+        Gap = "gap",
+        /// A file begins.
+        Log = "log",
+        /// All entries up to an index are recorded.
+        Covered = "covered",
+    }
+}
+
+words! {
+    /// What a member does in its cluster.
+    NodeRole {
+        /// Orders the commands.
+        Leader = "leader",
+        /// Votes and follows.
+        Follower = "follower",
+        /// Stands for election.
+        Candidate = "candidate",
+        /// Follows without a vote.
+        Learner = "learner",
+    }
+}
+
+words! {
+    /// A limit that can refuse a request: those of the policy by their names there, and the room on the disk.
+    LimitName {
+        /// Waiters of one resource.
+        WaitersPerResource = "waitersPerResourceMax",
+        /// Waiters of one namespace.
+        WaitersPerNamespace = "waitersPerNamespaceMax",
+        /// Waiters in all.
+        Waiters = "waitersMax",
+        /// Held leases of one namespace.
+        LeasesPerNamespace = "leasesPerNamespaceMax",
+        /// Held leases in all.
+        Leases = "leasesMax",
+        /// Held leases of one caller.
+        LeasesPerCaller = "leasesPerCallerMax",
+        /// Waiters of one caller.
+        WaitersPerCaller = "waitersPerCallerMax",
+        /// Acquires and reads of one caller in a second.
+        RequestsPerSecondPerCaller = "requestsPerSecondPerCallerMax",
+        /// Remembered outcomes.
+        Outcomes = "outcomesMax",
+        /// The room on the disk.
+        Storage = "storage",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+use super::*;
+
+#[test]
+fn each_word_is_read_back_and_an_unknown_one_is_none() {
+for (index, name) in EventName::ALL.into_iter().enumerate() {
+assert_eq!((EventName::parse(name.as_str()), name as usize), (Some(name), index));
+}
+assert_eq!(LeaseEnd::parse("granted"), None);
+}
+}
