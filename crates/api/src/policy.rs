@@ -46,6 +46,12 @@ macro_rules! policy {
             }
         }
 
+        impl From<&PolicyBody> for Policy {
+            fn from(body: &PolicyBody) -> Self {
+                Self { $($field: body.$field,)* owner_token_proof: body.owner_token_proof }
+            }
+        }
+
         impl From<&Policy> for PolicyBody {
             fn from(policy: &Policy) -> Self {
                 Self { $($field: policy.$field,)* owner_token_proof: policy.owner_token_proof }

@@ -4,7 +4,7 @@
 
 use crate::acquire;
 use crate::client::{Client, Core};
-use crate::cluster::Cluster;
+use crate::cluster_calls::ClusterCalls;
 use crate::decide;
 use crate::decision::{Decision, json};
 use crate::error::Error;
@@ -224,8 +224,8 @@ impl Calls {
     }
 
     /// The members and the policy.
-    pub fn cluster(&self) -> Cluster {
-        self.0.cluster()
+    pub fn cluster(&self) -> ClusterCalls {
+        ClusterCalls(self.clone())
     }
 
     /// Whether the node answers requests about locks.

@@ -6,6 +6,7 @@
 pub use crate::access::{AskedRight, LeasesOfCaller};
 pub use crate::calls::{Calls, PageRequest};
 pub use crate::clock::{Alarm, BootClock, Clock, Moment, RuntimeClock};
+pub use crate::cluster_calls::ClusterCalls;
 pub use crate::connector::{BoxedStream, ByteStream, Connector, TcpConnector};
 pub use crate::random::{Randomness, SystemRandomness};
 pub use crate::request::AcquireOne;

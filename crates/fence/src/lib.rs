@@ -57,4 +57,6 @@ pub mod redis;
 pub mod report;
 
 pub use gate::{AdmitError, Admitted, FileGate, Gate, OpenError, RESOURCES_MAX, Rejected};
+#[cfg(feature = "report")]
+pub use kunci_client::{Client, ClientBuilder, Error as ClientError, ErrorKind as ClientErrorKind};
 pub use kunci_types::{FencingToken, InvalidText, InvalidToken, ResourceName};

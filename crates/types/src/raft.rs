@@ -3,6 +3,8 @@
 //! Never: a rule of consensus. With the feature `serde` each is written as its bare number.
 
 use core::fmt;
+use core::num::ParseIntError;
+use core::str::FromStr;
 
 macro_rules! raft_number {
     ($($(#[$docs:meta])* $name:ident),* $(,)?) => {$(
@@ -33,6 +35,14 @@ macro_rules! raft_number {
         impl From<u64> for $name {
             fn from(number: u64) -> Self {
                 Self(number)
+            }
+        }
+
+        impl FromStr for $name {
+            type Err = ParseIntError;
+
+            fn from_str(text: &str) -> Result<Self, Self::Err> {
+                text.parse().map(Self)
             }
         }
 

@@ -1,5 +1,6 @@
 //! The options of `kunci cluster` and `kunci dev-cluster`.
 
+use kunci_types::{NodeId};
 use super::{AskArgs, Trying};
 use crate::duration::parse_positive;
 use crate::exit::CODES;
@@ -136,7 +137,7 @@ pub(crate) struct JoinArgs {
 pub(crate) struct RemoveArgs {
     /// The member's id, as `kunci cluster status` shows it.
     #[arg(value_name = "ID")]
-    pub(crate) node_id: u64,
+    pub(crate) node_id: NodeId,
     /// Remove it even if the remaining healthy members are barely a quorum.
     #[arg(long)]
     pub(crate) force: bool,
@@ -151,7 +152,7 @@ pub(crate) struct RemoveArgs {
 pub(crate) struct ReplaceArgs {
     /// The id of the member to replace, as `kunci cluster status` shows it.
     #[arg(value_name = "ID")]
-    pub(crate) node_id: u64,
+    pub(crate) node_id: NodeId,
     /// Where the members reach the new node: its --peer address, such as db4:7401.
     #[arg(value_name = "PEER")]
     pub(crate) peer: String,
@@ -166,7 +167,7 @@ pub(crate) struct ReplaceArgs {
 pub(crate) struct TransferArgs {
     /// The id of the next leader. Without it: the healthy member with the highest priority.
     #[arg(value_name = "ID")]
-    pub(crate) to: Option<u64>,
+    pub(crate) to: Option<NodeId>,
     #[command(flatten)]
     pub(crate) trying: Trying,
     #[command(flatten)]

@@ -1,0 +1,69 @@
+//! The calls about members and the policy, with the server's answers.
+//!
+//! Owns: their paths and time limits. Never: the types that programs get; see `cluster`.
+
+use crate::calls::Calls;
+use crate::error::Error;
+use crate::http::HttpCall;
+use kunci_api::{AccessToken, AddBody, ClusterBody, InitBody, PolicyAnswer, RemoveBody, ReplaceBody, TransferBody, AddRequest, InitRequest, RemoveRequest, ReplaceRequest, TransferRequest};
+use kunci_types::NodeId;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::time::Duration;
+
+/// How long a change of the members may take: the leader may first look for the new node, or wait for a follower.
+const CHANGED_WITHIN: Duration = Duration::from_secs(15);
+
+/// The calls of [`crate::Cluster`], with the bodies of the HTTP API as their answers.
+#[derive(Clone, Debug)]
+pub struct ClusterCalls(pub(crate) Calls);
+
+impl ClusterCalls {
+    /// See [`crate::Cluster::status`].
+    pub async fn status(&self) -> Result<ClusterBody, Error> {
+        self.0.get("/cluster", &[]).await
+    }
+
+    /// See [`crate::Cluster::form`].
+    pub async fn form(
+        &self,
+        token_floor: Option<u64>,
+        admin_token: Option<&AccessToken>,
+    ) -> Result<InitBody, Error> {
+        self.change("init", &InitRequest::new(token_floor, admin_token)).await
+    }
+
+    /// See [`crate::Cluster::add`].
+    pub async fn add(&self, peer: impl Into<String>) -> Result<AddBody, Error> {
+        self.change("add", &AddRequest::new(peer)).await
+    }
+
+    /// See [`crate::Cluster::replace`].
+    pub async fn replace(&self, node_id: NodeId, peer: impl Into<String>) -> Result<ReplaceBody, Error> {
+        self.change("replace", &ReplaceRequest::new(node_id.get(), peer)).await
+    }
+
+    /// See [`crate::Cluster::remove`].
+    pub async fn remove(&self, node_id: NodeId) -> Result<RemoveBody, Error> {
+        self.change("remove", &RemoveRequest::new(node_id.get())).await
+    }
+
+    /// See [`crate::Cluster::remove_by_force`].
+    pub async fn remove_by_force(&self, node_id: NodeId) -> Result<RemoveBody, Error> {
+        self.change("remove", &RemoveRequest::by_force(node_id.get())).await
+    }
+
+    /// See [`crate::Cluster::transfer`].
+    pub async fn transfer(&self, to: Option<NodeId>) -> Result<TransferBody, Error> {
+        self.change("transfer", &TransferRequest::new(to.map(NodeId::get))).await
+    }
+
+    /// See [`crate::Cluster::policy`].
+    pub async fn policy(&self) -> Result<PolicyAnswer, Error> {
+        self.0.get("/policy", &[]).await
+    }
+
+    async fn change<T: DeserializeOwned>(&self, verb: &str, body: &impl Serialize) -> Result<T, Error> {
+        self.0.call(HttpCall::post(format!("/cluster/{verb}"), body).within(CHANGED_WITHIN)).await
+    }
+}
