@@ -9,7 +9,7 @@ use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode};
 use http_body_util::Full;
 use kunci_types::{FencingToken, ResourceName};
-use serde_json::{Map, Value, json};
+use serde::Serialize;
 use std::borrow::Cow;
 
 /// The resource that a write belongs to: percent-encoding is decoded, so `orders/42` and `orders%2F42` are the same.
@@ -118,10 +118,26 @@ fn token_of(value: &[u8]) -> Result<FencingToken, Problem> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     status: StatusCode,
-    code: &'static str,
-    fields: Map<String, Value>,
-    retry_after_ms: Option<u64>,
+body: Box<ProblemBody>,
 }
+
+/// The JSON of a [`Problem`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ProblemBody { applied: &'static str, code: &'static str,
+#[serde(skip_serializing_if = "Option::is_none")]
+current: Option<u64>,
+detail: String,
+#[serde(skip_serializing_if = "Option::is_none")]
+older: Option<u64>,
+#[serde(skip_serializing_if = "Option::is_none")]
+resource: Option<String>,
+#[serde(skip_serializing_if = "Option::is_none")]
+retry_after_ms: Option<u64>,
+status: u16, title: &'static str,
+#[serde(skip_serializing_if = "Option::is_none")]
+token: Option<u64>,
+r#type: String }
 
 impl Problem {
     /// A refusal of a request that had no effect and will have none.
@@ -131,37 +147,26 @@ impl Problem {
         title: &'static str,
         detail: impl Into<String>,
     ) -> Self {
-        let mut problem = Self { status, code, fields: Map::new(), retry_after_ms: None };
-        problem.set("type", format!("urn:kunci:error:{code}"));
-        problem.set("title", title);
-        problem.set("status", status.as_u16());
-        problem.set("code", code);
-        problem.set("detail", detail.into());
-        problem.set("applied", "no");
-        problem
+let body = ProblemBody { applied: "no", code, detail: detail.into(), status: status.as_u16(), title, r#type: format!("urn:kunci:error:{code}"), ..ProblemBody::default() };
+Self { status, body: Box::new(body) }
     }
 
     /// Says that the request may have had an effect.
     #[cfg(feature = "proxy")]
     pub(crate) fn unknown(mut self) -> Self {
-        self.set("applied", "unknown");
+        self.body.applied = "unknown";
         self
     }
 
     pub(crate) fn retry_after(mut self, ms: u64) -> Self {
-        self.retry_after_ms = Some(ms);
-        self.set("retryAfterMs", ms);
+        self.body.retry_after_ms = Some(ms);
         self
     }
 
-    fn set(&mut self, name: &str, value: impl Into<Value>) {
-        self.fields.insert(name.to_owned(), value.into());
-    }
-
     fn about(mut self, resource: &ResourceName, token: FencingToken, current: FencingToken) -> Self {
-        self.set("resource", resource.as_str());
-        self.set("token", token.get());
-        self.set("current", current.get());
+        self.body.resource = Some(resource.as_str().to_owned());
+        self.body.token = Some(token.get());
+        self.body.current = Some(current.get());
         self
     }
 
@@ -172,18 +177,19 @@ impl Problem {
 
     /// The stable code.
     pub fn code(&self) -> &'static str {
-        self.code
+        self.body.code
     }
 
     /// The response.
     pub fn response(&self) -> Response<Full<Bytes>> {
-        let body = json!(self.fields).to_string();
+        // Texts and whole numbers can always be written.
+let body = serde_json::to_string(&self.body).unwrap_or_default();
         let mut response = Response::new(Full::new(Bytes::from(body)));
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
         headers.insert(http::header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-        if let Some(ms) = self.retry_after_ms {
+        if let Some(ms) = self.body.retry_after_ms {
             headers.insert(RETRY_AFTER, HeaderValue::from(ms.div_ceil(1_000).max(1)));
         }
         response
@@ -220,9 +226,9 @@ impl From<&PassError> for Problem {
             PassError::Undrained { resource, found, older, retry_after_ms, .. } => {
                 let mut problem = unavailable("undrained", "an older write hasn't ended for certain")
                     .retry_after(*retry_after_ms);
-                problem.set("resource", resource.as_str());
-                problem.set("token", found.get());
-                problem.set("older", older.get());
+                problem.body.resource = Some(resource.as_str().to_owned());
+                problem.body.token = Some(found.get());
+                problem.body.older = Some(older.get());
                 problem
             }
         }
@@ -257,7 +263,7 @@ mod tests {
         }
         let claim = Claim::of(&map);
         claim.map(|claim| (claim.resource.as_str().to_owned(), claim.token.get())).map_err(|problem| {
-            (problem.status.as_u16(), problem.fields["detail"].as_str().unwrap().to_owned())
+            (problem.status.as_u16(), problem.body.detail)
         })
     }
 

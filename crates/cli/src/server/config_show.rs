@@ -7,7 +7,8 @@ use crate::exit::{Exit, Failure};
 use crate::output::{Form, Output, table};
 use clap::{Args, Subcommand};
 use kunci_server::config::{GivenValue, Layers, Origin, Setting, Settings, ValueKind};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 /// `kunci config`.
 #[derive(Debug, Args)]
@@ -52,25 +53,28 @@ pub(crate) fn show_config(args: ConfigArgs) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn body(layers: &Layers) -> Value {
+/// One setting under `--json`.
+#[derive(Serialize)]
+struct SettingJson {from: String,name: &'static str,origin: &'static str,value: Option<Value>,}
+
+/// The answer under `--json`.
+#[derive(Serialize)]
+struct SettingsJson {settings: Vec<SettingJson>,}
+
+fn body(layers: &Layers) -> SettingsJson {
     let one = |(setting, given): (Setting, Option<&GivenValue>)| {
         let origin = given.map_or(&Origin::Default, |given| &given.origin);
-        json!({
-            "name": setting.name(),
-            "value": given.map(|given| value(setting, given)),
-            "origin": origin.kind(),
-            "from": origin.to_string(),
-        })
+        SettingJson {from: origin.to_string(), name: setting.name(), origin: origin.kind(), value: given.map(|given| value(setting, given))}
     };
-    json!({ "settings": layers.iter().map(one).collect::<Vec<_>>() })
+    SettingsJson {settings: layers.iter().map(one).collect()}
 }
 
 /// The JSON of a value that was checked: numbers as numbers, switches as booleans.
 fn value(setting: Setting, given: &GivenValue) -> Value {
     let text = given.text.to_string_lossy();
     match setting.kind() {
-        ValueKind::Switch => json!(text == "true"),
-        ValueKind::Number { .. } => json!(text.parse::<u64>().ok()),
+        ValueKind::Switch => Value::from(text == "true"),
+        ValueKind::Number { .. } => Value::from(text.parse::<u64>().ok()),
         ValueKind::Folder
         | ValueKind::File
         | ValueKind::Address
@@ -78,7 +82,7 @@ fn value(setting: Setting, given: &GivenValue) -> Value {
         | ValueKind::Name { .. }
         | ValueKind::Hosts
         | ValueKind::Word(_)
-        | ValueKind::Levels => json!(text),
+        | ValueKind::Levels => Value::from(text),
     }
 }
 

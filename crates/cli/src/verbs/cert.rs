@@ -9,7 +9,7 @@ use crate::files::{PUBLIC, SECRET, write};
 use crate::output::{Form, Output};
 use clap::{Args, Subcommand};
 use issue::{Authority, CertifiedNames, Issued};
-use serde_json::json;
+use serde::Serialize;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -154,6 +154,10 @@ enum Existing {
     Replaced,
 }
 
+/// The answer under `--json`.
+#[derive(Serialize)]
+struct CertificateJson<'a> {certificate: String,ends: String,key: String,names: &'a [String],}
+
 /// Writes certificate and key, and prints their names.
 fn keep(
     folder: &Path,
@@ -178,10 +182,7 @@ fn keep(
     for (file, text, rights) in [(&key, &made.key, SECRET), (&cert, &made.certificate, PUBLIC)] {
         write(file, text, rights).map_err(|error| cannot_write(file, &error))?;
     }
-    let body = json!({
-        "certificate": cert.display().to_string(), "key": key.display().to_string(),
-        "names": made.names, "ends": made.ends.to_string(),
-    });
+    let body = CertificateJson {certificate: cert.display().to_string(), ends: made.ends.to_string(), key: key.display().to_string(), names: &made.names};
     output.answer(&body, |_| {
         let names =
             if made.names.is_empty() { String::new() } else { format!(" for {}", made.names.join(", ")) };

@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use kunci_server::node::make_files_private;
 use kunci_server::{RepairReport, repair};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 /// Cuts off an unfinished record at the end of the log, and prints a report.
 pub(crate) fn run(args: &RepairArgs, output: &Output) -> Result<Exit, Failure> {
@@ -15,9 +15,18 @@ pub(crate) fn run(args: &RepairArgs, output: &Output) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn body(report: &RepairReport) -> Value {
+/// A file whose end was cut off.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct CutJson {cut_bytes: u64,file: String,whole_bytes: u64,}
+
+/// The answer under `--json`.
+#[derive(Serialize)]
+struct RepairJson {cut: Vec<CutJson>,files: usize,records: u64,}
+
+fn body(report: &RepairReport) -> RepairJson {
     let cut = report.cut.iter().map(|end| {
-        json!({ "file": end.file.display().to_string(), "wholeBytes": end.whole_bytes, "cutBytes": end.cut_bytes })
+        CutJson {cut_bytes: end.cut_bytes, file: end.file.display().to_string(), whole_bytes: end.whole_bytes}
     });
-    json!({ "files": report.files, "records": report.records, "cut": cut.collect::<Vec<_>>() })
+    RepairJson {cut: cut.collect(), files: report.files, records: report.records}
 }

@@ -6,6 +6,7 @@
 mod ask;
 mod clean;
 mod draw;
+mod json;
 mod keys;
 mod live;
 mod model;
@@ -56,7 +57,7 @@ async fn once(mut model: Model, target: &Target, output: &Output) -> Result<Exit
     }
     match output.form() {
         Form::Human => output.line(&plain::text(&model, BootClock.now()))?,
-        Form::Json => output.line(&plain::json(&model, BootClock.now()).to_string())?,
+        Form::Json => output.answer(&json::screen(&model, BootClock.now()), |_| String::new())?,
     }
     match model.view(now) {
         Some(_) => Ok(Exit::Done),

@@ -5,8 +5,18 @@ use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use kunci_server::audit::{AuditFile, Doubt, HeldAt};
 use kunci_types::Quoted;
-use serde_json::{Value, json};
+use serde::Serialize;
+use kunci_api::AuditRecord;
 use std::io;
+
+/// The answer under `--json`.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct HeldJson<'a> {certain: bool,doubts: Vec<DoubtJson<'a>>,end: Option<&'a AuditRecord>,grant: Option<&'a AuditRecord>,held: bool,newest_record: Option<&'a str>,resource: &'a str,}
+
+/// One reason to doubt the answer.
+#[derive(Serialize)]
+struct DoubtJson<'a> {#[serde(skip_serializing_if="Option::is_none")] gap: Option<&'a AuditRecord>,why: &'static str,}
 
 /// Prints who held it, the data of the lease, and the reasons to doubt the answer.
 pub(super) fn run(
@@ -16,24 +26,18 @@ pub(super) fn run(
     output: &Output,
 ) -> io::Result<Result<Exit, Failure>> {
     let found = HeldAt::find(places, resource, at_ms)?;
-    let body = json!({
-        "resource": resource,
-        "held": found.grant.is_some(),
-        "grant": found.grant,
-        "end": found.end,
-        "certain": found.doubts.is_empty(),
-        "doubts": found.doubts.iter().map(doubt).collect::<Vec<_>>(),
-        "newestRecord": found.newest,
-    });
+    let body = HeldJson {certain: found.doubts.is_empty(), doubts: found.doubts.iter().map(doubt).collect(), end: found.end.as_ref(), grant: found.grant.as_ref(), held: found.grant.is_some(), newest_record: found.newest.as_deref(), resource};
+// This sorts the fields of the records by name too.
+let body = serde_json::to_value(body)?;
     let said = output.answer(&body, |_| text(resource, &found));
     Ok(said.map(|()| Exit::Done))
 }
 
-fn doubt(doubt: &Doubt) -> Value {
+fn doubt(doubt: &Doubt) -> DoubtJson<'_> {
     match doubt {
-        Doubt::BeginsLater => json!({ "why": "the audit log begins later" }),
-        Doubt::OlderAreGone => json!({ "why": "older files of the audit log are gone" }),
-        Doubt::Gap(gap) => json!({ "why": "a gap", "gap": gap }),
+        Doubt::BeginsLater => DoubtJson { gap: None, why: "the audit log begins later" },
+        Doubt::OlderAreGone => DoubtJson { gap: None, why: "older files of the audit log are gone" },
+        Doubt::Gap(gap) => DoubtJson { gap: Some(gap), why: "a gap" },
     }
 }
 

@@ -11,7 +11,7 @@ use crate::output::{Form, Output};
 use clap::{Args, Subcommand};
 use findings::{Level, Report};
 use kunci_fence::redis::{LIBRARY, SCRIPT};
-use serde_json::json;
+use serde::Serialize;
 use server::Server;
 
 /// `kunci fence redis`.
@@ -89,6 +89,18 @@ pub(crate) fn run(args: &RedisArgs, output: &Output) -> Result<Exit, Failure> {
     }
 }
 
+/// A server that has the library now.
+#[derive(Serialize)]
+struct LoadedJson {address: String,loaded: bool,}
+
+/// The answer of `install` under `--json`.
+#[derive(Serialize)]
+struct InstalledJson {nodes: Vec<LoadedJson>,}
+
+/// The answer of `check` under `--json`.
+#[derive(Serialize)]
+struct CheckedJson<'a> {nodes: &'a [Report],usable: bool,}
+
 fn install(at: &At, output: &Output) -> Result<Exit, Failure> {
     let mut nodes = Vec::new();
     for mut server in Server::find_primaries(&at.redis)? {
@@ -96,10 +108,10 @@ fn install(at: &At, output: &Output) -> Result<Exit, Failure> {
         if output.form() == Form::Human {
             output.line(&format!("{}: loaded", server.address()))?;
         }
-        nodes.push(json!({ "address": server.address(), "loaded": true }));
+        nodes.push(LoadedJson {address: server.address().to_owned(), loaded: true});
     }
     if output.form() == Form::Json {
-        output.line(&json!({ "nodes": nodes }).to_string())?;
+        output.answer(&InstalledJson {nodes}, |_| String::new())?;
     }
     Ok(Exit::Done)
 }
@@ -116,7 +128,7 @@ fn check(args: &RedisCheck, output: &Output) -> Result<Exit, Failure> {
         reports.push(Report::of(server.address(), &facts));
     }
     let is_usable = !reports.iter().any(|report| report.has(Level::Error));
-    let body = json!({ "usable": is_usable, "nodes": reports.iter().map(Report::json).collect::<Vec<_>>() });
+    let body = CheckedJson {nodes: &reports, usable: is_usable};
     output.answer(&body, |_| reports.iter().map(Report::text).collect::<Vec<_>>().join("\n"))?;
     Ok(if is_usable { Exit::Done } else { Exit::Refused })
 }

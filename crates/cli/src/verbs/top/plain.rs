@@ -1,13 +1,12 @@
-//! One screen as plain text or JSON, for pipes and simple terminals.
+//! One screen as plain text, for pipes and simple terminals.
 //!
-//! Owns: both forms. Never: writes an escape sequence.
+//! Owns: the text. Never: writes an escape sequence.
 
 use super::keys::Tab;
-use super::model::{Model, NodeRow, Operation, Reach};
+use super::model::{Model,};
 use super::words;
 use crate::output::table;
 use kunci_client::unstable::Moment;
-use serde_json::{Value, json};
 
 /// How many rows of each list are printed.
 const ROWS_MAX: usize = 20;
@@ -45,60 +44,3 @@ pub(super) fn text(model: &Model, now: Moment) -> String {
     text
 }
 
-/// The model as one JSON object.
-pub(super) fn json(model: &Model, now: Moment) -> Value {
-    let view = model.view(now);
-    let totals = model.totals(now);
-    let list = |tab| {
-        words::list(model, tab, now).into_iter().map(|(lock, left)| json!({
-        "resource": lock.resource, "holder": lock.holder, "fencingToken": lock.token, "remainingMs": left,
-        "heldMs": lock.held_ms, "ttlMs": lock.ttl_ms, "lockDelayMs": lock.lock_delay_ms, "metadata": lock.metadata,
-        "queueLength": lock.waiting,
-    })).collect::<Vec<Value>>()
-    };
-    json!({
-        "clusterId": view.and_then(|view| view.id.clone()),
-        "leader": model.leader(now),
-        "revision": view.map(|view| view.revision),
-        "alarms": model.alarms(now),
-        "nodes": model.rows(now).iter().map(node).collect::<Vec<_>>(),
-        "totals": {
-            "acquire": operation(&totals.acquire),
-            "renew": operation(&totals.renew),
-            "release": operation(&totals.release),
-            "commit": operation(&totals.commit),
-            "expiredPerSecond": totals.expired,
-            "failingPerSecond": totals.failing,
-            "renewalsLostPerSecond": totals.lost,
-            "fencingRejectionsPerSecond": totals.fencing,
-            "held": totals.held,
-            "waiting": totals.waiting,
-            "contended": totals.contended,
-            "batcherQueue": totals.queue,
-            "term": totals.term,
-            "leaderChanges": totals.leader_changes,
-        },
-        "locks": list(Tab::Locks),
-        "hasMore": model.has_more,
-        "hot": list(Tab::Hot),
-        "expiring": list(Tab::Expiring),
-        "locksTrouble": model.locks.trouble,
-    })
-}
-
-fn operation(of: &Operation) -> Value {
-    json!({ "perSecond": of.per_second, "p50Ms": of.p50_ms, "p99Ms": of.p99_ms })
-}
-
-fn node(row: &NodeRow) -> Value {
-    let trouble = match &row.reach {
-        Reach::No(_, why) => Some(why.as_str()),
-        Reach::Silent(_) => Some("it answered a while ago, and not since"),
-        Reach::Yes | Reach::Unknown => None,
-    };
-    json!({
-        "id": row.id, "role": row.role, "zone": row.zone, "address": row.address, "healthy": row.healthy, "disk": row.disk,
-        "answers": row.reach == Reach::Yes, "trouble": trouble, "appliedIndex": row.applied, "lag": row.lag,
-        "diskFreeBytes": row.disk_free, "fsyncP99Ms": row.fsync_p99_ms, "connections": row.connections,
-    })
-}

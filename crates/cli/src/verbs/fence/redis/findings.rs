@@ -2,7 +2,7 @@
 //!
 //! Owns: each finding with its code and text. Never: asks a server.
 
-use serde_json::{Value, json};
+use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 
 /// What a check knows about one server.
@@ -44,23 +44,18 @@ pub(super) enum Level {
 }
 
 /// One finding.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct Finding {
-    level: Level,
     /// The code for programs. It doesn't change between versions.
     code: &'static str,
+level: Level,
     /// The text: what is wrong, and how to fix it.
     text: String,
 }
 
 /// The findings about one server.
-#[derive(Clone, Debug)]
-pub(super) struct Report {
-    address: String,
-    version: String,
-    library: &'static str,
-    findings: Vec<Finding>,
-}
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Report { address: String, findings: Vec<Finding>, library: &'static str, version: String }
 
 impl Report {
     /// Finds them from the facts.
@@ -92,13 +87,6 @@ impl Report {
         self.findings.iter().any(|finding| finding.level == level)
     }
 
-    /// The findings as JSON.
-    pub(super) fn json(&self) -> Value {
-        let finding = |finding: &Finding| json!({ "level": finding.level.as_str(), "code": finding.code, "text": finding.text });
-        let findings: Vec<_> = self.findings.iter().map(finding).collect();
-        json!({ "address": self.address, "version": self.version, "library": self.library, "findings": findings })
-    }
-
     /// The findings as text.
     pub(super) fn text(&self) -> String {
         let mut text = format!("{}  Redis {}, library: {}", self.address, self.version, self.library);
@@ -107,6 +95,10 @@ impl Report {
         }
         text
     }
+}
+
+impl Serialize for Level {
+fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> { serializer.serialize_str(self.as_str()) }
 }
 
 impl Level {
