@@ -14,7 +14,7 @@ pub(crate) mod programs;
 mod slow_disk;
 
 pub(crate) use false_time::FalseTime;
-pub(crate) use network::Way;
+pub(crate) use network::CutDirection;
 pub(crate) use node::Node;
 pub(crate) use slow_disk::{DiskFault, SlowDisk};
 

@@ -75,7 +75,7 @@ pub struct AcquireRequest {
 
 /// An acquire in kunci's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asked {
+pub struct AcquireArguments {
     /// Who asks.
     pub owner: Owner,
     /// The request id, when the caller chose one.
@@ -95,8 +95,8 @@ impl AcquireRequest {
     ///
     /// # Errors
     /// Names the field at fault.
-    pub fn read(&self) -> Result<Asked, Invalid> {
-        Ok(Asked {
+    pub fn read(&self) -> Result<AcquireArguments, Invalid> {
+        Ok(AcquireArguments {
             owner: owner(&self.client_id)?,
             request_id: self.request_id.as_deref().map(request_id).transpose()?,
             ttl: self.lease_duration_ms.map(Ttl::from_ms),
@@ -108,8 +108,8 @@ impl AcquireRequest {
 }
 
 /// The same on its way out.
-impl From<&Asked> for AcquireRequest {
-    fn from(asked: &Asked) -> Self {
+impl From<&AcquireArguments> for AcquireRequest {
+    fn from(asked: &AcquireArguments) -> Self {
         Self {
             client_id: asked.owner.to_string(),
             request_id: asked.request_id.as_ref().map(ToString::to_string),

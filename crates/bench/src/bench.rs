@@ -2,10 +2,10 @@
 //!
 //! Owns: the phases and their order. Never: what a client does in its turn.
 
-use crate::caller::{Caller, Common, Failed, hex};
-use crate::phases::{Phases, Played, Tell};
+use crate::caller::{Caller, BenchContext, Failed, hex};
+use crate::phases::{Phases, FinishedRun, OnProgress};
 use crate::plan::{InvalidPlan, Pace, Plan, Workload};
-use crate::player::{AcquireRelease, HandOff, Hot, Mix, Player, Reads};
+use crate::worker::{AcquireRelease, HandOff, Hot, Mix, Worker, Reads};
 use crate::progress::Progress;
 use crate::report::{EndedBy, Report};
 use futures::future::{join_all, try_join_all};
@@ -24,7 +24,7 @@ pub struct Bench {
     endpoints: Endpoints,
     /// Each client has its own connections.
     clients: Vec<Client>,
-    common: Arc<Common>,
+    common: Arc<BenchContext>,
 }
 
 /// The cluster that a bench loads.
@@ -72,7 +72,7 @@ impl Bench {
             (0..plan.connections).map(|_| builder.clone().owner(&owner).connect(endpoints.addresses()));
         let clients =
             try_join_all(connecting).await.map_err(|error| BenchError::Connect(error.to_string()))?;
-        let common = Arc::new(Common {
+        let common = Arc::new(BenchContext {
             clock: Arc::new(BootClock),
             randomness: Arc::new(SystemRandomness),
             owner: Owner::parse(&owner).map_err(|error| BenchError::Begin(error.to_string()))?,
@@ -114,28 +114,28 @@ impl Bench {
         let begin = |failed: Failed| BenchError::Begin(failed.detail);
         match self.plan.workload {
             Workload::AcquireRelease => {
-                let players = clients.map(|number| AcquireRelease::new(self.caller(number), number));
-                let players = players.collect::<Result<_, _>>().map_err(begin)?;
-                self.phases(players, &mut tell).await
+                let workers = clients.map(|number| AcquireRelease::new(self.caller(number), number));
+                let workers = workers.collect::<Result<_, _>>().map_err(begin)?;
+                self.phases(workers, &mut tell).await
             }
             Workload::Mix { held } => {
                 let share = |number| held / self.plan.clients + u32::from(number < held % self.plan.clients);
-                let players =
+                let workers =
                     clients.map(|number| Mix::new(self.caller(number), number, share(number) as usize));
-                self.phases(players.collect(), &mut tell).await
+                self.phases(workers.collect(), &mut tell).await
             }
             Workload::HandOff => {
                 let hot = Hot::new(&self.caller(0)).map_err(begin)?;
-                let players = clients.map(|number| HandOff::new(self.caller(number), hot.clone()));
-                self.phases(players.collect(), &mut tell).await
+                let workers = clients.map(|number| HandOff::new(self.caller(number), hot.clone()));
+                self.phases(workers.collect(), &mut tell).await
             }
             Workload::Reads => {
                 let caller = self.caller(0);
                 let keys = clients.clone().map(|number| caller.key(number));
                 let keys: Arc<[_]> = keys.collect::<Result<_, _>>().map_err(begin)?;
-                let players =
+                let workers =
                     clients.map(|number| Reads::new(self.caller(number), keys.clone(), number as usize));
-                self.phases(players.collect(), &mut tell).await
+                self.phases(workers.collect(), &mut tell).await
             }
         }
     }
@@ -149,23 +149,23 @@ impl Bench {
         self.clients.first().and_then(Client::cluster_id)
     }
 
-    async fn phases<P: Player>(&self, players: Vec<P>, tell: Tell<'_>) -> Result<Report, BenchError> {
+    async fn phases<P: Worker>(&self, workers: Vec<P>, tell: OnProgress<'_>) -> Result<Report, BenchError> {
         let mut phases = Phases { plan: self.plan, common: self.common.clone(), tell };
-        let played = phases.run(players).await;
+        let finished = phases.run(workers).await;
         // Ends the work in the background.
         join_all(self.clients.iter().map(Client::close)).await;
-        played.map(|played| self.report(&played))
+        finished.map(|finished| self.report(&finished))
     }
 
-    fn report(&self, played: &Played) -> Report {
-        let Played { stage, book, left_behind } = played;
+    fn report(&self, finished: &FinishedRun) -> Report {
+        let FinishedRun { timeline, recorder, left_behind } = finished;
         let Plan { workload, pace, clients, connections, ttl, warm_up, .. } = self.plan;
         let (pace, rate) = match pace {
             Pace::Closed => ("closed", None),
             Pace::Open { per_second } => ("open", Some(per_second.get())),
         };
-        let seconds = in_seconds(stage.counted());
-        let overload = stage.overload();
+        let seconds = in_seconds(timeline.counted());
+        let overload = timeline.overload();
         let report = Report {
             workload: workload.name(),
             pace,
@@ -179,7 +179,7 @@ impl Bench {
             prefix: self.common.prefix.clone(),
             warm_up_seconds: in_seconds(warm_up),
             seconds,
-            ended_by: if stage.is_stopped_early() { EndedBy::Stop } else { EndedBy::Duration },
+            ended_by: if timeline.is_stopped_early() { EndedBy::Stop } else { EndedBy::Duration },
             late: overload.map(|overload| overload.late),
             never_begun: overload.map(|overload| overload.never_begun),
             left_behind: *left_behind,
@@ -188,7 +188,7 @@ impl Bench {
             errors: BTreeMap::new(),
             kinds: Vec::new(),
         };
-        report.of_kinds(book.figures(seconds))
+        report.of_kinds(recorder.figures(seconds))
     }
 }
 

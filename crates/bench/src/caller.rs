@@ -2,7 +2,7 @@
 //!
 //! Owns: the content of the requests, and the certainty about failed ones. Never: measures, or decides what comes next.
 
-use crate::book::FailureCode;
+use crate::recorder::FailureCode;
 use kunci_client::ResourceName;
 use kunci_client::unstable::api::native::WaitFor;
 use kunci_client::unstable::api::{CancelAnswer, Cancelled, GrantBody, Proof, Renewed, parse_lease_id};
@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 /// What all clients of one bench share.
 #[derive(Debug)]
-pub(crate) struct Common {
+pub(crate) struct BenchContext {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) randomness: Arc<dyn Randomness>,
     /// The owner of the locks.
@@ -39,14 +39,14 @@ pub(crate) struct Held {
 #[derive(Clone, Debug)]
 pub(crate) struct Failed {
     pub(crate) code: FailureCode,
-    pub(crate) known: Known,
+    pub(crate) known: FailureCertainty,
     /// The error text, for people.
     pub(crate) detail: String,
 }
 
 /// The certainty about a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Known {
+pub(crate) enum FailureCertainty {
     /// A server has decided against it.
     Decided,
     /// The request took no effect, and no server decided it.
@@ -59,11 +59,11 @@ pub(crate) enum Known {
 #[derive(Clone, Debug)]
 pub(crate) struct Caller {
     calls: Calls,
-    pub(crate) common: Arc<Common>,
+    pub(crate) common: Arc<BenchContext>,
 }
 
 impl Caller {
-    pub(crate) fn new(calls: Calls, common: Arc<Common>) -> Self {
+    pub(crate) fn new(calls: Calls, common: Arc<BenchContext>) -> Self {
         Self { calls, common }
     }
 
@@ -121,7 +121,7 @@ impl Caller {
             Ok(CancelAnswer::Cancelled(_)) => Ok(()),
             // The lease had expired.
             Err(error) => Err(Failed::from(error)).or_else(|failed| match failed.known {
-                Known::Decided => Ok(()),
+                FailureCertainty::Decided => Ok(()),
                 _ => Err(failed),
             }),
         }
@@ -155,17 +155,17 @@ impl Caller {
 impl Failed {
     /// Whether the request may have taken effect.
     pub(crate) fn may_have_happened(&self) -> bool {
-        self.known == Known::Nothing
+        self.known == FailureCertainty::Nothing
     }
 
     /// Whether the request may be repeated, because the lease may not have ended.
     pub(crate) fn is_undecided(&self) -> bool {
-        self.known != Known::Decided
+        self.known != FailureCertainty::Decided
     }
 
     /// A fault of the bench itself; nothing was sent.
     pub(crate) fn here(detail: String) -> Self {
-        Self { code: "not_sent", known: Known::NotApplied, detail }
+        Self { code: "not_sent", known: FailureCertainty::NotApplied, detail }
     }
 }
 
@@ -180,9 +180,9 @@ impl From<Error> for Failed {
         let is_undecided =
             matches!(error.kind(), ErrorKind::Unavailable(_) | ErrorKind::Unreachable | ErrorKind::Closed);
         let known = match error.certainty() {
-            Certainty::Unknown => Known::Nothing,
-            Certainty::NotApplied if is_undecided => Known::NotApplied,
-            Certainty::NotApplied => Known::Decided,
+            Certainty::Unknown => FailureCertainty::Nothing,
+            Certainty::NotApplied if is_undecided => FailureCertainty::NotApplied,
+            Certainty::NotApplied => FailureCertainty::Decided,
         };
         Self { code, known, detail: error.to_string() }
     }

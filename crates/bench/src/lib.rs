@@ -12,15 +12,15 @@
 #![forbid(unsafe_code)]
 
 mod bench;
-mod book;
+mod recorder;
 mod caller;
 mod phases;
 mod plan;
-mod player;
+mod worker;
 mod progress;
 mod report;
 mod schedule;
-mod stage;
+mod timeline;
 
 pub use bench::{Bench, BenchError, BenchedCluster};
 pub use plan::{InvalidPlan, Pace, Plan, Workload};

@@ -1,79 +1,79 @@
-//! All players of a run, phase by phase.
+//! All workers of a run, phase by phase.
 //!
-//! Owns: the order of the phases, and the progress of each second. Never: the work of a player.
+//! Owns: the order of the phases, and the progress of each second. Never: the work of a worker.
 
 use crate::bench::BenchError;
-use crate::book::Book;
-use crate::caller::Common;
+use crate::recorder::Recorder;
+use crate::caller::BenchContext;
 use crate::plan::Plan;
-use crate::player::{Player, play};
+use crate::worker::{Worker, run_worker};
 use crate::progress::{Phase, Progress};
-use crate::stage::Stage;
+use crate::timeline::Timeline;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 /// Called once a second with the progress.
-pub(crate) type Tell<'a> = &'a mut (dyn FnMut(&Progress) + Send);
+pub(crate) type OnProgress<'a> = &'a mut (dyn FnMut(&Progress) + Send);
 
 const EVERY: Duration = Duration::from_secs(1);
 
-/// The shared parts that players need to run.
+/// The shared parts that workers need to run.
 pub(crate) struct Phases<'a> {
     pub(crate) plan: Plan,
-    pub(crate) common: Arc<Common>,
-    pub(crate) tell: Tell<'a>,
+    pub(crate) common: Arc<BenchContext>,
+    pub(crate) tell: OnProgress<'a>,
 }
 
 /// A run that is over.
 #[derive(Debug)]
-pub(crate) struct Played {
-    pub(crate) stage: Arc<Stage>,
-    pub(crate) book: Arc<Book>,
+pub(crate) struct FinishedRun {
+    pub(crate) timeline: Arc<Timeline>,
+    pub(crate) recorder: Arc<Recorder>,
     pub(crate) left_behind: u64,
 }
 
 impl Phases<'_> {
-    /// Prepares, plays and gives back.
-    pub(crate) async fn run<P: Player>(&mut self, players: Vec<P>) -> Result<Played, BenchError> {
+    /// Prepares the workers, runs them, and releases their locks.
+    pub(crate) async fn run<P: Worker>(&mut self, workers: Vec<P>) -> Result<FinishedRun, BenchError> {
         let mut preparing = JoinSet::new();
-        for mut player in players {
+        for mut worker in workers {
             preparing.spawn(async move {
-                let prepared = player.prepare().await;
-                (player, prepared)
+                let prepared = worker.prepare().await;
+                (worker, prepared)
             });
         }
         let prepared = self.all(preparing, |elapsed, _| quiet(Phase::Preparing, elapsed)).await;
-        let (players, prepared): (Vec<P>, Vec<_>) = prepared.into_iter().unzip();
+        let (workers, prepared): (Vec<P>, Vec<_>) = prepared.into_iter().unzip();
         if let Some(failed) = prepared.into_iter().find_map(Result::err) {
-            self.give_back(players).await;
+            self.give_back(workers).await;
             return Err(BenchError::Prepare(failed.detail));
         }
-        let stage = Stage::begin(self.common.clock.clone(), &self.plan, self.common.stop.clone());
-        let book = Book::new(stage.clone()).map_err(|error| BenchError::Begin(error.to_string()))?;
-        let book = Arc::new(book);
-        let players = self.measure(players, &stage, &book).await;
-        let left_behind = self.give_back(players).await;
-        Ok(Played { stage, book, left_behind })
+        let timeline = Timeline::begin(self.common.clock.clone(), &self.plan, self.common.stop.clone());
+        let recorder = Recorder::new(timeline.clone()).map_err(|error| BenchError::Begin(error.to_string()))?;
+        let recorder = Arc::new(recorder);
+        let workers = self.measure(workers, &timeline, &recorder).await;
+        let left_behind = self.give_back(workers).await;
+        Ok(FinishedRun { timeline, recorder, left_behind })
     }
 
-    async fn measure<P: Player>(&mut self, players: Vec<P>, stage: &Arc<Stage>, book: &Arc<Book>) -> Vec<P> {
-        let mut playing = JoinSet::new();
-        for mut player in players {
-            let (book, mut turns) = (book.clone(), stage.turns());
-            playing.spawn(async move {
-                play(&mut player, &book, &mut turns).await;
-                player
+    async fn measure<P: Worker>(&mut self, workers: Vec<P>, timeline: &Arc<Timeline>, recorder: &Arc<Recorder>) -> Vec<P> {
+        let mut running = JoinSet::new();
+        for mut worker in workers {
+            let (recorder, mut turns) = (recorder.clone(), timeline.turns());
+            running.spawn(async move {
+                run_worker(&mut worker, &recorder, &mut turns).await;
+                worker
             });
         }
-        let progress = |_, since_last| progress(stage, book, since_last);
-        tokio::join!(self.all(playing, progress), stage.end()).0
+        let progress = |_, since_last| progress(timeline, recorder, since_last);
+        tokio::join!(self.all(running, progress), timeline.end()).0
     }
 
     /// Returns how many locks couldn't be given back.
-    async fn give_back<P: Player>(&mut self, players: Vec<P>) -> u64 {
-        let giving_back: JoinSet<u64> = players.into_iter().map(Player::give_back).collect();
+    async fn give_back<P: Worker>(&mut self, workers: Vec<P>) -> u64 {
+        let giving_back: JoinSet<u64> = workers.into_iter().map(Worker::give_back).collect();
         self.all(giving_back, |elapsed, _| quiet(Phase::GivingBack, elapsed)).await.into_iter().sum()
     }
 
@@ -115,23 +115,23 @@ fn quiet(phase: Phase, elapsed: Duration) -> Progress {
     Progress { phase, elapsed, per_second: 0.0, errors: 0, p50, p99, late: None }
 }
 
-fn progress(stage: &Stage, book: &Book, since_last: Duration) -> Progress {
-    let (now, lately) = (stage.now(), book.lately());
-    let (phase, since) = if let Some(ended_at) = stage.ended_at() {
+fn progress(timeline: &Timeline, recorder: &Recorder, since_last: Duration) -> Progress {
+    let (now, recent_figures) = (timeline.now(), recorder.recent_figures());
+    let (phase, since) = if let Some(ended_at) = timeline.ended_at() {
         (Phase::Ending, ended_at)
-    } else if now < stage.counted_from() {
-        (Phase::WarmingUp, stage.began_at())
+    } else if now < timeline.counted_from() {
+        (Phase::WarmingUp, timeline.began_at())
     } else {
-        (Phase::Measuring, stage.counted_from())
+        (Phase::Measuring, timeline.counted_from())
     };
     Progress {
         phase,
         elapsed: now.since(since),
         // Fewer than 2^53 operations: exact.
-        per_second: lately.operations as f64 / since_last.as_secs_f64().max(0.001),
-        errors: lately.errors,
-        p50: lately.p50,
-        p99: lately.p99,
-        late: stage.overload().map(|overload| overload.late),
+        per_second: recent_figures.operations as f64 / since_last.as_secs_f64().max(0.001),
+        errors: recent_figures.errors,
+        p50: recent_figures.p50,
+        p99: recent_figures.p99,
+        late: timeline.overload().map(|overload| overload.late),
     }
 }

@@ -13,7 +13,7 @@ mod top;
 
 pub(crate) use bench::BenchArgs;
 pub(crate) use cluster::{
-    AddArgs, ClusterArgs, ClusterStatusArgs, ClusterVerb, DevClusterArgs, InitArgs, JoinArgs, Joining,
+    AddArgs, ClusterArgs, ClusterStatusArgs, ClusterVerb, DevClusterArgs, InitArgs, JoinArgs, VoterWaitArgs,
     RemoveArgs, ReplaceArgs, TransferArgs,
 };
 pub(crate) use dashed::with_plain_lease_ids;
@@ -160,7 +160,7 @@ impl Verb {
 
 /// How long a call is repeated while no node or no quorum answers.
 #[derive(Debug, Args)]
-pub(crate) struct Trying {
+pub(crate) struct PatienceArgs {
     /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
     #[arg(long, default_value = "5s", value_parser = parse, value_name = "DURATION")]
     pub(crate) patience: Duration,
@@ -201,7 +201,7 @@ impl Waiting {
 
 /// What an acquire may carry.
 #[derive(Debug, Args)]
-pub(crate) struct Asking {
+pub(crate) struct LockArgs {
     /// The holder's name, for people to read; it proves nothing. Without it: host name and process id.
     #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
     pub(crate) owner: Option<String>,
@@ -228,7 +228,7 @@ pub(crate) struct AcquireArgs {
     #[command(flatten)]
     pub(crate) waiting: Waiting,
     #[command(flatten)]
-    pub(crate) asking: Asking,
+    pub(crate) lock: LockArgs,
     /// The id by which a repeated acquire applies only once. Without it: 128 random bits. Use a new one for each
     /// acquire.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
@@ -249,7 +249,7 @@ pub(crate) struct RenewArgs {
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) ttl: Option<Duration>,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -263,7 +263,7 @@ pub(crate) struct ReleaseArgs {
     #[command(flatten)]
     pub(crate) proof: ProofArgs,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -281,7 +281,7 @@ pub(crate) struct CancelArgs {
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     pub(crate) request_id: String,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -349,7 +349,7 @@ pub(crate) struct ForceReleaseArgs {
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub(crate) reason: String,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }

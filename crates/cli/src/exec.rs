@@ -21,13 +21,13 @@ use crate::output::Output;
 use crate::signals::Signals;
 use environment::Environment;
 pub(crate) use help::{CODES, LONG_HELP};
-use keeper::{Keeper, Settings, Why};
+use keeper::{Keeper, Settings, StopReason};
 use kunci_api::Code;
 use kunci_client::unstable::{BootClock, Clock as _, Moment};
-use lookup::{Found, look_up};
+use lookup::{CommandLookup, look_up};
 use std::io;
 use std::time::Duration;
-use supervise::{Gone, Outcome, Supervisor};
+use supervise::{ProcessesLeft, Outcome, Supervisor};
 use taking::NotTaken;
 use tree::{CommandEnd, Tree};
 
@@ -75,12 +75,12 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
 fn is_there(args: &ExecArgs) -> Result<(), Failure> {
     let Some(command) = args.command.first() else { return Err(Failure::usage("name a command after --")) };
     match look_up(command, std::env::var_os("PATH").as_deref()) {
-        Found::Executable => Ok(()),
-        Found::NotExecutable => Err(Failure::new(
+        CommandLookup::Executable => Ok(()),
+        CommandLookup::NotExecutable => Err(Failure::new(
             Exit::NotExecutable,
             format!("{} can't be executed; the lock wasn't asked for", command.display()),
         )),
-        Found::Nothing => Err(Failure::new(
+        CommandLookup::Nothing => Err(Failure::new(
             Exit::NotFound,
             format!("{} isn't there; the lock wasn't asked for", command.display()),
         )),
@@ -123,7 +123,7 @@ async fn conclude(outcome: Outcome, keep_until: Option<Moment>, output: &Output)
     let Outcome { lock, ended, lost, gone, mut signals } = outcome;
     let keep_until = keep_until.filter(|until| BootClock.now() < *until);
     match (&lost, gone) {
-        (_, Gone::NotAll) => {
+        (_, ProcessesLeft::Yes) => {
             output.say(&format!(
                 "a process of the command still runs, so the lock on {} isn't given back; its lease ends by itself",
                 lock.resource()
@@ -131,9 +131,9 @@ async fn conclude(outcome: Outcome, keep_until: Option<Moment>, output: &Output)
             lock.leave();
         }
         // The lease was released, has expired or was ended by an operator: there is nothing to release.
-        (Some(Why::Ended(_)), Gone::All) => {}
-        (Some(_), Gone::All) => lock.give_back(RELEASE_AFTER_LOSS, output).await,
-        (None, Gone::All) => match keep_until {
+        (Some(StopReason::Ended(_)), ProcessesLeft::No) => {}
+        (Some(_), ProcessesLeft::No) => lock.give_back(RELEASE_AFTER_LOSS, output).await,
+        (None, ProcessesLeft::No) => match keep_until {
             Some(until) => at_least::keep(lock, until, &mut signals, output).await,
             None => lock.give_back(RELEASE_MAX, output).await,
         },

@@ -33,14 +33,14 @@ const KILLS: usize = 10;
 
 /// The answers that one client got, by request id.
 #[derive(Default)]
-struct Told {
+struct ReceivedAnswers {
     grants: BTreeMap<String, Value>,
     released: BTreeMap<String, Value>,
     unknown: u64,
 }
 
 /// Acquires new resources until told to stop, and releases every second one.
-fn client(number: usize, http: SocketAddr, told: &Mutex<Told>, stop: &AtomicBool) {
+fn client(number: usize, http: SocketAddr, told: &Mutex<ReceivedAnswers>, stop: &AtomicBool) {
     for turn in 0.. {
         if stop.load(Ordering::Relaxed) {
             return;
@@ -74,7 +74,7 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
     let port = free_port();
     let mut node = start_on(&data, port);
     let http = node.http();
-    let (told, stop) = (Arc::new(Mutex::new(Told::default())), Arc::new(AtomicBool::new(false)));
+    let (told, stop) = (Arc::new(Mutex::new(ReceivedAnswers::default())), Arc::new(AtomicBool::new(false)));
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
             let (told, stop) = (Arc::clone(&told), Arc::clone(&stop));

@@ -28,7 +28,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wait {
     /// Don't wait.
-    Try,
+    AttemptOutcome,
     /// Queue for this long.
     UpTo(Duration),
     /// Queue for as long as it takes.
@@ -46,7 +46,7 @@ impl Wait {
 
 /// The lock to acquire.
 #[derive(Clone, Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct LockSpec {
     pub(crate) resource: ResourceName,
     pub(crate) owner: Owner,
     /// The caller's request id. Without one, each request gets a fresh id.
@@ -88,9 +88,9 @@ struct GrantedRequest<'a> {
 }
 
 /// Acquires a lock. If this is dropped, the request is cancelled, and a grant that came first is released.
-pub(crate) async fn acquire(core: &Core, wanted: &Wanted) -> Result<HeldLock, Error> {
+pub(crate) async fn acquire(core: &Core, wanted: &LockSpec) -> Result<HeldLock, Error> {
     let acquiring = async {
-        let mut asking = Asking::new(core, wanted);
+        let mut asking = AcquireLoop::new(core, wanted);
         loop {
             let GrantedRequest { open, grant, sent_at } = asking.next().await?;
             let handed_out = hand_out(core, wanted, &grant, sent_at).await?;
@@ -108,11 +108,11 @@ pub(crate) async fn acquire(core: &Core, wanted: &Wanted) -> Result<HeldLock, Er
 /// counts. If this is dropped, it ends as [`acquire`]
 /// does. A request with an unknown outcome isn't cancelled: the error has its id, and a repeated request with that id
 /// finds out the outcome.
-pub(crate) async fn grant(core: &Core, wanted: &Wanted) -> Result<GrantBody, Error> {
+pub(crate) async fn grant(core: &Core, wanted: &LockSpec) -> Result<GrantBody, Error> {
     let acquiring = async {
-        let asking = Asking::new(core, wanted);
+        let asking = AcquireLoop::new(core, wanted);
         let ttl = asking.ttl.filter(|_| wanted.has_ttl);
-        let mut asking = Asking { leaves_unknown: true, ttl, ..asking };
+        let mut asking = AcquireLoop { leaves_unknown: true, ttl, ..asking };
         let GrantedRequest { open, grant, .. } = asking.next().await?;
         open.close();
         Ok(grant)
@@ -128,9 +128,9 @@ async fn until_closed<T>(core: &Core, acquiring: impl Future<Output = Result<T, 
 }
 
 /// Sends one request after another, each with its own id, until there is a grant or the wait is over.
-struct Asking<'a> {
+struct AcquireLoop<'a> {
     core: &'a Core,
-    wanted: &'a Wanted,
+    wanted: &'a LockSpec,
     began_at: Moment,
     asked_at: Moment,
     /// Whether a request whose outcome isn't known is left for the caller to repeat.
@@ -139,8 +139,8 @@ struct Asking<'a> {
     ttl: Option<Ttl>,
 }
 
-impl<'a> Asking<'a> {
-    fn new(core: &'a Core, wanted: &'a Wanted) -> Self {
+impl<'a> AcquireLoop<'a> {
+    fn new(core: &'a Core, wanted: &'a LockSpec) -> Self {
         let began_at = core.clock.now();
         let ttl = Some(Ttl::from_ms(as_ms(wanted.timing.ttl)));
         Self { core, wanted, began_at, asked_at: began_at, leaves_unknown: false, ttl }
@@ -204,7 +204,7 @@ impl<'a> Asking<'a> {
             request_id: request_id.clone(),
             ttl: self.ttl,
             wait: match wait {
-                Wait::Try => WaitFor::Once,
+                Wait::AttemptOutcome => WaitFor::Once,
                 Wait::UpTo(wait) => WaitFor::UpToMs(as_ms(wait).max(1)),
                 Wait::NoLimit => WaitFor::AsLongAsAllowed,
             },
@@ -233,7 +233,7 @@ pub(crate) fn as_ms(duration: Duration) -> u64 {
 /// Turns a grant into a lock that the caller can rely on, or returns how the lease ended before that.
 async fn hand_out(
     core: &Core,
-    wanted: &Wanted,
+    wanted: &LockSpec,
     grant: &GrantBody,
     sent_at: Moment,
 ) -> Result<Result<HeldLock, Ending>, Error> {

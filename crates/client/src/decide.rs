@@ -8,7 +8,7 @@ use crate::clock::Moment;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error};
 use crate::keeper::{KeeperCommand, OpenRequest};
-use crate::links::{CallError, Round, Try};
+use crate::links::{CallError, Round, AttemptOutcome};
 use crate::patience::{Patience, WAITED_LONG};
 use crate::request::{AcquireOne, Request};
 use crate::wire::PAUSE;
@@ -40,26 +40,26 @@ async fn repeat(core: &Core, request: &Request) -> Result<(Decision, Moment), Er
         let tried_at = core.clock.now();
         let tried = links.attempt(request, within, &mut round).await;
         match tried {
-            Try::Decided(decision, sent_at) => {
+            AttemptOutcome::Decided(decision, sent_at) => {
                 core.trouble.is_over();
                 if patience.certainty() == Certainty::Unknown {
                     forestall(core, request, &decision);
                 }
                 return Ok((decision, sent_at));
             }
-            Try::NoneLeft if is_late(tried_at) => return Err(patience.over()),
+            AttemptOutcome::NoneLeft if is_late(tried_at) => return Err(patience.over()),
             // All connections can break at the same moment although the servers are there. So each is made again after
             // a moment before the servers count as unreachable.
-            Try::NoneLeft if may_be_cut && patience.certainty() == Certainty::Unknown => {
+            AttemptOutcome::NoneLeft if may_be_cut && patience.certainty() == Certainty::Unknown => {
                 may_be_cut = false;
                 round.begin_anew();
                 sleep(PAUSE).await;
             }
-            Try::NoneLeft => {
+            AttemptOutcome::NoneLeft => {
                 round.begin_anew();
                 sleep(patience.nobody(core.outage, core.clock.now())?).await;
             }
-            Try::Failed(error) => {
+            AttemptOutcome::Failed(error) => {
                 core.trouble.is_that(core.clock.now(), &error);
                 let under_way = core.clock.now().since(tried_at);
                 match error {
@@ -75,7 +75,7 @@ async fn repeat(core: &Core, request: &Request) -> Result<(Decision, Moment), Er
                 }
                 patience.no_answer(&error);
             }
-            Try::Passing(passing) => {
+            AttemptOutcome::Passing(passing) => {
                 let now = core.clock.now();
                 core.trouble.is_that(now, &passing.problem.detail);
                 patience.waited(now.since(tried_at));

@@ -74,7 +74,7 @@ pub(crate) fn start(links: Links, clock: Arc<dyn Clock>) -> Orders {
     orders
 }
 
-struct Kept {
+struct ManagedLease {
     lease: LeaseNames,
     token: FencingToken,
     timing: Timing,
@@ -87,7 +87,7 @@ struct Keeper {
     links: Links,
     clock: Arc<dyn Clock>,
     renewer: Renewer,
-    kept: BTreeMap<Key, Kept>,
+    kept: BTreeMap<Key, ManagedLease>,
     /// Renewals that are under way. The answer for a lease that was released meanwhile is ignored.
     renewals: FuturesUnordered<BoxFuture<'static, Option<(Key, Renewal, Round)>>>,
     /// Slow tries, which were repeated elsewhere. Their answers still count.
@@ -178,7 +178,7 @@ impl Keeper {
                 Some((key, how))
             }));
         }
-        let kept = Kept { lease, token, timing: granted.timing, shared, forgotten };
+        let kept = ManagedLease { lease, token, timing: granted.timing, shared, forgotten };
         self.kept.insert(key, kept);
     }
 
@@ -234,7 +234,7 @@ impl Keeper {
 
     /// The server reported, unasked, that a lease has ended.
     fn ended(&mut self, ended: LeaseEnded) {
-        let is_it = |(_, kept): &(&Key, &Kept)| kept.token.get() == ended.token;
+        let is_it = |(_, kept): &(&Key, &ManagedLease)| kept.token.get() == ended.token;
         if let Some(key) = self.kept.iter().find(is_it).map(|(key, _)| *key) {
             self.ended_so(key, ended.how);
         }

@@ -5,7 +5,7 @@
 
 mod choice;
 mod conversation;
-mod known;
+mod cluster_view;
 mod line;
 mod link;
 mod over_http;
@@ -20,8 +20,8 @@ use crate::wire::Passing;
 use choice::{Candidate, Health, LinkId, choose};
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use known::Known;
-use link::{Late, Link, Told};
+use cluster_view::ClusterView;
+use link::{Late, Link, LinkOutcome};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Once, PoisonError, RwLock};
@@ -45,7 +45,7 @@ pub(crate) struct Links(Arc<LinksState>);
 struct LinksState {
     clock: Arc<dyn Clock>,
     peers: Peers,
-    known: Arc<Known>,
+    cluster_view: Arc<ClusterView>,
     links: RwLock<Vec<Arc<Link>>>,
     started: Once,
     turn: AtomicUsize,
@@ -111,25 +111,25 @@ impl Round {
 }
 
 /// Waits for an answer that is late, from the node at `address`.
-async fn late_decision(late: Late, sent_at: Moment, known: Arc<Known>, address: Arc<str>) -> Option<Timed> {
+async fn late_decision(late: Late, sent_at: Moment, cluster_view: Arc<ClusterView>, address: Arc<str>) -> Option<Timed> {
     let decision = match late.answer().await? {
         Answered::Decided(decision) => decision,
         Answered::Moved(leader) => {
-            known.leads(&leader);
+            cluster_view.leads(&leader);
             return None;
         }
     };
     if Passing::read(&decision).is_some() {
         return None;
     }
-    known.leads(&address);
+    cluster_view.leads(&address);
     Some((decision, sent_at))
 }
 
 /// The outcome of one try.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "it is taken apart where it is returned")]
-pub(crate) enum Try {
+pub(crate) enum AttemptOutcome {
     /// A decision, and when its request was sent.
     Decided(Decision, Moment),
     /// The server can't decide now, or doesn't lead.
@@ -163,7 +163,7 @@ impl Links {
         Self(Arc::new(LinksState {
             clock,
             peers,
-            known: Arc::default(),
+            cluster_view: Arc::default(),
             links: RwLock::default(),
             started: Once::new(),
             turn: AtomicUsize::new(0),
@@ -203,12 +203,12 @@ impl Links {
 
     /// Leases that servers reported as ended without being asked. Only the first receiver gets them.
     pub(crate) fn ended(&self) -> mpsc::Receiver<LeaseEnded> {
-        self.0.known.ended()
+        self.0.cluster_view.ended()
     }
 
     /// The id of the cluster that was connected last.
     pub(crate) fn cluster(&self) -> Option<String> {
-        self.0.known.cluster()
+        self.0.cluster_view.cluster()
     }
 
     /// Tries `request` once: on the best connection that the round hasn't tried, and where its redirects lead. Late
@@ -219,7 +219,7 @@ impl Links {
         request: &Request,
         within: Option<Duration>,
         round: &mut Round,
-    ) -> Try {
+    ) -> AttemptOutcome {
         let Round { tried, late, refused } = round;
         let mut trying = std::pin::pin!(self.try_next(request, within, tried));
         let (tried, slow) = loop {
@@ -229,14 +229,14 @@ impl Links {
                 Some(came) = late.next() => match came {
                     // This try may succeed, because a lock that was held may be free by now.
                     Some((Decision::Refused(_), _)) => *refused = came,
-                    Some((decision, sent_at)) => return Try::Decided(decision, sent_at),
+                    Some((decision, sent_at)) => return AttemptOutcome::Decided(decision, sent_at),
                     None => {}
                 },
             }
         };
         late.extend(slow);
         match (tried, refused.take()) {
-            (Try::Failed(_) | Try::NoneLeft, Some((decision, sent_at))) => Try::Decided(decision, sent_at),
+            (AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft, Some((decision, sent_at))) => AttemptOutcome::Decided(decision, sent_at),
             (tried, _) => tried,
         }
     }
@@ -247,27 +247,27 @@ impl Links {
         request: &Request,
         within: Option<Duration>,
         tried: &mut Vec<LinkId>,
-    ) -> (Try, Option<BoxFuture<'static, Option<Timed>>>) {
-        let Some(mut link) = self.0.pick(tried) else { return (Try::NoneLeft, None) };
+    ) -> (AttemptOutcome, Option<BoxFuture<'static, Option<Timed>>>) {
+        let Some(mut link) = self.0.pick(tried) else { return (AttemptOutcome::NoneLeft, None) };
         for redirects in 0..=REDIRECTS_MAX {
             tried.push(link.id);
             let sent_at = self.0.clock.now();
             let answered = match link.call(request.clone(), within).await {
-                Told::Answered(answered) => answered,
-                Told::NotYet { why, late } => {
-                    self.0.known.is_late(&link.address);
-                    let (known, address) = (self.0.known.clone(), link.address.clone());
-                    let late = Box::pin(late_decision(late, sent_at, known, address));
-                    return (Try::Failed(CallError::NoAnswer(why)), Some(late));
+                LinkOutcome::Answered(answered) => answered,
+                LinkOutcome::NotYet { why, late } => {
+                    self.0.cluster_view.is_late(&link.address);
+                    let (cluster_view, address) = (self.0.cluster_view.clone(), link.address.clone());
+                    let late = Box::pin(late_decision(late, sent_at, cluster_view, address));
+                    return (AttemptOutcome::Failed(CallError::NoAnswer(why)), Some(late));
                 }
-                Told::Failed(error) => {
-                    self.0.known.leads_no_more(&link.address);
+                LinkOutcome::Failed(error) => {
+                    self.0.cluster_view.leads_no_more(&link.address);
                     let failed = match error {
                         // A server was reached, and named a leader that can't be reached.
                         CallError::NotSent(why) if redirects > 0 => {
-                            Try::Passing(Passing::leader_gone(format!("redirected, and {why}")))
+                            AttemptOutcome::Passing(Passing::leader_gone(format!("redirected, and {why}")))
                         }
-                        error => Try::Failed(error),
+                        error => AttemptOutcome::Failed(error),
                     };
                     return (failed, None);
                 }
@@ -280,26 +280,26 @@ impl Links {
                 Some(next) => link = next,
                 None => {
                     let circle = format!("redirected in a circle to {leader}");
-                    return (Try::Passing(Passing::no_leader(circle)), None);
+                    return (AttemptOutcome::Passing(Passing::no_leader(circle)), None);
                 }
             }
         }
         let lost = format!("redirected {REDIRECTS_MAX} times without finding the leader");
-        (Try::Passing(Passing::no_leader(lost)), None)
+        (AttemptOutcome::Passing(Passing::no_leader(lost)), None)
     }
 }
 
 impl Links {
     /// Turns an answer into the outcome of a try, and notes what it says about the leader.
-    fn decided(&self, link: &Link, decision: Decision, sent_at: Moment) -> Try {
+    fn decided(&self, link: &Link, decision: Decision, sent_at: Moment) -> AttemptOutcome {
         let Some(passing) = Passing::read(&decision) else {
-            self.0.known.leads(&link.address);
-            return Try::Decided(decision, sent_at);
+            self.0.cluster_view.leads(&link.address);
+            return AttemptOutcome::Decided(decision, sent_at);
         };
         if passing.is_no_leader() {
-            self.0.known.leads_no_more(&link.address);
+            self.0.cluster_view.leads_no_more(&link.address);
         }
-        Try::Passing(passing)
+        AttemptOutcome::Passing(passing)
     }
 }
 
@@ -319,8 +319,8 @@ impl LinksState {
                 Peers::Http(servers) => {
                     let _inside = self.runtime.enter();
                     for (id, server) in (0..).zip(servers) {
-                        let (known, stop) = (self.known.clone(), self.stop.clone());
-                        links.push(Arc::new(Link::over_http(id, server.clone(), known, stop)));
+                        let (cluster_view, stop) = (self.cluster_view.clone(), self.stop.clone());
+                        links.push(Arc::new(Link::over_http(id, server.clone(), cluster_view, stop)));
                     }
                 }
             }
@@ -345,15 +345,15 @@ impl LinksState {
     fn add(&self, links: &mut Vec<Arc<Link>>, address: &str, connector: &NodeConnector) -> Arc<Link> {
         let id = links.last().map_or(0, |last| last.id + 1);
         let _inside = self.runtime.enter();
-        let (connector, known) = (connector.clone(), self.known.clone());
-        let link = Arc::new(Link::start(id, address.into(), connector, known, self.stop.clone()));
+        let (connector, cluster_view) = (connector.clone(), self.cluster_view.clone());
+        let link = Arc::new(Link::start(id, address.into(), connector, cluster_view, self.stop.clone()));
         links.push(link.clone());
         link
     }
 
     fn pick(&self, tried: &[LinkId]) -> Option<Arc<Link>> {
         let links = self.all();
-        let leader = self.known.leader();
+        let leader = self.cluster_view.leader();
         let candidates: Vec<Candidate> = links
             .iter()
             .map(|link| Candidate {
@@ -369,7 +369,7 @@ impl LinksState {
 
     /// The connection to the leader that a redirect named; `None` if this round has tried it.
     fn follow(&self, leader: &str, tried: &[LinkId]) -> Option<Arc<Link>> {
-        self.known.leads(leader);
+        self.cluster_view.leads(leader);
         let links = self.all();
         let there: Vec<&Arc<Link>> = links.iter().filter(|link| *link.address == *leader).collect();
         if there.is_empty() {

@@ -2,7 +2,7 @@
 //!
 //! Owns: the options of a lock, and their defaults. Never: sends anything before the caller acquires the lock.
 
-use crate::acquire::{self, Wait, Wanted};
+use crate::acquire::{self, Wait, LockSpec};
 use crate::client::{Client, Core};
 use crate::error::{Certainty, Error};
 use crate::held::HeldLock;
@@ -38,7 +38,7 @@ pub(crate) struct Options {
 
 impl Options {
     /// Checks the options for a resource, and fills in the defaults.
-    pub(crate) fn wanted(&self, core: &Core, resource: &str) -> Result<Wanted, Error> {
+    pub(crate) fn wanted(&self, core: &Core, resource: &str) -> Result<LockSpec, Error> {
         let invalid = |error: kunci_types::InvalidText| Error::invalid(error.to_string());
         let ttl = self.ttl.unwrap_or(TTL_DEFAULT);
         let timing = Timing::new(ttl, self.renew_every, core.answer_within);
@@ -51,7 +51,7 @@ impl Options {
             }
             Some(wait) => Wait::UpTo(wait),
         };
-        Ok(Wanted {
+        Ok(LockSpec {
             resource: ResourceName::parse(resource).map_err(invalid)?,
             owner: match &self.owner {
                 Some(owner) => Owner::parse(owner).map_err(invalid)?,
@@ -148,12 +148,12 @@ impl LockRequest {
         acquire::acquire(&self.core, &self.wanted_at_once()?).await
     }
 
-    pub(crate) fn wanted(&self) -> Result<Wanted, Error> {
+    pub(crate) fn wanted(&self) -> Result<LockSpec, Error> {
         self.options.wanted(&self.core, &self.resource)
     }
 
-    pub(crate) fn wanted_at_once(&self) -> Result<Wanted, Error> {
-        Ok(Wanted { wait: Wait::Try, ..self.wanted()? })
+    pub(crate) fn wanted_at_once(&self) -> Result<LockSpec, Error> {
+        Ok(LockSpec { wait: Wait::AttemptOutcome, ..self.wanted()? })
     }
 
     /// Runs `body` under the lock, then releases it and returns what `body` returned.

@@ -5,7 +5,7 @@
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error};
 use crate::keeper::{LeaseNames, OpenRequest};
-use crate::links::{Links, Round, Try};
+use crate::links::{Links, Round, AttemptOutcome};
 use crate::patience::Patience;
 use crate::request::Request;
 use crate::state::Loss;
@@ -59,13 +59,13 @@ pub(crate) async fn insist(links: &Links, request: &Request) -> Result<Decision,
         let mut round = Round::default();
         loop {
             match links.attempt(request, Some(ANSWER_WITHIN), &mut round).await {
-                Try::Decided(decision, _) => return decision,
-                Try::Failed(error) => {
+                AttemptOutcome::Decided(decision, _) => return decision,
+                AttemptOutcome::Failed(error) => {
                     patience.no_answer(&error);
                     continue;
                 }
-                Try::Passing(passing) => patience.refused(passing),
-                Try::NoneLeft => {}
+                AttemptOutcome::Passing(passing) => patience.refused(passing),
+                AttemptOutcome::NoneLeft => {}
             }
             round.begin_anew();
             sleep(PAUSE).await;

@@ -6,7 +6,7 @@ use crate::clock::Moment;
 use crate::decision::{Decision, ending};
 use crate::http::HttpCall;
 use crate::keeper::LeaseNames;
-use crate::links::{Links, Round, Try};
+use crate::links::{Links, Round, AttemptOutcome};
 use crate::renewer::{Failure, Renewal};
 use crate::request::{Request, lock_path};
 use crate::state::Ending;
@@ -31,11 +31,11 @@ pub(crate) async fn try_once(
     let request = Request::Renew(Renewed { resource: lease.resource.clone(), proof, ttl: None });
     let connections = links.count();
     match links.attempt(&request, Some(within), round).await {
-        Try::Decided(decision, sent_at) => {
+        AttemptOutcome::Decided(decision, sent_at) => {
             read(&decision, sent_at).unwrap_or(Renewal::Failed(Failure::Refused { connections }))
         }
-        Try::Passing(_) => Renewal::Failed(Failure::Refused { connections }),
-        Try::Failed(_) | Try::NoneLeft => Renewal::Failed(Failure::NoAnswer { connections }),
+        AttemptOutcome::Passing(_) => Renewal::Failed(Failure::Refused { connections }),
+        AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft => Renewal::Failed(Failure::NoAnswer { connections }),
     }
 }
 
@@ -70,7 +70,7 @@ pub(crate) async fn ended(links: &Links, lease: &LeaseNames) -> Ending {
     loop {
         let again_at = sleep(ASK_AGAIN);
         let tried = links.attempt(&request, None, &mut Round::default()).await;
-        if let Try::Decided(Decision::Refused(problem), _) = tried
+        if let AttemptOutcome::Decided(Decision::Refused(problem), _) = tried
             && let Some(ending) = ending(&problem)
         {
             return ending;

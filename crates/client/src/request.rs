@@ -5,7 +5,7 @@
 use crate::http::HttpCall;
 use kunci_api::native::{self, WaitFor};
 use kunci_api::{
-    AcquireRequest, Asked, CancelRequest, Cancelled, Proof, ReleaseRequest, RenewRequest, Renewed,
+    AcquireRequest, AcquireArguments, CancelRequest, Cancelled, Proof, ReleaseRequest, RenewRequest, Renewed,
 };
 use kunci_types::{LockDelay, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
 use std::time::Duration;
@@ -133,11 +133,11 @@ impl Request {
 impl AcquireOne {
     fn call(&self, longest_wait_ms: u64) -> HttpCall {
         let wait = match self.wait {
-            WaitFor::Once => Wait::Try,
+            WaitFor::Once => Wait::AttemptOutcome,
             WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
             WaitFor::AsLongAsAllowed => Wait::UpToMs(longest_wait_ms),
         };
-        let asked = Asked {
+        let asked = AcquireArguments {
             owner: self.owner.clone(),
             request_id: Some(self.request_id.clone()),
             ttl: self.ttl,
@@ -146,7 +146,7 @@ impl AcquireOne {
             metadata: self.metadata.clone(),
         };
         let waits = match wait {
-            Wait::Try => Duration::ZERO,
+            Wait::AttemptOutcome => Duration::ZERO,
             Wait::UpToMs(ms) => Duration::from_millis(ms).min(HELD_OPEN),
         };
         let path = format!("{}/acquire", lock_path(&self.resource));

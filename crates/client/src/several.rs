@@ -3,7 +3,7 @@
 //! Owns: their order, which is the same for all clients, and the release of all of them on an error. Never: returns
 //! only some of them.
 
-use crate::acquire::{self, Wait, Wanted};
+use crate::acquire::{self, Wait, LockSpec};
 use crate::client::{Client, Core};
 use crate::error::{Certainty, Error};
 use crate::held::{HeldLock, InDoubt};
@@ -60,13 +60,13 @@ impl LocksRequest {
     /// # Errors
     /// As [`LocksRequest::acquire`].
     pub async fn try_acquire(self) -> Result<HeldLocks, Error> {
-        self.take(Some(Wait::Try)).await
+        self.take(Some(Wait::AttemptOutcome)).await
     }
 
     async fn take(self, wait: Option<Wait>) -> Result<HeldLocks, Error> {
         // An invalid name is found before any lock is acquired.
         let wanted = self.resources.iter().map(|resource| self.options.wanted(&self.core, resource));
-        let wanted: Vec<Wanted> = wanted.collect::<Result<_, _>>()?;
+        let wanted: Vec<LockSpec> = wanted.collect::<Result<_, _>>()?;
         let began_at = self.core.clock.now();
         let mut held = HeldLocks { locks: Vec::with_capacity(wanted.len()) };
         for wanted in wanted {
@@ -74,7 +74,7 @@ impl LocksRequest {
             let waited = if is_first { Duration::ZERO } else { self.core.clock.now().since(began_at) };
             let wait = wait.or_else(|| wanted.wait.after(waited)).ok_or_else(Error::timed_out);
             let wanted = match wait {
-                Ok(wait) => Wanted { wait, ..wanted },
+                Ok(wait) => LockSpec { wait, ..wanted },
                 Err(error) => return Err(held.fail(error).await),
             };
             let next = match select(pin!(acquire::acquire(&self.core, &wanted)), pin!(held.lost())).await {

@@ -5,7 +5,7 @@
 
 mod fake;
 
-use fake::{A, B, C, Fake, Fate, Weather};
+use fake::{A, B, C, Fake, RequestFault, NodeCondition};
 use kunci_api::Code;
 use kunci_api::native::{Acquire, Op, Request, WaitFor};
 use kunci_client::{Certainty, Client, Error, ErrorKind, HeldLock, Retry, State, Status};
@@ -55,7 +55,7 @@ async fn a_lock_that_was_waited_for_is_handed_out_with_all_of_its_time() {
 async fn a_grant_whose_answer_was_slow_is_renewed_before_it_is_handed_out() {
     let fake = Fake::three();
     let client = fake.client().await;
-    fake.next(Op::Acquire, Fate::Slow(Duration::from_millis(1_500)));
+    fake.next(Op::Acquire, RequestFault::Slow(Duration::from_millis(1_500)));
     let lock = client.lock("r").ttl(s(2)).try_acquire().await.unwrap();
     assert_eq!(fake.count(Op::Renew), 1);
     assert!(lock.remaining() > Duration::from_millis(1_900), "{:?}", lock.remaining());
@@ -67,14 +67,14 @@ async fn a_grant_whose_answer_was_slow_is_renewed_before_it_is_handed_out() {
 async fn a_grant_with_little_left_is_renewed_before_it_is_handed_out() {
     let fake = Fake::one();
     let client = fake.client().await;
-    fake.next(Op::Acquire, Fate::AnswerSwallowed);
+    fake.next(Op::Acquire, RequestFault::AnswerSwallowed);
     let acquiring = waits(&client, s(60));
     fake.until("granted", |fake| fake.holder("r").is_some()).await;
     sleep(s(1)).await;
-    fake.all(&Weather::Refuses("no_leader"));
+    fake.all(&NodeCondition::Refuses("no_leader"));
     fake.cut(A);
     sleep(s(4)).await;
-    fake.weather(A, Weather::Fine);
+    fake.weather(A, NodeCondition::Fine);
     let lock = acquiring.await.unwrap().unwrap();
     assert_eq!(lock.token().get(), 1);
     assert!(lock.remaining() > s(9), "{:?}", lock.remaining());
@@ -166,7 +166,7 @@ async fn a_waiter_leaves_a_node_that_has_fallen_silent() {
     let waiting = waits(&client, s(300));
     fake.until("it waits", |fake| fake.waiters("r").len() == 1).await;
     fake.lead(B);
-    fake.weather(A, Weather::Mute);
+    fake.weather(A, NodeCondition::Mute);
     let turned_at = Instant::now();
     fake.until("it asks B", |fake| fake.world().seen.iter().any(|seen| seen.node == B)).await;
     assert!(turned_at.elapsed() < s(6), "within the waiter grace: {:?}", turned_at.elapsed());
@@ -177,7 +177,7 @@ async fn a_waiter_leaves_a_node_that_has_fallen_silent() {
 /// A lost answer is no failure: the same request id brings the same grant. Like C04.
 #[tokio::test(start_paused = true)]
 async fn an_unknown_outcome_is_resolved_by_the_same_request_id() {
-    for fate in [Fate::AnswerLost, Fate::AnswerSwallowed, Fate::Cut, Fate::Refused("outcome_unknown")] {
+    for fate in [RequestFault::AnswerLost, RequestFault::AnswerSwallowed, RequestFault::Cut, RequestFault::Refused("outcome_unknown")] {
         let fake = Fake::three();
         let client = fake.client().await;
         fake.next(Op::Acquire, fate);
@@ -212,7 +212,7 @@ async fn a_refusal_after_a_try_without_an_answer_is_made_sure_of() {
     sleep(s(1)).await;
     assert_eq!(fake.count(Op::Cancel), 0, "an answered one is over");
 
-    fake.next(Op::Acquire, Fate::AnswerSwallowed);
+    fake.next(Op::Acquire, RequestFault::AnswerSwallowed);
     let refused = client.lock("r").try_acquire().await.unwrap_err();
     assert!(matches!(refused.kind(), ErrorKind::Held { .. }));
     fake.until("the request is cancelled", |fake| fake.count(Op::Cancel) == 1).await;
@@ -240,7 +240,7 @@ async fn a_dropped_acquire_leaves_the_queue() {
 async fn a_grant_that_nobody_waits_for_any_more_is_released() {
     let fake = Fake::three();
     let client = fake.client().await;
-    for fate in [Fate::Slow(s(2)), Fate::AnswerSwallowed] {
+    for fate in [RequestFault::Slow(s(2)), RequestFault::AnswerSwallowed] {
         fake.next(Op::Acquire, fate);
         let dropped = timeout(s(1), client.lock("r").ttl(s(60)).acquire()).await;
         assert!(dropped.is_err());
@@ -296,15 +296,15 @@ async fn giving_up_one_of_two_waits_leaves_the_other() {
 async fn the_body_is_not_entered_without_the_lock() {
     let fake = Fake::three();
     let client = fake.client().await;
-    let cases: [(Weather, ErrorKind); 4] = [
-        (Weather::Refuses("no_quorum"), ErrorKind::Unavailable(Code::NoQuorum)),
-        (Weather::Refuses("over_limit"), ErrorKind::Refused(Code::OverLimit)),
-        (Weather::Refuses("a_code_of_the_future"), ErrorKind::Refused(Code::OutcomeUnknown)),
-        (Weather::Refused, ErrorKind::Unreachable),
+    let cases: [(NodeCondition, ErrorKind); 4] = [
+        (NodeCondition::Refuses("no_quorum"), ErrorKind::Unavailable(Code::NoQuorum)),
+        (NodeCondition::Refuses("over_limit"), ErrorKind::Refused(Code::OverLimit)),
+        (NodeCondition::Refuses("a_code_of_the_future"), ErrorKind::Refused(Code::OutcomeUnknown)),
+        (NodeCondition::Refused, ErrorKind::Unreachable),
     ];
     for (weather, kind) in cases {
         fake.all(&weather);
-        if weather == Weather::Refused {
+        if weather == NodeCondition::Refused {
             fake.cut_all();
         }
         let entered = AtomicBool::new(false);
@@ -318,7 +318,7 @@ async fn the_body_is_not_entered_without_the_lock() {
 /// C73: for an unknown name or a server that refuses every client, the error says so, and the body doesn't run.
 #[tokio::test(start_paused = true)]
 async fn whoever_is_not_let_in_is_told_why_and_enters_nothing() {
-    for (weather, why) in [(Weather::Unnamed, "failed to lookup"), (Weather::Unauthorized, "unauthorized")] {
+    for (weather, why) in [(NodeCondition::Unnamed, "failed to lookup"), (NodeCondition::Unauthorized, "unauthorized")] {
         // From the beginning.
         let fake = Fake::three();
         fake.all(&weather);
@@ -370,14 +370,14 @@ async fn a_name_that_is_in_no_dns_is_an_error_soon() {
 async fn an_acquire_that_may_have_been_applied_is_never_called_failed() {
     let fake = Fake::one();
     let client = fake.client().await;
-    fake.next(Op::Acquire, Fate::AnswerSwallowed);
+    fake.next(Op::Acquire, RequestFault::AnswerSwallowed);
     let acquiring = tokio::spawn(client.lock("r").acquire());
     fake.until("granted", |fake| fake.holder("r").is_some()).await;
     fake.kill(A);
     let error = acquiring.await.unwrap().unwrap_err();
     assert_eq!((error.kind(), error.certainty()), (&ErrorKind::Unreachable, Certainty::Unknown));
     // A possible grant is released as soon as the node is back.
-    fake.weather(A, Weather::Fine);
+    fake.weather(A, NodeCondition::Fine);
     fake.until("given back", |fake| fake.holder("r").is_none()).await;
 }
 
@@ -385,7 +385,7 @@ async fn an_acquire_that_may_have_been_applied_is_never_called_failed() {
 async fn an_acquire_is_unreachable_only_after_as_many_tries_as_connections() {
     let fake = Fake::three();
     let client = fake.client().await;
-    fake.all(&Weather::Refused);
+    fake.all(&NodeCondition::Refused);
     fake.cut_all();
     sleep(Duration::from_millis(2_900)).await;
     let before: usize = fake.world().connects.values().sum();
@@ -401,7 +401,7 @@ async fn an_acquire_is_unreachable_only_after_as_many_tries_as_connections() {
 /// C73: every server hangs. An acquire that may have been sent still ends, with an unknown outcome.
 #[tokio::test(start_paused = true)]
 async fn an_acquire_ends_when_every_server_hangs() {
-    for weather in [Weather::Mute, Weather::Blackhole] {
+    for weather in [NodeCondition::Mute, NodeCondition::Blackhole] {
         let fake = Fake::three();
         let client = fake.client().await;
         fake.all(&weather);
@@ -418,7 +418,7 @@ async fn an_acquire_ends_when_every_server_hangs() {
 /// them get an error.
 #[tokio::test(start_paused = true)]
 async fn many_who_ask_in_vain_are_told_and_make_no_storm() {
-    for weather in [Weather::Refused, Weather::Blackhole, Weather::Mute] {
+    for weather in [NodeCondition::Refused, NodeCondition::Blackhole, NodeCondition::Mute] {
         let fake = Fake::one();
         let client = fake.client().await;
         fake.weather(A, weather.clone());
@@ -441,14 +441,14 @@ async fn many_who_ask_in_vain_are_told_and_make_no_storm() {
 async fn an_election_is_waited_for() {
     let fake = Fake::three();
     let client = fake.client().await;
-    fake.all(&Weather::Refuses("no_leader"));
+    fake.all(&NodeCondition::Refuses("no_leader"));
     let acquiring = tokio::spawn(client.lock("r").acquire());
     sleep(s(3)).await;
     fake.lead(C);
     drop(acquiring.await.unwrap().unwrap());
     assert_eq!(request_ids(&fake).len(), 1);
     // And with patience over, it says so.
-    fake.all(&Weather::Refuses("no_leader"));
+    fake.all(&NodeCondition::Refuses("no_leader"));
     let began_at = Instant::now();
     let error = client.lock("q").acquire().await.unwrap_err();
     assert_eq!(error.kind(), &ErrorKind::Unavailable(Code::NoLeader));
@@ -460,7 +460,7 @@ async fn an_election_is_waited_for() {
 #[tokio::test(start_paused = true)]
 async fn slow_refusals_do_not_keep_an_acquire_for_ever() {
     let hesitant = Duration::from_millis(1_500);
-    for weather in [Weather::Hesitates("no_quorum", hesitant), Weather::Hesitates("outcome_unknown", s(3))] {
+    for weather in [NodeCondition::Hesitates("no_quorum", hesitant), NodeCondition::Hesitates("outcome_unknown", s(3))] {
         let fake = Fake::three();
         let client = fake.client().await;
         fake.all(&weather);
@@ -486,7 +486,7 @@ async fn a_redirect_to_a_dead_leader_is_an_election_that_is_waited_for() {
     fake.kill(A);
     let acquiring = tokio::spawn(client.lock("r").wait(s(10)).acquire());
     sleep(s(1)).await;
-    fake.weather(B, Weather::Fine);
+    fake.weather(B, NodeCondition::Fine);
     drop(acquiring.await.unwrap().unwrap());
     assert!(request_ids(&fake).len() <= 2, "the same request went on");
 }
@@ -504,9 +504,9 @@ async fn a_leader_is_found_by_redirects_and_a_circle_is_left() {
     assert_eq!(to_a, 1, "once it is known, the leader is asked at once");
     lock.release().await.unwrap();
 
-    fake.weather(A, Weather::Follows(B));
-    fake.weather(B, Weather::Follows(C));
-    fake.weather(C, Weather::Follows(A));
+    fake.weather(A, NodeCondition::Follows(B));
+    fake.weather(B, NodeCondition::Follows(C));
+    fake.weather(C, NodeCondition::Follows(A));
     let before = fake.world().seen.len();
     let error = client.lock("q").acquire().await.unwrap_err();
     assert_eq!(error.kind(), &ErrorKind::Unavailable(Code::NoLeader));
@@ -517,11 +517,11 @@ async fn a_leader_is_found_by_redirects_and_a_circle_is_left() {
 #[tokio::test(start_paused = true)]
 async fn connecting_to_nobody_fails_and_says_where() {
     let fake = Fake::one();
-    fake.weather(A, Weather::Refused);
+    fake.weather(A, NodeCondition::Refused);
     let error = fake.builder().connect([A]).await.unwrap_err();
     assert_eq!(error.kind(), &ErrorKind::Unreachable);
     assert!(error.to_string().contains(A), "{error}");
-    fake.weather(A, Weather::Mute);
+    fake.weather(A, NodeCondition::Mute);
     let began_at = Instant::now();
     fake.builder().connect([A]).await.unwrap_err();
     assert!(began_at.elapsed() < s(4));
@@ -590,7 +590,7 @@ async fn an_acquire_leaves_a_mute_node_soon() {
     let fake = Fake::three();
     let client = fake.client().await;
     fake.lead(B);
-    fake.weather(A, Weather::Mute);
+    fake.weather(A, NodeCondition::Mute);
     let began_at = Instant::now();
     let tried = client.lock("r").ttl(s(6)).try_acquire().await.unwrap();
     assert!(began_at.elapsed() <= s(2), "{:?}", began_at.elapsed());

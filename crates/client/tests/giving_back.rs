@@ -5,7 +5,7 @@
 
 mod fake;
 
-use fake::{A, B, Fake, Fate, Weather};
+use fake::{A, B, Fake, RequestFault, NodeCondition};
 use kunci_api::native::{Op, Request};
 use kunci_client::{Certainty, Client, Ending, ErrorKind, HeldLock, Loss, State};
 use std::time::Duration;
@@ -26,7 +26,7 @@ async fn no_renewal_follows_a_release() {
     let client = fake.client().await;
     for round in 0..1_000_u64 {
         if round % 2 == 0 {
-            fake.next(Op::Renew, Fate::Slow(Duration::from_millis(300)));
+            fake.next(Op::Renew, RequestFault::Slow(Duration::from_millis(300)));
         }
         let lock = hold(&client, s(1)).await;
         // At once, before the first renewal, while it is under way, and after it.
@@ -84,12 +84,12 @@ async fn nothing_is_left_running_when_the_last_handle_is_gone() {
 /// C68: a dead server costs a release 5 s and no more; a known loss costs nothing.
 #[tokio::test(start_paused = true)]
 async fn a_release_ends_within_its_budget_whatever_the_server_does() {
-    for weather in [Weather::Refused, Weather::Mute, Weather::Blackhole, Weather::Refuses("no_quorum")] {
+    for weather in [NodeCondition::Refused, NodeCondition::Mute, NodeCondition::Blackhole, NodeCondition::Refuses("no_quorum")] {
         let fake = Fake::one();
         let client = fake.client().await;
         let lock = hold(&client, s(60)).await;
         fake.weather(A, weather.clone());
-        if weather == Weather::Refused {
+        if weather == NodeCondition::Refused {
             fake.cut(A);
         }
         let began_at = Instant::now();
@@ -117,7 +117,7 @@ async fn a_renewal_that_is_stuck_holds_up_no_release() {
     let fake = Fake::three();
     let client = fake.client().await;
     let lock = hold(&client, s(30)).await;
-    fake.next(Op::Renew, Fate::AnswerSwallowed);
+    fake.next(Op::Renew, RequestFault::AnswerSwallowed);
     fake.until("a renewal is on its way", |fake| fake.count(Op::Renew) == 1).await;
     let began_at = Instant::now();
     lock.release().await.unwrap();
@@ -137,7 +137,7 @@ async fn after_a_known_loss_a_release_returns_at_once() {
     assert_eq!(fake.count(Op::Release), 0, "there is nothing to release");
 
     let lock = hold(&client, s(5)).await;
-    fake.all(&Weather::Blackhole);
+    fake.all(&NodeCondition::Blackhole);
     assert_eq!(lock.lost().await, Loss::Deadline);
     let error = lock.release().await.unwrap_err();
     assert_eq!((error.kind(), error.certainty()), (&ErrorKind::Lost(Loss::Deadline), Certainty::Unknown));
@@ -150,7 +150,7 @@ async fn a_lock_that_was_lost_by_its_deadline_is_still_given_back() {
     let fake = Fake::three();
     let client = fake.client().await;
     let lock = hold(&client, s(5)).await;
-    fake.all(&Weather::Mute);
+    fake.all(&NodeCondition::Mute);
     lock.lost().await;
     fake.world().table.final_after = Some(s(600));
     fake.end("r", "expired");
@@ -162,7 +162,7 @@ async fn a_lock_that_was_lost_by_its_deadline_is_still_given_back() {
 /// A lost answer to a release is repeated: `already` is as good.
 #[tokio::test(start_paused = true)]
 async fn a_release_is_repeated_until_it_is_confirmed() {
-    for fate in [Fate::Cut, Fate::AnswerLost, Fate::AnswerSwallowed, Fate::Refused("overloaded")] {
+    for fate in [RequestFault::Cut, RequestFault::AnswerLost, RequestFault::AnswerSwallowed, RequestFault::Refused("overloaded")] {
         let fake = Fake::three();
         let client = fake.client().await;
         let lock = hold(&client, s(30)).await;
@@ -222,7 +222,7 @@ async fn a_failed_release_does_not_hide_what_the_work_returned() {
     let fake = Fake::three();
     let client = fake.client().await;
     let body = async |_: &HeldLock| {
-        fake.all(&Weather::Refuses("no_quorum"));
+        fake.all(&NodeCondition::Refuses("no_quorum"));
         Err::<(), _>("the work's own error")
     };
     let returned = client.lock("r").with(body).await.unwrap();

@@ -5,7 +5,7 @@
 
 mod fake;
 
-use fake::{A, B, C, Fake, Fate, Weather};
+use fake::{A, B, C, Fake, RequestFault, NodeCondition};
 use futures::future::BoxFuture;
 use kunci_api::native::Op;
 use kunci_client::unstable::{Alarm, Clock, Moment, RuntimeClock};
@@ -50,11 +50,11 @@ async fn renewals_go_on_after_every_kind_of_hiccup_and_for_later_locks_too() {
     let client = fake.client().await;
     let lock = hold(&client, s(10)).await;
 
-    fake.all(&Weather::Blackhole);
+    fake.all(&NodeCondition::Blackhole);
     sleep(s(5)).await;
     fake.lead(A);
     kept(&lock, s(20)).await;
-    for fate in [Fate::Refused("no_leader"), Fate::Cut, Fate::AnswerLost, Fate::AnswerSwallowed] {
+    for fate in [RequestFault::Refused("no_leader"), RequestFault::Cut, RequestFault::AnswerLost, RequestFault::AnswerSwallowed] {
         fake.next(Op::Renew, fate);
         kept(&lock, s(10)).await;
         assert_eq!(lock.state(), State::Held, "after {fate:?}");
@@ -70,14 +70,14 @@ async fn renewals_go_on_after_every_kind_of_hiccup_and_for_later_locks_too() {
 /// C67: refused, muted or swallowed: the loss comes by the lock's own deadline, before the server's.
 #[tokio::test(start_paused = true)]
 async fn the_loss_is_pushed_when_no_server_answers() {
-    for weather in [Weather::Refused, Weather::Blackhole, Weather::Mute] {
+    for weather in [NodeCondition::Refused, NodeCondition::Blackhole, NodeCondition::Mute] {
         let fake = Fake::three();
         let client = fake.client().await;
         let began_at = Instant::now();
         let lock = hold(&client, s(5)).await;
         let token = lock.lost_token();
         fake.all(&weather);
-        if weather == Weather::Refused {
+        if weather == NodeCondition::Refused {
             fake.cut_all();
         }
 
@@ -138,7 +138,7 @@ async fn one_hiccup_is_neither_a_loss_nor_a_doubt() {
     let lock = hold(&client, s(30)).await;
     let mut states = lock.states();
     assert_eq!(states.next().await, Some(State::Held));
-    for fate in [Fate::Refused("overloaded"), Fate::Cut, Fate::AnswerLost] {
+    for fate in [RequestFault::Refused("overloaded"), RequestFault::Cut, RequestFault::AnswerLost] {
         fake.next(Op::Renew, fate);
         assert!(timeout(s(30), states.next()).await.is_err(), "a doubt after {fate:?}");
     }
@@ -147,7 +147,7 @@ async fn one_hiccup_is_neither_a_loss_nor_a_doubt() {
 
     // An election that takes 5 s while renewals are due.
     sleep(s(5)).await;
-    fake.all(&Weather::Refuses("no_leader"));
+    fake.all(&NodeCondition::Refuses("no_leader"));
     sleep(s(15)).await;
     fake.lead(C);
     kept(&lock, s(60)).await;
@@ -157,14 +157,14 @@ async fn one_hiccup_is_neither_a_loss_nor_a_doubt() {
 /// C18, C79: the leader dies or hangs, and the lease is kept by the others in time.
 #[tokio::test(start_paused = true)]
 async fn a_lock_outlives_the_node_that_served_it() {
-    for weather in [Weather::Refused, Weather::Mute, Weather::Blackhole] {
+    for weather in [NodeCondition::Refused, NodeCondition::Mute, NodeCondition::Blackhole] {
         let fake = Fake::three();
         let client = fake.client().await;
         let lock = hold(&client, s(6)).await;
         kept(&lock, s(20)).await;
         fake.lead(B);
         fake.weather(A, weather.clone());
-        if weather == Weather::Refused {
+        if weather == NodeCondition::Refused {
             fake.cut(A);
         }
         let turned_at = Instant::now();
@@ -190,7 +190,7 @@ async fn a_node_without_quorum_is_left_for_the_others() {
     let client = fake.client().await;
     let lock = hold(&client, s(6)).await;
     fake.lead(B);
-    fake.weather(A, Weather::Refuses("no_quorum"));
+    fake.weather(A, NodeCondition::Refuses("no_quorum"));
     kept(&lock, s(60)).await;
     assert_eq!(lock.state(), State::Held);
     let of = |node| fake.world().seen.iter().filter(|seen| seen.node == node).count();
@@ -270,7 +270,7 @@ async fn two_thousand_locks_outlive_a_leader_without_a_storm() {
     fake.kill(A);
     sleep(s(2)).await;
     fake.lead(B);
-    fake.weather(A, Weather::Refused);
+    fake.weather(A, NodeCondition::Refused);
     sleep(s(60)).await;
     assert!(locks.iter().all(|lock| lock.state() == State::Held));
     let renewals = fake.count(Op::Renew);

@@ -5,7 +5,7 @@
 
 mod fake;
 
-use fake::{A, Fake, Fate, Weather};
+use fake::{A, Fake, RequestFault, NodeCondition};
 use kunci_api::native::{Op, Request};
 use kunci_client::{Client, ErrorKind, Loss};
 use std::time::Duration;
@@ -69,7 +69,7 @@ async fn given_up_in_the_middle_nothing_is_left_behind() {
     sleep(s(60)).await;
     assert_eq!(fake.world().table.held(), 0);
 
-    fake.next(Op::Acquire, Fate::AnswerSwallowed);
+    fake.next(Op::Acquire, RequestFault::AnswerSwallowed);
     let dropped = timeout(s(1), client.locks(["r1", "r2"]).acquire()).await;
     assert!(dropped.is_err());
     fake.until("given back", |fake| fake.world().table.held() == 0).await;
@@ -110,7 +110,7 @@ async fn a_loss_while_waiting_for_the_others_is_said_at_once() {
 #[tokio::test(start_paused = true)]
 async fn a_name_at_fault_is_found_before_anything_is_taken() {
     let fake = Fake::one();
-    fake.weather(A, Weather::Fine);
+    fake.weather(A, NodeCondition::Fine);
     let client = fake.client().await;
     let error = client.locks(["a", " b"]).acquire().await.unwrap_err();
     assert_eq!(error.kind(), &ErrorKind::Invalid);

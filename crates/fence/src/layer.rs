@@ -194,14 +194,14 @@ pin_project! {
     #[derive(Debug)]
     pub struct FencedBody<B> {
         #[pin]
-        of: Of<B>,
+        of: BodySource<B>,
     }
 }
 
 pin_project! {
     #[derive(Debug)]
-    #[project = OfProjected]
-    enum Of<B> {
+    #[project = BodySourceProjected]
+    enum BodySource<B> {
         // The pass is held until the body ends.
         Service { #[pin] inner: B, sending: Option<Sending> },
         Fence { refusal: Full<Bytes> },
@@ -210,11 +210,11 @@ pin_project! {
 
 impl<B> FencedBody<B> {
     fn of_service(inner: B, sending: Option<Sending>) -> Self {
-        Self { of: Of::Service { inner, sending } }
+        Self { of: BodySource::Service { inner, sending } }
     }
 
     fn of_fence(refusal: Full<Bytes>) -> Self {
-        Self { of: Of::Fence { refusal } }
+        Self { of: BodySource::Fence { refusal } }
     }
 }
 
@@ -227,7 +227,7 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>>> Body for FencedBody<B> {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         match self.project().of.project() {
-            OfProjected::Service { inner, sending } => {
+            BodySourceProjected::Service { inner, sending } => {
                 let frame = {
                     // Locked meanwhile, so that the service does nothing for this request after the pass was taken
                     // away.
@@ -243,7 +243,7 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>>> Body for FencedBody<B> {
                 }
                 Poll::Ready(frame.map(|frame| frame.map_err(Into::into)))
             }
-            OfProjected::Fence { refusal } => {
+            BodySourceProjected::Fence { refusal } => {
                 let frame = ready!(Pin::new(refusal).poll_frame(context));
                 Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
             }
@@ -252,15 +252,15 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>>> Body for FencedBody<B> {
 
     fn is_end_stream(&self) -> bool {
         match &self.of {
-            Of::Service { inner, .. } => inner.is_end_stream(),
-            Of::Fence { refusal } => refusal.is_end_stream(),
+            BodySource::Service { inner, .. } => inner.is_end_stream(),
+            BodySource::Fence { refusal } => refusal.is_end_stream(),
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.of {
-            Of::Service { inner, .. } => inner.size_hint(),
-            Of::Fence { refusal } => refusal.size_hint(),
+            BodySource::Service { inner, .. } => inner.size_hint(),
+            BodySource::Fence { refusal } => refusal.size_hint(),
         }
     }
 }

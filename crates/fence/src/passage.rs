@@ -8,7 +8,7 @@
 //! When the end of an older one can't be observed, the newer one waits for the settle time.
 
 mod any_gate;
-mod ways;
+mod requests;
 
 pub use any_gate::AnyGate;
 
@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
-use ways::{Obstacle, Ways, raise};
+use requests::{Obstacle, OpenRequests, raise};
 
 /// When to try again while an older request is still running.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -79,7 +79,7 @@ struct PassagesInner {
     times: PassageTimes,
     /// Until then, requests of the previous process may still have an effect.
     doubtful_until: Option<Instant>,
-    ways: Mutex<Ways>,
+    requests: Mutex<OpenRequests>,
     rejected: AtomicU64,
 }
 
@@ -96,8 +96,8 @@ impl Passages {
     }
 
     fn beginning(gate: AnyGate, times: PassageTimes, doubtful_until: Option<Instant>) -> Self {
-        let (ways, rejected) = (Mutex::default(), AtomicU64::new(0));
-        Self(Arc::new(PassagesInner { gate, times, doubtful_until, ways, rejected }))
+        let (requests, rejected) = (Mutex::default(), AtomicU64::new(0));
+        Self(Arc::new(PassagesInner { gate, times, doubtful_until, requests, rejected }))
     }
 
     /// Waits until a request may run. It counts as running until its [`Pass`] is settled or dropped.
@@ -132,31 +132,31 @@ impl Passages {
     /// Lets a request through, or says what it has to wait for. This is one step, so that no other request comes
     /// between.
     fn step(&self, resource: &ResourceName, token: FencingToken) -> Result<NextStep, PassError> {
-        let mut ways = self.ways();
-        let ways = &mut *ways;
+        let mut requests = self.requests();
+        let requests = &mut *requests;
         // Read under the lock: a request with a larger token gets the lock after this one, and finds it running.
         if let Some(kept) = self.0.gate.kept_of(resource).filter(|kept| *kept > token) {
             let rejected = Rejected { resource: resource.clone(), found: token, kept };
             return Err(self.refused(rejected.into()));
         }
-        let way = ways.by_resource.entry(resource.clone()).or_default();
-        if let Some(obstacle) = way.obstacle(token) {
-            if way.waiting >= WAITING_MAX {
+        let of_resource = requests.by_resource.entry(resource.clone()).or_default();
+        if let Some(obstacle) = of_resource.obstacle(token) {
+            if of_resource.waiting >= WAITING_MAX {
                 return Err(self.undrained(resource, token, obstacle, Duration::ZERO));
             }
-            way.waiting += 1;
-            if way.newest.send_if_modified(|newest| raise(newest, token)) {
+            of_resource.waiting += 1;
+            if of_resource.newest.send_if_modified(|newest| raise(newest, token)) {
                 // Requests that wait with an older token are rejected now.
-                way.ended.send_replace(());
+                of_resource.ended.send_replace(());
             }
-            let ended = way.ended.subscribe();
-            ways.waiting += 1;
+            let ended = of_resource.ended.subscribe();
+            requests.waiting += 1;
             let waiting = WaitingRequest { passages: self.clone(), resource: resource.clone() };
             return Ok(NextStep::Wait { obstacle, waiting, ended });
         }
-        *way.on_the_way.entry(token).or_default() += 1;
-        let newest = way.newest.subscribe();
-        ways.on_the_way += 1;
+        *of_resource.in_flight.entry(token).or_default() += 1;
+        let newest = of_resource.newest.subscribe();
+        requests.in_flight += 1;
         Ok(NextStep::Passed(Pass {
             passages: self.clone(),
             resource: resource.clone(),
@@ -167,21 +167,21 @@ impl Passages {
     }
 
     fn obstacle(&self, resource: &ResourceName, token: FencingToken) -> Option<Obstacle> {
-        self.ways().by_resource.get(resource).and_then(|way| way.obstacle(token))
+        self.requests().by_resource.get(resource).and_then(|of_resource| of_resource.obstacle(token))
     }
 
     /// Called before this process admits a larger token for a resource for the first time: requests of the previous
     /// process, under the token before, may still be running.
     fn doubt(&self, resource: &ResourceName, token: FencingToken) {
         let Some(until) = self.0.doubtful_until else { return };
-        let mut ways = self.ways();
+        let mut requests = self.requests();
         if until <= Instant::now() {
-            ways.moved_up = HashSet::new();
+            requests.moved_up = HashSet::new();
             return;
         }
         let before = self.0.gate.kept_of(resource);
-        if before.is_none_or(|before| before < token) && ways.moved_up.insert(resource.clone()) {
-            before.into_iter().for_each(|before| ways.lose(resource, before, until));
+        if before.is_none_or(|before| before < token) && requests.moved_up.insert(resource.clone()) {
+            before.into_iter().for_each(|before| requests.lose(resource, before, until));
         }
     }
 
@@ -217,19 +217,19 @@ impl Passages {
     }
 
     /// How many requests are running.
-    pub fn on_the_way(&self) -> usize {
-        self.ways().on_the_way
+    pub fn in_flight(&self) -> usize {
+        self.requests().in_flight
     }
 
     /// Whether no request is running, and none with an unknown outcome can still have an effect.
     pub fn is_quiet(&self) -> bool {
-        let ways = self.ways();
-        ways.on_the_way == 0 && ways.lost.is_empty()
+        let requests = self.requests();
+        requests.in_flight == 0 && requests.lost.is_empty()
     }
 
     /// How many requests wait for older ones.
     pub fn waiting(&self) -> usize {
-        self.ways().waiting
+        self.requests().waiting
     }
 
     /// How many tokens were rejected since the start.
@@ -237,10 +237,10 @@ impl Passages {
         self.0.rejected.load(Ordering::Relaxed)
     }
 
-    fn ways(&self) -> MutexGuard<'_, Ways> {
-        let mut ways = self.0.ways.lock().unwrap_or_else(PoisonError::into_inner);
-        ways.settle(Instant::now());
-        ways
+    fn requests(&self) -> MutexGuard<'_, OpenRequests> {
+        let mut requests = self.0.requests.lock().unwrap_or_else(PoisonError::into_inner);
+        requests.settle(Instant::now());
+        requests
     }
 }
 
@@ -261,13 +261,13 @@ struct WaitingRequest {
 
 impl Drop for WaitingRequest {
     fn drop(&mut self) {
-        let mut ways = self.passages.ways();
-        let ways = &mut *ways;
-        ways.waiting -= 1;
-        if let Some(way) = ways.by_resource.get_mut(&self.resource) {
-            way.waiting -= 1;
+        let mut requests = self.passages.requests();
+        let requests = &mut *requests;
+        requests.waiting -= 1;
+        if let Some(of_resource) = requests.by_resource.get_mut(&self.resource) {
+            of_resource.waiting -= 1;
         }
-        ways.drop_if_idle(&self.resource);
+        requests.drop_if_idle(&self.resource);
     }
 }
 
@@ -315,22 +315,22 @@ impl Drop for Pass {
     fn drop(&mut self) {
         let now = Instant::now();
         let settle = self.passages.0.times.settle;
-        let mut ways = self.passages.ways();
-        let ways = &mut *ways;
-        ways.on_the_way -= 1;
+        let mut requests = self.passages.requests();
+        let requests = &mut *requests;
+        requests.in_flight -= 1;
         if !self.is_settled && !settle.is_zero() {
-            ways.lose(&self.resource, self.token, now + settle);
+            requests.lose(&self.resource, self.token, now + settle);
         }
-        if let Some(way) = ways.by_resource.get_mut(&self.resource) {
-            if let Some(count) = way.on_the_way.get_mut(&self.token) {
+        if let Some(of_resource) = requests.by_resource.get_mut(&self.resource) {
+            if let Some(count) = of_resource.in_flight.get_mut(&self.token) {
                 *count -= 1;
                 if *count == 0 {
-                    way.on_the_way.remove(&self.token);
+                    of_resource.in_flight.remove(&self.token);
                 }
             }
-            way.ended.send_replace(());
+            of_resource.ended.send_replace(());
         }
-        ways.drop_if_idle(&self.resource);
+        requests.drop_if_idle(&self.resource);
     }
 }
 
@@ -370,7 +370,7 @@ mod tests {
         assert!(passages.enter(&name("q"), token(1)).await.is_ok(), "other resources don't wait");
         second.settle();
         newer.await.unwrap().settle();
-        assert_eq!((passages.on_the_way(), passages.waiting(), passages.rejected()), (0, 0, 1));
+        assert_eq!((passages.in_flight(), passages.waiting(), passages.rejected()), (0, 0, 1));
     }
 
     #[tokio::test(start_paused = true)]
@@ -385,7 +385,7 @@ mod tests {
         assert!(begun.elapsed() >= TIMES.settle, "{:?}", begun.elapsed());
         passages.enter(&r, token(3)).await.unwrap().settle();
         assert!(begun.elapsed() < 2 * TIMES.settle);
-        assert!(passages.ways().by_resource.is_empty(), "nothing idle is kept");
+        assert!(passages.requests().by_resource.is_empty(), "nothing idle is kept");
     }
 
     #[tokio::test(start_paused = true)]
@@ -420,7 +420,7 @@ mod tests {
         assert_eq!(begun.elapsed(), Duration::ZERO);
         stuck.settle();
         waiting.join_all().await;
-        assert_eq!((passages.on_the_way(), passages.waiting()), (0, 0));
+        assert_eq!((passages.in_flight(), passages.waiting()), (0, 0));
     }
 
     #[tokio::test(start_paused = true)]
@@ -448,7 +448,7 @@ mod tests {
         drop(gone);
         assert_eq!(passages.waiting(), 0);
         first.settle();
-        assert!(passages.ways().by_resource.is_empty());
+        assert!(passages.requests().by_resource.is_empty());
     }
 
     /// A process that died may have left a write on its way to the protected side.
@@ -504,7 +504,7 @@ mod tests {
         }
         let through = tasks.join_all().await.into_iter().filter(|through| *through).count();
         assert!(through >= 3, "{through}");
-        assert_eq!((passages.on_the_way(), passages.waiting()), (0, 0));
-        assert!(passages.ways().by_resource.is_empty());
+        assert_eq!((passages.in_flight(), passages.waiting()), (0, 0));
+        assert!(passages.requests().by_resource.is_empty());
     }
 }

@@ -105,7 +105,7 @@ async fn a_newer_request_waits_until_the_older_ones_response_is_sent() {
     store.began.notified().await;
     let mut newer = tokio::spawn(service.clone().oneshot(ask("PUT", "/quick", 2)));
     assert!(tokio::time::timeout(Duration::from_millis(50), &mut newer).await.is_err());
-    assert_eq!((fence.passages().on_the_way(), fence.passages().waiting()), (1, 1));
+    assert_eq!((fence.passages().in_flight(), fence.passages().waiting()), (1, 1));
     store.go_on.notify_one();
     let older = older.await.unwrap().unwrap();
     assert!(

@@ -19,9 +19,9 @@ const LONG: Duration = Duration::from_secs(10);
 
 /// What happened, in order.
 #[derive(Clone, Default)]
-struct Book(Arc<Mutex<Vec<String>>>);
+struct EventLog(Arc<Mutex<Vec<String>>>);
 
-impl Book {
+impl EventLog {
     fn write(&self, what: impl Into<String>) {
         self.0.lock().unwrap().push(what.into());
     }
@@ -32,7 +32,7 @@ impl Book {
 }
 
 /// Says in the book when it is dropped, and in which process.
-struct Witness(Book, &'static str);
+struct Witness(EventLog, &'static str);
 
 impl Drop for Witness {
     fn drop(&mut self) {
@@ -88,7 +88,7 @@ async fn each_of_many_processes_stays_itself_across_waits() {
 /// Case C36: a stopped process does nothing, and time goes on for everybody.
 #[tokio::test(start_paused = true)]
 async fn a_paused_process_does_nothing_and_sees_at_the_resume_what_became_of_time() {
-    let (process, book) = (Process::new("one"), Book::default());
+    let (process, book) = (Process::new("one"), EventLog::default());
     let (to_it, mut from_outside) = mpsc::unbounded_channel();
     let (start, book_there) = (Instant::now(), book.clone());
     process.spawn(async move {
@@ -117,7 +117,7 @@ async fn a_paused_process_does_nothing_and_sees_at_the_resume_what_became_of_tim
 
 #[tokio::test(start_paused = true)]
 async fn tasks_run_after_a_pause_in_the_order_in_which_they_were_woken() {
-    let (process, book) = (Process::new("one"), Book::default());
+    let (process, book) = (Process::new("one"), EventLog::default());
     let mut wakers = Vec::new();
     for number in 0..20 {
         let (tell, told) = oneshot::channel::<()>();
@@ -181,7 +181,7 @@ async fn a_task_that_starts_during_a_pause_begins_at_the_resume() {
 /// Case C38: whoever was killed does nothing any more, not even in its destructors.
 #[tokio::test(start_paused = true)]
 async fn a_killed_process_is_never_polled_again_and_what_it_held_is_dropped_in_its_name() {
-    let (process, book) = (Process::new("one"), Book::default());
+    let (process, book) = (Process::new("one"), EventLog::default());
     for name in ["first", "second", "third"] {
         let witness = Witness(book.clone(), name);
         let book = book.clone();
@@ -206,7 +206,7 @@ async fn a_killed_process_is_never_polled_again_and_what_it_held_is_dropped_in_i
 
 #[tokio::test(start_paused = true)]
 async fn what_destructors_start_at_a_kill_is_dropped_unpolled() {
-    struct Starts(Book);
+    struct Starts(EventLog);
     impl Drop for Starts {
         fn drop(&mut self) {
             let (book, witness) = (self.0.clone(), Witness(self.0.clone(), "late"));
@@ -216,7 +216,7 @@ async fn what_destructors_start_at_a_kill_is_dropped_unpolled() {
             });
         }
     }
-    let (process, book) = (Process::new("one"), Book::default());
+    let (process, book) = (Process::new("one"), EventLog::default());
     let starts = Starts(book.clone());
     process.spawn(async move {
         let _starts = starts;
@@ -232,7 +232,7 @@ async fn what_destructors_start_at_a_kill_is_dropped_unpolled() {
 
 #[tokio::test(start_paused = true)]
 async fn a_task_that_kills_its_own_process_gets_to_its_next_wait_and_tells_nobody() {
-    let (process, book) = (Process::new("one"), Book::default());
+    let (process, book) = (Process::new("one"), EventLog::default());
     let book_there = book.clone();
     let ran = process.run(async move {
         Process::current().unwrap().kill();
@@ -279,7 +279,7 @@ async fn a_kill_frees_what_its_tasks_held_of_others() {
 
 #[tokio::test(start_paused = true)]
 async fn a_kill_during_a_pause_ends_all_and_nothing_runs_at_a_late_resume() {
-    let (process, book) = (Process::new("one"), Book::default());
+    let (process, book) = (Process::new("one"), EventLog::default());
     let mut set = JoinSet::new();
     for _ in 0..3 {
         let book = book.clone();
@@ -335,7 +335,7 @@ async fn a_panic_kills_its_process_and_no_other() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_into_a_process_that_is_dropped_ends_there() {
-    let (process, book) = (Process::new("one"), Book::default());
+    let (process, book) = (Process::new("one"), EventLog::default());
     let witness = Witness(book.clone(), "call");
     let call = process.run(async move {
         let _witness = witness;
@@ -391,7 +391,7 @@ fn the_same_world_twice_goes_the_same_way() {
     fn world() -> Vec<String> {
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-        let book = Book::default();
+        let book = EventLog::default();
         runtime.block_on(async {
             let processes: Vec<_> = (0..5).map(|number| Process::new(number.to_string())).collect();
             for (number, process) in processes.iter().enumerate() {

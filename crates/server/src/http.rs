@@ -35,7 +35,7 @@ mod routes;
 mod socket;
 
 pub(crate) use accept::unread_refusal;
-pub use init::FormAsked;
+pub use init::FormRequest;
 pub use openapi::openapi_json;
 
 use crate::certificates::Certificates;
@@ -117,7 +117,7 @@ impl Default for HttpLimits {
 pub struct HttpServer {
     shared: HttpConnections,
     /// Requests to form a cluster.
-    forming: Arc<Mutex<mpsc::Receiver<FormAsked>>>,
+    forming: Arc<Mutex<mpsc::Receiver<FormRequest>>>,
 }
 
 impl HttpServer {
@@ -129,7 +129,7 @@ impl HttpServer {
     }
 
     /// Waits until a client asks this node, which has no cluster, to form one. Safe to drop while it waits.
-    pub async fn asked_to_form(&self) -> FormAsked {
+    pub async fn asked_to_form(&self) -> FormRequest {
         match self.forming.lock().await.recv().await {
             Some(asked) => asked,
             // This server itself holds a sender.

@@ -43,9 +43,9 @@ fn examples() -> Vec<&'static str> {
 
 /// Values of the page and what they are in this run.
 #[derive(Default)]
-struct Known(HashMap<String, String>);
+struct PageValues(HashMap<String, String>);
 
-impl Known {
+impl PageValues {
     /// A request of the page, as it is sent here: with this run's lease ids and tokens.
     fn translated(&self, request: &str) -> String {
         let known = |value: &str| self.0.get(value).cloned().unwrap_or_else(|| value.to_owned());
@@ -131,7 +131,7 @@ async fn client<'a>(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_examples_are_what_a_node_answers() {
     let nodes = three().await;
-    let (mut clients, mut known) = (HashMap::new(), Known::default());
+    let (mut clients, mut known) = (HashMap::new(), PageValues::default());
     let lines = examples();
     assert!(lines.len() > 40, "the page has its examples");
     for (number, line) in lines.iter().enumerate() {

@@ -98,7 +98,7 @@ async fn the_log_on_a_simulated_disk_has_the_bytes_of_the_products_log() {
 
 /// The acknowledged data of a seed's node, and the data that it wrote.
 #[derive(Default)]
-struct Known {
+struct WrittenData {
     vote: u64,
     /// By index: the text that was acknowledged, unless it was taken back since.
     acknowledged: BTreeMap<u64, String>,
@@ -109,7 +109,7 @@ struct Known {
     written: u64,
 }
 
-impl Known {
+impl WrittenData {
     /// Runs one operation of a node on its stores. `None` if the disk was taken away meanwhile.
     async fn step(&mut self, stores: &mut Stores, random: &mut Seeded) -> Option<()> {
         let Stores { log, snapshots } = stores;
@@ -180,7 +180,7 @@ async fn what_was_acknowledged_outlives_any_crash_and_no_crash_is_taken_for_dama
     let mut torn = 0;
     for seed in 0..400 {
         let (mut random, disk) = (Seeded::of(seed, "test"), Disk::new(Seeded::of(seed, "disk")));
-        let mut known = Known::default();
+        let mut known = WrittenData::default();
         for life in 0..6 {
             let opened = open(&disk).await;
             let (data, mut stores) =

@@ -2,7 +2,7 @@
 
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
-use crate::world::{DiskFault, Way, World};
+use crate::world::{DiskFault, CutDirection, World};
 use kunci_oracle::Random;
 use std::time::Duration;
 
@@ -46,8 +46,8 @@ fn one_fault(world: &mut World, random: &mut Random) {
         0 | 1 => world.node(number).kill(),
         2 if world.node(number).is_answering() => world.node(number).pause(),
         3 => world.network().isolate(number, &others),
-        4 => world.network().cut(number, other, Way::Both),
-        5 => world.network().cut(number, other, Way::There),
+        4 => world.network().cut(number, other, CutDirection::Both),
+        5 => world.network().cut(number, other, CutDirection::There),
         6 => world.network().lose(number, other, 40),
         7 => world.network().cut_clients(number),
         8 if world.node(number).is_answering() => {

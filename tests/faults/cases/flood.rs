@@ -73,7 +73,7 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
 
 /// What the flood was answered with.
 #[derive(Debug, Default)]
-struct Seen {
+struct FloodAnswers {
     /// How often, by kind; of a refusal with its code and what belongs to it.
     answers: BTreeMap<String, usize>,
     /// The first refusal over HTTP: after what time, and its head.
@@ -82,7 +82,7 @@ struct Seen {
     quiet: Vec<Duration>,
 }
 
-async fn flood(address: SocketAddr) -> Seen {
+async fn flood(address: SocketAddr) -> FloodAnswers {
     let holder = ask_natively(address, "A flood/one 60 try\n").await;
     assert_eq!(holder.keys().collect::<Vec<_>>(), ["A"], "{holder:?}");
     let mut asks = String::new();
@@ -96,7 +96,7 @@ async fn flood(address: SocketAddr) -> Seen {
     let quiet = tokio::spawn(ask_quietly(address, quiet, ended.clone()));
     let mut over_http = JoinSet::new();
     over_http.spawn(refused_over_http(address));
-    let mut seen = Seen::default();
+    let mut seen = FloodAnswers::default();
     while let Some(answers) = flood.join_next().await {
         answers
             .unwrap()

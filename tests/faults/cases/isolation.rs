@@ -3,7 +3,7 @@
 use super::asking::{Ask, acquire, answer, client};
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
-use crate::world::Way;
+use crate::world::CutDirection;
 use kunci_oracle::{Operation, ParsedAnswer};
 use std::time::Duration;
 
@@ -152,7 +152,7 @@ fn a_partial_cut_leaves_a_stable_leader() {
     let leader = scene.world.leader();
     let blind = scene.world.others(leader)[0];
     for (from, to, way) in
-        [(leader, blind, Way::Both), (leader, blind, Way::There), (blind, leader, Way::There)]
+        [(leader, blind, CutDirection::Both), (leader, blind, CutDirection::There), (blind, leader, CutDirection::There)]
     {
         let before = scene.takeovers();
         scene.world.network().cut(from, to, way);
@@ -188,7 +188,7 @@ fn a_node_that_only_sends_changes_no_leader() {
     let (leader, before) = (scene.world.leader(), scene.takeovers());
     let deaf = scene.world.others(leader)[0];
     for other in scene.world.others(deaf) {
-        scene.world.network().cut(other, deaf, Way::There);
+        scene.world.network().cut(other, deaf, CutDirection::There);
     }
     let cut_us = now_us();
     pause(5_000);

@@ -125,7 +125,7 @@ fn two_who_believe_in_one_lock_are_found() {
 
 /// What was seen meanwhile.
 #[derive(Debug, Default)]
-struct Seen {
+struct SoakReadings {
     deaths: u64,
     held_max: usize,
     own_max: Vitals,
@@ -157,12 +157,12 @@ fn gather(world: &World, crowd: u64, shared: &Shared) -> JoinHandle<()> {
 }
 
 /// Kills one node after another and starts it again, until the time is over.
-fn watch_nodes_die(scene: &mut Scene, shared: &Shared) -> Seen {
+fn watch_nodes_die(scene: &mut Scene, shared: &Shared) -> SoakReadings {
     let mut random = Random::new(scene.run.seed(), 1_000_000);
-    let mut seen = Seen::default();
+    let mut seen = SoakReadings::default();
     let begun_us = now_us();
     let mut say_at = Duration::from_secs(10);
-    let mut look = |seen: &mut Seen, world: &mut World| {
+    let mut look = |seen: &mut SoakReadings, world: &mut World| {
         seen.held_max = seen.held_max.max(shared.beliefs.count());
         seen.own_max = seen.own_max.max(Vitals::own());
         for vitals in vitals(world) {
@@ -173,7 +173,7 @@ fn watch_nodes_die(scene: &mut Scene, shared: &Shared) -> Seen {
             say(since(begun_us), seen, shared, world);
         }
     };
-    let mut wait = |ms: u64, seen: &mut Seen, world: &mut World| {
+    let mut wait = |ms: u64, seen: &mut SoakReadings, world: &mut World| {
         let until_us = (now_us() + ms * 1_000).min(shared.ends_us);
         while now_us() < until_us {
             pause(200);
@@ -203,7 +203,7 @@ fn come_back(world: &mut World, number: usize) {
     assert!(ready.is_some(), "node {number} isn't ready:\n{}", world.node(number).words());
 }
 
-fn say(after: Duration, seen: &Seen, shared: &Shared, world: &mut World) {
+fn say(after: Duration, seen: &SoakReadings, shared: &Shared, world: &mut World) {
     let (numbers, count) = (shared.tally.numbers(), shared.renewals.count());
     println!(
         "{:>5} s: {} locks had, {} held now, {} renewals where {:.0} were due, {} waits given up, {} deaths, {} violations\n\

@@ -19,7 +19,7 @@ const CLIENTS: u8 = 200;
 
 /// Which packets are meant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Way {
+pub(crate) enum CutDirection {
     /// From the first to the second only.
     There,
     /// In both directions.
@@ -71,16 +71,16 @@ impl Network {
     }
 
     /// Drops everything from node `from` to node `to`, or between them.
-    pub(crate) fn cut(&self, from: usize, to: usize, way: Way) {
+    pub(crate) fn cut(&self, from: usize, to: usize, way: CutDirection) {
         drop_from(self.node(to), self.address(from));
-        if way == Way::Both {
+        if way == CutDirection::Both {
             drop_from(self.node(from), self.address(to));
         }
     }
 
     /// Cuts a node off from the nodes named, both ways. Clients still reach it.
     pub(crate) fn isolate(&self, number: usize, others: &[usize]) {
-        others.iter().for_each(|other| self.cut(number, *other, Way::Both));
+        others.iter().for_each(|other| self.cut(number, *other, CutDirection::Both));
     }
 
     /// Drops everything between the clients and a node.

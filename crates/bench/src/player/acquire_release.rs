@@ -1,7 +1,7 @@
 //! Acquire and release, each client on a resource of its own.
 
-use super::{Player, noted};
-use crate::book::{Book, Kind};
+use super::{Worker, noted};
+use crate::recorder::{Recorder, Kind};
 use crate::caller::{Caller, Failed, Held};
 use kunci_client::ResourceName;
 use kunci_client::unstable::Moment;
@@ -19,14 +19,14 @@ impl AcquireRelease {
     }
 }
 
-impl Player for AcquireRelease {
-    async fn turn(&mut self, book: &Book, start: Moment) -> Result<(), Failed> {
+impl Worker for AcquireRelease {
+    async fn turn(&mut self, recorder: &Recorder, start: Moment) -> Result<(), Failed> {
         let Some(held) = &self.held else {
             let acquired = self.caller.acquire_free(&self.key).await;
-            self.held = Some(noted(book, Kind::Acquire, start, acquired)?);
+            self.held = Some(noted(recorder, Kind::Acquire, start, acquired)?);
             return Ok(());
         };
-        let released = noted(book, Kind::Release, start, self.caller.release(held).await);
+        let released = noted(recorder, Kind::Release, start, self.caller.release(held).await);
         // A lease that may still be current is released again.
         if !released.as_ref().is_err_and(Failed::is_undecided) {
             self.held = None;

@@ -1,9 +1,9 @@
 //! One resource for all clients: each holder releases it at once, and queues again.
 
-use super::{Player, noted};
-use crate::book::{Book, Kind};
+use super::{Worker, noted};
+use crate::recorder::{Recorder, Kind};
 use crate::caller::{Caller, Failed, Held};
-use crate::stage::Stage;
+use crate::timeline::Timeline;
 use kunci_client::ResourceName;
 use kunci_client::unstable::Moment;
 use kunci_client::unstable::api::native::WaitFor;
@@ -38,8 +38,8 @@ impl Hot {
     }
 
     /// Returns once the run is over and no hand-off is under way, or has been for too long.
-    async fn quiet(&self, stage: &Stage) {
-        stage.over().cancelled().await;
+    async fn quiet(&self, timeline: &Timeline) {
+        timeline.over().cancelled().await;
         let mut released_at = self.released_at.subscribe();
         // An error means that no client is left, so there is no hand-off to wait for.
         let _ = timeout(LAST_HAND_OFF, released_at.wait_for(Option::is_none)).await;
@@ -61,18 +61,18 @@ impl HandOff {
     }
 }
 
-impl Player for HandOff {
+impl Worker for HandOff {
     /// Queues, and waits for the grant.
-    async fn ready(&mut self, book: &Book, stage: &Stage) -> Result<(), Failed> {
+    async fn ready(&mut self, recorder: &Recorder, timeline: &Timeline) -> Result<(), Failed> {
         if self.held.is_some() {
             return Ok(());
         }
         let key = &self.hot.key;
         let request_id = self.caller.request_id()?;
-        let asked_at = stage.now();
+        let asked_at = timeline.now();
         let granted = tokio::select! {
             granted = self.caller.acquire(key, &request_id, WaitFor::AsLongAsAllowed) => granted,
-            () = self.hot.quiet(stage) => {
+            () = self.hot.quiet(timeline) => {
                 // The run is over: the request leaves the queue, and counts as nothing.
                 let _ = self.caller.take_back(key, &request_id).await;
                 return Ok(());
@@ -81,22 +81,22 @@ impl Player for HandOff {
         if granted.is_ok()
             && let Some(released_at) = self.hot.arrived()
         {
-            book.note(Kind::HandOff, released_at, Ok(()));
+            recorder.note(Kind::HandOff, released_at, Ok(()));
         }
         if granted.as_ref().is_err_and(Failed::may_have_happened) {
             let _ = self.caller.take_back(key, &request_id).await;
         }
-        self.held = Some(noted(book, Kind::Acquire, asked_at, granted)?);
+        self.held = Some(noted(recorder, Kind::Acquire, asked_at, granted)?);
         Ok(())
     }
 
-    async fn turn(&mut self, book: &Book, start: Moment) -> Result<(), Failed> {
+    async fn turn(&mut self, recorder: &Recorder, start: Moment) -> Result<(), Failed> {
         let Some(held) = &self.held else { return Ok(()) };
         // A repeated release says nothing about when the next holder could have it.
         if !self.is_repeated {
             self.hot.releases(start);
         }
-        let released = noted(book, Kind::Release, start, self.caller.release(held).await);
+        let released = noted(recorder, Kind::Release, start, self.caller.release(held).await);
         self.is_repeated = released.as_ref().is_err_and(Failed::is_undecided);
         if !self.is_repeated {
             self.held = None;

@@ -1,7 +1,7 @@
 //! Held locks that are renewed, while others are acquired and released: a third of each.
 
-use super::{Player, noted};
-use crate::book::{Book, Kind};
+use super::{Worker, noted};
+use crate::recorder::{Recorder, Kind};
 use crate::caller::{Caller, Failed, Held};
 use futures::future::ready;
 use futures::stream::{self, StreamExt as _};
@@ -63,7 +63,7 @@ impl Mix {
     }
 }
 
-impl Player for Mix {
+impl Worker for Mix {
     async fn prepare(&mut self) -> Result<(), Failed> {
         let keys: Vec<_> = (0..self.share).map(|_| self.fresh_key()).collect::<Result<_, _>>()?;
         let caller = &self.caller;
@@ -88,7 +88,7 @@ impl Player for Mix {
         prepared
     }
 
-    async fn turn(&mut self, book: &Book, start: Moment) -> Result<(), Failed> {
+    async fn turn(&mut self, recorder: &Recorder, start: Moment) -> Result<(), Failed> {
         let step = self.step();
         let oldest = match step {
             Step::Acquire => None,
@@ -97,13 +97,13 @@ impl Player for Mix {
         let Some(held) = oldest else {
             let key = self.fresh_key()?;
             let acquired = self.caller.acquire_free(&key).await;
-            self.held.push_back(noted(book, Kind::Acquire, start, acquired)?);
+            self.held.push_back(noted(recorder, Kind::Acquire, start, acquired)?);
             return Ok(());
         };
         let (result, keeps) = if step == Step::Renew {
-            (noted(book, Kind::Renew, start, self.caller.renew(&held).await), true)
+            (noted(recorder, Kind::Renew, start, self.caller.renew(&held).await), true)
         } else {
-            (noted(book, Kind::Release, start, self.caller.release(&held).await), false)
+            (noted(recorder, Kind::Release, start, self.caller.release(&held).await), false)
         };
         match &result {
             Ok(()) if keeps => self.held.push_back(held),

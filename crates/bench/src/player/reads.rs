@@ -1,7 +1,7 @@
 //! Status requests about resources that the clients hold.
 
-use super::{Player, noted};
-use crate::book::{Book, Kind};
+use super::{Worker, noted};
+use crate::recorder::{Recorder, Kind};
 use crate::caller::{Caller, Failed, Held};
 use kunci_client::ResourceName;
 use kunci_client::unstable::Moment;
@@ -37,16 +37,16 @@ impl Reads {
     }
 }
 
-impl Player for Reads {
+impl Worker for Reads {
     async fn prepare(&mut self) -> Result<(), Failed> {
         self.renewed_at = self.caller.common.clock.now();
         self.held = Some(self.caller.acquire_free(&self.keys[self.own]).await?);
         Ok(())
     }
 
-    async fn turn(&mut self, book: &Book, start: Moment) -> Result<(), Failed> {
+    async fn turn(&mut self, recorder: &Recorder, start: Moment) -> Result<(), Failed> {
         self.next = (self.next + 1) % self.keys.len();
-        let read = noted(book, Kind::Status, start, self.caller.status(&self.keys[self.next]).await);
+        let read = noted(recorder, Kind::Status, start, self.caller.status(&self.keys[self.next]).await);
         self.keep().await;
         read
     }

@@ -1,7 +1,7 @@
 //! The options of `kunci cluster` and `kunci dev-cluster`.
 
 use kunci_types::{NodeId};
-use super::{AskArgs, Trying};
+use super::{AskArgs, PatienceArgs};
 use crate::duration::parse_positive;
 use crate::exit::CODES;
 use clap::{Args, Subcommand};
@@ -90,14 +90,14 @@ pub(crate) struct InitArgs {
     #[arg(long)]
     pub(crate) open: bool,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
 
 /// Waiting for a new member to become a voter.
 #[derive(Debug, Args)]
-pub(crate) struct Joining {
+pub(crate) struct VoterWaitArgs {
     /// Don't wait until the new node is a voter; it becomes one by itself.
     #[arg(long)]
     pub(crate) no_wait: bool,
@@ -105,7 +105,7 @@ pub(crate) struct Joining {
     #[arg(long, default_value = "5m", value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) within: Duration,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
 }
 
 /// `kunci cluster add`.
@@ -115,7 +115,7 @@ pub(crate) struct AddArgs {
     #[arg(value_name = "PEER")]
     pub(crate) peer: String,
     #[command(flatten)]
-    pub(crate) joining: Joining,
+    pub(crate) joining: VoterWaitArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -127,7 +127,7 @@ pub(crate) struct JoinArgs {
     #[arg(value_name = "MEMBER")]
     pub(crate) member: String,
     #[command(flatten)]
-    pub(crate) joining: Joining,
+    pub(crate) joining: VoterWaitArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -142,7 +142,7 @@ pub(crate) struct RemoveArgs {
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -157,7 +157,7 @@ pub(crate) struct ReplaceArgs {
     #[arg(value_name = "PEER")]
     pub(crate) peer: String,
     #[command(flatten)]
-    pub(crate) joining: Joining,
+    pub(crate) joining: VoterWaitArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -169,7 +169,7 @@ pub(crate) struct TransferArgs {
     #[arg(value_name = "ID")]
     pub(crate) to: Option<NodeId>,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }

@@ -1,6 +1,6 @@
 //! The options of `kunci exec`.
 
-use super::{Asking, EndpointsArgs, Waiting};
+use super::{LockArgs, EndpointsArgs, Waiting};
 use crate::duration::{parse, parse_positive};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
@@ -37,7 +37,7 @@ pub(crate) struct ExecArgs {
     #[arg(long)]
     pub(crate) fence_postgres: bool,
     #[command(flatten)]
-    pub(crate) asking: Asking,
+    pub(crate) lock: LockArgs,
     #[command(flatten)]
     pub(crate) cluster: EndpointsArgs,
     /// The command and its arguments.

@@ -41,7 +41,7 @@ pub(crate) struct ProofArgs {
 
 /// The proof as the arguments and the environment give it.
 #[derive(Debug, PartialEq, Eq)]
-enum Given {
+enum GivenProof {
     LeaseId(String),
     OwnerToken(String, u64),
 }
@@ -50,8 +50,8 @@ impl ProofArgs {
     /// The proof for a lease of `resource`.
     pub(crate) fn read(&self, resource: &str) -> Result<Proof, Failure> {
         match self.given(resource, |name| std::env::var(name).ok())? {
-            Given::LeaseId(text) => names::read("leaseId", parse_lease_id(&text)).map(Proof::LeaseId),
-            Given::OwnerToken(owner, number) => {
+            GivenProof::LeaseId(text) => names::read("leaseId", parse_lease_id(&text)).map(Proof::LeaseId),
+            GivenProof::OwnerToken(owner, number) => {
                 let token = FencingToken::presented(number);
                 let token = token.map_err(|cause| Invalid::Token { field: "fencingToken".to_owned(), cause });
                 let token = token.map_err(names::invalid)?;
@@ -60,15 +60,15 @@ impl ProofArgs {
         }
     }
 
-    fn given(&self, resource: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Given, Failure> {
+    fn given(&self, resource: &str, variable: impl Fn(&str) -> Option<String>) -> Result<GivenProof, Failure> {
         if let Some(lease) = self.lease.as_ref().or(self.lease_option.as_ref()) {
-            return Ok(Given::LeaseId(lease.clone()));
+            return Ok(GivenProof::LeaseId(lease.clone()));
         }
         if let (Some(token), Some(owner)) = (self.token, &self.owner) {
-            return Ok(Given::OwnerToken(owner.clone(), token));
+            return Ok(GivenProof::OwnerToken(owner.clone(), token));
         }
         if let Some(file) = &self.lease_file {
-            return read(file).map(Given::LeaseId);
+            return read(file).map(GivenProof::LeaseId);
         }
         match variable(LEASE).filter(|lease| !lease.trim().is_empty()) {
             None => Err(Failure::usage(format!(
@@ -78,7 +78,7 @@ impl ProofArgs {
                 Some(other) => Err(Failure::usage(format!(
                     "{LEASE} is the lease of {other}, found {resource}; name the lease with --lease-file or as an argument"
                 ))),
-                None => Ok(Given::LeaseId(lease.trim().to_owned())),
+                None => Ok(GivenProof::LeaseId(lease.trim().to_owned())),
             },
         }
     }
@@ -101,12 +101,12 @@ fn read(file: &Path) -> Result<String, Failure> {
 
 #[cfg(test)]
 mod tests {
-    use super::Given;
+    use super::GivenProof;
     use crate::args::{Cli, Verb, with_plain_lease_ids};
     use clap::Parser as _;
     use std::ffi::OsString;
 
-    fn proof_with(words: &str, variables: &[(&str, &str)]) -> Result<Given, String> {
+    fn proof_with(words: &str, variables: &[(&str, &str)]) -> Result<GivenProof, String> {
         let words = format!("kunci renew orders/42 {words}");
         let words = with_plain_lease_ids(words.split_whitespace().map(OsString::from));
         let variable = |name: &str| {
@@ -119,11 +119,11 @@ mod tests {
         }
     }
 
-    fn lease_id(text: &str) -> Given {
-        Given::LeaseId(text.to_owned())
+    fn lease_id(text: &str) -> GivenProof {
+        GivenProof::LeaseId(text.to_owned())
     }
 
-    fn proof(words: &str) -> Given {
+    fn proof(words: &str) -> GivenProof {
         proof_with(words, &[]).unwrap()
     }
 
@@ -138,12 +138,12 @@ mod tests {
         }
         assert_eq!(proof("--lease -abc"), lease_id("-abc"));
         let (owner, proven) = ("-hBCDEFGHIJKLMNOPQRSTU", proof("--token 7 --owner -hBCDEFGHIJKLMNOPQRSTU"));
-        assert_eq!(proven, Given::OwnerToken(owner.to_owned(), 7));
+        assert_eq!(proven, GivenProof::OwnerToken(owner.to_owned(), 7));
     }
 
     #[test]
     fn owner_and_token_stand_in_for_the_lease_id_only_together() {
-        assert_eq!(proof("--token 7 --owner w"), Given::OwnerToken("w".to_owned(), 7));
+        assert_eq!(proof("--token 7 --owner w"), GivenProof::OwnerToken("w".to_owned(), 7));
         for words in ["", "--token 7", "--owner w", "--token 7 --owner w --lease x", "x --lease-file y"] {
             assert!(proof_with(words, &[]).is_err(), "{words}");
         }

@@ -84,7 +84,7 @@ impl Settings {
 
 /// Why the command is stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Why {
+pub(super) enum StopReason {
     /// The deadline is near and no renewal got through.
     NotRenewed,
     /// The deadline passed while this process didn't run.
@@ -112,16 +112,16 @@ pub(super) enum Step {
     /// Nothing before this moment, unless the state of the lock changes.
     Wait(Moment),
     /// Send TERM to the whole command.
-    Terminate(Why),
+    Terminate(StopReason),
     /// Send KILL to the whole command.
-    Kill(Why),
+    Kill(StopReason),
 }
 
 /// Which signals the command has got so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum EndStage {
     Held,
-    Stopping { kill_at: Moment, why: Why, end: End },
+    Stopping { kill_at: Moment, why: StopReason, end: End },
     Killed,
 }
 
@@ -170,15 +170,15 @@ impl Keeper {
     }
 
     fn held(&mut self, now: Moment, facts: &LockFacts) -> Step {
-        let why = if facts.is_final { Why::HoldLimit } else { Why::NotRenewed };
+        let why = if facts.is_final { StopReason::HoldLimit } else { StopReason::NotRenewed };
         let (kill_at, terminate_at) = (kill_at(facts.deadline), self.settings.terminate_at(facts.deadline));
         if let Some(text) = &facts.ended {
             let kill_at = now.plus(self.settings.grace.min(ENDED_GRACE_MAX));
-            self.stop(kill_at, Why::Ended(text.clone()), End::Told)
+            self.stop(kill_at, StopReason::Ended(text.clone()), End::Told)
         } else if now >= kill_at {
             // This process was paused and missed the moment for TERM.
             self.stage = EndStage::Killed;
-            Step::Kill(if now >= facts.deadline { Why::Paused } else { why })
+            Step::Kill(if now >= facts.deadline { StopReason::Paused } else { why })
         } else if now >= terminate_at {
             self.stop(kill_at, why, End::Open)
         } else {
@@ -186,7 +186,7 @@ impl Keeper {
         }
     }
 
-    fn stop(&mut self, kill_at: Moment, why: Why, end: End) -> Step {
+    fn stop(&mut self, kill_at: Moment, why: StopReason, end: End) -> Step {
         self.stage = EndStage::Stopping { kill_at, why: why.clone(), end };
         Step::Terminate(why)
     }
@@ -247,9 +247,9 @@ mod tests {
         let mut world = World::new();
         // 30 s less 1 % and 20 ms is 29.68; KILL 100 ms before; TERM 5 s before that.
         assert_eq!(world.facts.deadline, at(29.68));
-        assert_eq!(world.step(), (24.58, Step::Terminate(Why::NotRenewed)));
+        assert_eq!(world.step(), (24.58, Step::Terminate(StopReason::NotRenewed)));
         assert!(!world.keeper.is_held());
-        assert_eq!(world.step(), (29.58, Step::Kill(Why::NotRenewed)));
+        assert_eq!(world.step(), (29.58, Step::Kill(StopReason::NotRenewed)));
     }
 
     /// C92: on resuming after the deadline there is no time left for an orderly end.
@@ -257,7 +257,7 @@ mod tests {
     fn after_a_pause_past_the_deadline_the_group_gets_kill_at_once() {
         let mut world = World::new();
         world.now = at(60.0);
-        assert_eq!(world.step(), (60.0, Step::Kill(Why::Paused)));
+        assert_eq!(world.step(), (60.0, Step::Kill(StopReason::Paused)));
     }
 
     #[test]
@@ -265,40 +265,40 @@ mod tests {
         let mut world = World::new();
         world.now = at(10.0);
         world.facts.ended = Some("forced".to_owned());
-        assert_eq!(world.step(), (10.0, Step::Terminate(Why::Ended("forced".to_owned()))));
-        assert_eq!(world.step(), (10.5, Step::Kill(Why::Ended("forced".to_owned()))));
+        assert_eq!(world.step(), (10.0, Step::Terminate(StopReason::Ended("forced".to_owned()))));
+        assert_eq!(world.step(), (10.5, Step::Kill(StopReason::Ended("forced".to_owned()))));
     }
 
     #[test]
     fn an_end_that_is_heard_of_after_term_brings_kill_nearer_once() {
         let mut world = World::new();
-        assert_eq!(world.step().1, Step::Terminate(Why::NotRenewed));
+        assert_eq!(world.step().1, Step::Terminate(StopReason::NotRenewed));
         world.now = at(25.0);
         world.facts.ended = Some("expired".to_owned());
-        assert_eq!(world.step(), (25.5, Step::Kill(Why::NotRenewed)));
+        assert_eq!(world.step(), (25.5, Step::Kill(StopReason::NotRenewed)));
     }
 
     #[test]
     fn after_a_final_renewal_the_command_ends_at_the_hold_limit() {
         let mut world = World::new();
         world.facts.is_final = true;
-        assert_eq!(world.step().1, Step::Terminate(Why::HoldLimit));
+        assert_eq!(world.step().1, Step::Terminate(StopReason::HoldLimit));
     }
 
     #[test]
     fn a_renewal_that_comes_after_term_does_not_put_kill_off() {
         let mut world = World::new();
-        assert_eq!(world.step().1, Step::Terminate(Why::NotRenewed));
+        assert_eq!(world.step().1, Step::Terminate(StopReason::NotRenewed));
         world.facts.deadline = at(80.0);
-        assert_eq!(world.step(), (29.58, Step::Kill(Why::NotRenewed)));
+        assert_eq!(world.step(), (29.58, Step::Kill(StopReason::NotRenewed)));
     }
 
     #[test]
     fn a_command_that_is_being_stopped_is_dead_at_the_deadline_whatever_moved_it() {
         let mut world = World::new();
-        assert_eq!(world.step().1, Step::Terminate(Why::NotRenewed));
+        assert_eq!(world.step().1, Step::Terminate(StopReason::NotRenewed));
         world.facts.deadline = at(26.0);
-        assert_eq!(world.step(), (26.0, Step::Kill(Why::NotRenewed)));
+        assert_eq!(world.step(), (26.0, Step::Kill(StopReason::NotRenewed)));
     }
 
     /// C70: each refusal names the two values that don't fit.

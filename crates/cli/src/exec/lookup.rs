@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// What was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Found {
+pub(super) enum CommandLookup {
     /// A file that can be run.
     Executable,
     /// A file that can't be run, or a folder.
@@ -19,23 +19,23 @@ pub(super) enum Found {
 }
 
 /// Looks for `command`, in the folders of `path` when its name has no slash.
-pub(super) fn look_up(command: &OsStr, path: Option<&OsStr>) -> Found {
+pub(super) fn look_up(command: &OsStr, path: Option<&OsStr>) -> CommandLookup {
     if command.as_bytes().contains(&b'/') {
         return look_at(Path::new(command));
     }
     let folders: Vec<PathBuf> = path.map(|path| std::env::split_paths(path).collect()).unwrap_or_default();
     let found = || folders.iter().map(|folder| look_at(&folder.join(command)));
-    if command.is_empty() || found().all(|found| found == Found::Nothing) {
-        return Found::Nothing;
+    if command.is_empty() || found().all(|found| found == CommandLookup::Nothing) {
+        return CommandLookup::Nothing;
     }
-    if found().any(|found| found == Found::Executable) { Found::Executable } else { Found::NotExecutable }
+    if found().any(|found| found == CommandLookup::Executable) { CommandLookup::Executable } else { CommandLookup::NotExecutable }
 }
 
-fn look_at(file: &Path) -> Found {
+fn look_at(file: &Path) -> CommandLookup {
     match file.metadata() {
-        Err(_) => Found::Nothing,
-        Ok(metadata) if metadata.is_file() && access(file, Access::EXEC_OK).is_ok() => Found::Executable,
-        Ok(_) => Found::NotExecutable,
+        Err(_) => CommandLookup::Nothing,
+        Ok(metadata) if metadata.is_file() && access(file, Access::EXEC_OK).is_ok() => CommandLookup::Executable,
+        Ok(_) => CommandLookup::NotExecutable,
     }
 }
 
@@ -46,11 +46,11 @@ mod tests {
     #[test]
     fn a_command_is_found_as_a_shell_finds_it() {
         let look = |command: &str| look_up(OsStr::new(command), Some(OsStr::new("/nowhere:/bin:/usr/bin")));
-        assert_eq!(look("sh"), Found::Executable);
-        assert_eq!(look("/bin/sh"), Found::Executable);
-        assert_eq!(look("/bin"), Found::NotExecutable);
-        assert_eq!(look("/etc/passwd"), Found::NotExecutable);
-        assert_eq!(look("no-such-command-anywhere"), Found::Nothing);
-        assert_eq!(look(""), Found::Nothing);
+        assert_eq!(look("sh"), CommandLookup::Executable);
+        assert_eq!(look("/bin/sh"), CommandLookup::Executable);
+        assert_eq!(look("/bin"), CommandLookup::NotExecutable);
+        assert_eq!(look("/etc/passwd"), CommandLookup::NotExecutable);
+        assert_eq!(look("no-such-command-anywhere"), CommandLookup::Nothing);
+        assert_eq!(look(""), CommandLookup::Nothing);
     }
 }

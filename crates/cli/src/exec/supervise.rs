@@ -3,7 +3,7 @@
 //! Owns: the loop that takes signals, the lock's state and the keeper's decisions until the last process of the command
 //! is gone. Never: decides when to end it; see `keeper`.
 
-use super::keeper::{Keeper, LockFacts, Settings, Step, Why, kill_at};
+use super::keeper::{Keeper, LockFacts, Settings, Step, StopReason, kill_at};
 use super::lock::{ExecLock, RenewalNotice};
 use super::tree::{CommandEnd, Tree, TreeChange};
 use crate::output::Output;
@@ -43,26 +43,26 @@ pub(super) struct Outcome {
     /// How the command ended; `None` when KILL didn't end it.
     pub(super) ended: Option<CommandEnd>,
     /// Why the lock was lost, when it was.
-    pub(super) lost: Option<Why>,
+    pub(super) lost: Option<StopReason>,
     /// Whether every process of the command is gone.
-    pub(super) gone: Gone,
+    pub(super) gone: ProcessesLeft,
     /// The signals that we get.
     pub(super) signals: Signals,
 }
 
 /// Whether processes of the command are left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Gone {
-    /// Nothing.
-    All,
+pub(super) enum ProcessesLeft {
+    /// All have ended.
+    No,
     /// Processes that KILL didn't end or didn't reach.
-    NotAll,
+    Yes,
 }
 
 /// What the supervisor has done and said so far.
 #[derive(Debug, Default)]
 struct Progress {
-    lost: Option<Why>,
+    lost: Option<StopReason>,
     killed_at: Option<Moment>,
     leftovers_since: Option<Moment>,
     /// This process was continued. The command is continued too if the lock is still held.
@@ -112,7 +112,7 @@ impl Supervisor<'_> {
                 () = alarm.ring_at(wake) => {}
             }
         }
-        let gone = if self.tree.is_empty() { Gone::All } else { Gone::NotAll };
+        let gone = if self.tree.is_empty() { ProcessesLeft::No } else { ProcessesLeft::Yes };
         Outcome {
             ended: self.tree.ended(),
             lost: progress.lost,
@@ -127,7 +127,7 @@ impl Supervisor<'_> {
         let is_empty = self.tree.is_empty();
         if is_empty && progress.lost.is_none() && now >= facts.deadline {
             // The command ended while we were paused. It may have run after the deadline.
-            progress.lost = Some(Why::Paused);
+            progress.lost = Some(StopReason::Paused);
         }
         is_empty || progress.killed_at.is_some_and(|killed_at| now.since(killed_at) > KILL_MAX)
     }
@@ -265,13 +265,13 @@ fn text(why: Errno) -> String {
 }
 
 /// A sentence that says why the lock on `resource` was lost.
-pub(super) fn describe(why: &Why, resource: &str) -> String {
+pub(super) fn describe(why: &StopReason, resource: &str) -> String {
     match why {
-        Why::NotRenewed => format!("the lock on {resource} is lost, no renewal got through"),
-        Why::Paused => {
+        StopReason::NotRenewed => format!("the lock on {resource} is lost, no renewal got through"),
+        StopReason::Paused => {
             format!("the lock on {resource} is lost, this process didn't run until its deadline had passed")
         }
-        Why::Ended(text) => format!("the lock on {resource} is lost, the server says: {text}"),
-        Why::HoldLimit => format!("the lock on {resource} is lost, it was held as long as the policy allows"),
+        StopReason::Ended(text) => format!("the lock on {resource} is lost, the server says: {text}"),
+        StopReason::HoldLimit => format!("the lock on {resource} is lost, it was held as long as the policy allows"),
     }
 }

@@ -38,13 +38,13 @@ pub(super) async fn take(
     output: &Output,
 ) -> Result<ExecLock, NotTaken> {
     let resource = names::resource(&args.resource).map_err(NotTaken::Refused)?;
-    let client = target.client(args.asking.patience).map_err(NotTaken::Refused)?;
-    let lock = request(&client, &resource, &args.asking).map_err(NotTaken::Refused)?.ttl(settings.ttl());
+    let client = target.client(args.lock.patience).map_err(NotTaken::Refused)?;
+    let lock = request(&client, &resource, &args.lock).map_err(NotTaken::Refused)?.ttl(settings.ttl());
     let mut queueing = Queueing::new(Calls::of(&client), &resource, output);
     let acquired = tokio::select! {
         biased;
         signal = signals.next_ending() => Err(NotTaken::Interrupted(signal)),
-        acquired = queueing.during(args.asking.patience, acquire(lock, args.waiting.wait())) => {
+        acquired = queueing.during(args.lock.patience, acquire(lock, args.waiting.wait())) => {
             acquired.map_err(NotTaken::Refused)
         }
     };

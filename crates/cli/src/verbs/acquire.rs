@@ -1,6 +1,6 @@
 //! `kunci acquire`, and the request that it shares with `kunci exec`.
 
-use crate::args::{AcquireArgs, Asking, WaitArguments};
+use crate::args::{AcquireArgs, LockArgs, WaitArguments};
 use crate::duration::human;
 use crate::exit::{Exit, Failure};
 use crate::names;
@@ -15,8 +15,8 @@ use kunci_types::{Metadata, Owner, RequestId, ResourceName};
 /// Acquires the lock. When interrupted, it leaves neither a lease nor a waiter behind.
 pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Failure> {
     let resource = names::resource(&args.resource)?;
-    let client = args.ask.client(args.asking.patience)?;
-    let mut lock = request(&client, &resource, &args.asking)?;
+    let client = args.ask.client(args.lock.patience)?;
+    let mut lock = request(&client, &resource, &args.lock)?;
     if let Some(request_id) = &args.request_id {
         names::read("requestId", RequestId::parse(request_id))?;
         lock = with_request_id(lock, request_id);
@@ -33,7 +33,7 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
     let granted = tokio::select! {
         biased;
         signal = signals.next_ending() => Err(signal),
-        granted = queueing.during(args.asking.patience, granting) => Ok(granted),
+        granted = queueing.during(args.lock.patience, granting) => Ok(granted),
     };
     match granted {
         Ok(Ok(grant)) => match output.answer(&grant, |grant| human_form(&resource, grant)) {
@@ -53,13 +53,13 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
 pub(crate) fn request(
     client: &Client,
     resource: &ResourceName,
-    asking: &Asking,
+    args: &LockArgs,
 ) -> Result<LockRequest, Failure> {
-    let mut lock = client.lock(resource.as_str()).lock_delay(asking.lock_delay.unwrap_or_default());
-    if let Some(owner) = &asking.owner {
+    let mut lock = client.lock(resource.as_str()).lock_delay(args.lock_delay.unwrap_or_default());
+    if let Some(owner) = &args.owner {
         lock = lock.owner(names::read("clientId", Owner::parse(owner))?.as_str());
     }
-    if let Some(metadata) = &asking.metadata {
+    if let Some(metadata) = &args.metadata {
         lock = lock.metadata(names::read("metadata", Metadata::parse(metadata))?.as_str());
     }
     Ok(lock)

@@ -15,7 +15,7 @@ pub(crate) async fn run(args: &CancelArgs, output: &Output) -> Result<Exit, Fail
         owner: names::read("clientId", Owner::parse(&args.owner))?,
         request_id: names::read("requestId", RequestId::parse(&args.request_id))?,
     };
-    let (patience, calls) = (args.trying.patience, args.ask.calls(args.trying.patience)?);
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
     let answer = patiently(&calls, patience, output, calls.cancel(resource, cancelled)).await?;
     output.answer(&answer, |answer| human_form(&args.resource, answer))?;
     Ok(Exit::Done)

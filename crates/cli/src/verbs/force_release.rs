@@ -14,7 +14,7 @@ pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit
     let token = FencingToken::presented(args.token)
         .map_err(|cause| names::invalid(Invalid::Token { field: "fencingToken".to_owned(), cause }))?;
     let forced = Forced { token, reason: names::read("reason", Reason::parse(&args.reason))? };
-    let (patience, calls) = (args.trying.patience, args.ask.calls(args.trying.patience)?);
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
     let body = patiently(&calls, patience, output, calls.force_release(&resource, &forced)).await?;
     output.answer(&body, |_| format!("{resource}: the lease with token {token} is ended"))?;
     Ok(Exit::Done)

@@ -9,7 +9,7 @@ use crate::trouble::patiently;
 /// Releases the lock.
 pub(crate) async fn run(args: &ReleaseArgs, output: &Output) -> Result<Exit, Failure> {
     let (resource, proof) = (names::resource(&args.resource)?, args.proof.read(&args.resource)?);
-    let (patience, calls) = (args.trying.patience, args.ask.calls(args.trying.patience)?);
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
     let body = patiently(&calls, patience, output, calls.release(resource, proof)).await?;
     output.answer(&body, |body| {
         format!("{} {}", args.resource, if body.already { "was released before" } else { "released" })

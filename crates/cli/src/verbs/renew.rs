@@ -16,7 +16,7 @@ pub(crate) async fn run(args: &RenewArgs, output: &Output) -> Result<Exit, Failu
         proof: args.proof.read(&args.resource)?,
         ttl: args.ttl.map(|ttl| Ttl::from_ms(as_ms(ttl))),
     };
-    let (patience, calls) = (args.trying.patience, args.ask.calls(args.trying.patience)?);
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
     let body = patiently(&calls, patience, output, calls.renew(renewed)).await?;
     output.answer(&body, |body| human_form(&args.resource, body))?;
     Ok(Exit::Done)

@@ -20,7 +20,7 @@ use crate::args::TopArgs;
 use crate::exit::{CHECK, Exit, Failure};
 use crate::output::{Form, Output};
 use crate::target::{ENDPOINTS, Target};
-use ask::{Clients, Wanted};
+use ask::{Clients, LockQuery};
 use kunci_client::unstable::{BootClock, Clock as _};
 use model::Model;
 use std::io::IsTerminal as _;
@@ -80,8 +80,8 @@ async fn look(model: &mut Model, target: &Target) {
 }
 
 /// What to ask about locks, and which nodes.
-fn wanted(model: &Model, opened: Option<String>) -> Wanted {
+fn wanted(model: &Model, opened: Option<String>) -> LockQuery {
     let now = BootClock.now();
     let revision = model.view(now).map_or(0, |view| view.revision);
-    Wanted { prefix: model.prefix.clone(), opened, ways: model.ways(now), dead: model.dead(), revision }
+    LockQuery { prefix: model.prefix.clone(), opened, ways: model.ways(now), dead: model.dead(), revision }
 }

@@ -88,13 +88,13 @@ fn kunci(words: &[&str]) -> (Option<i32>, String) {
 
 /// The answers that clients got, and the secrets in them.
 #[derive(Default)]
-struct Told {
+struct ReceivedAnswers {
     granted: BTreeMap<u64, String>,
     released: Vec<u64>,
     secrets: Vec<String>,
 }
 
-fn client(number: usize, http: SocketAddr, told: &Mutex<Told>, stop: &AtomicBool) {
+fn client(number: usize, http: SocketAddr, told: &Mutex<ReceivedAnswers>, stop: &AtomicBool) {
     for turn in 0.. {
         if stop.load(Ordering::Relaxed) {
             return;
@@ -128,7 +128,7 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
     // Small files, so that the log is rotated.
     let flags = ["--audit-file-bytes-max", "65536"];
     let mut node = start(&data, port, &flags);
-    let (http, told, stop) = (node.http(), Mutex::new(Told::default()), AtomicBool::new(false));
+    let (http, told, stop) = (node.http(), Mutex::new(ReceivedAnswers::default()), AtomicBool::new(false));
     // The last node isn't killed: it has to record what it acknowledged.
     let _node = std::thread::scope(|scope| {
         for number in 0..6 {

@@ -1,6 +1,6 @@
 //! `kunci acquire`: waiting, repeating, being interrupted.
 
-use crate::fake::{Fake, Weather};
+use crate::fake::{Fake, NodeCondition};
 use crate::support::{finish, kunci, run, signal, until};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -45,7 +45,7 @@ fn a_wait_ends_when_it_is_over_and_a_try_at_once() {
 #[test]
 fn an_acquire_whose_answer_was_lost_brings_the_same_lease() {
     let fake = Fake::start();
-    fake.shower(Weather::AnswerLost, 2);
+    fake.shower(NodeCondition::AnswerLost, 2);
     let ran = run(&mut kunci(&fake, "acquire r --try --json"));
     assert_eq!(ran.code, Some(0), "{ran:?}");
     assert!(ran.stdout.contains("\"fencingToken\":1"), "{ran:?}");
@@ -61,9 +61,9 @@ fn a_wait_outlives_a_node_that_restarts_however_long_it_had_been_open() {
     let waiting = kunci(&fake, "acquire r --patience 350ms").spawn().unwrap();
     until("it waits", || !fake.state().queue.is_empty());
     std::thread::sleep(Duration::from_millis(300));
-    fake.set(Weather::Broken);
+    fake.set(NodeCondition::Broken);
     std::thread::sleep(Duration::from_millis(50));
-    fake.set(Weather::Fine);
+    fake.set(NodeCondition::Fine);
     fake.end_lease("released");
     let ran = finish(waiting);
     assert_eq!(ran.code, Some(0), "{ran:?}");
@@ -92,7 +92,7 @@ fn an_interrupted_wait_leaves_nothing_in_the_queue_even_when_the_first_cancels_g
     fake.take();
     let waiting = kunci(&fake, "acquire r").spawn().unwrap();
     until("it waits", || !fake.state().queue.is_empty());
-    fake.shower(Weather::Broken, 2);
+    fake.shower(NodeCondition::Broken, 2);
     signal(waiting.id(), "INT");
     let ran = finish(waiting);
     assert_eq!(ran.code, Some(130), "{ran:?}");

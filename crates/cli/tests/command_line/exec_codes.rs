@@ -1,6 +1,6 @@
 //! `kunci exec`: the command's environment, and the exit codes.
 
-use crate::fake::{Fake, Weather, lease};
+use crate::fake::{Fake, NodeCondition, lease};
 use crate::support::{exec, kunci, run};
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -42,12 +42,12 @@ fn without_the_lock_the_command_is_not_started() {
     fake.take();
     let none = "--patience 300ms --try";
     for (weather, options, code) in [
-        (Weather::Fine, "--try", 75),
-        (Weather::Fine, "--wait 200ms", 75),
-        (Weather::Fine, "--try --skip-ok", 0),
-        (Weather::NoQuorum, none, 69),
-        (Weather::Broken, none, 69),
-        (Weather::Teapot, none, 77),
+        (NodeCondition::Fine, "--try", 75),
+        (NodeCondition::Fine, "--wait 200ms", 75),
+        (NodeCondition::Fine, "--try --skip-ok", 0),
+        (NodeCondition::NoQuorum, none, 69),
+        (NodeCondition::Broken, none, 69),
+        (NodeCondition::Teapot, none, 77),
     ] {
         fake.set(weather);
         let ran = run(&mut exec(&fake, options, "echo started"));
@@ -74,7 +74,7 @@ fn a_release_that_fails_takes_5_s_at_most_and_does_not_hide_the_commands_code() 
     let began_at = tokio::time::Instant::now();
     let running = exec(&fake, "", "sleep 0.3; exit 3").spawn().unwrap();
     crate::support::until("it holds", || !fake.is_free());
-    fake.set(Weather::NoQuorum);
+    fake.set(NodeCondition::NoQuorum);
     let ran = crate::support::finish(running);
     assert_eq!(ran.code, Some(3), "{ran:?}");
     assert!(ran.stderr.contains("release r: no majority"), "{ran:?}");

@@ -1,6 +1,6 @@
 //! `kunci exec`: the lock is lost, or nearly.
 
-use crate::fake::{Fake, Weather};
+use crate::fake::{Fake, NodeCondition};
 use crate::support::{Supervised, deaf_pair, exec, finish, is_alive, pids, run, signal, until};
 use std::path::Path;
 use std::time::Duration;
@@ -32,7 +32,7 @@ fn when_the_lease_is_forced_to_end_the_whole_group_is_ended_and_the_code_is_76()
 #[test]
 fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() {
     for (number, pair) in PAIRS.into_iter().enumerate() {
-        for weather in [Weather::Silent, Weather::Broken, Weather::NoQuorum] {
+        for weather in [NodeCondition::Silent, NodeCondition::Broken, NodeCondition::NoQuorum] {
             let fake = Fake::start();
             let running = Supervised::start(pair, |script| exec(&fake, "--ttl 1s", script));
             until("it renews", || fake.requests("renew").len() >= 2);
@@ -60,13 +60,13 @@ fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() 
 /// C83
 #[test]
 fn failed_renewals_stop_nothing_when_one_gets_through_in_time() {
-    for weather in [Weather::Silent, Weather::Broken, Weather::NoQuorum, Weather::AnswerLost, Weather::Teapot]
+    for weather in [NodeCondition::Silent, NodeCondition::Broken, NodeCondition::NoQuorum, NodeCondition::AnswerLost, NodeCondition::Teapot]
     {
         let fake = Fake::start();
         let running = exec(&fake, "--ttl 2s", "sleep 2.5; exit 7").spawn().unwrap();
         until("it holds", || !fake.is_free());
         // An unanswered attempt takes a sixth of the TTL; the other failures come at once.
-        fake.shower(weather, if weather == Weather::Silent { 1 } else { 3 });
+        fake.shower(weather, if weather == NodeCondition::Silent { 1 } else { 3 });
         let ran = finish(running);
         assert_eq!(ran.code, Some(7), "{weather:?}: {ran:?}");
         assert!(ran.stderr.contains("renew r: ") && ran.stderr.contains("done, the lock is safe"), "{ran:?}");
@@ -130,7 +130,7 @@ fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadli
     let mut wrapper = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
     let command = pids(&file, 1)[0];
     until("it renews", || fake.requests("renew").len() >= 2);
-    fake.set(Weather::Silent);
+    fake.set(NodeCondition::Silent);
     let renewed_at = fake.state().held.as_ref().unwrap().renewed_at;
     until("it is dead", || !is_alive(command));
     assert!(renewed_at.elapsed() < Duration::from_secs(1), "dead after {:?}", renewed_at.elapsed());

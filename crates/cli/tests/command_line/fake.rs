@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 
 /// How requests fare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Weather {
+pub(crate) enum NodeCondition {
     /// As they should.
     Fine,
     /// Refused, not applied.
@@ -48,7 +48,7 @@ pub(crate) struct Held {
 pub(crate) struct State {
     pub(crate) held: Option<Held>,
     pub(crate) queue: VecDeque<String>,
-    pub(crate) weather: Weather,
+    pub(crate) weather: NodeCondition,
     /// After this many requests the weather is fine again.
     pub(crate) showers: usize,
     pub(crate) log: Vec<(String, Value)>,
@@ -76,7 +76,7 @@ impl Fake {
         let state = State {
             held: None,
             queue: VecDeque::new(),
-            weather: Weather::Fine,
+            weather: NodeCondition::Fine,
             showers: 0,
             log: Vec::new(),
             released: HashSet::new(),
@@ -102,12 +102,12 @@ impl Fake {
         self.state.lock().unwrap()
     }
 
-    pub(crate) fn set(&self, weather: Weather) {
+    pub(crate) fn set(&self, weather: NodeCondition) {
         self.state().weather = weather;
     }
 
     /// Sets the weather for the next requests; after them it is fine.
-    pub(crate) fn shower(&self, weather: Weather, requests: usize) {
+    pub(crate) fn shower(&self, weather: NodeCondition, requests: usize) {
         let mut state = self.state();
         (state.weather, state.showers) = (weather, requests);
     }
@@ -234,12 +234,12 @@ impl State {
         (StatusCode::OK, body)
     }
 
-    fn weather_now(&mut self) -> Weather {
+    fn weather_now(&mut self) -> NodeCondition {
         let now = self.weather;
         if self.showers > 0 {
             self.showers -= 1;
             if self.showers == 0 {
-                self.weather = Weather::Fine;
+                self.weather = NodeCondition::Fine;
             }
         }
         now
@@ -326,19 +326,19 @@ async fn answer(
         state.weather_now()
     };
     let (status, body) = match weather {
-        Weather::Silent => std::future::pending::<Result<_, Infallible>>().await.map_err(|_| Breaks)?,
-        Weather::Broken => return Err(Breaks),
-        Weather::NoQuorum => refuse(Problem::new(Code::NoQuorum, "no majority")),
-        Weather::Teapot => (StatusCode::IM_A_TEAPOT, Value::Null),
-        Weather::Fine | Weather::AnswerLost if path.starts_with("/events") => {
+        NodeCondition::Silent => std::future::pending::<Result<_, Infallible>>().await.map_err(|_| Breaks)?,
+        NodeCondition::Broken => return Err(Breaks),
+        NodeCondition::NoQuorum => refuse(Problem::new(Code::NoQuorum, "no majority")),
+        NodeCondition::Teapot => (StatusCode::IM_A_TEAPOT, Value::Null),
+        NodeCondition::Fine | NodeCondition::AnswerLost if path.starts_with("/events") => {
             let next = state.lock().unwrap().streams.pop_front();
             let Some((status, text)) = next else { return Err(Breaks) };
             let answer = Response::builder().status(status).header("kunci-cluster", "c1");
             return Ok(answer.body(Full::from(text)).unwrap());
         }
-        Weather::Fine | Weather::AnswerLost => apply(&verb, &body, &state).await?,
+        NodeCondition::Fine | NodeCondition::AnswerLost => apply(&verb, &body, &state).await?,
     };
-    if weather == Weather::AnswerLost {
+    if weather == NodeCondition::AnswerLost {
         return Err(Breaks);
     }
     Ok(Response::builder().status(status).body(Full::from(body.to_string())).unwrap())
@@ -372,7 +372,7 @@ async fn acquire(body: &Value, state: &Mutex<State>) -> Result<(StatusCode, Valu
         if began_at.elapsed() >= HOLD {
             return Ok((StatusCode::ACCEPTED, json!({ "acquired": false, "queued": true, "position": 1 })));
         }
-        if state.lock().unwrap().weather == Weather::Broken {
+        if state.lock().unwrap().weather == NodeCondition::Broken {
             return Err(Breaks);
         }
         sleep(Duration::from_millis(1)).await;

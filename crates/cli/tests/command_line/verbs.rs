@@ -1,6 +1,6 @@
 //! Renew, release, cancel, status, and the options that all verbs share.
 
-use crate::fake::{Fake, Weather, lease};
+use crate::fake::{Fake, NodeCondition, lease};
 use crate::support::{Ran, kunci, run};
 use serde_json::Value;
 
@@ -78,7 +78,7 @@ fn an_argument_that_cannot_be_used_is_2_and_says_how_to_write_it() {
 #[test]
 fn no_quorum_and_no_node_are_69_and_say_that_nothing_was_applied() {
     let fake = Fake::start();
-    fake.set(Weather::NoQuorum);
+    fake.set(NodeCondition::NoQuorum);
     let (release, renew) =
         (format!("release r {}", lease(1)), format!("renew r {} --patience 300ms", lease(1)));
     for verb in ["acquire r --try", &release, "status r"] {
@@ -96,7 +96,7 @@ fn no_quorum_and_no_node_are_69_and_say_that_nothing_was_applied() {
 #[test]
 fn an_outcome_that_stays_unknown_is_3_and_names_the_request_to_repeat() {
     let fake = Fake::start();
-    fake.set(Weather::Broken);
+    fake.set(NodeCondition::Broken);
     let ran = run(&mut kunci(&fake, "acquire r --try --json --patience 500ms --request-id abc"));
     assert_eq!((ran.code, json(&ran)["applied"].as_str()), (Some(3), Some("unknown")), "{ran:?}");
     assert!(ran.stderr.contains("--request-id abc"), "{ran:?}");
@@ -108,7 +108,7 @@ fn an_outcome_that_stays_unknown_is_3_and_names_the_request_to_repeat() {
 fn a_release_whose_answer_was_lost_is_repeated_and_done() {
     let fake = Fake::start();
     let lease = acquired(&fake);
-    fake.shower(Weather::AnswerLost, 1);
+    fake.shower(NodeCondition::AnswerLost, 1);
     let ran = run(&mut kunci(&fake, &format!("release orders/42 {lease} --json")));
     assert_eq!((ran.code, json(&ran)["already"].as_bool()), (Some(0), Some(true)), "{ran:?}");
 }

@@ -15,8 +15,8 @@ fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what
     let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
     let mut proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
     assert_eq!(put(proxy.address(), "/x", "q", 7).status, 200);
-    let mut on_the_way = connect(proxy.address());
-    on_the_way.write_all(text("PUT", "/slow/2000", "r", 1, "body").as_bytes()).unwrap();
+    let mut in_flight = connect(proxy.address());
+    in_flight.write_all(text("PUT", "/slow/2000", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/slow/2000");
     proxy.kill();
 
@@ -40,11 +40,11 @@ fn a_proxy_that_is_asked_to_stop_lets_what_is_on_the_way_end_and_leaves_no_doubt
     let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
     let mut proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
     let to = proxy.address();
-    let mut on_the_way = connect(to);
-    on_the_way.write_all(text("PUT", "/slow/1000", "r", 1, "body").as_bytes()).unwrap();
+    let mut in_flight = connect(to);
+    in_flight.write_all(text("PUT", "/slow/1000", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/slow/1000");
     proxy.terminate();
-    let answer = String::from_utf8(rest(&mut on_the_way)).unwrap();
+    let answer = String::from_utf8(rest(&mut in_flight)).unwrap();
     assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("written"), "{answer}");
     assert_eq!(proxy.ended().code(), Some(0), "{}", proxy.words());
     assert!(std::net::TcpStream::connect(to).is_err());
@@ -62,8 +62,8 @@ fn a_stop_that_can_not_wait_longer_leaves_doubt_and_a_second_signal_ends_it_at_o
     let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
     let more = "[times]\nsettle_ms = 300\nstop_ms_max = 200\n";
     let mut proxy = Proxy::start(folder.path(), upstream.address(), more);
-    let mut on_the_way = connect(proxy.address());
-    on_the_way.write_all(text("PUT", "/hang", "r", 1, "body").as_bytes()).unwrap();
+    let mut in_flight = connect(proxy.address());
+    in_flight.write_all(text("PUT", "/hang", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/hang");
     proxy.terminate();
     assert_eq!(proxy.ended().code(), Some(0));
@@ -71,8 +71,8 @@ fn a_stop_that_can_not_wait_longer_leaves_doubt_and_a_second_signal_ends_it_at_o
 
     let mut proxy = Proxy::start(folder.path(), upstream.address(), "");
     assert!(proxy.words().contains("didn't end cleanly"), "{}", proxy.words());
-    let mut on_the_way = connect(proxy.address());
-    on_the_way.write_all(text("PUT", "/hang/2", "r", 1, "body").as_bytes()).unwrap();
+    let mut in_flight = connect(proxy.address());
+    in_flight.write_all(text("PUT", "/hang/2", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/hang/2");
     proxy.terminate();
     proxy.wait_said("stopping").unwrap();

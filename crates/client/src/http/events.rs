@@ -20,13 +20,13 @@ pub(crate) struct Events {
     /// The id of the cluster, if the server sends it. Revisions have a meaning only in the history of one cluster.
     pub(crate) cluster: Option<String>,
     body: Incoming,
-    cutter: Cutter,
+    parser: EventParser,
 }
 
 impl Events {
     /// Reads events from an answer's body.
     pub(super) fn new(server: HttpServer, cluster: Option<String>, body: Incoming) -> Self {
-        Self { server, cluster, body, cutter: Cutter::default() }
+        Self { server, cluster, body, parser: EventParser::default() }
     }
 
     /// Waits for the next events. An error says why no more will come. May be dropped and called again.
@@ -43,7 +43,7 @@ impl Events {
                 silent = self.server.falls_silent(ASK_AFTER) => return Err(silent.to_string()),
             };
             let Some(bytes) = frame.data_ref() else { continue };
-            let events = self.cutter.push(bytes);
+            let events = self.parser.push(bytes);
             return events.map_err(|EventTooLong| "the server sends something else than events".to_owned());
         }
     }
@@ -65,11 +65,11 @@ const PENDING_BYTES_MAX: usize = 1 << 20;
 
 /// Splits the received bytes into events.
 #[derive(Debug, Default)]
-struct Cutter {
+struct EventParser {
     pending: Vec<u8>,
 }
 
-impl Cutter {
+impl EventParser {
     /// Adds bytes and returns the events that are now complete. An error means that an event is too long.
     fn push(&mut self, bytes: &[u8]) -> Result<Vec<SentEvent>, EventTooLong> {
         self.pending.extend(bytes.iter().filter(|byte| **byte != b'\r'));
@@ -117,14 +117,14 @@ mod tests {
             SentEvent { id: Some(7), kind: Some("granted".to_owned()), data: "{\"a\":1}".to_owned() };
         let other = SentEvent { id: Some(8), kind: None, data: "x".to_owned() };
         for size in 1..stream.len() {
-            let mut cutter = Cutter::default();
-            let events = stream.chunks(size).flat_map(|bytes| cutter.push(bytes).unwrap());
+            let mut parser = EventParser::default();
+            let events = stream.chunks(size).flat_map(|bytes| parser.push(bytes).unwrap());
             assert_eq!(events.collect::<Vec<_>>(), [granted.clone(), other.clone()], "in pieces of {size}");
         }
     }
 
     #[test]
     fn an_event_without_an_end_is_given_up() {
-        assert_eq!(Cutter::default().push(&vec![b'x'; PENDING_BYTES_MAX + 1]), Err(EventTooLong));
+        assert_eq!(EventParser::default().push(&vec![b'x'; PENDING_BYTES_MAX + 1]), Err(EventTooLong));
     }
 }

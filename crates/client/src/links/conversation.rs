@@ -3,9 +3,9 @@
 //! Owns: tags, which answer belongs to which request, and noticing a silent server. Never: makes a connection.
 
 use super::choice::Health;
-use super::known::Known;
+use super::cluster_view::ClusterView;
 use super::line::{Lines, TooLong};
-use super::link::{CallError, Late, LinkRequest, Reply, Standing, Told};
+use super::link::{CallError, Late, LinkRequest, Reply, LinkStatus, LinkOutcome};
 use crate::access_secret::AccessSecret;
 use crate::connector::BoxedStream;
 use crate::wire;
@@ -80,8 +80,8 @@ pub(super) struct Conversation {
     unwritten: Vec<u8>,
     unanswered: BTreeMap<u64, Reply>,
     last_tag: u64,
-    standing: Arc<Standing>,
-    known: Arc<Known>,
+    status: Arc<LinkStatus>,
+    cluster_view: Arc<ClusterView>,
     secret: AccessSecret,
     /// The access token that this connection began with.
     shown: Option<Secret>,
@@ -99,8 +99,8 @@ impl Conversation {
     /// refused then, with the reason.
     pub(super) async fn open(
         stream: BoxedStream,
-        standing: Arc<Standing>,
-        known: Arc<Known>,
+        status: Arc<LinkStatus>,
+        cluster_view: Arc<ClusterView>,
         secret: AccessSecret,
     ) -> Result<(Self, Option<Welcome>), String> {
         let (reader, writer) = split(stream);
@@ -111,8 +111,8 @@ impl Conversation {
             unwritten: Vec::new(),
             unanswered: BTreeMap::new(),
             last_tag: OWN_TAG,
-            standing,
-            known,
+            status,
+            cluster_view,
             shown: secret.current(),
             secret,
             is_silent: false,
@@ -146,7 +146,7 @@ impl Conversation {
                 return Err(why.to_string());
             }
         }
-        this.standing.welcomed_after(kunci_process::now() - this.opened_at);
+        this.status.welcomed_after(kunci_process::now() - this.opened_at);
         if welcome == Some(None) && this.secret.has_replaced(this.shown.as_ref()) {
             return Err("its access token was replaced".to_owned());
         }
@@ -170,7 +170,7 @@ impl Conversation {
             End::Broken(why) => {
                 for reply in std::mem::take(&mut self.unanswered).into_values() {
                     // A caller that has stopped waiting needs no answer.
-                    let _ = reply.send(Told::Failed(CallError::NoAnswer(why.clone())));
+                    let _ = reply.send(LinkOutcome::Failed(CallError::NoAnswer(why.clone())));
                 }
             }
         }
@@ -181,7 +181,7 @@ impl Conversation {
     fn not_yet(&mut self, why: &Arc<str>) {
         for (tag, reply) in std::mem::take(&mut self.unanswered) {
             let (later, late) = oneshot::channel();
-            if reply.send(Told::NotYet { why: why.clone(), late: Late(late) }).is_ok() {
+            if reply.send(LinkOutcome::NotYet { why: why.clone(), late: Late(late) }).is_ok() {
                 self.unanswered.insert(tag, later);
             }
         }
@@ -208,7 +208,7 @@ impl Conversation {
     }
 
     async fn talk(&mut self, orders: &mut mpsc::Receiver<LinkRequest>) -> End {
-        let mut doubts = self.standing.doubts();
+        let mut doubts = self.status.doubts();
         let mut silence = pin!(sleep_until(self.silent_at()));
         loop {
             self.lines.buffer().reserve(READ_BYTES);
@@ -274,7 +274,7 @@ impl Conversation {
         let LinkRequest { request, reply } = order;
         let Some(request) = request.into_line() else {
             let why = "only HTTP can carry this".into();
-            return LinkRequest::answer(reply, Told::Failed(CallError::NotSent(why)));
+            return LinkRequest::answer(reply, LinkOutcome::Failed(CallError::NotSent(why)));
         };
         self.last_tag += 1;
         wire::write(request, self.last_tag, &mut self.unwritten);
@@ -282,14 +282,14 @@ impl Conversation {
     }
 
     fn heard(&mut self) {
-        self.standing.heard_now();
+        self.status.heard_now();
         if self.gone_at.take().is_some() {
-            self.standing.set(Health::Up);
+            self.status.set(Health::Up);
         }
     }
 
     fn answers(&mut self) -> Result<(), End> {
-        let Self { lines, unanswered, known, secret, shown, .. } = self;
+        let Self { lines, unanswered, cluster_view, secret, shown, .. } = self;
         lines.take_all(|line| {
             match wire::read(line).map_err(End::broken)? {
                 // Nothing was applied, and a new connection shows the newer one.
@@ -301,10 +301,10 @@ impl Conversation {
                 (Some(OWN_TAG), _) => {}
                 (Some(tag), outcome) => {
                     if let Some(reply) = unanswered.remove(&tag) {
-                        let _ = reply.send(Told::Answered(outcome.into()));
+                        let _ = reply.send(LinkOutcome::Answered(outcome.into()));
                     }
                 }
-                (None, Outcome::Ended(ended)) => known.has_ended(wire::ended(&ended)),
+                (None, Outcome::Ended(ended)) => cluster_view.has_ended(wire::ended(&ended)),
                 // A refusal without a tag is about the whole connection, which is closed then.
                 (None, Outcome::Refused(problem)) => return Err(End::broken(wire::detail(&problem))),
                 (None, _) => {}
@@ -319,8 +319,8 @@ impl Conversation {
         match self.gone_at {
             _ if self.is_silent => kunci_process::now() + LISTEN_MAX,
             Some(gone_at) => gone_at,
-            None if is_idle => self.standing.heard() + ASK_IDLE_AFTER,
-            None => self.standing.heard().max(self.busy_since) + ASK_AFTER,
+            None if is_idle => self.status.heard() + ASK_IDLE_AFTER,
+            None => self.status.heard().max(self.busy_since) + ASK_AFTER,
         }
     }
 
@@ -341,15 +341,15 @@ impl Conversation {
         if self.gone_at.is_none() {
             wire::write(Request::Ping, OWN_TAG, &mut self.unwritten);
         }
-        let gone_at = kunci_process::now() + within.max(self.standing.answers_within());
+        let gone_at = kunci_process::now() + within.max(self.status.answers_within());
         self.gone_at = Some(self.gone_at.map_or(gone_at, |before| before.min(gone_at)));
     }
 
     /// Whether nothing was heard since that instant, which must lie within this conversation.
     fn is_mute_since(&self, sent_at: Instant) -> bool {
-        let is_mute = sent_at >= self.opened_at && self.standing.heard() <= sent_at;
+        let is_mute = sent_at >= self.opened_at && self.status.heard() <= sent_at;
         if !is_mute {
-            self.standing.set(Health::Up);
+            self.status.set(Health::Up);
         }
         is_mute
     }

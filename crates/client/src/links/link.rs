@@ -4,7 +4,7 @@
 
 use super::choice::{Health, LinkId};
 use super::conversation::{Conversation, End};
-use super::known::Known;
+use super::cluster_view::ClusterView;
 use super::over_http::HttpLinkKeeper;
 use crate::connector::NodeConnector;
 use crate::decision::Answered;
@@ -46,7 +46,7 @@ pub(crate) enum CallError {
 /// The message to a caller that waits for an answer.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "it is taken apart where it is received")]
-pub(super) enum Told {
+pub(super) enum LinkOutcome {
     /// The answer.
     Answered(Answered),
     /// No answer will come.
@@ -56,20 +56,20 @@ pub(super) enum Told {
 }
 
 /// The sender to a caller that waits for an answer.
-pub(super) type Reply = oneshot::Sender<Told>;
+pub(super) type Reply = oneshot::Sender<LinkOutcome>;
 
 /// The receiver for an answer that is late.
 #[derive(Debug)]
-pub(super) struct Late(pub(super) oneshot::Receiver<Told>);
+pub(super) struct Late(pub(super) oneshot::Receiver<LinkOutcome>);
 
 impl Late {
     /// Waits for the answer; `None` if it can't come any more.
     pub(super) async fn answer(mut self) -> Option<Answered> {
         loop {
             match self.0.await {
-                Ok(Told::Answered(answered)) => return Some(answered),
-                Ok(Told::NotYet { late, .. }) => self = late,
-                Ok(Told::Failed(_)) | Err(_) => return None,
+                Ok(LinkOutcome::Answered(answered)) => return Some(answered),
+                Ok(LinkOutcome::NotYet { late, .. }) => self = late,
+                Ok(LinkOutcome::Failed(_)) | Err(_) => return None,
             }
         }
     }
@@ -84,12 +84,12 @@ pub(super) struct LinkRequest {
 
 impl LinkRequest {
     pub(super) fn fail(self, error: CallError) {
-        Self::answer(self.reply, Told::Failed(error));
+        Self::answer(self.reply, LinkOutcome::Failed(error));
     }
 
-    pub(super) fn answer(reply: Reply, told: Told) {
+    pub(super) fn answer(reply: Reply, outcome: LinkOutcome) {
         // A caller that has stopped waiting needs no answer.
-        let _ = reply.send(told);
+        let _ = reply.send(outcome);
     }
 }
 
@@ -99,12 +99,12 @@ pub(crate) struct Link {
     pub(super) id: LinkId,
     pub(super) address: Arc<str>,
     orders: mpsc::Sender<LinkRequest>,
-    standing: Arc<Standing>,
+    status: Arc<LinkStatus>,
 }
 
 /// The state of a connection, shared by its handles.
 #[derive(Debug)]
-pub(super) struct Standing {
+pub(super) struct LinkStatus {
     health: AtomicU8,
     /// When the server last sent something.
     heard: Mutex<Instant>,
@@ -118,7 +118,7 @@ pub(super) struct Standing {
     why: Mutex<Option<Arc<str>>>,
 }
 
-impl Standing {
+impl LinkStatus {
     fn new() -> Self {
         Self {
             health: AtomicU8::new(Health::Connecting as u8),
@@ -181,37 +181,37 @@ impl Link {
         id: LinkId,
         address: Arc<str>,
         connector: NodeConnector,
-        known: Arc<Known>,
+        cluster_view: Arc<ClusterView>,
         stop: CancellationToken,
     ) -> Self {
         let (orders, to_send) = mpsc::channel(ORDERS_MAX);
-        let standing = Arc::new(Standing::new());
-        let keeper = LinkKeeper { address: address.clone(), connector, known, standing: standing.clone() };
+        let status = Arc::new(LinkStatus::new());
+        let keeper = LinkKeeper { address: address.clone(), connector, cluster_view, status: status.clone() };
         kunci_process::spawn(async move { stop.run_until_cancelled(keeper.run(to_send)).await });
-        Self { id, address, orders, standing }
+        Self { id, address, orders, status }
     }
 
     /// Starts to ask the server over HTTP, until `stop`.
     pub(super) fn over_http(
         id: LinkId,
         server: HttpServer,
-        known: Arc<Known>,
+        cluster_view: Arc<ClusterView>,
         stop: CancellationToken,
     ) -> Self {
         let (orders, to_send) = mpsc::channel(ORDERS_MAX);
-        let (address, standing) = (server.url(), Arc::new(Standing::new()));
-        let keeper = HttpLinkKeeper { server, known, standing: standing.clone() };
+        let (address, status) = (server.url(), Arc::new(LinkStatus::new()));
+        let keeper = HttpLinkKeeper { server, cluster_view, status: status.clone() };
         kunci_process::spawn(async move { stop.run_until_cancelled(keeper.run(to_send)).await });
-        Self { id, address, orders, standing }
+        Self { id, address, orders, status }
     }
 
     pub(super) fn health(&self) -> Health {
-        self.standing.health()
+        self.status.health()
     }
 
     /// Waits until the connection is up or has failed.
     pub(super) async fn settled(&self) -> Health {
-        let mut turns = self.standing.turns.subscribe();
+        let mut turns = self.status.turns.subscribe();
         while self.health() == Health::Connecting {
             if turns.changed().await.is_err() {
                 return Health::Down;
@@ -222,37 +222,37 @@ impl Link {
 
     /// The reason for the last failure, in words.
     pub(super) fn why(&self) -> Option<Arc<str>> {
-        self.standing.why.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.status.why.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Sends a request and waits for its answer, at most `within`. If this is dropped, a request that wasn't sent yet
     /// won't be sent.
-    pub(super) async fn call(&self, request: Request, within: Option<Duration>) -> Told {
+    pub(super) async fn call(&self, request: Request, within: Option<Duration>) -> LinkOutcome {
         let sent_at = kunci_process::now();
         let (reply, mut answer) = oneshot::channel();
         let answered = async {
             if self.orders.send(LinkRequest { request, reply }).await.is_err() {
-                return Told::Failed(CallError::NotSent("the client is closed".into()));
+                return LinkOutcome::Failed(CallError::NotSent("the client is closed".into()));
             }
-            let told = (&mut answer).await;
-            told.unwrap_or_else(|_| Told::Failed(CallError::NoAnswer("the client is closed".into())))
+            let outcome = (&mut answer).await;
+            outcome.unwrap_or_else(|_| LinkOutcome::Failed(CallError::NoAnswer("the client is closed".into())))
         };
         let Some(within) = within else { return answered.await };
-        if let Ok(told) = timeout(within, answered).await {
-            return told;
+        if let Ok(outcome) = timeout(within, answered).await {
+            return outcome;
         }
         self.doubt(sent_at);
         let why = format!("no answer from {} within {within:?}", self.address).into();
-        Told::NotYet { why, late: Late(answer) }
+        LinkOutcome::NotYet { why, late: Late(answer) }
     }
 
     /// Marks the connection as doubtful if the server has been silent since `sent_at`.
     fn doubt(&self, sent_at: Instant) {
         let is_long =
-            kunci_process::now().saturating_duration_since(sent_at) >= self.standing.answers_within();
-        if is_long && self.standing.heard() <= sent_at && self.health() == Health::Up {
-            self.standing.set(Health::Down);
-            self.standing.doubted.send_replace(Some(sent_at));
+            kunci_process::now().saturating_duration_since(sent_at) >= self.status.answers_within();
+        if is_long && self.status.heard() <= sent_at && self.health() == Health::Up {
+            self.status.set(Health::Down);
+            self.status.doubted.send_replace(Some(sent_at));
         }
     }
 }
@@ -260,22 +260,22 @@ impl Link {
 struct LinkKeeper {
     address: Arc<str>,
     connector: NodeConnector,
-    known: Arc<Known>,
-    standing: Arc<Standing>,
+    cluster_view: Arc<ClusterView>,
+    status: Arc<LinkStatus>,
 }
 
 impl LinkKeeper {
     async fn run(self, mut orders: mpsc::Receiver<LinkRequest>) {
         let mut first = None;
         loop {
-            self.standing.set(Health::Connecting);
+            self.status.set(Health::Connecting);
             let began_at = kunci_process::now();
             let (why, not_before): (Arc<str>, _) = match self.open().await {
                 Ok(conversation) => {
-                    self.known.up();
-                    self.standing.set(Health::Up);
+                    self.cluster_view.up();
+                    self.status.set(Health::Up);
                     let end = self.converse(conversation, first.take(), &mut orders).await;
-                    self.known.down(&self.address);
+                    self.cluster_view.down(&self.address);
                     match end {
                         End::Unwanted => return,
                         End::Broken(why) | End::Silent(why) => {
@@ -291,7 +291,7 @@ impl LinkKeeper {
                 }
             };
             tracing::debug!("{why}");
-            self.standing.set_down(&why);
+            self.status.set_down(&why);
             if not_before > kunci_process::now() {
                 // Requests that waited for this try have had their chance.
                 let queued = std::iter::from_fn(|| orders.try_recv().ok());
@@ -300,8 +300,8 @@ impl LinkKeeper {
                 });
             }
             match self.rest(&mut orders, &why, not_before).await {
-                Rest::Over(order) => first = order,
-                Rest::Unwanted => return,
+                PauseEnd::Over(order) => first = order,
+                PauseEnd::Unwanted => return,
             }
         }
     }
@@ -316,13 +316,13 @@ impl LinkKeeper {
     ) -> End {
         let mut end = conversation.run(first, orders).await;
         while let End::Silent(why) = &end {
-            self.standing.set(Health::Down);
+            self.status.set(Health::Down);
             tokio::select! {
                 biased;
                 opened = self.open() => match opened {
                     Ok(next) => {
                         std::mem::replace(&mut conversation, next).listen_on(why);
-                        self.standing.set(Health::Up);
+                        self.status.set(Health::Up);
                         end = conversation.run(None, orders).await;
                     }
                     Err(_) => {
@@ -347,13 +347,13 @@ impl LinkKeeper {
             let secured = self.connector.secure(&self.address, stream).await;
             let stream = secured.map_err(|error| error.to_string())?;
             let secret = self.connector.secret.clone();
-            Conversation::open(stream, self.standing.clone(), self.known.clone(), secret).await
+            Conversation::open(stream, self.status.clone(), self.cluster_view.clone(), secret).await
         };
         let (conversation, welcome) = timeout(WELCOME_WITHIN, welcomed)
             .await
             .map_err(|_| format!("connected, and no welcome within {WELCOME_WITHIN:?}"))??;
         if let Some(welcome) = welcome {
-            self.known.welcomed(&self.address, welcome)?;
+            self.cluster_view.welcomed(&self.address, welcome)?;
         }
         Ok(conversation)
     }
@@ -365,17 +365,17 @@ impl LinkKeeper {
         orders: &mut mpsc::Receiver<LinkRequest>,
         why: &Arc<str>,
         not_before: Instant,
-    ) -> Rest {
+    ) -> PauseEnd {
         let retry_at = kunci_process::now() + RETRY_EVERY;
         loop {
             tokio::select! {
                 biased;
-                () = sleep_until(retry_at) => return Rest::Over(None),
+                () = sleep_until(retry_at) => return PauseEnd::Over(None),
                 order = orders.recv() => match order {
-                    None => return Rest::Unwanted,
+                    None => return PauseEnd::Unwanted,
                     // A caller that has stopped waiting needs no connection.
                     Some(order) if order.reply.is_closed() => {}
-                    Some(order) if kunci_process::now() >= not_before => return Rest::Over(Some(order)),
+                    Some(order) if kunci_process::now() >= not_before => return PauseEnd::Over(Some(order)),
                     Some(order) => order.fail(CallError::NotSent(why.clone())),
                 },
             }
@@ -383,7 +383,7 @@ impl LinkKeeper {
     }
 }
 
-enum Rest {
+enum PauseEnd {
     Over(Option<LinkRequest>),
     /// The client is gone, so no more requests can come.
     Unwanted,

@@ -3,8 +3,8 @@
 //! Owns: the state of the server, derived from the results of its calls. Never: repeats a call.
 
 use super::choice::Health;
-use super::known::Known;
-use super::link::{CallError, LinkRequest, Standing, Told};
+use super::cluster_view::ClusterView;
+use super::link::{CallError, LinkRequest, LinkStatus, LinkOutcome};
 use crate::decision::Answered;
 use crate::http::HttpServer;
 use futures::stream::{FuturesUnordered, StreamExt as _};
@@ -18,16 +18,16 @@ const RETRY_EVERY: Duration = Duration::from_secs(3);
 
 pub(super) struct HttpLinkKeeper {
     pub(super) server: HttpServer,
-    pub(super) known: Arc<Known>,
-    pub(super) standing: Arc<Standing>,
+    pub(super) cluster_view: Arc<ClusterView>,
+    pub(super) status: Arc<LinkStatus>,
 }
 
 impl HttpLinkKeeper {
     /// Carries requests until the client is gone.
     pub(super) async fn run(self, mut orders: mpsc::Receiver<LinkRequest>) {
         // There is no connection to wait for. The first call shows whether the server answers.
-        self.standing.set(Health::Up);
-        let mut changes = self.standing.turns.subscribe();
+        self.status.set(Health::Up);
+        let mut changes = self.status.turns.subscribe();
         let mut under_way = FuturesUnordered::new();
         loop {
             tokio::select! {
@@ -39,9 +39,9 @@ impl HttpLinkKeeper {
                 },
                 // Another caller may have waited in vain.
                 Ok(()) = changes.changed() => {}
-                () = sleep(RETRY_EVERY), if self.standing.is_down() => if self.server.lives().await {
-                    self.standing.heard_now();
-                    self.standing.set(Health::Up);
+                () = sleep(RETRY_EVERY), if self.status.is_down() => if self.server.lives().await {
+                    self.status.heard_now();
+                    self.status.set(Health::Up);
                 },
             }
         }
@@ -55,23 +55,23 @@ impl HttpLinkKeeper {
             () = reply.closed() => return,
             answered = self.server.ask(&request) => answered,
         };
-        let told = match answered {
+        let outcome = match answered {
             Ok((decision, cluster)) => {
-                self.standing.heard_now();
-                if self.standing.is_down() {
-                    self.standing.set(Health::Up);
+                self.status.heard_now();
+                if self.status.is_down() {
+                    self.status.set(Health::Up);
                 }
                 if let Some(cluster) = cluster {
-                    self.known.is_of(cluster);
+                    self.cluster_view.is_of(cluster);
                 }
-                Told::Answered(Answered::Decided(decision))
+                LinkOutcome::Answered(Answered::Decided(decision))
             }
             Err(error) => {
                 let (CallError::NotSent(why) | CallError::NoAnswer(why) | CallError::Silence(why)) = &error;
-                self.standing.set_down(why);
-                Told::Failed(error)
+                self.status.set_down(why);
+                LinkOutcome::Failed(error)
             }
         };
-        LinkRequest::answer(reply, told);
+        LinkRequest::answer(reply, outcome);
     }
 }

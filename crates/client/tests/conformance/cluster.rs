@@ -1,7 +1,7 @@
 //! Three real nodes in this process.
 
 use crate::step::seconds;
-use crate::weather::Weather;
+use crate::network::FaultyNetwork;
 use kunci_client::{Client, Status};
 use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, NodeRole};
 use kunci_server::clients;
@@ -114,9 +114,9 @@ impl Cluster {
     }
 
     /// A new client with this owner, in this weather.
-    pub(crate) async fn client(&self, owner: &str, weather: &Weather) -> Client {
+    pub(crate) async fn client(&self, owner: &str, network: &FaultyNetwork) -> Client {
         let addresses = self.nodes.iter().map(|node| node.address.clone());
-        let builder = Client::builder().owner(owner).connector(Arc::new(weather.clone()));
+        let builder = Client::builder().owner(owner).connector(Arc::new(network.clone()));
         builder.connect(addresses).await.unwrap()
     }
 

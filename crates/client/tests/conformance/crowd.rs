@@ -1,7 +1,7 @@
 //! Many clients that want few locks on a faulty network, and the times at which each believed to hold one.
 
 use crate::cluster::Cluster;
-use crate::weather::Weather;
+use crate::network::FaultyNetwork;
 use kunci_client::{Client, FencingToken, HeldLock};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -57,7 +57,7 @@ async fn believe(lock: &HeldLock, hold: Duration) -> Belief {
 }
 
 /// The faults of the network and the operator's actions meanwhile.
-pub(crate) async fn storm(cluster: &Cluster, stormy: &Weather, end: Instant) {
+pub(crate) async fn storm(cluster: &Cluster, stormy: &FaultyNetwork, end: Instant) {
     let pause = Duration::from_millis(400);
     // Clients that are cut off lose their locks to the others.
     for silence in [1_500, 900, 1_100].into_iter().cycle() {

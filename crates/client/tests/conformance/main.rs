@@ -5,17 +5,17 @@
 
 mod cluster;
 mod crowd;
-mod player;
+mod runner;
 mod step;
-mod weather;
+mod network;
 
 use cluster::Cluster;
 use kunci_client::Status;
-use player::Player;
+use runner::ScenarioRunner;
 use std::time::Duration;
 use step::Scenario;
 use tokio::time::{Instant, sleep, timeout};
-use weather::Weather;
+use network::FaultyNetwork;
 
 const SCRIPT: &str = include_str!("../../../../docs/conformance.txt");
 
@@ -29,8 +29,8 @@ async fn the_client_passes_the_conformance_script() {
     let only = std::env::var("KUNCI_SCENARIO").unwrap_or_default();
     let mut failures = Vec::new();
     for (number, scenario) in scenarios.iter().enumerate().filter(|(_, one)| one.name.contains(&only)) {
-        let mut player = Player::new(&cluster, format!("s{number}"));
-        if let Err(failure) = player.play(scenario).await {
+        let mut runner = ScenarioRunner::new(&cluster, format!("s{number}"));
+        if let Err(failure) = runner.play(scenario).await {
             failures.push(format!("{}: {failure}", scenario.name));
         }
     }
@@ -46,11 +46,11 @@ async fn no_two_clients_believe_in_one_lock_at_one_time() {
     let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
     let before = tasks();
     let end = Instant::now() + Duration::from_secs(12);
-    let (stormy, calm) = (Weather::fine(), Weather::fine());
+    let (stormy, calm) = (FaultyNetwork::fine(), FaultyNetwork::fine());
     let mut members = Vec::new();
     for number in 0..MEMBERS {
-        let weather = if number % 2 == 0 { &stormy } else { &calm };
-        let client = cluster.client(&format!("member-{number}"), weather).await;
+        let network = if number % 2 == 0 { &stormy } else { &calm };
+        let client = cluster.client(&format!("member-{number}"), network).await;
         members.push((client.clone(), tokio::spawn(crowd::member(client, number, RESOURCES, end))));
     }
     crowd::storm(&cluster, &stormy, end).await;

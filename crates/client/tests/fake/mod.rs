@@ -26,7 +26,7 @@ pub(crate) const C: &str = "c:1";
 
 /// The state of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Weather {
+pub(crate) enum NodeCondition {
     /// It serves.
     Fine,
     /// Nothing listens there.
@@ -49,7 +49,7 @@ pub(crate) enum Weather {
 
 /// The fate of one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum RequestFault {
     /// The connection breaks before anything is applied.
     Cut,
     /// Applied; the connection breaks instead of an answer.
@@ -64,7 +64,7 @@ pub(crate) enum Fate {
 
 /// A request that reached a node.
 #[derive(Clone, Debug)]
-pub(crate) struct Seen {
+pub(crate) struct ReceivedRequest {
     pub(crate) when: Instant,
     pub(crate) node: String,
     pub(crate) request: Request,
@@ -72,12 +72,12 @@ pub(crate) struct Seen {
 
 pub(crate) struct World {
     pub(crate) table: Table,
-    pub(crate) weather: BTreeMap<String, Weather>,
+    pub(crate) weather: BTreeMap<String, NodeCondition>,
     /// Cut together, by node.
     pub(crate) connections: BTreeMap<String, Vec<CancellationToken>>,
     pub(crate) connects: BTreeMap<String, usize>,
-    pub(crate) fates: VecDeque<(Op, Fate)>,
-    pub(crate) seen: Vec<Seen>,
+    pub(crate) fates: VecDeque<(Op, RequestFault)>,
+    pub(crate) seen: Vec<ReceivedRequest>,
     pub(crate) cluster: String,
     /// Connections are closed by their server after this much time.
     pub(crate) closes_after: Option<Duration>,
@@ -101,8 +101,8 @@ impl Fake {
     /// Nodes A, B and C; A leads.
     pub(crate) fn three() -> Self {
         let fake = Self::with(&[A, B, C]);
-        fake.weather(B, Weather::Follows(A));
-        fake.weather(C, Weather::Follows(A));
+        fake.weather(B, NodeCondition::Follows(A));
+        fake.weather(C, NodeCondition::Follows(A));
         fake
     }
 
@@ -112,7 +112,7 @@ impl Fake {
     }
 
     fn with(nodes: &[&str]) -> Self {
-        let weather = nodes.iter().map(|node| ((*node).to_owned(), Weather::Fine)).collect();
+        let weather = nodes.iter().map(|node| ((*node).to_owned(), NodeCondition::Fine)).collect();
         Self(Arc::new(Mutex::new(World {
             table: Table::default(),
             weather,
@@ -131,11 +131,11 @@ impl Fake {
         self.0.lock().unwrap()
     }
 
-    pub(crate) fn weather(&self, node: &str, weather: Weather) {
+    pub(crate) fn weather(&self, node: &str, weather: NodeCondition) {
         self.world().weather.insert(node.to_owned(), weather);
     }
 
-    pub(crate) fn all(&self, weather: &Weather) {
+    pub(crate) fn all(&self, weather: &NodeCondition) {
         for node in [A, B, C] {
             if self.world().weather.contains_key(node) {
                 self.weather(node, weather.clone());
@@ -146,7 +146,7 @@ impl Fake {
     /// `node` leads, and the others point to it.
     pub(crate) fn lead(&self, node: &'static str) {
         for other in [A, B, C] {
-            let weather = if other == node { Weather::Fine } else { Weather::Follows(node) };
+            let weather = if other == node { NodeCondition::Fine } else { NodeCondition::Follows(node) };
             self.weather(other, weather);
         }
     }
@@ -166,12 +166,12 @@ impl Fake {
 
     /// The node's process dies.
     pub(crate) fn kill(&self, node: &str) {
-        self.weather(node, Weather::Refused);
+        self.weather(node, NodeCondition::Refused);
         self.cut(node);
     }
 
     /// Sets the fate of the next request of this kind.
-    pub(crate) fn next(&self, op: Op, fate: Fate) {
+    pub(crate) fn next(&self, op: Op, fate: RequestFault) {
         self.world().fates.push_back((op, fate));
     }
 
@@ -229,12 +229,12 @@ impl Connector for Fake {
             let weather = {
                 let mut world = self.world();
                 *world.connects.entry(address.to_owned()).or_default() += 1;
-                world.weather.get(address).cloned().unwrap_or(Weather::Refused)
+                world.weather.get(address).cloned().unwrap_or(NodeCondition::Refused)
             };
             match weather {
-                Weather::Refused => return Err(io::ErrorKind::ConnectionRefused.into()),
-                Weather::Unnamed => return Err(io::Error::other("failed to lookup address information")),
-                Weather::Blackhole => std::future::pending::<()>().await,
+                NodeCondition::Refused => return Err(io::ErrorKind::ConnectionRefused.into()),
+                NodeCondition::Unnamed => return Err(io::Error::other("failed to lookup address information")),
+                NodeCondition::Blackhole => std::future::pending::<()>().await,
                 _ => {}
             }
             let (ours, theirs) = tokio::io::duplex(64 * 1024);

@@ -1,7 +1,7 @@
 //! One connection as a node serves it.
 
 use super::table::{Reply, Table};
-use super::{Fake, Fate, Seen, Weather};
+use super::{Fake, RequestFault, ReceivedRequest, NodeCondition};
 use kunci_api::native::{Answer, At, Line, Outcome, Request, Welcome};
 use kunci_api::{Code, Problem};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, split};
@@ -42,7 +42,7 @@ pub(super) async fn serve(fake: Fake, node: String, stream: DuplexStream) {
 }
 
 fn is_silent(fake: &Fake, node: &str) -> bool {
-    matches!(fake.world().weather.get(node), Some(Weather::Mute | Weather::Blackhole))
+    matches!(fake.world().weather.get(node), Some(NodeCondition::Mute | NodeCondition::Blackhole))
 }
 
 /// Returns whether the connection goes on.
@@ -52,21 +52,21 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
     let reply = Reply { answers: answers.clone(), subject: subject.clone(), tag };
     let (weather, fate) = {
         let mut world = fake.world();
-        let weather = world.weather.get(node).cloned().unwrap_or(Weather::Refused);
+        let weather = world.weather.get(node).cloned().unwrap_or(NodeCondition::Refused);
         let vanishes = match &request {
             Request::Renew { key, .. } => {
                 world.renewals_vanish && world.table.holder(key.as_str()).as_deref() == Some("me")
             }
             _ => false,
         };
-        if vanishes || matches!(weather, Weather::Mute | Weather::Blackhole) {
+        if vanishes || matches!(weather, NodeCondition::Mute | NodeCondition::Blackhole) {
             return true;
         }
         if !matches!(request, Request::Hello(_) | Request::Ping) {
-            world.seen.push(Seen { when: Instant::now(), node: node.to_owned(), request: request.clone() });
+            world.seen.push(ReceivedRequest { when: Instant::now(), node: node.to_owned(), request: request.clone() });
         }
         let fate = match world.fates.front() {
-            Some((op, fate)) if *op == subject.op && weather == Weather::Fine => Some(*fate),
+            Some((op, fate)) if *op == subject.op && weather == NodeCondition::Fine => Some(*fate),
             _ => None,
         };
         if fate.is_some() {
@@ -75,7 +75,7 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
         (weather, fate)
     };
     match (&request, weather) {
-        (_, Weather::Unauthorized) => {
+        (_, NodeCondition::Unauthorized) => {
             reply.send(refused("unauthorized"));
             return true;
         }
@@ -88,15 +88,15 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
             reply.send(Outcome::Pong);
             return true;
         }
-        (_, Weather::Follows(leader)) => {
+        (_, NodeCondition::Follows(leader)) => {
             reply.send(Outcome::Moved { leader: leader.to_owned(), request_id: None });
             return true;
         }
-        (_, Weather::Refuses(code)) => {
+        (_, NodeCondition::Refuses(code)) => {
             reply.send(refused(code));
             return true;
         }
-        (_, Weather::Hesitates(code, by)) => {
+        (_, NodeCondition::Hesitates(code, by)) => {
             tokio::spawn(async move {
                 sleep(by).await;
                 reply.send(refused(code));
@@ -109,17 +109,17 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
 }
 
 /// Applies a request, or lets it meet its fate. Returns whether the connection goes on.
-fn apply(fake: &Fake, request: Request, mut reply: Reply, fate: Option<Fate>) -> bool {
+fn apply(fake: &Fake, request: Request, mut reply: Reply, fate: Option<RequestFault>) -> bool {
     match fate {
         None => Table::handle(&fake.0, request, reply),
-        Some(Fate::Cut) => return false,
-        Some(Fate::Refused(code)) => reply.send(refused(code)),
-        Some(Fate::AnswerLost) => {
+        Some(RequestFault::Cut) => return false,
+        Some(RequestFault::Refused(code)) => reply.send(refused(code)),
+        Some(RequestFault::AnswerLost) => {
             Table::handle(&fake.0, request, Reply::to_nobody());
             return false;
         }
-        Some(Fate::AnswerSwallowed) => Table::handle(&fake.0, request, Reply::to_nobody()),
-        Some(Fate::Slow(by)) => {
+        Some(RequestFault::AnswerSwallowed) => Table::handle(&fake.0, request, Reply::to_nobody()),
+        Some(RequestFault::Slow(by)) => {
             let (late, mut told) = mpsc::unbounded_channel();
             let in_time = std::mem::replace(&mut reply.answers, late);
             tokio::spawn(async move {

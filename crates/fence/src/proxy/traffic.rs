@@ -68,7 +68,7 @@ fn write_all(front: &ProxyParts, text: &mut String) -> fmt::Result {
     }
     let passages = &front.passages;
     let gauges = [
-        ("kunci_fence_on_the_way", "Fenced requests that the upstream has.", passages.on_the_way() as u64),
+        ("kunci_fence_on_the_way", "Fenced requests that the upstream has.", passages.in_flight() as u64),
         ("kunci_fence_waiting", "Requests that wait for older ones to end.", passages.waiting() as u64),
         ("kunci_fence_resources", "Resources whose token is kept.", passages.gate().resources() as u64),
         (

@@ -42,7 +42,7 @@ pub(crate) struct Faults {
     pub(crate) loses_answers_of_puts: u32,
 }
 
-struct Front {
+struct FaultyS3 {
     s3: Mutex<S3Service>,
     faults: Faults,
     lost: AtomicU32,
@@ -51,7 +51,7 @@ struct Front {
 /// A running server; it ends when it is dropped.
 pub(crate) struct S3Server {
     at: SocketAddr,
-    front: Arc<Front>,
+    front: Arc<FaultyS3>,
     serving: AbortHandle,
     _folder: TempDir,
 }
@@ -65,7 +65,7 @@ impl S3Server {
         if faults.ignores.is_none() {
             builder.set_auth(SimpleAuth::from_single(KEY, SECRET));
         }
-        let front = Arc::new(Front { s3: Mutex::new(builder.build()), faults, lost: AtomicU32::new(0) });
+        let front = Arc::new(FaultyS3 { s3: Mutex::new(builder.build()), faults, lost: AtomicU32::new(0) });
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = listener.local_addr().unwrap();
         let serving = tokio::spawn(serve(listener, Arc::clone(&front))).abort_handle();
@@ -98,19 +98,19 @@ impl Drop for S3Server {
     }
 }
 
-async fn serve(listener: TcpListener, front: Arc<Front>) {
+async fn serve(listener: TcpListener, front: Arc<FaultyS3>) {
     while let Ok((stream, _)) = listener.accept().await {
         tokio::spawn(talk(stream, Arc::clone(&front)));
     }
 }
 
-async fn talk(stream: TcpStream, front: Arc<Front>) {
+async fn talk(stream: TcpStream, front: Arc<FaultyS3>) {
     let service = service_fn(move |request| pass(Arc::clone(&front), request));
     drop(hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await);
 }
 
 async fn pass(
-    front: Arc<Front>,
+    front: Arc<FaultyS3>,
     mut request: Request<Incoming>,
 ) -> Result<Response<s3s::Body>, s3s::HttpError> {
     if let Some(header) = front.faults.ignores {

@@ -20,7 +20,7 @@ pub(crate) struct LocalNode {
 
 /// The standing of a node in the newest membership that is known here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum RosterStatus {
     /// It is a voter or a learner.
     Member,
     /// Its id was used and isn't a member's any more. Its votes and messages are refused.
@@ -60,14 +60,14 @@ impl Roster {
     }
 
     /// How `node_id` stands.
-    pub(crate) fn standing(&self, node_id: NodeId) -> Standing {
+    pub(crate) fn standing(&self, node_id: NodeId) -> RosterStatus {
         let known = self.known();
         if known.members.contains_key(&node_id) {
-            Standing::Member
+            RosterStatus::Member
         } else if node_id <= known.ids_used {
-            Standing::Removed
+            RosterStatus::Removed
         } else {
-            Standing::Newer
+            RosterStatus::Newer
         }
     }
 
@@ -123,8 +123,8 @@ mod tests {
         roster.update(members(&[1, 2, 3]));
         roster.update(members(&[1, 2]));
 
-        assert_eq!(roster.standing(NodeId::new(2)), Standing::Member);
-        assert_eq!(roster.standing(NodeId::new(3)), Standing::Removed);
-        assert_eq!(roster.standing(NodeId::new(4)), Standing::Newer);
+        assert_eq!(roster.standing(NodeId::new(2)), RosterStatus::Member);
+        assert_eq!(roster.standing(NodeId::new(3)), RosterStatus::Removed);
+        assert_eq!(roster.standing(NodeId::new(4)), RosterStatus::Newer);
     }
 }

@@ -67,7 +67,7 @@ pub(super) fn ok<T: Serialize>(outcome: Outcome<T>) -> Answer {
 pub(super) fn grant<T: Serialize>(granted: Stamped<T>, call: OpenCall) -> Response {
     let Stamped { body, position } = granted;
     let (status, headers, bytes) = json(StatusCode::OK, position, &body);
-    (status, headers, Body::new(Handing(Some((bytes, call))))).into_response()
+    (status, headers, Body::new(GrantDeliveryBody(Some((bytes, call))))).into_response()
 }
 
 fn json<T: Serialize>(status: StatusCode, position: Position, body: &T) -> (StatusCode, HeaderMap, Bytes) {
@@ -83,9 +83,9 @@ fn json<T: Serialize>(status: StatusCode, position: Position, body: &T) -> (Stat
     }
 }
 
-struct Handing(Option<(Bytes, OpenCall)>);
+struct GrantDeliveryBody(Option<(Bytes, OpenCall)>);
 
-impl HttpBody for Handing {
+impl HttpBody for GrantDeliveryBody {
     type Data = Bytes;
     type Error = Infallible;
 

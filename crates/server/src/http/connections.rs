@@ -4,7 +4,7 @@
 
 use super::HttpLimits;
 use super::answer::HttpRefusal;
-use super::init::FormAsked;
+use super::init::FormRequest;
 use super::link::LeaderLink;
 use crate::certificates::Certificates;
 use crate::metrics::{HttpNumbers, ProtocolMeasures, Sources, text};
@@ -44,7 +44,7 @@ pub(super) struct HttpParts {
     /// There once this node belongs to a cluster.
     pub(super) service: SetOnce<Service>,
     /// Sends requests to form a cluster to the node.
-    pub(super) forming: mpsc::Sender<FormAsked>,
+    pub(super) forming: mpsc::Sender<FormRequest>,
     /// The way to the leader, when that is another member.
     pub(super) link: LeaderLink,
     /// Since when the node is about to stop.
@@ -71,7 +71,7 @@ pub(super) struct HttpParts {
 }
 
 impl HttpConnections {
-    pub(super) fn new(limits: HttpLimits, me: Member) -> (Self, mpsc::Receiver<FormAsked>) {
+    pub(super) fn new(limits: HttpLimits, me: Member) -> (Self, mpsc::Receiver<FormRequest>) {
         let (forming, asked) = mpsc::channel(FORMING_MAX);
         let connections = SharedSlots::new(limits.connections_max);
         let parts = HttpParts {

@@ -17,7 +17,7 @@ const TOLD_WITHIN: Duration = Duration::from_millis(500);
 
 /// A request to form a cluster on this node. Dropping it means that the node has a cluster, or stops.
 #[derive(Debug)]
-pub struct FormAsked {
+pub struct FormRequest {
     /// Every token of the new cluster is larger than this.
     pub token_floor: Option<Revision>,
     /// The first access token: clients have to prove who they are from the beginning.
@@ -25,7 +25,7 @@ pub struct FormAsked {
     told: oneshot::Sender<Result<(), String>>,
 }
 
-impl FormAsked {
+impl FormRequest {
     /// The cluster is formed. The server needs its service for the answer, by [`super::HttpServer::enter`].
     pub fn formed(self) {
         drop(self.told.send(Ok(())));
@@ -60,7 +60,7 @@ pub(super) async fn init(
         return Err(already(&shared));
     }
     let (told, mut formed) = oneshot::channel();
-    if shared.forming.try_send(FormAsked { token_floor, admin_token, told }).is_err() {
+    if shared.forming.try_send(FormRequest { token_floor, admin_token, told }).is_err() {
         let detail = "many ask this node to form a cluster: see with GET /cluster what came of it";
         return Err(shared.refuse(Problem::new(Code::Overloaded, detail)));
     }

@@ -8,7 +8,7 @@ use crate::service::{AcquireAnswer, CallSource, OpenCall, Refused, Service, Stam
 use crate::trace::Trace;
 use futures::future::BoxFuture;
 use kunci_api::native::{Acquire, Hello, LineFault, Outcome, Request, VERSION, WaitFor, Welcome};
-use kunci_api::{Asked, Cancelled, Code, Problem, Proof, Renewed};
+use kunci_api::{AcquireArguments, Cancelled, Code, Problem, Proof, Renewed};
 use kunci_replica::{Lead, Position};
 use kunci_types::{Owner, ResourceName, Wait};
 use std::future::ready;
@@ -93,7 +93,7 @@ pub(super) fn begin(
                 WaitFor::AsLongAsAllowed => Wait::UpToMs(service.wait_ms_max()),
             };
             let owner = owner(given);
-            let asked = Asked { owner, request_id, ttl, wait, lock_delay, metadata: None };
+            let asked = AcquireArguments { owner, request_id, ttl, wait, lock_delay, metadata: None };
             Box::pin(acquire(service, key, asked, from, ends.clone()))
         }
         Request::Renew { key, lease_id, ttl } => {
@@ -138,7 +138,7 @@ fn followed(shared: &NativeConnections, request: &Request) -> Option<Trace> {
 async fn acquire(
     service: Service,
     key: ResourceName,
-    asked: Asked,
+    asked: AcquireArguments,
     from: CallSource,
     ends: WaitEnds,
 ) -> Option<RequestEnd> {

@@ -13,7 +13,7 @@ use super::measured::measured;
 use super::order::{AnswerOrder, AnswerSlot, DueAnswer};
 use super::output::Output;
 use super::proof::ProofWatch;
-use super::route::{RequestRoute, changed, way};
+use super::route::{RequestRoute, changed, route_of};
 use crate::service::{CallSource, Refused, Service};
 use crate::streams::ClientStream;
 use futures::FutureExt as _;
@@ -234,7 +234,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         if subject.key.is_some()
             && let Some(service) = self.shared.service.get()
         {
-            match way(service, &request, &self.peer, waited) {
+            match route_of(service, &request, &self.peer, waited) {
                 RequestRoute::Here => {}
                 RequestRoute::Later(until) => {
                     self.held = Some((Line { request, tag }, until));

@@ -27,7 +27,7 @@ pub(super) enum RequestRoute {
 }
 
 /// Finds out where a request goes; `waited` says until when it was put off before.
-pub(super) fn way(
+pub(super) fn route_of(
     service: &Service,
     request: &Request,
     peer: &Peer,

@@ -4,7 +4,7 @@ use super::{
     AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, draw, grant_body, refusal,
 };
 use crate::trace;
-use kunci_api::{Applied, Asked, Code, GrantBody, Problem, QueuedBody};
+use kunci_api::{Applied, AcquireArguments, Code, GrantBody, Problem, QueuedBody};
 use kunci_core::command::{Acquire, RequestIdFrom};
 use kunci_core::reply::AcquireReply;
 use kunci_replica::{AcquireCall, CallOutcome};
@@ -38,11 +38,11 @@ impl Service {
     pub async fn acquire(
         &self,
         resource: ResourceName,
-        asked: Asked,
+        asked: AcquireArguments,
         drawn_id: Option<RequestId>,
         from: &CallSource,
     ) -> Result<OpenCall, Box<Refused>> {
-        let Asked { owner, request_id, ttl, wait, lock_delay, metadata } = asked;
+        let AcquireArguments { owner, request_id, ttl, wait, lock_delay, metadata } = asked;
         let drawn = draw::draw().map_err(|error| {
             tracing::error!(%error, "the system gives no randomness for a lease id");
             self.refuse(Problem::new(

@@ -5,16 +5,16 @@ use crate::randomness::Seeded;
 use crate::world::World;
 
 /// Routes from one host to another.
-type Ways = Vec<(String, String)>;
+type HostPairs = Vec<(String, String)>;
 
 /// A node is cut off from the other nodes, and sometimes from clients too.
 pub(super) async fn isolation(world: World, mut random: Seeded) -> bool {
     let names = world.names();
     let Some(one) = random.pick(&names).cloned() else { return false };
     let others = if random.below(2) == 0 { names } else { world.network().hosts() };
-    let ways =
+    let routes =
         others.into_iter().filter(|other| *other != one).flat_map(|other| both(&one, &other)).collect();
-    cut_for_a_while(&world, ways, &mut random).await
+    cut_for_a_while(&world, routes, &mut random).await
 }
 
 /// A node can't be heard, or can't hear.
@@ -27,8 +27,8 @@ pub(super) async fn one_way(world: World, mut random: Seeded) -> bool {
     if is_between_two {
         others = random.pick(&others).cloned().into_iter().collect();
     }
-    let way = |other: String| if is_mute { (one.clone(), other) } else { (other, one.clone()) };
-    cut_for_a_while(&world, others.into_iter().map(way).collect(), &mut random).await
+    let route = |other: String| if is_mute { (one.clone(), other) } else { (other, one.clone()) };
+    cut_for_a_while(&world, others.into_iter().map(route).collect(), &mut random).await
 }
 
 /// Two nodes don't reach each other, but all other hosts reach both.
@@ -46,28 +46,28 @@ pub(super) async fn pair(world: World, mut random: Seeded) -> bool {
 pub(super) async fn split(world: World, mut random: Seeded) -> bool {
     let hosts = world.network().hosts();
     let (left, right): (Vec<String>, Vec<String>) = hosts.into_iter().partition(|_| random.below(2) == 0);
-    let ways = left.iter().flat_map(|one| right.iter().flat_map(|other| both(one, other))).collect();
-    cut_for_a_while(&world, ways, &mut random).await
+    let routes = left.iter().flat_map(|one| right.iter().flat_map(|other| both(one, other))).collect();
+    cut_for_a_while(&world, routes, &mut random).await
 }
 
 fn both(one: &str, other: &str) -> [(String, String); 2] {
     [(one.to_owned(), other.to_owned()), (other.to_owned(), one.to_owned())]
 }
 
-async fn cut_for_a_while(world: &World, ways: Ways, random: &mut Seeded) -> bool {
-    if ways.is_empty() {
+async fn cut_for_a_while(world: &World, routes: HostPairs, random: &mut Seeded) -> bool {
+    if routes.is_empty() {
         return false;
     }
-    world.tell(|| format!("cut: {}", words(&ways)));
-    ways.iter().for_each(|(from, to)| world.network().cut(from, to));
+    world.tell(|| format!("cut: {}", words(&routes)));
+    routes.iter().for_each(|(from, to)| world.network().cut(from, to));
     let to_ms = if random.below(4) == 0 { 12_000 } else { 4_000 };
     last(world, random, 100, to_ms).await;
-    ways.iter().for_each(|(from, to)| world.network().mend(from, to));
-    world.tell(|| format!("mended: {}", words(&ways)));
+    routes.iter().for_each(|(from, to)| world.network().mend(from, to));
+    world.tell(|| format!("mended: {}", words(&routes)));
     true
 }
 
-fn words(ways: &Ways) -> String {
-    let ways: Vec<String> = ways.iter().map(|(from, to)| format!("{from} to {to}")).collect();
-    ways.join(", ")
+fn words(routes: &HostPairs) -> String {
+    let routes: Vec<String> = routes.iter().map(|(from, to)| format!("{from} to {to}")).collect();
+    routes.join(", ")
 }

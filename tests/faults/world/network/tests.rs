@@ -1,7 +1,7 @@
 //! Each fault of the network does what it says, shown with plain datagrams.
 
 use super::super::inside;
-use super::{Network, Way};
+use super::{Network, CutDirection};
 use crate::run::Run;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -48,7 +48,7 @@ fn cuts_are_one_way_or_both_and_heal() {
     let network = Network::make(3);
     assert!(arrives(&network, (1, 2)) && arrives(&network, (2, 1)));
 
-    network.cut(1, 2, Way::There);
+    network.cut(1, 2, CutDirection::There);
     assert!(!arrives(&network, (1, 2)) && arrives(&network, (2, 1)));
 
     network.isolate(3, &[1, 2]);

@@ -31,7 +31,7 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
     }
     let token = if args.open { None } else { Some(admin_token(args)?) };
     let shown = token.as_ref().filter(|_| args.admin_token_file.is_none()).map(AccessToken::reveal);
-    let (patience, calls) = (args.trying.patience, target.calls(args.trying.patience)?);
+    let (patience, calls) = (args.retry.patience, target.calls(args.retry.patience)?);
     let cluster = calls.cluster();
     let forming = cluster.form(args.token_floor, token.as_ref());
     let body = match patiently(&calls, patience, output, forming).await {

@@ -9,7 +9,7 @@ use kunci_api::ClusterBody;
 
 /// Reads the new node's peer address from itself, and asks a member to take it in.
 pub(super) async fn run(args: &JoinArgs, output: &Output) -> Result<Exit, Failure> {
-    let patience = args.joining.trying.patience;
+    let patience = args.joining.retry.patience;
     let new = args.ask.target()?;
     let member = new.at(&args.member)?.calls(patience)?;
     let from_new = new.calls(patience)?.cluster().status().await?;

@@ -7,7 +7,7 @@ use crate::trouble::patiently;
 
 /// Takes a member out.
 pub(super) async fn run(args: &RemoveArgs, output: &Output) -> Result<Exit, Failure> {
-    let (patience, calls) = (args.trying.patience, args.ask.calls(args.trying.patience)?);
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
     let cluster = calls.cluster();
     let removing = async {
         if args.force {

@@ -4,7 +4,7 @@
 //! itself.
 
 use kunci_types::{NodeRole};
-use crate::args::Joining;
+use crate::args::VoterWaitArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use kunci_api::ClusterBody;
@@ -30,7 +30,7 @@ pub(crate) struct Joined {
 pub(super) async fn joined(
     calls: &Calls,
     node_id: u64,
-    joining: &Joining,
+    joining: &VoterWaitArgs,
     output: &Output,
 ) -> Result<(), Failure> {
     match joining.no_wait {
@@ -40,7 +40,7 @@ pub(super) async fn joined(
 }
 
 /// Prints the state of the new member, and which member it replaces.
-pub(super) fn tell(joining: &Joining, node_id: u64, replaces: Option<u64>) -> String {
+pub(super) fn tell(joining: &VoterWaitArgs, node_id: u64, replaces: Option<u64>) -> String {
     match (joining.no_wait, replaces) {
         (true, Some(old)) => {
             format!("node {node_id} is a learner; it takes the place of node {old} once it has caught up")
@@ -61,12 +61,12 @@ pub(crate) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) 
     let mut was_there = false;
     loop {
         // The asked node may be back in a moment, and the change goes on meanwhile.
-        let seen = calls.cluster().status().await.ok().map(|cluster| Seen::of(&cluster, node_id));
+        let seen = calls.cluster().status().await.ok().map(|cluster| JoinProgress::of(&cluster, node_id));
         match seen {
-            Some(Seen::Voter) => return Ok(()),
-            Some(Seen::Learner { .. }) => was_there = true,
+            Some(JoinProgress::Voter) => return Ok(()),
+            Some(JoinProgress::Learner { .. }) => was_there = true,
             // Until the member was seen once, the asked node may not know of it yet.
-            Some(Seen::Nothing) if was_there => {
+            Some(JoinProgress::Nothing) if was_there => {
                 return Err(Failure::new(
                     Exit::Refused,
                     format!(
@@ -74,7 +74,7 @@ pub(crate) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) 
                     ),
                 ));
             }
-            Some(Seen::Nothing) | None => {}
+            Some(JoinProgress::Nothing) | None => {}
         }
         let now = BootClock.now();
         if now >= give_up_at {
@@ -94,26 +94,26 @@ pub(crate) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) 
     }
 }
 
-fn progress(seen: Option<Seen>) -> String {
+fn progress(seen: Option<JoinProgress>) -> String {
     match seen {
-        Some(Seen::Learner { applied, leader }) => {
+        Some(JoinProgress::Learner { applied, leader }) => {
             format!("is catching up: it has applied {applied} of {leader} log entries")
         }
-        Some(Seen::Nothing) => "isn't among the members yet".to_owned(),
-        Some(Seen::Voter) => "is a voter".to_owned(),
+        Some(JoinProgress::Nothing) => "isn't among the members yet".to_owned(),
+        Some(JoinProgress::Voter) => "is a voter".to_owned(),
         None => "can't be looked at: no answer to GET /cluster right now".to_owned(),
     }
 }
 
 /// The state of a member as the asked node knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Seen {
+enum JoinProgress {
     Nothing,
     Learner { applied: u64, leader: u64 },
     Voter,
 }
 
-impl Seen {
+impl JoinProgress {
     fn of(cluster: &ClusterBody, node_id: u64) -> Self {
         let node = |id: u64| cluster.nodes.iter().find(|node| node.id == id);
         let applied = |id| node(id).map_or(0, |node| node.applied_index);
@@ -135,10 +135,10 @@ mod tests {
     #[test]
     fn a_new_member_is_first_unknown_then_a_learner_then_a_voter() {
         let with = |role| cluster(vec![node(1, "leader", 90), node(4, role, 7)]);
-        assert_eq!(Seen::of(&with("learner"), 3), Seen::Nothing);
-        assert_eq!(Seen::of(&with("learner"), 4), Seen::Learner { applied: 7, leader: 90 });
+        assert_eq!(JoinProgress::of(&with("learner"), 3), JoinProgress::Nothing);
+        assert_eq!(JoinProgress::of(&with("learner"), 4), JoinProgress::Learner { applied: 7, leader: 90 });
         for role in ["follower", "candidate", "leader"] {
-            assert_eq!(Seen::of(&with(role), 4), Seen::Voter, "{role}");
+            assert_eq!(JoinProgress::of(&with(role), 4), JoinProgress::Voter, "{role}");
         }
     }
 }

@@ -100,18 +100,18 @@ pub(crate) fn run(args: &PostgresArgs, output: &Output) -> Result<Exit, Failure>
 
 /// The name of the database, and the version of its fence.
 #[derive(Debug, Deserialize, Serialize)]
-struct Place {
+struct FencedDatabase {
     database: String,
     server: String,
     version: u64,
 }
 
-/// Asks for a [`Place`].
+/// Asks for a [`FencedDatabase`].
 const PLACE: &str = "SELECT json_build_object('database', current_database(), 'server', current_setting('server_version'), \
      'version', kunci.fence_version());";
 
 fn install(args: &DatabaseArgs, output: &Output) -> Result<Exit, Failure> {
-    let place: Place = Psql { database: args.database.as_deref() }.changed(&format!("{SQL}\n{PLACE}"))?;
+    let place: FencedDatabase = Psql { database: args.database.as_deref() }.changed(&format!("{SQL}\n{PLACE}"))?;
     output.answer(&place, |place| {
         format!("version {} of the fence is installed in database {}", place.version, place.database)
     })?;

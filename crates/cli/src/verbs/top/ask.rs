@@ -34,7 +34,7 @@ const HISTORY_MAX: usize = 100;
 
 /// What to ask about locks, and which nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct LockQuery {
     /// The prefix.
     pub(super) prefix: String,
     /// The lock whose details are open.
@@ -73,7 +73,7 @@ impl Clients {
     }
 
     /// The client for reads that any node answers. It is kept as long as the nodes to ask don't change.
-    fn any(&mut self, wanted: &Wanted) -> Result<Calls, String> {
+    fn any(&mut self, wanted: &LockQuery) -> Result<Calls, String> {
         let best = wanted.ways.iter().take(WAYS_MAX).map(String::as_str).collect::<Vec<_>>().join(",");
         self.kept.retain(|endpoints, _| *endpoints == best);
         self.of(&best)
@@ -119,7 +119,7 @@ async fn node(calls: &Calls) -> Result<(Cluster, Scrape), String> {
 /// Asks about locks until the receiver is gone; at once when `wanted` changes.
 pub(super) async fn about_locks(
     mut clients: Clients,
-    mut wanted: watch::Receiver<Wanted>,
+    mut wanted: watch::Receiver<LockQuery>,
     every: Duration,
     learned: mpsc::Sender<Learned>,
 ) {
@@ -147,7 +147,7 @@ pub(super) async fn about_locks(
 }
 
 /// Asks once for all the data about locks in `wanted`.
-pub(super) async fn locks_once(clients: &mut Clients, wanted: &Wanted) -> Vec<Learned> {
+pub(super) async fn locks_once(clients: &mut Clients, wanted: &LockQuery) -> Vec<Learned> {
     let asked_at = BootClock.now();
     let calls = match clients.any(wanted) {
         Ok(calls) => calls,
@@ -193,7 +193,7 @@ async fn detail(calls: &Calls, resource: &str) -> Result<Detail, String> {
 /// Follows events until the receiver is gone. A change of the prefix begins a new stream.
 pub(super) async fn about_events(
     mut clients: Clients,
-    mut wanted: watch::Receiver<Wanted>,
+    mut wanted: watch::Receiver<LockQuery>,
     learned: mpsc::Sender<Learned>,
 ) {
     let mut turn = 0;

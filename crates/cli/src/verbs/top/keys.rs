@@ -43,7 +43,7 @@ impl Tab {
 
 /// What to do after a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Wish {
+pub(super) enum KeyAction {
     /// Only draw the screen again.
     Draw,
     /// Show the locks with this prefix.
@@ -74,15 +74,15 @@ pub(super) struct Screen {
 impl Screen {
     /// Handles a key. `list` has the resources of the selected list, `page` is how many fit on the screen, and `prefix`
     /// is the current search.
-    pub(super) fn press(&mut self, key: KeyEvent, list: &[String], page: usize, prefix: &str) -> Wish {
+    pub(super) fn press(&mut self, key: KeyEvent, list: &[String], page: usize, prefix: &str) -> KeyAction {
         if key.kind == KeyEventKind::Release {
-            return Wish::Draw;
+            return KeyAction::Draw;
         }
         if key.modifiers.contains(KeyModifiers::CONTROL) {
             return match key.code {
-                KeyCode::Char('c') => Wish::Quit,
-                KeyCode::Char('z') => Wish::Stop,
-                _ => Wish::Draw,
+                KeyCode::Char('c') => KeyAction::Quit,
+                KeyCode::Char('z') => KeyAction::Stop,
+                _ => KeyAction::Draw,
             };
         }
         if let Some(typed) = self.typed.take() {
@@ -90,15 +90,15 @@ impl Screen {
         }
         if self.has_help {
             self.has_help = false;
-            return if key.code == KeyCode::Char('q') { Wish::Quit } else { Wish::Draw };
+            return if key.code == KeyCode::Char('q') { KeyAction::Quit } else { KeyAction::Draw };
         }
         self.command(key.code, list, page, prefix)
     }
 
-    fn command(&mut self, code: KeyCode, list: &[String], page: usize, prefix: &str) -> Wish {
+    fn command(&mut self, code: KeyCode, list: &[String], page: usize, prefix: &str) -> KeyAction {
         let last = list.len().saturating_sub(1);
         match code {
-            KeyCode::Char('q') => return Wish::Quit,
+            KeyCode::Char('q') => return KeyAction::Quit,
             KeyCode::Char('?' | 'h') | KeyCode::F(1) => self.has_help = true,
             KeyCode::Char('/') => {
                 self.typed = Some(prefix.to_owned());
@@ -127,14 +127,14 @@ impl Screen {
             }
             _ => {}
         }
-        Wish::Draw
+        KeyAction::Draw
     }
 
-    fn type_on(&mut self, mut typed: String, code: KeyCode, prefix: &str) -> Wish {
+    fn type_on(&mut self, mut typed: String, code: KeyCode, prefix: &str) -> KeyAction {
         match code {
-            KeyCode::Enter if typed == prefix => return Wish::Draw,
+            KeyCode::Enter if typed == prefix => return KeyAction::Draw,
             KeyCode::Enter => return self.search(typed),
-            KeyCode::Esc => return Wish::Draw,
+            KeyCode::Esc => return KeyAction::Draw,
             KeyCode::Backspace => drop(typed.pop()),
             KeyCode::Char(character) if typed.len() + character.len_utf8() <= TYPED_MAX => {
                 typed.push(character);
@@ -142,25 +142,25 @@ impl Screen {
             _ => {}
         }
         self.typed = Some(typed);
-        Wish::Draw
+        KeyAction::Draw
     }
 
-    fn search(&mut self, prefix: String) -> Wish {
+    fn search(&mut self, prefix: String) -> KeyAction {
         (self.tab, self.row) = (Tab::Locks, 0);
-        Wish::Search(prefix)
+        KeyAction::Search(prefix)
     }
 
-    fn turn_to(&mut self, tab: Tab) -> Wish {
+    fn turn_to(&mut self, tab: Tab) -> KeyAction {
         (self.tab, self.row) = (tab, 0);
         self.open(None)
     }
 
-    fn open(&mut self, resource: Option<String>) -> Wish {
+    fn open(&mut self, resource: Option<String>) -> KeyAction {
         if self.opened == resource {
-            return Wish::Draw;
+            return KeyAction::Draw;
         }
         self.opened.clone_from(&resource);
-        Wish::Open(resource)
+        KeyAction::Open(resource)
     }
 }
 
@@ -168,7 +168,7 @@ impl Screen {
 mod tests {
     use super::*;
 
-    fn press(screen: &mut Screen, code: KeyCode) -> Wish {
+    fn press(screen: &mut Screen, code: KeyCode) -> KeyAction {
         let list = ["a", "b", "c"].map(str::to_owned);
         screen.press(KeyEvent::new(code, KeyModifiers::NONE), &list, 2, "or")
     }
@@ -182,12 +182,12 @@ mod tests {
             press(&mut screen, KeyCode::Down);
         }
         assert_eq!(screen.row, 2);
-        assert_eq!(press(&mut screen, KeyCode::Enter), Wish::Open(Some("c".to_owned())));
-        assert_eq!(press(&mut screen, KeyCode::Esc), Wish::Open(None));
+        assert_eq!(press(&mut screen, KeyCode::Enter), KeyAction::Open(Some("c".to_owned())));
+        assert_eq!(press(&mut screen, KeyCode::Esc), KeyAction::Open(None));
         screen.row = 99;
         assert_eq!(
             press(&mut screen, KeyCode::Enter),
-            Wish::Open(Some("c".to_owned())),
+            KeyAction::Open(Some("c".to_owned())),
             "the list got shorter"
         );
     }
@@ -198,12 +198,12 @@ mod tests {
         press(&mut screen, KeyCode::Char('/'));
         assert_eq!(screen.typed.as_deref(), Some("or"), "it goes on from the search before");
         for key in ['q', '?', '1'] {
-            assert_eq!(press(&mut screen, KeyCode::Char(key)), Wish::Draw);
+            assert_eq!(press(&mut screen, KeyCode::Char(key)), KeyAction::Draw);
         }
         press(&mut screen, KeyCode::Backspace);
-        assert_eq!(press(&mut screen, KeyCode::Enter), Wish::Search("orq?".to_owned()));
+        assert_eq!(press(&mut screen, KeyCode::Enter), KeyAction::Search("orq?".to_owned()));
         press(&mut screen, KeyCode::Char('/'));
-        assert_eq!((press(&mut screen, KeyCode::Esc), screen.typed.as_deref()), (Wish::Draw, None));
+        assert_eq!((press(&mut screen, KeyCode::Esc), screen.typed.as_deref()), (KeyAction::Draw, None));
     }
 
     #[test]
@@ -212,9 +212,9 @@ mod tests {
             let mut screen = Screen::default();
             press(&mut screen, KeyCode::Char(begin));
             let end = KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL);
-            assert_eq!(screen.press(end, &[], 2, ""), Wish::Quit);
+            assert_eq!(screen.press(end, &[], 2, ""), KeyAction::Quit);
         }
-        assert_eq!(press(&mut Screen::default(), KeyCode::Char('q')), Wish::Quit);
+        assert_eq!(press(&mut Screen::default(), KeyCode::Char('q')), KeyAction::Quit);
     }
 
     #[test]

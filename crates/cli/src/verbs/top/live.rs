@@ -2,9 +2,9 @@
 //!
 //! Owns: the terminal during the run, and the tasks that ask nodes. Never: chooses what is asked or drawn.
 
-use super::ask::{self, Clients, Learned, Wanted};
+use super::ask::{self, Clients, Learned, LockQuery};
 use super::draw::{self, Theme};
-use super::keys::{Screen, Tab, Wish};
+use super::keys::{Screen, Tab, KeyAction};
 use super::model::Model;
 use super::{wanted, words};
 use crate::exit::{Exit, Failure};
@@ -90,7 +90,7 @@ struct Top {
     asked: BTreeMap<String, AbortHandle>,
     asking: JoinSet<()>,
     learned: mpsc::Sender<Learned>,
-    wants: watch::Sender<Wanted>,
+    wants: watch::Sender<LockQuery>,
 }
 
 impl Top {
@@ -164,11 +164,11 @@ impl Top {
         };
         let height = self.stage.0.size().map_err(|error| broken(&error))?.height;
         match self.screen.press(key, &list, draw::page(height), &self.model.prefix) {
-            Wish::Draw => {}
-            Wish::Search(prefix) => self.model.search(&prefix),
-            Wish::Open(resource) => self.model.open(resource),
-            Wish::Quit => return Ok(Some(Exit::Done)),
-            Wish::Stop => {
+            KeyAction::Draw => {}
+            KeyAction::Search(prefix) => self.model.search(&prefix),
+            KeyAction::Open(resource) => self.model.open(resource),
+            KeyAction::Quit => return Ok(Some(Exit::Done)),
+            KeyAction::Stop => {
                 ratatui::restore();
                 stop_self();
                 self.stage.0 = ratatui::try_init().map_err(|error| broken(&error))?;

@@ -11,7 +11,7 @@ use crate::transport::handshake::{
     self, HandshakeAnswer, HandshakeRefusal, HandshakeWelcome, Hello, Invitation, NodeIdentity, Purpose,
     RefusalCode, VERSIONS,
 };
-use crate::transport::roster::{LocalNode, Roster, Standing};
+use crate::transport::roster::{LocalNode, Roster, RosterStatus};
 use crate::transport::streams::BoxedStream;
 use crate::transport::tls::ShownCertificate;
 use kunci_process::timeout;
@@ -142,8 +142,8 @@ impl MemberNode {
         }
         match self.roster.standing(caller.node_id) {
             // One that isn't known yet may have been added by entries that this node hasn't got.
-            Standing::Member | Standing::Newer => Ok(()),
-            Standing::Removed => {
+            RosterStatus::Member | RosterStatus::Newer => Ok(()),
+            RosterStatus::Removed => {
                 let text = format!(
                     "node {} was removed from cluster {}; to use its machine again, empty its data folder and add it \
                      as a new node",

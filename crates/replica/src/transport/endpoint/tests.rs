@@ -6,7 +6,7 @@ use super::*;
 use crate::transport::dial::{DialError, DialStep, NodeAtAddress};
 use crate::transport::frame::{BODY_BYTES_MAX, Frame, Frames};
 use crate::transport::handshake::{self, HandshakeAnswer, Hello, RefusalCode};
-use crate::transport::roster::Standing;
+use crate::transport::roster::RosterStatus;
 use crate::transport::streams::BoxedStream;
 use crate::transport::testing::{Ca, Made, Wire, wire};
 use crate::transport::tls::PeerTls;
@@ -33,7 +33,7 @@ fn roster() -> Roster {
     roster
         .update(BTreeMap::from([(NodeId::new(1), member("one:7402")), (NodeId::new(2), member("two:7402"))]));
     roster.note_ids_used(NodeId::new(3));
-    assert_eq!(roster.standing(NodeId::new(3)), Standing::Removed);
+    assert_eq!(roster.standing(NodeId::new(3)), RosterStatus::Removed);
     roster
 }
 

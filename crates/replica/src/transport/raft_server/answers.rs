@@ -8,7 +8,7 @@ use super::super::raft_frames::{
     ASK_BYTES_MAX, IDLE_MAX, IN_FLIGHT_MAX, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE, check_speaker, frames,
     send_answer, untag,
 };
-use super::super::roster::Standing;
+use super::super::roster::RosterStatus;
 use super::{RaftServer, ServeError};
 use crate::raft_types::TypeConfig;
 use futures::StreamExt;
@@ -57,7 +57,7 @@ async fn answer(host: &RaftServer, from: NodeId, frame: Frame) -> Result<AnswerF
     let (tag, question) = untag(&frame)?;
     let raft = &host.raft;
     // Its handshake may have been before it was removed (case C40).
-    if host.roster.standing(from) == Standing::Removed {
+    if host.roster.standing(from) == RosterStatus::Removed {
         return refused(tag, format!("node {from} is no member any more"));
     }
     match question.kind {

@@ -77,7 +77,7 @@ async fn a_lost_answer_wedges_nothing() {
     let leader = cluster.leader().await;
     for _ in 0..3 {
         for other in cluster.others(leader) {
-            cluster.net.way(leader.id, other.id).lose_back.fetch_add(1, Relaxed);
+            cluster.net.route(leader.id, other.id).lose_back.fetch_add(1, Relaxed);
         }
         // The entry itself arrived; only both answers to it are gone.
         let written = timeout(Duration::from_secs(5), leader.write(Vec::new())).await;
@@ -94,12 +94,12 @@ async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
     leader.write(Vec::new()).await;
     sleep(Duration::from_millis(200)).await;
     let (term, before) = (leader.term(), slow.came_in(leader.id, Purpose::Append));
-    cluster.net.way(leader.id, slow.id).late_back_ms.store(300, Relaxed);
+    cluster.net.route(leader.id, slow.id).late_back_ms.store(300, Relaxed);
     for _ in 0..10 {
         leader.write(Vec::new()).await;
         sleep(Duration::from_millis(200)).await;
     }
-    cluster.net.way(leader.id, slow.id).late_back_ms.store(0, Relaxed);
+    cluster.net.route(leader.id, slow.id).late_back_ms.store(0, Relaxed);
     cluster.all_applied(LogIndex::new(leader.applied().get())).await;
     assert_eq!(slow.came_in(leader.id, Purpose::Append), before);
     assert_eq!(cluster.leader().await.term(), term);

@@ -28,11 +28,11 @@ pub(super) struct Net {
 struct Inner {
     listeners: BTreeMap<u64, mpsc::UnboundedSender<AcceptedStream>>,
     /// From one node to another.
-    ways: BTreeMap<(u64, u64), Arc<Way>>,
+    routes: BTreeMap<(u64, u64), Arc<Route>>,
 }
 
 /// What befalls the connections that one node makes to another.
-pub(super) struct Way {
+pub(super) struct Route {
     /// New connections don't come about, and bytes vanish, in both directions.
     is_silent: AtomicBool,
     /// New connections are refused, as by a system without such a process.
@@ -53,7 +53,7 @@ pub(super) struct Way {
     broken: Mutex<CancellationToken>,
 }
 
-impl Way {
+impl Route {
     fn new() -> Self {
         Self {
             is_silent: AtomicBool::new(false),
@@ -100,9 +100,9 @@ pub(super) fn roster() -> Roster {
 }
 
 impl Net {
-    pub(super) fn way(&self, from: NodeId, to: NodeId) -> Arc<Way> {
+    pub(super) fn route(&self, from: NodeId, to: NodeId) -> Arc<Route> {
         let mut inner = self.inner.lock().unwrap();
-        Arc::clone(inner.ways.entry((from.get(), to.get())).or_insert_with(|| Arc::new(Way::new())))
+        Arc::clone(inner.routes.entry((from.get(), to.get())).or_insert_with(|| Arc::new(Route::new())))
     }
 
     /// An endpoint for `node`.
@@ -128,20 +128,20 @@ impl Net {
 
     /// Nothing gets from one to the other any more, and neither notices.
     pub(super) fn part(&self, one: u64, other: u64) {
-        for way in
-            [self.way(NodeId::new(one), NodeId::new(other)), self.way(NodeId::new(other), NodeId::new(one))]
+        for route in
+            [self.route(NodeId::new(one), NodeId::new(other)), self.route(NodeId::new(other), NodeId::new(one))]
         {
-            way.is_silent.store(true, Relaxed);
+            route.is_silent.store(true, Relaxed);
         }
     }
 
     /// Connections can be made again. Those from before are gone: bytes of them are lost.
     pub(super) fn join(&self, one: u64, other: u64) {
-        for way in
-            [self.way(NodeId::new(one), NodeId::new(other)), self.way(NodeId::new(other), NodeId::new(one))]
+        for route in
+            [self.route(NodeId::new(one), NodeId::new(other)), self.route(NodeId::new(other), NodeId::new(one))]
         {
-            way.is_silent.store(false, Relaxed);
-            way.break_all();
+            route.is_silent.store(false, Relaxed);
+            route.break_all();
         }
     }
 }
@@ -168,12 +168,12 @@ impl PeerConnector for NodeLinks {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<BoxedStream>> {
         Box::pin(async move {
             let to = node_at(address);
-            let way = self.net.way(NodeId::new(self.node), NodeId::new(to));
-            if way.is_silent.load(Relaxed) {
+            let route = self.net.route(NodeId::new(self.node), NodeId::new(to));
+            if route.is_silent.load(Relaxed) {
                 return std::future::pending().await;
             }
-            if way.is_refused.load(Relaxed) {
-                way.refused.fetch_add(1, Relaxed);
+            if route.is_refused.load(Relaxed) {
+                route.refused.fetch_add(1, Relaxed);
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
             let endpoint = self.net.inner.lock().unwrap().listeners.get(&to).cloned();
@@ -182,9 +182,9 @@ impl PeerConnector for NodeLinks {
                 (tokio::io::duplex(64 << 10), tokio::io::duplex(64 << 10));
             let arrival = AcceptedStream { stream: Box::new(far), from: format!("n{}", self.node) };
             endpoint.send(arrival).map_err(|_| io::ErrorKind::ConnectionRefused)?;
-            way.made.fetch_add(1, Relaxed);
-            let broken = way.broken.lock().unwrap().clone().child_token();
-            let (there, back) = (Pump::new(&way, &broken), Pump::new(&way, &broken));
+            route.made.fetch_add(1, Relaxed);
+            let broken = route.broken.lock().unwrap().clone().child_token();
+            let (there, back) = (Pump::new(&route, &broken), Pump::new(&route, &broken));
             let (near_read, near_write) = tokio::io::split(near_end);
             let (far_read, far_write) = tokio::io::split(far_end);
             tokio::spawn(there.run(near_read, far_write, Direction::There));
@@ -201,14 +201,14 @@ enum Direction {
 }
 
 struct Pump {
-    way: Arc<Way>,
+    route: Arc<Route>,
     lost_before: usize,
     broken: CancellationToken,
 }
 
 impl Pump {
-    fn new(way: &Arc<Way>, broken: &CancellationToken) -> Self {
-        Self { way: Arc::clone(way), lost_before: way.lose_back.load(Relaxed), broken: broken.clone() }
+    fn new(route: &Arc<Route>, broken: &CancellationToken) -> Self {
+        Self { route: Arc::clone(route), lost_before: route.lose_back.load(Relaxed), broken: broken.clone() }
     }
 
     /// Carries bytes in one direction until either end is gone.
@@ -223,24 +223,24 @@ impl Pump {
         let mut piece = vec![0; 64 << 10];
         let carry = async {
             while let Ok(bytes @ 1..) = from.read(&mut piece).await {
-                let way = &self.way;
+                let route = &self.route;
                 if direction == Direction::There {
                     carried += bytes as u64;
-                    way.bytes_there.fetch_add(bytes as u64, Relaxed);
-                    if carried > way.break_after.load(Relaxed) {
+                    route.bytes_there.fetch_add(bytes as u64, Relaxed);
+                    if carried > route.break_after.load(Relaxed) {
                         return;
                     }
                 } else {
-                    match way.late_back_ms.load(Relaxed) {
+                    match route.late_back_ms.load(Relaxed) {
                         0 => {}
                         late => tokio::time::sleep(Duration::from_millis(late)).await,
                     }
-                    if lost < way.lose_back.load(Relaxed) {
+                    if lost < route.lose_back.load(Relaxed) {
                         lost += 1;
                         continue;
                     }
                 }
-                if !way.is_silent.load(Relaxed) && to.write_all(&piece[..bytes]).await.is_err() {
+                if !route.is_silent.load(Relaxed) && to.write_all(&piece[..bytes]).await.is_err() {
                     return;
                 }
             }

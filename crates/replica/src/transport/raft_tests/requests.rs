@@ -34,7 +34,7 @@ fn world() -> World {
 }
 
 fn made(net: &Net) -> usize {
-    net.way(NodeId::new(1), NodeId::new(2)).made.load(Relaxed)
+    net.route(NodeId::new(1), NodeId::new(2)).made.load(Relaxed)
 }
 
 async fn accept(taken: &mut mpsc::Receiver<Incoming>) -> Frames {

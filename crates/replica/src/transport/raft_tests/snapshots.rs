@@ -55,7 +55,7 @@ async fn send(
 }
 
 fn bytes_there(net: &Net) -> u64 {
-    net.way(NodeId::new(2), NodeId::new(1)).bytes_there.load(Relaxed)
+    net.route(NodeId::new(2), NodeId::new(1)).bytes_there.load(Relaxed)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -90,8 +90,8 @@ async fn a_transfer_that_is_cut_again_and_again_goes_on_where_it_was() {
     }
     leader.fill(5_000).await;
     leader.snapshot_and_purge().await;
-    let way = cluster.net.way(leader.id, behind.id);
-    way.break_after.store(3 << 19, Relaxed);
+    let route = cluster.net.route(leader.id, behind.id);
+    route.break_after.store(3 << 19, Relaxed);
     for peer in [leader.id, other.id] {
         cluster.net.join(behind.id.get(), peer.get());
     }

@@ -53,7 +53,7 @@ async fn world() -> World {
 
 impl World {
     fn made(&self) -> usize {
-        self.net.way(NodeId::new(1), NodeId::new(2)).made.load(Relaxed)
+        self.net.route(NodeId::new(1), NodeId::new(2)).made.load(Relaxed)
     }
 }
 
@@ -296,7 +296,7 @@ async fn a_member_that_can_t_be_reached_is_unreachable() {
 #[tokio::test(start_paused = true)]
 async fn a_connection_that_takes_longer_than_one_heartbeat_comes_about() {
     let mut world = world().await;
-    world.net.way(NodeId::new(1), NodeId::new(2)).late_back_ms.store(120, Relaxed);
+    world.net.route(NodeId::new(1), NodeId::new(2)).late_back_ms.store(120, Relaxed);
     let beats = async {
         for index in 0..10 {
             drop(timeout(Duration::from_millis(50), send(&mut world.client, &[index])).await);

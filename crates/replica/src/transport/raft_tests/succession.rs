@@ -35,7 +35,7 @@ async fn a_leader_that_loses_its_connections_goes_on_leading() {
         let index = leader.write(Vec::new()).await;
         cluster.all_applied(LogIndex::new(index)).await;
         for other in cluster.others(leader) {
-            cluster.net.way(leader.id, other.id).break_all();
+            cluster.net.route(leader.id, other.id).break_all();
         }
         sleep(Duration::from_millis(300)).await;
     }
@@ -53,12 +53,12 @@ async fn a_member_that_alone_takes_the_leader_for_gone_deposes_nobody() {
     let index = leader.write(Vec::new()).await;
     cluster.all_applied(LogIndex::new(index)).await;
     let term = leader.term();
-    let ways = [cluster.net.way(leader.id, mistaken.id), cluster.net.way(mistaken.id, leader.id)];
-    for way in &ways {
-        way.is_refused.store(true, Relaxed);
-        way.break_all();
+    let routes = [cluster.net.route(leader.id, mistaken.id), cluster.net.route(mistaken.id, leader.id)];
+    for route in &routes {
+        route.is_refused.store(true, Relaxed);
+        route.break_all();
     }
-    let tried = &cluster.net.way(mistaken.id, leader.id).refused;
+    let tried = &cluster.net.route(mistaken.id, leader.id).refused;
     until("it looks after the leader", || tried.load(Relaxed) > 0).await;
     sleep(Duration::from_millis(500)).await;
     let index = leader.write(Vec::new()).await;
@@ -66,8 +66,8 @@ async fn a_member_that_alone_takes_the_leader_for_gone_deposes_nobody() {
     assert!(mistaken.applied() < LogIndex::new(index), "it was meant to be cut off");
     assert_eq!(mistaken.term(), term, "it stood although a quorum hears the leader");
 
-    for way in &ways {
-        way.is_refused.store(false, Relaxed);
+    for route in &routes {
+        route.is_refused.store(false, Relaxed);
     }
     let index = leader.write(Vec::new()).await;
     cluster.all_applied(LogIndex::new(index)).await;

@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::step::{Scenario, Step, seconds};
-use crate::weather::Weather;
+use crate::network::FaultyNetwork;
 use kunci_client::{
     Client, Ending, Error, ErrorKind, FencingToken, HeldLock, LockRequest, LocksRequest, Loss, State, Status,
 };
@@ -20,9 +20,9 @@ const ENDS_WITHIN: Duration = Duration::from_secs(10);
 
 type Acquired = Result<HeldLock, Error>;
 
-pub(crate) struct Player<'a> {
+pub(crate) struct ScenarioRunner<'a> {
     cluster: &'a Cluster,
-    weather: Weather,
+    network: FaultyNetwork,
     /// Makes resources new for each scenario.
     prefix: String,
     clients: BTreeMap<String, Client>,
@@ -32,12 +32,12 @@ pub(crate) struct Player<'a> {
     largest: Option<FencingToken>,
 }
 
-impl<'a> Player<'a> {
+impl<'a> ScenarioRunner<'a> {
     pub(crate) fn new(cluster: &'a Cluster, prefix: String) -> Self {
         let (held, begun) = (BTreeMap::new(), BTreeMap::new());
         Self {
             cluster,
-            weather: Weather::fine(),
+            network: FaultyNetwork::fine(),
             prefix,
             clients: BTreeMap::new(),
             held,
@@ -64,10 +64,10 @@ impl<'a> Player<'a> {
         let words: Vec<&str> = step.words.iter().map(String::as_str).collect();
         match words[..] {
             ["pass", time] => sleep(seconds(time)).await,
-            ["silent"] => self.weather.silent(),
-            ["slow", delay] => self.weather.slow(seconds(delay)),
-            ["back"] => self.weather.back(),
-            ["cut"] => self.weather.cut(),
+            ["silent"] => self.network.silent(),
+            ["slow", delay] => self.network.slow(seconds(delay)),
+            ["back"] => self.network.back(),
+            ["cut"] => self.network.cut(),
             ["lead", "moves"] => self.cluster.lead_moves().await,
             ["policy", limit] => self.cluster.policy(limit).await,
             ["operator", "ends", resource] => self.cluster.force_release(&self.name(resource)).await,
@@ -195,7 +195,7 @@ impl<'a> Player<'a> {
 
     async fn client(&mut self, letter: &str) -> Client {
         if !self.clients.contains_key(letter) {
-            self.clients.insert(letter.to_owned(), self.cluster.client(letter, &self.weather).await);
+            self.clients.insert(letter.to_owned(), self.cluster.client(letter, &self.network).await);
         }
         self.clients[letter].clone()
     }

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 const ENDED_MAX: usize = 1_024;
 
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(super) struct ClusterView {
     facts: Mutex<ClusterFacts>,
     /// The receiver of reports about ended leases.
     keeper: OnceLock<mpsc::Sender<LeaseEnded>>,
@@ -28,7 +28,7 @@ struct ClusterFacts {
     up: usize,
 }
 
-impl Known {
+impl ClusterView {
     fn facts(&self) -> MutexGuard<'_, ClusterFacts> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -138,44 +138,44 @@ mod tests {
     /// C86: a rebuilt cluster under the same addresses counts as a new one, and two clusters are never mixed.
     #[test]
     fn a_server_of_another_cluster_is_left_out_while_one_of_ours_is_connected() {
-        let known = Known::default();
-        known.welcomed("a:1", of("one")).unwrap();
-        known.up();
-        let refused = known.welcomed("b:1", of("two")).unwrap_err();
+        let cluster_view = ClusterView::default();
+        cluster_view.welcomed("a:1", of("one")).unwrap();
+        cluster_view.up();
+        let refused = cluster_view.welcomed("b:1", of("two")).unwrap_err();
         assert!(refused.contains("two") && refused.contains("one"), "{refused}");
-        assert_eq!(known.cluster().as_deref(), Some("one"));
+        assert_eq!(cluster_view.cluster().as_deref(), Some("one"));
 
-        known.down("a:1");
-        known.welcomed("b:1", of("two")).unwrap();
-        assert_eq!(known.cluster().as_deref(), Some("two"));
+        cluster_view.down("a:1");
+        cluster_view.welcomed("b:1", of("two")).unwrap();
+        assert_eq!(cluster_view.cluster().as_deref(), Some("two"));
     }
 
     #[test]
     fn a_leader_is_known_until_its_connection_breaks_or_it_says_otherwise() {
-        let known = Known::default();
-        known.welcomed("a:1", of("one")).unwrap();
-        assert_eq!(known.leader().as_deref(), Some("b:1"));
-        known.down("a:1");
-        assert_eq!(known.leader().as_deref(), Some("b:1"));
-        known.down("b:1");
-        assert_eq!(known.leader(), None);
-        known.leads("a:1");
-        known.leads_no_more("a:1");
-        assert_eq!(known.leader(), None);
+        let cluster_view = ClusterView::default();
+        cluster_view.welcomed("a:1", of("one")).unwrap();
+        assert_eq!(cluster_view.leader().as_deref(), Some("b:1"));
+        cluster_view.down("a:1");
+        assert_eq!(cluster_view.leader().as_deref(), Some("b:1"));
+        cluster_view.down("b:1");
+        assert_eq!(cluster_view.leader(), None);
+        cluster_view.leads("a:1");
+        cluster_view.leads_no_more("a:1");
+        assert_eq!(cluster_view.leader(), None);
     }
 
     #[test]
     fn a_leader_whose_answers_are_late_is_forgotten_unless_they_come() {
-        let known = Known::default();
-        known.leads("a:1");
+        let cluster_view = ClusterView::default();
+        cluster_view.leads("a:1");
         for _ in 0..9 {
-            known.is_late("a:1");
-            known.is_late("b:1");
-            assert_eq!(known.leader().as_deref(), Some("a:1"));
-            known.leads("a:1");
+            cluster_view.is_late("a:1");
+            cluster_view.is_late("b:1");
+            assert_eq!(cluster_view.leader().as_deref(), Some("a:1"));
+            cluster_view.leads("a:1");
         }
-        known.is_late("a:1");
-        known.is_late("a:1");
-        assert_eq!(known.leader(), None);
+        cluster_view.is_late("a:1");
+        cluster_view.is_late("a:1");
+        assert_eq!(cluster_view.leader(), None);
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep_until};
 
 /// The network faults of some clients. A clone is another handle to the same.
 #[derive(Clone, Debug)]
-pub(crate) struct Weather {
+pub(crate) struct FaultyNetwork {
     /// Bytes are carried.
     open: Arc<watch::Sender<bool>>,
     /// Counts how often all connections were cut.
@@ -21,7 +21,7 @@ pub(crate) struct Weather {
     delay: Arc<watch::Sender<Duration>>,
 }
 
-impl Weather {
+impl FaultyNetwork {
     pub(crate) fn fine() -> Self {
         Self {
             open: Arc::new(watch::Sender::new(true)),
@@ -52,7 +52,7 @@ impl Weather {
     }
 }
 
-impl Connector for Weather {
+impl Connector for FaultyNetwork {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<BoxedStream>> {
         Box::pin(async move {
             let node = TcpStream::connect(address).await?;
@@ -64,13 +64,13 @@ impl Connector for Weather {
     }
 }
 
-async fn carry(client: DuplexStream, node: TcpStream, weather: Weather) {
-    let mut cuts = weather.cuts.subscribe();
+async fn carry(client: DuplexStream, node: TcpStream, network: FaultyNetwork) {
+    let mut cuts = network.cuts.subscribe();
     let (client_read, client_write) = split(client);
     let (node_read, node_write) = node.into_split();
     tokio::select! {
-        () = one_way(client_read, node_write, &weather, || Duration::ZERO) => {}
-        () = one_way(node_read, client_write, &weather, || *weather.delay.borrow()) => {}
+        () = one_way(client_read, node_write, &network, || Duration::ZERO) => {}
+        () = one_way(node_read, client_write, &network, || *network.delay.borrow()) => {}
         _ = cuts.changed() => {}
     }
 }
@@ -78,10 +78,10 @@ async fn carry(client: DuplexStream, node: TcpStream, weather: Weather) {
 async fn one_way(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
-    weather: &Weather,
+    network: &FaultyNetwork,
     delay: impl Fn() -> Duration,
 ) {
-    let mut open = weather.open.subscribe();
+    let mut open = network.open.subscribe();
     let (under_way, mut arriving) = mpsc::unbounded_channel();
     let reading = async {
         let mut bytes = vec![0; 16 * 1024];

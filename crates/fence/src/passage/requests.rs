@@ -8,12 +8,12 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 #[derive(Debug, Default)]
-pub(super) struct Ways {
+pub(super) struct OpenRequests {
     /// Has an entry only for resources with such requests.
-    pub(super) by_resource: HashMap<ResourceName, ResourceWay>,
+    pub(super) by_resource: HashMap<ResourceName, ResourceRequests>,
     /// Requests with an unknown outcome, in the order in which their settle times end.
     pub(super) lost: VecDeque<(Instant, ResourceName)>,
-    pub(super) on_the_way: usize,
+    pub(super) in_flight: usize,
     pub(super) waiting: usize,
     /// While requests of the previous process may still have an effect: the resources for which this process has
     /// admitted a larger token.
@@ -22,9 +22,9 @@ pub(super) struct Ways {
 
 /// The requests of one resource.
 #[derive(Debug, Default)]
-pub(super) struct ResourceWay {
+pub(super) struct ResourceRequests {
     /// How many requests of each token are running.
-    pub(super) on_the_way: BTreeMap<FencingToken, usize>,
+    pub(super) in_flight: BTreeMap<FencingToken, usize>,
     /// Until when requests with an unknown outcome may have an effect, by token.
     pub(super) lost: BTreeMap<FencingToken, Instant>,
     /// How many wait.
@@ -43,10 +43,10 @@ pub(super) struct Obstacle {
     pub(super) until: Option<Instant>,
 }
 
-impl ResourceWay {
+impl ResourceRequests {
     pub(super) fn obstacle(&self, token: FencingToken) -> Option<Obstacle> {
-        let on_the_way = self.on_the_way.keys().next().filter(|older| **older < token);
-        if let Some(older) = on_the_way {
+        let in_flight = self.in_flight.keys().next().filter(|older| **older < token);
+        if let Some(older) = in_flight {
             return Some(Obstacle { older: *older, until: None });
         }
         let lost = self.lost.range(..token).max_by_key(|(_, until)| **until)?;
@@ -54,25 +54,25 @@ impl ResourceWay {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.on_the_way.is_empty() && self.lost.is_empty() && self.waiting == 0
+        self.in_flight.is_empty() && self.lost.is_empty() && self.waiting == 0
     }
 }
 
-impl Ways {
+impl OpenRequests {
     /// Forgets requests whose settle time is over.
     pub(super) fn settle(&mut self, now: Instant) {
         while let Some((until, resource)) = self.lost.pop_front_if(|(until, _)| *until <= now) {
-            if let Some(way) = self.by_resource.get_mut(&resource) {
-                way.lost.retain(|_, of_token| *of_token > until);
-                way.ended.send_replace(());
+            if let Some(of_resource) = self.by_resource.get_mut(&resource) {
+                of_resource.lost.retain(|_, of_token| *of_token > until);
+                of_resource.ended.send_replace(());
             }
             self.drop_if_idle(&resource);
         }
     }
 
     pub(super) fn lose(&mut self, resource: &ResourceName, token: FencingToken, until: Instant) {
-        let way = self.by_resource.entry(resource.clone()).or_default();
-        let of_token = way.lost.entry(token).or_insert(until);
+        let of_resource = self.by_resource.entry(resource.clone()).or_default();
+        let of_token = of_resource.lost.entry(token).or_insert(until);
         *of_token = until.max(*of_token);
         // The list stays in order, because the settle time is the same for all requests. Those of the previous process
         // come first.
@@ -81,7 +81,7 @@ impl Ways {
     }
 
     pub(super) fn drop_if_idle(&mut self, resource: &ResourceName) {
-        if self.by_resource.get(resource).is_some_and(ResourceWay::is_idle) {
+        if self.by_resource.get(resource).is_some_and(ResourceRequests::is_idle) {
             self.by_resource.remove(resource);
         }
     }

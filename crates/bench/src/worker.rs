@@ -12,9 +12,9 @@ pub(crate) use hand_off::{HandOff, Hot};
 pub(crate) use mix::Mix;
 pub(crate) use reads::Reads;
 
-use crate::book::{Book, Kind};
+use crate::recorder::{Recorder, Kind};
 use crate::caller::Failed;
-use crate::stage::{Stage, Turns};
+use crate::timeline::{Timeline, Turns};
 use kunci_client::unstable::Moment;
 use std::future::Future;
 use std::time::Duration;
@@ -24,45 +24,45 @@ use tokio::time::sleep;
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(50);
 
 /// One client of a workload. It releases its locks at the end.
-pub(crate) trait Player: Send + 'static {
+pub(crate) trait Worker: Send + 'static {
     /// Acquires the locks that the client needs, before anything is measured.
     fn prepare(&mut self) -> impl Future<Output = Result<(), Failed>> + Send {
         async { Ok(()) }
     }
 
     /// Waits until the client can begin its next operation. Returns early when the run is over.
-    fn ready(&mut self, _book: &Book, _stage: &Stage) -> impl Future<Output = Result<(), Failed>> + Send {
+    fn ready(&mut self, _recorder: &Recorder, _timeline: &Timeline) -> impl Future<Output = Result<(), Failed>> + Send {
         async { Ok(()) }
     }
 
     /// One operation, to start at `start`.
-    fn turn(&mut self, book: &Book, start: Moment) -> impl Future<Output = Result<(), Failed>> + Send;
+    fn turn(&mut self, recorder: &Recorder, start: Moment) -> impl Future<Output = Result<(), Failed>> + Send;
 
     /// Releases all locks. Returns how many couldn't be released.
     fn give_back(self) -> impl Future<Output = u64> + Send;
 }
 
 /// Runs one operation after another until the end of the run.
-pub(crate) async fn play(player: &mut impl Player, book: &Book, turns: &mut Turns) {
-    while !turns.stage().over().is_cancelled() {
-        let is_ready = player.ready(book, turns.stage()).await;
+pub(crate) async fn run_worker(worker: &mut impl Worker, recorder: &Recorder, turns: &mut Turns) {
+    while !turns.timeline().over().is_cancelled() {
+        let is_ready = worker.ready(recorder, turns.timeline()).await;
         let is_paced = is_ready.is_ok() && turns.is_paced();
-        let played = match is_ready {
+        let finished = match is_ready {
             Ok(()) => match turns.next().await {
-                Some(start) => player.turn(book, start).await,
+                Some(start) => worker.turn(recorder, start).await,
                 None => return,
             },
             Err(failed) => Err(failed),
         };
-        if played.is_err() && !is_paced {
-            turns.stage().over().run_until_cancelled(sleep(PAUSE_AFTER_FAILURE)).await;
+        if finished.is_err() && !is_paced {
+            turns.timeline().over().run_until_cancelled(sleep(PAUSE_AFTER_FAILURE)).await;
         }
     }
 }
 
 /// Records an operation, and returns its result.
-fn noted<T>(book: &Book, kind: Kind, start: Moment, result: Result<T, Failed>) -> Result<T, Failed> {
-    book.note(kind, start, result.as_ref().map(|_| ()).map_err(|failed| failed.code));
+fn noted<T>(recorder: &Recorder, kind: Kind, start: Moment, result: Result<T, Failed>) -> Result<T, Failed> {
+    recorder.note(kind, start, result.as_ref().map(|_| ()).map_err(|failed| failed.code));
     result
 }
 
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
     use crate::plan::{Pace, Plan, Workload};
     use crate::report::{KindReport, Latency};
-    use crate::stage::Overload;
+    use crate::timeline::Overload;
     use kunci_client::unstable::RuntimeClock;
     use std::num::NonZeroU32;
     use std::sync::Arc;
@@ -87,12 +87,12 @@ mod tests {
         done: u64,
     }
 
-    impl Player for Fake {
-        async fn turn(&mut self, book: &Book, start: Moment) -> Result<(), Failed> {
+    impl Worker for Fake {
+        async fn turn(&mut self, recorder: &Recorder, start: Moment) -> Result<(), Failed> {
             let is_stall = self.stalls_at == Some(self.done);
             self.done += 1;
             sleep(if is_stall { self.stall } else { self.answers_after }).await;
-            noted(book, Kind::Status, start, Ok(()))
+            noted(recorder, Kind::Status, start, Ok(()))
         }
 
         async fn give_back(self) -> u64 {
@@ -118,12 +118,12 @@ mod tests {
             None => Pace::Closed,
         };
         let plan = Plan { warm_up, duration: MS(2_000), ..Plan::new(Workload::Reads, pace) };
-        let stage = Stage::begin(Arc::new(RuntimeClock::new()), &plan, CancellationToken::new());
-        let book = Book::new(stage.clone()).unwrap();
-        let mut turns = stage.turns();
-        tokio::join!(play(&mut fake, &book, &mut turns), stage.end());
-        assert_eq!(stage.counted(), MS(2_000));
-        Found { figures: book.figures(2.0).remove(0), overload: stage.overload() }
+        let timeline = Timeline::begin(Arc::new(RuntimeClock::new()), &plan, CancellationToken::new());
+        let recorder = Recorder::new(timeline.clone()).unwrap();
+        let mut turns = timeline.turns();
+        tokio::join!(run_worker(&mut fake, &recorder, &mut turns), timeline.end());
+        assert_eq!(timeline.counted(), MS(2_000));
+        Found { figures: recorder.figures(2.0).remove(0), overload: timeline.overload() }
     }
 
     fn stalling() -> Fake {

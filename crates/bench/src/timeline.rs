@@ -16,7 +16,7 @@ const LATE_AFTER: Duration = Duration::from_millis(1);
 
 /// One run, from the warm-up to its end.
 #[derive(Debug)]
-pub(crate) struct Stage {
+pub(crate) struct Timeline {
     clock: Arc<dyn Clock>,
     schedule: Option<Schedule>,
     began_at: Moment,
@@ -41,7 +41,7 @@ pub(crate) struct Overload {
     pub(crate) never_begun: u64,
 }
 
-impl Stage {
+impl Timeline {
     /// Begins the warm-up now.
     pub(crate) fn begin(clock: Arc<dyn Clock>, plan: &Plan, stop: CancellationToken) -> Arc<Self> {
         let began_at = clock.now();
@@ -84,7 +84,7 @@ impl Stage {
         self.counted_from
     }
 
-    /// Waits for the end of the run, and cancels [`Stage::over`].
+    /// Waits for the end of the run, and cancels [`Timeline::over`].
     pub(crate) async fn end(&self) {
         self.stop.run_until_cancelled(self.clock.alarm().ring_at(self.until)).await;
         self.ended_at.get_or_init(|| self.now().min(self.until));
@@ -124,7 +124,7 @@ impl Stage {
     /// The starts of one client.
     pub(crate) fn turns(self: &Arc<Self>) -> Turns {
         let alarm = self.schedule.is_some().then(|| self.clock.alarm());
-        Turns { stage: self.clone(), alarm }
+        Turns { timeline: self.clone(), alarm }
     }
 
     fn begins(&self, start: Moment) {
@@ -140,7 +140,7 @@ impl Stage {
 
 /// Hands a client one start after another.
 pub(crate) struct Turns {
-    stage: Arc<Stage>,
+    timeline: Arc<Timeline>,
     alarm: Option<Box<dyn Alarm>>,
 }
 
@@ -148,26 +148,26 @@ impl Turns {
     /// Waits until the client's next operation is due, and returns its start time: now in a closed loop; in an open
     /// loop the next free start, which may be long past. `None` when the run is over.
     pub(crate) async fn next(&mut self) -> Option<Moment> {
-        let stage = &*self.stage;
-        let now = stage.now();
-        if stage.over.is_cancelled() || now >= stage.until {
+        let timeline = &*self.timeline;
+        let now = timeline.now();
+        if timeline.over.is_cancelled() || now >= timeline.until {
             return None;
         }
-        let (Some(schedule), Some(alarm)) = (&stage.schedule, &mut self.alarm) else { return Some(now) };
-        if now >= stage.counted_from {
+        let (Some(schedule), Some(alarm)) = (&timeline.schedule, &mut self.alarm) else { return Some(now) };
+        if now >= timeline.counted_from {
             // Operations that the warm-up couldn't begin are skipped. Otherwise they would spoil the figures for a
             // reason that the report doesn't show.
-            stage.taken.fetch_max(schedule.starts_before(stage.counted_from), Ordering::Relaxed);
+            timeline.taken.fetch_max(schedule.starts_before(timeline.counted_from), Ordering::Relaxed);
         }
-        let start = schedule.start(stage.taken.fetch_add(1, Ordering::Relaxed));
-        if start >= stage.until {
+        let start = schedule.start(timeline.taken.fetch_add(1, Ordering::Relaxed));
+        if start >= timeline.until {
             return None;
         }
         if now < start {
             // This waits for `stop`, not for `over`: a start that was taken before the end is kept.
-            stage.stop.run_until_cancelled(alarm.ring_at(start)).await?;
+            timeline.stop.run_until_cancelled(alarm.ring_at(start)).await?;
         }
-        stage.begins(start);
+        timeline.begins(start);
         Some(start)
     }
 
@@ -176,8 +176,8 @@ impl Turns {
         self.alarm.is_some()
     }
 
-    pub(crate) fn stage(&self) -> &Stage {
-        &self.stage
+    pub(crate) fn timeline(&self) -> &Timeline {
+        &self.timeline
     }
 }
 
@@ -188,41 +188,41 @@ mod tests {
     use kunci_client::unstable::RuntimeClock;
     use std::num::NonZeroU32;
 
-    fn stage(pace: Pace) -> (Arc<Stage>, CancellationToken) {
+    fn timeline(pace: Pace) -> (Arc<Timeline>, CancellationToken) {
         let plan = Plan::new(Workload::Reads, pace);
         let stop = CancellationToken::new();
-        (Stage::begin(Arc::new(RuntimeClock::new()), &plan, stop.clone()), stop)
+        (Timeline::begin(Arc::new(RuntimeClock::new()), &plan, stop.clone()), stop)
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_what_starts_after_the_warm_up_and_before_the_end_is_counted() {
-        let (stage, _) = stage(Pace::Closed);
-        let at = |ms| stage.began_at.plus(Duration::from_millis(ms));
-        let counted = [1_999, 2_000, 11_999, 12_000].map(|ms| stage.counts(at(ms)));
+        let (timeline, _) = timeline(Pace::Closed);
+        let at = |ms| timeline.began_at.plus(Duration::from_millis(ms));
+        let counted = [1_999, 2_000, 11_999, 12_000].map(|ms| timeline.counts(at(ms)));
         assert_eq!(counted, [false, true, true, false]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn who_is_stopped_early_says_what_was_counted_until_then() {
-        let (stage, stop) = stage(Pace::Open { per_second: NonZeroU32::new(10).unwrap() });
-        let mut turns = stage.turns();
+        let (timeline, stop) = timeline(Pace::Open { per_second: NonZeroU32::new(10).unwrap() });
+        let mut turns = timeline.turns();
         let client = async { while turns.next().await.is_some() {} };
         let stopping = async {
             tokio::time::sleep(Duration::from_millis(5_050)).await;
             stop.cancel();
         };
-        tokio::join!(client, stopping, stage.end());
-        assert!(stage.is_stopped_early());
-        assert_eq!(stage.counted(), Duration::from_millis(3_050));
-        assert_eq!(stage.overload(), Some(Overload { late: 0, never_begun: 0 }));
+        tokio::join!(client, stopping, timeline.end());
+        assert!(timeline.is_stopped_early());
+        assert_eq!(timeline.counted(), Duration::from_millis(3_050));
+        assert_eq!(timeline.overload(), Some(Overload { late: 0, never_begun: 0 }));
     }
 
     #[tokio::test(start_paused = true)]
     async fn clients_share_the_starts_and_none_is_taken_twice() {
-        let (stage, _) = stage(Pace::Open { per_second: NonZeroU32::new(4).unwrap() });
-        let mut clients = [stage.turns(), stage.turns(), stage.turns()];
+        let (timeline, _) = timeline(Pace::Open { per_second: NonZeroU32::new(4).unwrap() });
+        let mut clients = [timeline.turns(), timeline.turns(), timeline.turns()];
         let starts = futures::future::join_all(clients.iter_mut().map(Turns::next)).await;
-        let offsets = starts.into_iter().map(|start| start.unwrap().since(stage.began_at).as_millis());
+        let offsets = starts.into_iter().map(|start| start.unwrap().since(timeline.began_at).as_millis());
         assert_eq!(offsets.collect::<Vec<_>>(), [0, 250, 500]);
     }
 }
