@@ -66,8 +66,8 @@ pub struct NodeBody {
 }
 
 impl NodeBody {
-/// The `role` of a node that belongs to no cluster.
-pub const ROLE_NEW: &str = "new";
+    /// The `role` of a node that belongs to no cluster.
+    pub const ROLE_NEW: &str = "new";
 }
 
 /// The process runs and answers.

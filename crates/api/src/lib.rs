@@ -50,7 +50,7 @@ pub use membership::{
 pub use policy::{PolicyAnswer, PolicyBody, PolicyChangeRequest};
 pub use problem::Problem;
 pub use request::{
-    AcquireRequest, AcquireArguments, CancelRequest, Cancelled, FencingRejection, FencingRejectionBody,
+    AcquireArguments, AcquireRequest, CancelRequest, Cancelled, FencingRejection, FencingRejectionBody,
     FencingRejectionRequest, ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, ReleaseRequest,
     RenewManyRequest, RenewRequest, Renewed, resource,
 };

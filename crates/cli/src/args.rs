@@ -13,8 +13,8 @@ mod top;
 
 pub(crate) use bench::BenchArgs;
 pub(crate) use cluster::{
-    AddArgs, ClusterArgs, ClusterStatusArgs, ClusterVerb, DevClusterArgs, InitArgs, JoinArgs, VoterWaitArgs,
-    RemoveArgs, ReplaceArgs, TransferArgs,
+    AddArgs, ClusterArgs, ClusterStatusArgs, ClusterVerb, DevClusterArgs, InitArgs, JoinArgs, RemoveArgs,
+    ReplaceArgs, TransferArgs, VoterWaitArgs,
 };
 pub(crate) use dashed::with_plain_lease_ids;
 pub(crate) use endpoints::{AskArgs, EndpointsArgs};

@@ -27,7 +27,7 @@ use kunci_client::unstable::{BootClock, Clock as _, Moment};
 use lookup::{CommandLookup, look_up};
 use std::io;
 use std::time::Duration;
-use supervise::{ProcessesLeft, Outcome, Supervisor};
+use supervise::{Outcome, ProcessesLeft, Supervisor};
 use taking::NotTaken;
 use tree::{CommandEnd, Tree};
 
@@ -120,9 +120,9 @@ fn not_acquired(failure: &Failure) -> Exit {
 
 /// Releases the lock after the command has ended, or keeps it for `--at-least`, and chooses the exit code.
 async fn conclude(outcome: Outcome, keep_until: Option<Moment>, output: &Output) -> Exit {
-    let Outcome { lock, ended, lost, gone, mut signals } = outcome;
+    let Outcome { lock, ended, lost, processes_left, mut signals } = outcome;
     let keep_until = keep_until.filter(|until| BootClock.now() < *until);
-    match (&lost, gone) {
+    match (&lost, processes_left) {
         (_, ProcessesLeft::Yes) => {
             output.say(&format!(
                 "a process of the command still runs, so the lock on {} isn't given back; its lease ends by itself",

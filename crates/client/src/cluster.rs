@@ -43,7 +43,7 @@ impl Cluster {
     /// # Errors
     /// When no node answers.
     pub async fn status(&self) -> Result<ClusterStatus, Error> {
-self.0.cluster().status().await.map(ClusterStatus::read)
+        self.0.cluster().status().await.map(ClusterStatus::read)
     }
 
     /// Forms a cluster with the client's only node as its first member. Every fencing token will be larger than
@@ -57,7 +57,7 @@ self.0.cluster().status().await.map(ClusterStatus::read)
         token_floor: Option<u64>,
         admin_token: Option<&AccessToken>,
     ) -> Result<FormedCluster, Error> {
-self.0.cluster().form(token_floor, admin_token).await.map(FormedCluster::read)
+        self.0.cluster().form(token_floor, admin_token).await.map(FormedCluster::read)
     }
 
     /// Adds the new node whose peer address is `peer`, a `host:port`. It becomes a voter by itself once it has caught up;
@@ -66,16 +66,16 @@ self.0.cluster().form(token_floor, admin_token).await.map(FormedCluster::read)
     /// # Errors
     /// When there is no new node at the address, another change is under way, or no server can decide.
     pub async fn add(&self, peer: impl Into<String>) -> Result<AddedMember, Error> {
-self.0.cluster().add(peer).await.map(|body| AddedMember::read(&body))
+        self.0.cluster().add(peer).await.map(|body| AddedMember::read(&body))
     }
 
     /// Adds the new node at `peer`. Once it has caught up, it takes the place of the member `node_id` in one step.
-/// Returns the id of the new node.
+    /// Returns the id of the new node.
     ///
     /// # Errors
     /// As [`Cluster::add`], and when there is no such member.
     pub async fn replace(&self, node_id: NodeId, peer: impl Into<String>) -> Result<NodeId, Error> {
-self.0.cluster().replace(node_id, peer).await.map(|body| NodeId::new(body.node_id))
+        self.0.cluster().replace(node_id, peer).await.map(|body| NodeId::new(body.node_id))
     }
 
     /// Removes a member, unless the others would have no quorum.
@@ -83,7 +83,7 @@ self.0.cluster().replace(node_id, peer).await.map(|body| NodeId::new(body.node_i
     /// # Errors
     /// When there is no such member, the others have no quorum, another change is under way, or no server can decide.
     pub async fn remove(&self, node_id: NodeId) -> Result<ChangeEffect, Error> {
-self.0.cluster().remove(node_id).await.map(|body| ChangeEffect::read(&body))
+        self.0.cluster().remove(node_id).await.map(|body| ChangeEffect::read(&body))
     }
 
     /// Removes a member even if the others aren't known to have a quorum.
@@ -91,7 +91,7 @@ self.0.cluster().remove(node_id).await.map(|body| ChangeEffect::read(&body))
     /// # Errors
     /// When there is no such member, another change is under way, or no server can decide.
     pub async fn remove_by_force(&self, node_id: NodeId) -> Result<ChangeEffect, Error> {
-self.0.cluster().remove_by_force(node_id).await.map(|body| ChangeEffect::read(&body))
+        self.0.cluster().remove_by_force(node_id).await.map(|body| ChangeEffect::read(&body))
     }
 
     /// Hands leadership over to the member `to`, or to the most suitable one. Returns the new leader.
@@ -99,7 +99,7 @@ self.0.cluster().remove_by_force(node_id).await.map(|body| ChangeEffect::read(&b
     /// # Errors
     /// When no such member can take over, or no server can decide.
     pub async fn transfer(&self, to: Option<NodeId>) -> Result<NodeId, Error> {
-self.0.cluster().transfer(to).await.map(|body| NodeId::new(body.leader))
+        self.0.cluster().transfer(to).await.map(|body| NodeId::new(body.leader))
     }
 
     /// The limits in force, and the revision at which they were set.
@@ -107,7 +107,7 @@ self.0.cluster().transfer(to).await.map(|body| NodeId::new(body.leader))
     /// # Errors
     /// When no server answers.
     pub async fn policy(&self) -> Result<PolicyInForce, Error> {
-self.0.cluster().policy().await.map(|body| PolicyInForce::read(&body))
+        self.0.cluster().policy().await.map(|body| PolicyInForce::read(&body))
     }
 
     /// Reads the limits in force, lets `change` edit them, and sets the result. Held leases and waiters aren't affected.
@@ -123,6 +123,6 @@ self.0.cluster().policy().await.map(|body| PolicyInForce::read(&body))
         };
         let request = PolicyChangeRequest::new(set_at_revision, limits);
         let request = request.map_err(|invalid| Error::invalid(invalid.to_string()))?;
-self.0.change_policy(&request).await.map(|body| PolicyInForce::read(&body))
+        self.0.change_policy(&request).await.map(|body| PolicyInForce::read(&body))
     }
 }

@@ -5,7 +5,10 @@
 use crate::calls::Calls;
 use crate::error::Error;
 use crate::http::HttpCall;
-use kunci_api::{AccessToken, AddBody, ClusterBody, InitBody, PolicyAnswer, RemoveBody, ReplaceBody, TransferBody, AddRequest, InitRequest, RemoveRequest, ReplaceRequest, TransferRequest};
+use kunci_api::{
+    AccessToken, AddBody, AddRequest, ClusterBody, InitBody, InitRequest, PolicyAnswer, RemoveBody,
+    RemoveRequest, ReplaceBody, ReplaceRequest, TransferBody, TransferRequest,
+};
 use kunci_types::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

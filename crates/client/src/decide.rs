@@ -8,7 +8,7 @@ use crate::clock::Moment;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error};
 use crate::keeper::{KeeperCommand, OpenRequest};
-use crate::links::{CallError, Round, AttemptOutcome};
+use crate::links::{AttemptOutcome, CallError, Round};
 use crate::patience::{Patience, WAITED_LONG};
 use crate::request::{AcquireOne, Request};
 use crate::wire::PAUSE;

@@ -4,8 +4,8 @@
 //! lock.
 
 mod choice;
-mod conversation;
 mod cluster_view;
+mod conversation;
 mod line;
 mod link;
 mod over_http;
@@ -18,9 +18,9 @@ use crate::request::Request;
 use crate::state::LeaseEnded;
 use crate::wire::Passing;
 use choice::{Candidate, Health, LinkId, choose};
+use cluster_view::ClusterView;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use cluster_view::ClusterView;
 use link::{Late, Link, LinkOutcome};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -111,7 +111,12 @@ impl Round {
 }
 
 /// Waits for an answer that is late, from the node at `address`.
-async fn late_decision(late: Late, sent_at: Moment, cluster_view: Arc<ClusterView>, address: Arc<str>) -> Option<Timed> {
+async fn late_decision(
+    late: Late,
+    sent_at: Moment,
+    cluster_view: Arc<ClusterView>,
+    address: Arc<str>,
+) -> Option<Timed> {
     let decision = match late.answer().await? {
         Answered::Decided(decision) => decision,
         Answered::Moved(leader) => {
@@ -236,7 +241,9 @@ impl Links {
         };
         late.extend(slow);
         match (tried, refused.take()) {
-            (AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft, Some((decision, sent_at))) => AttemptOutcome::Decided(decision, sent_at),
+            (AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft, Some((decision, sent_at))) => {
+                AttemptOutcome::Decided(decision, sent_at)
+            }
             (tried, _) => tried,
         }
     }

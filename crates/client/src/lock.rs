@@ -2,7 +2,7 @@
 //!
 //! Owns: the options of a lock, and their defaults. Never: sends anything before the caller acquires the lock.
 
-use crate::acquire::{self, Wait, LockSpec};
+use crate::acquire::{self, LockSpec, Wait};
 use crate::client::{Client, Core};
 use crate::error::{Certainty, Error};
 use crate::held::HeldLock;

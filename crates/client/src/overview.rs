@@ -7,7 +7,7 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::status::Status;
 use crate::watch::{Watch, Watched};
-use kunci_api::{Code, Problem, EventBody, Forced, ListedBody, WaiterBody};
+use kunci_api::{Code, EventBody, Forced, ListedBody, Problem, WaiterBody};
 use kunci_types::{FencingToken, Reason, ResourceName};
 use std::time::Duration;
 
@@ -137,18 +137,18 @@ impl Client {
     ///
     /// # Errors
     /// When no server answers, or the watch is refused.
-pub async fn watch(&self, prefix: impl Into<String>) -> Result<LockEvents, Error> {
-LockEvents::begin(self, prefix.into(), None).await
-}
+    pub async fn watch(&self, prefix: impl Into<String>) -> Result<LockEvents, Error> {
+        LockEvents::begin(self, prefix.into(), None).await
+    }
 
-/// The same for the events after `revision`, such as the [`LockEvent::revision`] that a program handled last.
-///
-/// # Errors
-/// As [`Client::watch`]. Refused with [`Code::Compacted`] when those events aren't kept any more, and with
-/// [`Code::OtherHistory`] when the cluster hasn't reached this revision.
-pub async fn watch_after(&self, prefix: impl Into<String>, revision: u64) -> Result<LockEvents, Error> {
-LockEvents::begin(self, prefix.into(), Some(revision)).await
-}
+    /// The same for the events after `revision`, such as the [`LockEvent::revision`] that a program handled last.
+    ///
+    /// # Errors
+    /// As [`Client::watch`]. Refused with [`Code::Compacted`] when those events aren't kept any more, and with
+    /// [`Code::OtherHistory`] when the cluster hasn't reached this revision.
+    pub async fn watch_after(&self, prefix: impl Into<String>, revision: u64) -> Result<LockEvents, Error> {
+        LockEvents::begin(self, prefix.into(), Some(revision)).await
+    }
 
     /// Ends the lease with this fencing token, whoever holds it. Its holder and the history show `reason`.
     ///
@@ -172,34 +172,34 @@ fn name(resource: impl AsRef<str>) -> Result<ResourceName, Error> {
 /// A stream of events. If its server fails, the stream goes on at the next one without a gap.
 #[derive(Debug)]
 pub struct LockEvents {
-/// `None` once another cluster has answered.
-watch: Option<Watch>,
+    /// `None` once another cluster has answered.
+    watch: Option<Watch>,
 }
 
 impl LockEvents {
-async fn begin(client: &Client, prefix: String, after: Option<u64>) -> Result<Self, Error> {
-let mut watch = Calls::of(client).watch(Some(prefix), after);
-watch.begin(client.core()).await?;
-Ok(Self { watch: Some(watch) })
-}
+    async fn begin(client: &Client, prefix: String, after: Option<u64>) -> Result<Self, Error> {
+        let mut watch = Calls::of(client).watch(Some(prefix), after);
+        watch.begin(client.core()).await?;
+        Ok(Self { watch: Some(watch) })
+    }
 
-/// Waits for the next event without a time limit. If this is dropped, no event is lost.
-///
-/// # Errors
-/// When events were dropped before they could be read, or the watch is refused. Once another cluster answers at the
-/// same addresses, every call is refused with [`Code::OtherHistory`].
-pub async fn next(&mut self) -> Result<LockEvent, Error> {
-while let Some(watch) = &mut self.watch {
-match watch.next().await? {
-Watched::Event(event) => return Ok((*event).into()),
-Watched::Interrupted(why) => tracing::debug!(%why, "a stream of events broke off"),
-Watched::Connected => {}
-Watched::OtherCluster => self.watch = None,
-}
-}
-let detail = "another cluster answers, with revisions of its own: watch and list the locks again";
-Err(Error::refused(Problem::new(Code::OtherHistory, detail)))
-}
+    /// Waits for the next event without a time limit. If this is dropped, no event is lost.
+    ///
+    /// # Errors
+    /// When events were dropped before they could be read, or the watch is refused. Once another cluster answers at the
+    /// same addresses, every call is refused with [`Code::OtherHistory`].
+    pub async fn next(&mut self) -> Result<LockEvent, Error> {
+        while let Some(watch) = &mut self.watch {
+            match watch.next().await? {
+                Watched::Event(event) => return Ok((*event).into()),
+                Watched::Interrupted(why) => tracing::debug!(%why, "a stream of events broke off"),
+                Watched::Connected => {}
+                Watched::OtherCluster => self.watch = None,
+            }
+        }
+        let detail = "another cluster answers, with revisions of its own: watch and list the locks again";
+        Err(Error::refused(Problem::new(Code::OtherHistory, detail)))
+    }
 }
 
 #[cfg(test)]

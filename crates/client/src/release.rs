@@ -5,7 +5,7 @@
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error};
 use crate::keeper::{LeaseNames, OpenRequest};
-use crate::links::{Links, Round, AttemptOutcome};
+use crate::links::{AttemptOutcome, Links, Round};
 use crate::patience::Patience;
 use crate::request::Request;
 use crate::state::Loss;

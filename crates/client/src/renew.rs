@@ -6,7 +6,7 @@ use crate::clock::Moment;
 use crate::decision::{Decision, ending};
 use crate::http::HttpCall;
 use crate::keeper::LeaseNames;
-use crate::links::{Links, Round, AttemptOutcome};
+use crate::links::{AttemptOutcome, Links, Round};
 use crate::renewer::{Failure, Renewal};
 use crate::request::{Request, lock_path};
 use crate::state::Ending;
@@ -35,7 +35,9 @@ pub(crate) async fn try_once(
             read(&decision, sent_at).unwrap_or(Renewal::Failed(Failure::Refused { connections }))
         }
         AttemptOutcome::Passing(_) => Renewal::Failed(Failure::Refused { connections }),
-        AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft => Renewal::Failed(Failure::NoAnswer { connections }),
+        AttemptOutcome::Failed(_) | AttemptOutcome::NoneLeft => {
+            Renewal::Failed(Failure::NoAnswer { connections })
+        }
     }
 }
 

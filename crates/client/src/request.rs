@@ -5,7 +5,7 @@
 use crate::http::HttpCall;
 use kunci_api::native::{self, WaitFor};
 use kunci_api::{
-    AcquireRequest, AcquireArguments, CancelRequest, Cancelled, Proof, ReleaseRequest, RenewRequest, Renewed,
+    AcquireArguments, AcquireRequest, CancelRequest, Cancelled, Proof, ReleaseRequest, RenewRequest, Renewed,
 };
 use kunci_types::{LockDelay, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
 use std::time::Duration;

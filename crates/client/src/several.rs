@@ -3,7 +3,7 @@
 //! Owns: their order, which is the same for all clients, and the release of all of them on an error. Never: returns
 //! only some of them.
 
-use crate::acquire::{self, Wait, LockSpec};
+use crate::acquire::{self, LockSpec, Wait};
 use crate::client::{Client, Core};
 use crate::error::{Certainty, Error};
 use crate::held::{HeldLock, InDoubt};

@@ -2,8 +2,8 @@
 //!
 //! Owns: the three states, and the reasons of a loss. Never: decides them; see `renewer`.
 
-use kunci_types::{LeaseEnd};
 use crate::clock::Moment;
+use kunci_types::LeaseEnd;
 use std::fmt;
 use std::time::Duration;
 

@@ -26,8 +26,8 @@ pub struct Watch {
     is_interrupted: bool,
     /// Whether another cluster answers than before, so that all its kept events are read.
     begins_anew: bool,
-/// The code with which a server last said that it can't serve now.
-unavailable: Option<Code>,
+    /// The code with which a server last said that it can't serve now.
+    unavailable: Option<Code>,
 }
 
 /// A message of a watch.
@@ -44,8 +44,8 @@ pub enum Watched {
 }
 
 impl Watch {
-/// The pause between two attempts to connect.
-pub const PAUSE: Duration = Duration::from_millis(500);
+    /// The pause between two attempts to connect.
+    pub const PAUSE: Duration = Duration::from_millis(500);
 
     pub(crate) fn new(servers: Vec<HttpServer>, prefix: Option<String>, after: Option<u64>) -> Self {
         Self {
@@ -57,7 +57,8 @@ pub const PAUSE: Duration = Duration::from_millis(500);
             stream: None,
             arrived: VecDeque::new(),
             is_interrupted: false,
-            begins_anew: false, unavailable: None,
+            begins_anew: false,
+            unavailable: None,
         }
     }
 
@@ -66,40 +67,44 @@ pub const PAUSE: Duration = Duration::from_millis(500);
         self.last_seen
     }
 
-/// Opens the first stream. Each server is tried once, and again for as long as the client repeats any request.
-pub(crate) async fn begin(&mut self, core: &Core) -> Result<(), Error> {
-let began_at = core.clock.now();
-loop {
-let outcome = match self.connect().await? {
-Watched::Connected => self.read_start().await,
-other => other,
-};
-let Watched::Interrupted(why) = outcome else { return Ok(()) };
-let (kind, limit) = match self.unavailable {
-Some(code) => (ErrorKind::Unavailable(code), core.patience),
-None => (ErrorKind::Unreachable, core.outage),
-};
-if self.turn >= self.servers.len() && core.clock.now().plus(Self::PAUSE).since(began_at) >= limit {
-let detail = format!("the watch can't begin: {why}");
-return Err(Error::new(kind, Certainty::NotApplied, Retry::After(Self::PAUSE), detail));
-}
-}
-}
+    /// Opens the first stream. Each server is tried once, and again for as long as the client repeats any request.
+    pub(crate) async fn begin(&mut self, core: &Core) -> Result<(), Error> {
+        let began_at = core.clock.now();
+        loop {
+            let outcome = match self.connect().await? {
+                Watched::Connected => self.read_start().await,
+                other => other,
+            };
+            let Watched::Interrupted(why) = outcome else { return Ok(()) };
+            let (kind, limit) = match self.unavailable {
+                Some(code) => (ErrorKind::Unavailable(code), core.patience),
+                None => (ErrorKind::Unreachable, core.outage),
+            };
+            if self.turn >= self.servers.len() && core.clock.now().plus(Self::PAUSE).since(began_at) >= limit
+            {
+                let detail = format!("the watch can't begin: {why}");
+                return Err(Error::new(kind, Certainty::NotApplied, Retry::After(Self::PAUSE), detail));
+            }
+        }
+    }
 
-/// Reads the revision after which the stream begins. Without it, a second stream would skip the events in between.
-async fn read_start(&mut self) -> Watched {
-while self.last_seen.is_none() && self.arrived.is_empty() && let Some(stream) = &mut self.stream {
-match stream.next().await {
-Ok(events) => self.arrived.extend(events),
-Err(why) => {
-// No revision ties the watch to this cluster yet.
-self.cluster = None;
-return self.interrupted(why);
-}
-}
-}
-Watched::Connected
-}
+    /// Reads the revision after which the stream begins. Without it, a second stream would skip the events in between.
+    async fn read_start(&mut self) -> Watched {
+        while self.last_seen.is_none()
+            && self.arrived.is_empty()
+            && let Some(stream) = &mut self.stream
+        {
+            match stream.next().await {
+                Ok(events) => self.arrived.extend(events),
+                Err(why) => {
+                    // No revision ties the watch to this cluster yet.
+                    self.cluster = None;
+                    return self.interrupted(why);
+                }
+            }
+        }
+        Watched::Connected
+    }
 
     /// Waits for the next message. May be dropped and called again.
     ///
@@ -157,7 +162,10 @@ Watched::Connected
 
     fn refused(&mut self, problem: Problem) -> Result<Watched, Error> {
         match problem.code {
-            code if code.status() == 503 => { self.unavailable = Some(code); Ok(self.interrupted(problem.detail)) }
+            code if code.status() == 503 => {
+                self.unavailable = Some(code);
+                Ok(self.interrupted(problem.detail))
+            }
             // The servers answer, so the next call needs no pause.
             Code::OtherHistory if self.cluster.is_some() => {
                 self.is_interrupted = false;

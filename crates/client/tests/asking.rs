@@ -5,7 +5,7 @@
 
 mod fake;
 
-use fake::{A, B, C, Fake, RequestFault, NodeCondition};
+use fake::{A, B, C, Fake, NodeCondition, RequestFault};
 use kunci_api::Code;
 use kunci_api::native::{Acquire, Op, Request, WaitFor};
 use kunci_client::{Certainty, Client, Error, ErrorKind, HeldLock, Retry, State, Status};
@@ -177,7 +177,12 @@ async fn a_waiter_leaves_a_node_that_has_fallen_silent() {
 /// A lost answer is no failure: the same request id brings the same grant. Like C04.
 #[tokio::test(start_paused = true)]
 async fn an_unknown_outcome_is_resolved_by_the_same_request_id() {
-    for fate in [RequestFault::AnswerLost, RequestFault::AnswerSwallowed, RequestFault::Cut, RequestFault::Refused("outcome_unknown")] {
+    for fate in [
+        RequestFault::AnswerLost,
+        RequestFault::AnswerSwallowed,
+        RequestFault::Cut,
+        RequestFault::Refused("outcome_unknown"),
+    ] {
         let fake = Fake::three();
         let client = fake.client().await;
         fake.next(Op::Acquire, fate);
@@ -318,7 +323,9 @@ async fn the_body_is_not_entered_without_the_lock() {
 /// C73: for an unknown name or a server that refuses every client, the error says so, and the body doesn't run.
 #[tokio::test(start_paused = true)]
 async fn whoever_is_not_let_in_is_told_why_and_enters_nothing() {
-    for (weather, why) in [(NodeCondition::Unnamed, "failed to lookup"), (NodeCondition::Unauthorized, "unauthorized")] {
+    for (weather, why) in
+        [(NodeCondition::Unnamed, "failed to lookup"), (NodeCondition::Unauthorized, "unauthorized")]
+    {
         // From the beginning.
         let fake = Fake::three();
         fake.all(&weather);
@@ -460,7 +467,9 @@ async fn an_election_is_waited_for() {
 #[tokio::test(start_paused = true)]
 async fn slow_refusals_do_not_keep_an_acquire_for_ever() {
     let hesitant = Duration::from_millis(1_500);
-    for weather in [NodeCondition::Hesitates("no_quorum", hesitant), NodeCondition::Hesitates("outcome_unknown", s(3))] {
+    for weather in
+        [NodeCondition::Hesitates("no_quorum", hesitant), NodeCondition::Hesitates("outcome_unknown", s(3))]
+    {
         let fake = Fake::three();
         let client = fake.client().await;
         fake.all(&weather);

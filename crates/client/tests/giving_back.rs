@@ -5,7 +5,7 @@
 
 mod fake;
 
-use fake::{A, B, Fake, RequestFault, NodeCondition};
+use fake::{A, B, Fake, NodeCondition, RequestFault};
 use kunci_api::native::{Op, Request};
 use kunci_client::{Certainty, Client, Ending, ErrorKind, HeldLock, Loss, State};
 use std::time::Duration;
@@ -84,7 +84,12 @@ async fn nothing_is_left_running_when_the_last_handle_is_gone() {
 /// C68: a dead server costs a release 5 s and no more; a known loss costs nothing.
 #[tokio::test(start_paused = true)]
 async fn a_release_ends_within_its_budget_whatever_the_server_does() {
-    for weather in [NodeCondition::Refused, NodeCondition::Mute, NodeCondition::Blackhole, NodeCondition::Refuses("no_quorum")] {
+    for weather in [
+        NodeCondition::Refused,
+        NodeCondition::Mute,
+        NodeCondition::Blackhole,
+        NodeCondition::Refuses("no_quorum"),
+    ] {
         let fake = Fake::one();
         let client = fake.client().await;
         let lock = hold(&client, s(60)).await;
@@ -162,7 +167,12 @@ async fn a_lock_that_was_lost_by_its_deadline_is_still_given_back() {
 /// A lost answer to a release is repeated: `already` is as good.
 #[tokio::test(start_paused = true)]
 async fn a_release_is_repeated_until_it_is_confirmed() {
-    for fate in [RequestFault::Cut, RequestFault::AnswerLost, RequestFault::AnswerSwallowed, RequestFault::Refused("overloaded")] {
+    for fate in [
+        RequestFault::Cut,
+        RequestFault::AnswerLost,
+        RequestFault::AnswerSwallowed,
+        RequestFault::Refused("overloaded"),
+    ] {
         let fake = Fake::three();
         let client = fake.client().await;
         let lock = hold(&client, s(30)).await;

@@ -5,7 +5,7 @@
 
 mod fake;
 
-use fake::{A, B, C, Fake, RequestFault, NodeCondition};
+use fake::{A, B, C, Fake, NodeCondition, RequestFault};
 use futures::future::BoxFuture;
 use kunci_api::native::Op;
 use kunci_client::unstable::{Alarm, Clock, Moment, RuntimeClock};
@@ -54,7 +54,12 @@ async fn renewals_go_on_after_every_kind_of_hiccup_and_for_later_locks_too() {
     sleep(s(5)).await;
     fake.lead(A);
     kept(&lock, s(20)).await;
-    for fate in [RequestFault::Refused("no_leader"), RequestFault::Cut, RequestFault::AnswerLost, RequestFault::AnswerSwallowed] {
+    for fate in [
+        RequestFault::Refused("no_leader"),
+        RequestFault::Cut,
+        RequestFault::AnswerLost,
+        RequestFault::AnswerSwallowed,
+    ] {
         fake.next(Op::Renew, fate);
         kept(&lock, s(10)).await;
         assert_eq!(lock.state(), State::Held, "after {fate:?}");

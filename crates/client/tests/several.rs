@@ -5,7 +5,7 @@
 
 mod fake;
 
-use fake::{A, Fake, RequestFault, NodeCondition};
+use fake::{A, Fake, NodeCondition, RequestFault};
 use kunci_api::native::{Op, Request};
 use kunci_client::{Client, ErrorKind, Loss};
 use std::time::Duration;

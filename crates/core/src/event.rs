@@ -3,7 +3,9 @@
 //! Never: a lease id or a request id, but for the marks, which never leave the node.
 
 use crate::request::RequestKey;
-use kunci_types::{EventName, ClientAddress, ClusterTime, FencingToken, LeaseId, Owner, Reason, ResourceName, Revision};
+use kunci_types::{
+    ClientAddress, ClusterTime, EventName, FencingToken, LeaseId, Owner, Reason, ResourceName, Revision,
+};
 
 /// One ownership or queue event; each has a revision of its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,25 +39,25 @@ pub enum EventKind {
 }
 
 impl EventKind {
-/// Its name.
-pub fn name(&self) -> EventName {
-    match self {
-        Self::Resource { change, .. } => match change {
-            ResourceChange::Queued => EventName::Queued,
-            ResourceChange::Granted { .. } => EventName::Granted,
-            ResourceChange::Released { .. } => EventName::Released,
-            ResourceChange::Expired { .. } => EventName::Expired,
-            ResourceChange::Forced { .. } => EventName::Forced,
-            ResourceChange::Abandoned { .. } => EventName::Abandoned,
-            ResourceChange::TimedOut => EventName::TimedOut,
-            ResourceChange::Cancelled => EventName::Cancelled,
-            ResourceChange::Dropped => EventName::Dropped,
-        },
-        Self::PolicyChanged => EventName::PolicyChanged,
-        Self::RevisionRaised => EventName::RevisionRaised,
-        Self::AccessChanged => EventName::AccessChanged,
+    /// Its name.
+    pub fn name(&self) -> EventName {
+        match self {
+            Self::Resource { change, .. } => match change {
+                ResourceChange::Queued => EventName::Queued,
+                ResourceChange::Granted { .. } => EventName::Granted,
+                ResourceChange::Released { .. } => EventName::Released,
+                ResourceChange::Expired { .. } => EventName::Expired,
+                ResourceChange::Forced { .. } => EventName::Forced,
+                ResourceChange::Abandoned { .. } => EventName::Abandoned,
+                ResourceChange::TimedOut => EventName::TimedOut,
+                ResourceChange::Cancelled => EventName::Cancelled,
+                ResourceChange::Dropped => EventName::Dropped,
+            },
+            Self::PolicyChanged => EventName::PolicyChanged,
+            Self::RevisionRaised => EventName::RevisionRaised,
+            Self::AccessChanged => EventName::AccessChanged,
+        }
     }
-}
 }
 
 /// What happened to one resource.

@@ -118,26 +118,30 @@ fn token_of(value: &[u8]) -> Result<FencingToken, Problem> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     status: StatusCode,
-body: Box<ProblemBody>,
+    body: Box<ProblemBody>,
 }
 
 /// The JSON of a [`Problem`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct ProblemBody { applied: &'static str, code: &'static str,
-#[serde(skip_serializing_if = "Option::is_none")]
-current: Option<u64>,
-detail: String,
-#[serde(skip_serializing_if = "Option::is_none")]
-older: Option<u64>,
-#[serde(skip_serializing_if = "Option::is_none")]
-resource: Option<String>,
-#[serde(skip_serializing_if = "Option::is_none")]
-retry_after_ms: Option<u64>,
-status: u16, title: &'static str,
-#[serde(skip_serializing_if = "Option::is_none")]
-token: Option<u64>,
-r#type: String }
+struct ProblemBody {
+    applied: &'static str,
+    code: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    current: Option<u64>,
+    detail: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    older: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resource: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retry_after_ms: Option<u64>,
+    status: u16,
+    title: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token: Option<u64>,
+    r#type: String,
+}
 
 impl Problem {
     /// A refusal of a request that had no effect and will have none.
@@ -147,8 +151,16 @@ impl Problem {
         title: &'static str,
         detail: impl Into<String>,
     ) -> Self {
-let body = ProblemBody { applied: "no", code, detail: detail.into(), status: status.as_u16(), title, r#type: format!("urn:kunci:error:{code}"), ..ProblemBody::default() };
-Self { status, body: Box::new(body) }
+        let body = ProblemBody {
+            applied: "no",
+            code,
+            detail: detail.into(),
+            status: status.as_u16(),
+            title,
+            r#type: format!("urn:kunci:error:{code}"),
+            ..ProblemBody::default()
+        };
+        Self { status, body: Box::new(body) }
     }
 
     /// Says that the request may have had an effect.
@@ -183,7 +195,7 @@ Self { status, body: Box::new(body) }
     /// The response.
     pub fn response(&self) -> Response<Full<Bytes>> {
         // Texts and whole numbers can always be written.
-let body = serde_json::to_string(&self.body).unwrap_or_default();
+        let body = serde_json::to_string(&self.body).unwrap_or_default();
         let mut response = Response::new(Full::new(Bytes::from(body)));
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
@@ -262,9 +274,9 @@ mod tests {
             map.append(name, HeaderValue::from_bytes(value).unwrap());
         }
         let claim = Claim::of(&map);
-        claim.map(|claim| (claim.resource.as_str().to_owned(), claim.token.get())).map_err(|problem| {
-            (problem.status.as_u16(), problem.body.detail)
-        })
+        claim
+            .map(|claim| (claim.resource.as_str().to_owned(), claim.token.get()))
+            .map_err(|problem| (problem.status.as_u16(), problem.body.detail))
     }
 
     #[test]

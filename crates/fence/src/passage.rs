@@ -14,13 +14,13 @@ pub use any_gate::AnyGate;
 
 use crate::gate::{AdmitError, Rejected};
 use kunci_types::{FencingToken, ResourceName};
+use requests::{Obstacle, OpenRequests, raise};
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
-use requests::{Obstacle, OpenRequests, raise};
 
 /// When to try again while an older request is still running.
 const RETRY_AFTER: Duration = Duration::from_secs(1);

@@ -4,8 +4,8 @@
 //! format of a shown number; a number that decides anything.
 
 use crate::lead::Lead;
-use kunci_types::EventName;
 use kunci_core::reply::{AppliedEntry, LeaseEnd, Placed, RenewReply, Reply, Span, SpanOf, WaitEnd};
+use kunci_types::EventName;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use crate::member_report::MemberReport;
 use crate::raft_types::Member;
 use crate::replica::Replica;
 use crate::replica_parts::Membership;
-use kunci_types::{NodeRole, ClusterTime, LogIndex, NodeId, RaftTerm, Revision};
+use kunci_types::{ClusterTime, LogIndex, NodeId, NodeRole, RaftTerm, Revision};
 use openraft::ServerState;
 use std::time::Duration;
 

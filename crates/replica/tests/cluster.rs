@@ -10,7 +10,7 @@ mod replica_support;
 use cluster_support::{Cluster, Node, until};
 use cluster_words::{grant, held};
 use kunci_core::reply::Repeated;
-use kunci_replica::{ChangeRefused, Lead, NoLead, Refusal, Removal, Replica, ReplicaConfig, NodeRole};
+use kunci_replica::{ChangeRefused, Lead, NoLead, NodeRole, Refusal, Removal, Replica, ReplicaConfig};
 use kunci_types::NodeId;
 use std::time::Duration;
 use tokio::time::Instant;

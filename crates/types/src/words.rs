@@ -172,13 +172,13 @@ words! {
 
 #[cfg(test)]
 mod tests {
-use super::*;
+    use super::*;
 
-#[test]
-fn each_word_is_read_back_and_an_unknown_one_is_none() {
-for (index, name) in EventName::ALL.into_iter().enumerate() {
-assert_eq!((EventName::parse(name.as_str()), name as usize), (Some(name), index));
-}
-assert_eq!(LeaseEnd::parse("granted"), None);
-}
+    #[test]
+    fn each_word_is_read_back_and_an_unknown_one_is_none() {
+        for (index, name) in EventName::ALL.into_iter().enumerate() {
+            assert_eq!((EventName::parse(name.as_str()), name as usize), (Some(name), index));
+        }
+        assert_eq!(LeaseEnd::parse("granted"), None);
+    }
 }

@@ -17,10 +17,10 @@ const TESTS_OF_ROOT: [&str; 5] = ["audit", "crash", "faults", "log_store_disk", 
 
 /// Single tests of other targets that need root: they make a PID namespace, or change their account.
 const SINGLE_TESTS_OF_ROOT: [&str; 4] = [
-"a_server_buries_the_orphans_of_its_container",
-"a_dev_cluster_buries_the_orphans_of_its_container_and_knows_its_nodes_ends",
-"as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_commands_end",
-"a_command_that_takes_other_rights_is_said_to_be_out_of_reach",
+    "a_server_buries_the_orphans_of_its_container",
+    "a_dev_cluster_buries_the_orphans_of_its_container_and_knows_its_nodes_ends",
+    "as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_commands_end",
+    "a_command_that_takes_other_rights_is_said_to_be_out_of_reach",
 ];
 
 const ROOT: &str = "the rights of root";
@@ -60,15 +60,15 @@ pub(crate) fn tests_that_lack_something() -> BTreeSet<(&'static str, &'static st
 
 /// Single tests that can't run here although their targets can, each with what it lacks.
 pub(crate) fn single_tests_that_lack_something() -> Vec<(&'static str, &'static str)> {
-if is_root() { Vec::new() } else { SINGLE_TESTS_OF_ROOT.map(|test| (test, ROOT)).to_vec() }
+    if is_root() { Vec::new() } else { SINGLE_TESTS_OF_ROOT.map(|test| (test, ROOT)).to_vec() }
 }
 
 /// Fails without root, so that the whole suite doesn't fail only after minutes of building.
 pub(crate) fn require_root() -> anyhow::Result<()> {
-if !is_root() {
-bail!("some tests need root: run this as root, or `cargo xtask test --here` for all the others");
-}
-Ok(())
+    if !is_root() {
+        bail!("some tests need root: run this as root, or `cargo xtask test --here` for all the others");
+    }
+    Ok(())
 }
 
 fn list() -> impl Iterator<Item = Program> {
@@ -139,13 +139,15 @@ mod tests {
         assert_eq!((strace.package, strace.tests), ("strace", vec!["faults", "log_store_disk"]));
     }
 
-#[test]
-fn the_single_tests_of_root_exist() {
-let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cli/tests");
-let files = ["cluster/orphans.rs", "command_line/exec_signals.rs"];
-let sources = files.map(|file| std::fs::read_to_string(tests.join(file)).unwrap()).concat();
-for test in SINGLE_TESTS_OF_ROOT { assert!(sources.contains(&format!("fn {test}()")), "{test}"); }
-}
+    #[test]
+    fn the_single_tests_of_root_exist() {
+        let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cli/tests");
+        let files = ["cluster/orphans.rs", "command_line/exec_signals.rs"];
+        let sources = files.map(|file| std::fs::read_to_string(tests.join(file)).unwrap()).concat();
+        for test in SINGLE_TESTS_OF_ROOT {
+            assert!(sources.contains(&format!("fn {test}()")), "{test}");
+        }
+    }
 
     #[test]
     fn a_path_may_leave_one_folder_open() {

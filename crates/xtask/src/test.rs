@@ -90,7 +90,9 @@ fn with_default_signals(command: &Command) -> Command {
 /// Runs the whole suite, or what `arguments` choose, and closes with one line that adds it up. Installs the programs that
 /// tests start, where it can.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
-if arguments.is_empty() { programs::require_root()?; }
+    if arguments.is_empty() {
+        programs::require_root()?;
+    }
     programs::provide_for_tests()?;
     let mut tally = Tally::default();
     let done = match arguments {
@@ -107,10 +109,10 @@ pub(crate) fn run_here(repo: &Repo) -> anyhow::Result<()> {
     for target in targets(repo)?.iter().filter(|target| lacking.iter().all(|(test, _)| test != target)) {
         chosen.extend(["--test".to_owned(), target.clone()]);
     }
-let skipped = programs::single_tests_that_lack_something();
-chosen.push("--".to_owned());
-chosen.extend(skipped.iter().flat_map(|(test, _)| ["--skip", test]).map(str::to_owned));
-let mut tally = Tally::default();
+    let skipped = programs::single_tests_that_lack_something();
+    chosen.push("--".to_owned());
+    chosen.extend(skipped.iter().flat_map(|(test, _)| ["--skip", test]).map(str::to_owned));
+    let mut tally = Tally::default();
     let of_docs = ["--workspace", "--doc"].map(str::to_owned);
     let done = tally.run(repo, &chosen).and_then(|()| tally.run(repo, &of_docs));
     for (test, lacks) in lacking.into_iter().chain(skipped) {

@@ -2,7 +2,7 @@
 
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
-use crate::world::{DiskFault, CutDirection, World};
+use crate::world::{CutDirection, DiskFault, World};
 use kunci_oracle::Random;
 use std::time::Duration;
 

@@ -151,9 +151,11 @@ fn a_partial_cut_leaves_a_stable_leader() {
     let mut scene = Scene::busy("a_partial_cut_leaves_a_stable_leader", 3);
     let leader = scene.world.leader();
     let blind = scene.world.others(leader)[0];
-    for (from, to, way) in
-        [(leader, blind, CutDirection::Both), (leader, blind, CutDirection::There), (blind, leader, CutDirection::There)]
-    {
+    for (from, to, way) in [
+        (leader, blind, CutDirection::Both),
+        (leader, blind, CutDirection::There),
+        (blind, leader, CutDirection::There),
+    ] {
         let before = scene.takeovers();
         scene.world.network().cut(from, to, way);
         let cut_us = now_us();

@@ -2,10 +2,10 @@
 //!
 //! Owns: what is called otherwise there than over HTTP. Never: a refusal that only one of the protocols knows.
 
-use kunci_types::{LeaseEnd, ProofFault};
 use super::request::Op;
 use crate::code::{Applied, Code};
 use crate::problem::Problem;
+use kunci_types::{LeaseEnd, ProofFault};
 
 /// The most bytes of a detail, before it is coded: a line with it keeps to its limit.
 const DETAIL_BYTES_MAX: usize = 512;
@@ -34,9 +34,9 @@ pub(super) fn of_code(word: String, detail: String) -> Problem {
     if let Some(code) = Code::read(&word) {
         return Problem::new(code, detail);
     }
-// A refused renewal or release has its reason in place of the code.
-let ended = LeaseEnd::parse(&word).map(|_| Code::LeaseEnded);
-let code = ended.or_else(|| ProofFault::parse(&word).map(|_| Code::NotHolder));
+    // A refused renewal or release has its reason in place of the code.
+    let ended = LeaseEnd::parse(&word).map(|_| Code::LeaseEnded);
+    let code = ended.or_else(|| ProofFault::parse(&word).map(|_| Code::NotHolder));
     Problem { reason: Some(word), ..Problem::new(code.unwrap_or(Code::OutcomeUnknown), detail) }
 }
 

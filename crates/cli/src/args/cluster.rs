@@ -1,10 +1,10 @@
 //! The options of `kunci cluster` and `kunci dev-cluster`.
 
-use kunci_types::{NodeId};
 use super::{AskArgs, PatienceArgs};
 use crate::duration::parse_positive;
 use crate::exit::CODES;
 use clap::{Args, Subcommand};
+use kunci_types::NodeId;
 use std::path::PathBuf;
 use std::time::Duration;
 

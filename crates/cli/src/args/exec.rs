@@ -1,6 +1,6 @@
 //! The options of `kunci exec`.
 
-use super::{LockArgs, EndpointsArgs, Waiting};
+use super::{EndpointsArgs, LockArgs, Waiting};
 use crate::duration::{parse, parse_positive};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;

@@ -60,7 +60,11 @@ impl ProofArgs {
         }
     }
 
-    fn given(&self, resource: &str, variable: impl Fn(&str) -> Option<String>) -> Result<GivenProof, Failure> {
+    fn given(
+        &self,
+        resource: &str,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<GivenProof, Failure> {
         if let Some(lease) = self.lease.as_ref().or(self.lease_option.as_ref()) {
             return Ok(GivenProof::LeaseId(lease.clone()));
         }

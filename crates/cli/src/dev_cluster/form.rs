@@ -117,7 +117,9 @@ async fn take_in(member: &Calls, node: &NodeLayout, output: &Output) -> Result<(
     let node_id = loop {
         let cluster = member.cluster().status().await?;
         let taken = match cluster.nodes.iter().find(|known| known.peer == peer) {
-            Some(old) => member.cluster().replace(old.id.into(), &peer).await.map(|replaced| replaced.node_id),
+            Some(old) => {
+                member.cluster().replace(old.id.into(), &peer).await.map(|replaced| replaced.node_id)
+            }
             None => member.cluster().add(&peer).await.map(|added| added.node_id),
         };
         match taken.map_err(Failure::from) {

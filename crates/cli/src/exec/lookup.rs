@@ -28,13 +28,19 @@ pub(super) fn look_up(command: &OsStr, path: Option<&OsStr>) -> CommandLookup {
     if command.is_empty() || found().all(|found| found == CommandLookup::Nothing) {
         return CommandLookup::Nothing;
     }
-    if found().any(|found| found == CommandLookup::Executable) { CommandLookup::Executable } else { CommandLookup::NotExecutable }
+    if found().any(|found| found == CommandLookup::Executable) {
+        CommandLookup::Executable
+    } else {
+        CommandLookup::NotExecutable
+    }
 }
 
 fn look_at(file: &Path) -> CommandLookup {
     match file.metadata() {
         Err(_) => CommandLookup::Nothing,
-        Ok(metadata) if metadata.is_file() && access(file, Access::EXEC_OK).is_ok() => CommandLookup::Executable,
+        Ok(metadata) if metadata.is_file() && access(file, Access::EXEC_OK).is_ok() => {
+            CommandLookup::Executable
+        }
         Ok(_) => CommandLookup::NotExecutable,
     }
 }

@@ -45,7 +45,7 @@ pub(super) struct Outcome {
     /// Why the lock was lost, when it was.
     pub(super) lost: Option<StopReason>,
     /// Whether every process of the command is gone.
-    pub(super) gone: ProcessesLeft,
+    pub(super) processes_left: ProcessesLeft,
     /// The signals that we get.
     pub(super) signals: Signals,
 }
@@ -112,11 +112,11 @@ impl Supervisor<'_> {
                 () = alarm.ring_at(wake) => {}
             }
         }
-        let gone = if self.tree.is_empty() { ProcessesLeft::No } else { ProcessesLeft::Yes };
+        let processes_left = if self.tree.is_empty() { ProcessesLeft::No } else { ProcessesLeft::Yes };
         Outcome {
             ended: self.tree.ended(),
             lost: progress.lost,
-            gone,
+            processes_left,
             lock: self.lock,
             signals: self.signals,
         }
@@ -272,6 +272,8 @@ pub(super) fn describe(why: &StopReason, resource: &str) -> String {
             format!("the lock on {resource} is lost, this process didn't run until its deadline had passed")
         }
         StopReason::Ended(text) => format!("the lock on {resource} is lost, the server says: {text}"),
-        StopReason::HoldLimit => format!("the lock on {resource} is lost, it was held as long as the policy allows"),
+        StopReason::HoldLimit => {
+            format!("the lock on {resource} is lost, it was held as long as the policy allows")
+        }
     }
 }

@@ -55,18 +55,30 @@ pub(crate) fn show_config(args: ConfigArgs) -> Result<Exit, Failure> {
 
 /// One setting under `--json`.
 #[derive(Serialize)]
-struct SettingJson {from: String,name: &'static str,origin: &'static str,value: Option<Value>,}
+struct SettingJson {
+    from: String,
+    name: &'static str,
+    origin: &'static str,
+    value: Option<Value>,
+}
 
 /// The answer under `--json`.
 #[derive(Serialize)]
-struct SettingsJson {settings: Vec<SettingJson>,}
+struct SettingsJson {
+    settings: Vec<SettingJson>,
+}
 
 fn body(layers: &Layers) -> SettingsJson {
     let one = |(setting, given): (Setting, Option<&GivenValue>)| {
         let origin = given.map_or(&Origin::Default, |given| &given.origin);
-        SettingJson {from: origin.to_string(), name: setting.name(), origin: origin.kind(), value: given.map(|given| value(setting, given))}
+        SettingJson {
+            from: origin.to_string(),
+            name: setting.name(),
+            origin: origin.kind(),
+            value: given.map(|given| value(setting, given)),
+        }
     };
-    SettingsJson {settings: layers.iter().map(one).collect()}
+    SettingsJson { settings: layers.iter().map(one).collect() }
 }
 
 /// The JSON of a value that was checked: numbers as numbers, switches as booleans.

@@ -6,7 +6,6 @@ mod follow;
 mod held;
 mod show;
 
-use kunci_types::{AuditKind};
 use crate::duration;
 use crate::exit::{Exit, Failure};
 use crate::output::{Form, Output};
@@ -14,6 +13,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use kunci_api::AuditRecord;
 use kunci_server::audit::{Backward, Forward, SearchFilter, files_of, now_ms, time_ms};
+use kunci_types::AuditKind;
 use std::io;
 use std::path::{Path, PathBuf};
 

@@ -156,7 +156,12 @@ enum Existing {
 
 /// The answer under `--json`.
 #[derive(Serialize)]
-struct CertificateJson<'a> {certificate: String,ends: String,key: String,names: &'a [String],}
+struct CertificateJson<'a> {
+    certificate: String,
+    ends: String,
+    key: String,
+    names: &'a [String],
+}
 
 /// Writes certificate and key, and prints their names.
 fn keep(
@@ -182,7 +187,12 @@ fn keep(
     for (file, text, rights) in [(&key, &made.key, SECRET), (&cert, &made.certificate, PUBLIC)] {
         write(file, text, rights).map_err(|error| cannot_write(file, &error))?;
     }
-    let body = CertificateJson {certificate: cert.display().to_string(), ends: made.ends.to_string(), key: key.display().to_string(), names: &made.names};
+    let body = CertificateJson {
+        certificate: cert.display().to_string(),
+        ends: made.ends.to_string(),
+        key: key.display().to_string(),
+        names: &made.names,
+    };
     output.answer(&body, |_| {
         let names =
             if made.names.is_empty() { String::new() } else { format!(" for {}", made.names.join(", ")) };

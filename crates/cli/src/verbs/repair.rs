@@ -18,15 +18,25 @@ pub(crate) fn run(args: &RepairArgs, output: &Output) -> Result<Exit, Failure> {
 /// A file whose end was cut off.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct CutJson {cut_bytes: u64,file: String,whole_bytes: u64,}
+struct CutJson {
+    cut_bytes: u64,
+    file: String,
+    whole_bytes: u64,
+}
 
 /// The answer under `--json`.
 #[derive(Serialize)]
-struct RepairJson {cut: Vec<CutJson>,files: usize,records: u64,}
+struct RepairJson {
+    cut: Vec<CutJson>,
+    files: usize,
+    records: u64,
+}
 
 fn body(report: &RepairReport) -> RepairJson {
-    let cut = report.cut.iter().map(|end| {
-        CutJson {cut_bytes: end.cut_bytes, file: end.file.display().to_string(), whole_bytes: end.whole_bytes}
+    let cut = report.cut.iter().map(|end| CutJson {
+        cut_bytes: end.cut_bytes,
+        file: end.file.display().to_string(),
+        whole_bytes: end.whole_bytes,
     });
-    RepairJson {cut: cut.collect(), files: report.files, records: report.records}
+    RepairJson { cut: cut.collect(), files: report.files, records: report.records }
 }

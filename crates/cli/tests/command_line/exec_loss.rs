@@ -60,8 +60,13 @@ fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() 
 /// C83
 #[test]
 fn failed_renewals_stop_nothing_when_one_gets_through_in_time() {
-    for weather in [NodeCondition::Silent, NodeCondition::Broken, NodeCondition::NoQuorum, NodeCondition::AnswerLost, NodeCondition::Teapot]
-    {
+    for weather in [
+        NodeCondition::Silent,
+        NodeCondition::Broken,
+        NodeCondition::NoQuorum,
+        NodeCondition::AnswerLost,
+        NodeCondition::Teapot,
+    ] {
         let fake = Fake::start();
         let running = exec(&fake, "--ttl 2s", "sleep 2.5; exit 7").spawn().unwrap();
         until("it holds", || !fake.is_free());

@@ -5,7 +5,7 @@
 use super::choice::Health;
 use super::cluster_view::ClusterView;
 use super::line::{Lines, TooLong};
-use super::link::{CallError, Late, LinkRequest, Reply, LinkStatus, LinkOutcome};
+use super::link::{CallError, Late, LinkOutcome, LinkRequest, LinkStatus, Reply};
 use crate::access_secret::AccessSecret;
 use crate::connector::BoxedStream;
 use crate::wire;

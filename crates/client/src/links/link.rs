@@ -3,8 +3,8 @@
 //! Owns: when to connect and reconnect, and the requests that wait meanwhile. Never: chooses which requests it gets.
 
 use super::choice::{Health, LinkId};
-use super::conversation::{Conversation, End};
 use super::cluster_view::ClusterView;
+use super::conversation::{Conversation, End};
 use super::over_http::HttpLinkKeeper;
 use crate::connector::NodeConnector;
 use crate::decision::Answered;
@@ -235,7 +235,8 @@ impl Link {
                 return LinkOutcome::Failed(CallError::NotSent("the client is closed".into()));
             }
             let outcome = (&mut answer).await;
-            outcome.unwrap_or_else(|_| LinkOutcome::Failed(CallError::NoAnswer("the client is closed".into())))
+            outcome
+                .unwrap_or_else(|_| LinkOutcome::Failed(CallError::NoAnswer("the client is closed".into())))
         };
         let Some(within) = within else { return answered.await };
         if let Ok(outcome) = timeout(within, answered).await {
@@ -248,8 +249,7 @@ impl Link {
 
     /// Marks the connection as doubtful if the server has been silent since `sent_at`.
     fn doubt(&self, sent_at: Instant) {
-        let is_long =
-            kunci_process::now().saturating_duration_since(sent_at) >= self.status.answers_within();
+        let is_long = kunci_process::now().saturating_duration_since(sent_at) >= self.status.answers_within();
         if is_long && self.status.heard() <= sent_at && self.health() == Health::Up {
             self.status.set(Health::Down);
             self.status.doubted.send_replace(Some(sent_at));

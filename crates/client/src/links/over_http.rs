@@ -4,7 +4,7 @@
 
 use super::choice::Health;
 use super::cluster_view::ClusterView;
-use super::link::{CallError, LinkRequest, LinkStatus, LinkOutcome};
+use super::link::{CallError, LinkOutcome, LinkRequest, LinkStatus};
 use crate::decision::Answered;
 use crate::http::HttpServer;
 use futures::stream::{FuturesUnordered, StreamExt as _};

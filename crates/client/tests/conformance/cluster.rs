@@ -1,9 +1,9 @@
 //! Three real nodes in this process.
 
-use crate::step::seconds;
 use crate::network::FaultyNetwork;
+use crate::step::seconds;
 use kunci_client::{Client, Status};
-use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, NodeRole};
+use kunci_replica::{Lead, Member, NodeRole, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};

@@ -5,17 +5,17 @@
 
 mod cluster;
 mod crowd;
+mod network;
 mod runner;
 mod step;
-mod network;
 
 use cluster::Cluster;
 use kunci_client::Status;
+use network::FaultyNetwork;
 use runner::ScenarioRunner;
 use std::time::Duration;
 use step::Scenario;
 use tokio::time::{Instant, sleep, timeout};
-use network::FaultyNetwork;
 
 const SCRIPT: &str = include_str!("../../../../docs/conformance.txt");
 

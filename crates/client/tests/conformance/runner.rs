@@ -1,8 +1,8 @@
 //! Plays one scenario.
 
 use crate::cluster::Cluster;
-use crate::step::{Scenario, Step, seconds};
 use crate::network::FaultyNetwork;
+use crate::step::{Scenario, Step, seconds};
 use kunci_client::{
     Client, Ending, Error, ErrorKind, FencingToken, HeldLock, LockRequest, LocksRequest, Loss, State, Status,
 };

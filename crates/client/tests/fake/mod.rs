@@ -233,7 +233,9 @@ impl Connector for Fake {
             };
             match weather {
                 NodeCondition::Refused => return Err(io::ErrorKind::ConnectionRefused.into()),
-                NodeCondition::Unnamed => return Err(io::Error::other("failed to lookup address information")),
+                NodeCondition::Unnamed => {
+                    return Err(io::Error::other("failed to lookup address information"));
+                }
                 NodeCondition::Blackhole => std::future::pending::<()>().await,
                 _ => {}
             }

@@ -1,7 +1,7 @@
 //! One connection as a node serves it.
 
 use super::table::{Reply, Table};
-use super::{Fake, RequestFault, ReceivedRequest, NodeCondition};
+use super::{Fake, NodeCondition, ReceivedRequest, RequestFault};
 use kunci_api::native::{Answer, At, Line, Outcome, Request, Welcome};
 use kunci_api::{Code, Problem};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, split};
@@ -63,7 +63,11 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
             return true;
         }
         if !matches!(request, Request::Hello(_) | Request::Ping) {
-            world.seen.push(ReceivedRequest { when: Instant::now(), node: node.to_owned(), request: request.clone() });
+            world.seen.push(ReceivedRequest {
+                when: Instant::now(),
+                node: node.to_owned(),
+                request: request.clone(),
+            });
         }
         let fate = match world.fates.front() {
             Some((op, fate)) if *op == subject.op && weather == NodeCondition::Fine => Some(*fate),

@@ -2,14 +2,14 @@
 //!
 //! Owns: what the records say about it, and when they can't say. Never: a guess.
 
-use super::line::{is_of_kind};
-use kunci_types::{AuditKind, LeaseEnd};
 use super::files::AuditFile;
+use super::line::is_of_kind;
 use super::project::quoted;
 use super::read::{Forward, text_in_head};
 use super::search::contains;
 use super::tail::ms_of;
 use kunci_api::AuditRecord;
+use kunci_types::{AuditKind, LeaseEnd};
 use std::io;
 
 /// The holder of a resource at a time, according to the audit log.
@@ -108,7 +108,9 @@ impl HeldAt {
 /// Takes up a record that begins or ends a lease; says whether it does.
 fn take(leases: &mut Vec<HeldLease>, record: &AuditRecord) -> bool {
     match record.kind.as_str() {
-        kind if kind == AuditKind::Granted.as_str() => leases.push(HeldLease { grant: record.clone(), end: None }),
+        kind if kind == AuditKind::Granted.as_str() => {
+            leases.push(HeldLease { grant: record.clone(), end: None })
+        }
         kind if LeaseEnd::parse(kind).is_some() => {
             let of = |lease: &&mut HeldLease| lease.grant.fencing_token == record.fencing_token;
             match leases.iter_mut().rev().find(of) {

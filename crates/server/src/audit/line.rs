@@ -159,8 +159,9 @@ pub(super) fn push_text(into: &mut Vec<u8>, text: &str) {
 
 /// Whether a line is a record of this kind, without parsing it.
 pub(super) fn is_of_kind(line: &[u8], kind: AuditKind) -> bool {
-let rest = line.strip_prefix(b"{\"kind\":\"").and_then(|rest| rest.strip_prefix(kind.as_str().as_bytes()));
-rest.is_some_and(|rest| rest.starts_with(b"\""))
+    let rest =
+        line.strip_prefix(b"{\"kind\":\"").and_then(|rest| rest.strip_prefix(kind.as_str().as_bytes()));
+    rest.is_some_and(|rest| rest.starts_with(b"\""))
 }
 
 #[cfg(test)]
@@ -171,7 +172,8 @@ mod tests {
     #[test]
     fn what_is_written_by_hand_reads_back_as_json() {
         let mut bytes = Vec::new();
-        let mut line = Line::begin(&mut bytes, &mut TimeText::default(), AuditKind::Granted, 1_700_000_000_007);
+        let mut line =
+            Line::begin(&mut bytes, &mut TimeText::default(), AuditKind::Granted, 1_700_000_000_007);
         line.at(LogIndex::new(u64::MAX), 0);
         line.number("fencingToken", 0);
         line.text("resource", "a\"\\\u{1}é");

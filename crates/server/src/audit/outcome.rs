@@ -7,7 +7,7 @@ use kunci_core::reply::{
     AcquireRefusal, AcquireReply, CancelReply, ChangeAccessRefusal, ChangeAccessReply, ForceReleaseReply,
     LeaseEnd, NotHolder, ReleaseReply, RenewReply, Repeated, SetPolicyReply,
 };
-use kunci_types::{ProofFault, FencingToken};
+use kunci_types::{FencingToken, ProofFault};
 
 /// The requested operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,9 @@ impl DenialReason {
     fn not_holder(why: NotHolder) -> Self {
         match why {
             NotHolder::Ended(how) => Self::ended(how, None),
-            NotHolder::UnknownLease => Self { reason: Some(ProofFault::UnknownLease.as_str()), ..Self::of(Code::NotHolder) },
+            NotHolder::UnknownLease => {
+                Self { reason: Some(ProofFault::UnknownLease.as_str()), ..Self::of(Code::NotHolder) }
+            }
             NotHolder::ProofNotAllowed => {
                 Self { reason: Some(ProofFault::ProofNotAllowed.as_str()), ..Self::of(Code::NotHolder) }
             }
@@ -65,7 +67,7 @@ impl DenialReason {
     }
 
     fn ended(how: LeaseEnd, token: Option<FencingToken>) -> Self {
-Self { reason: Some(how.as_str()), token, ..Self::of(Code::LeaseEnded) }
+        Self { reason: Some(how.as_str()), token, ..Self::of(Code::LeaseEnded) }
     }
 }
 

@@ -13,8 +13,9 @@ use kunci_core::command::{AccessChange, Command, Entry, Proof};
 use kunci_core::event::{AuditMark, Event, EventKind, ResourceChange};
 use kunci_core::reply::{Placed, RaiseRevisionReply, RenewReply, Reply};
 use kunci_replica::{ObservedContent, ObservedEntry};
-use kunci_types::{WaitEnd, AuditKind, 
-    CallerName, FencingToken, LeaseId, LogIndex, NodeId, Origin, Owner, ResourceName, RoleName,
+use kunci_types::{
+    AuditKind, CallerName, FencingToken, LeaseId, LogIndex, NodeId, Origin, Owner, ResourceName, RoleName,
+    WaitEnd,
 };
 use std::sync::Arc;
 

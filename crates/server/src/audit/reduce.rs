@@ -4,9 +4,9 @@
 //! Owns: which lines stay. Each group of records (those of one kind, and of denials those of one action and outcome) has the
 //! same share; what a group doesn't need is the others'. Never: which files go, and when.
 
-use kunci_types::{AuditKind};
 use super::files::{AuditFile, UNSYNCED_BYTES_MAX, reduced_path, remove_replaced, sync_names};
 use super::read::{Forward, text_in_head};
+use kunci_types::AuditKind;
 use std::collections::HashMap;
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};

@@ -2,8 +2,8 @@
 //!
 //! Owns: the filter, and how much work a search may be. Never: a file that it wasn't given.
 
-use super::line::{is_of_kind};
 use super::files::{AuditFile, files_of};
+use super::line::is_of_kind;
 use super::project::quoted;
 use super::read::{Backward, Forward, text_in_head};
 use super::tail::{ms_of, parse_at};

@@ -9,7 +9,7 @@ use crate::audit::{Search, SearchFilter, time_ms};
 use crate::service::{CallKind, CallSource, Stamped};
 use axum::extract::RawQuery;
 use kunci_api::{AuditBody, Code, Invalid, Problem};
-use kunci_types::{AuditKind, AccessScope, Owner, ResourceName};
+use kunci_types::{AccessScope, AuditKind, Owner, ResourceName};
 
 /// A page of this many when nothing is said.
 const PAGE_DEFAULT: u64 = 100;
@@ -99,7 +99,11 @@ fn search(query: Option<&str>) -> Result<Search, Invalid> {
     let kinds: Vec<String> =
         kind.map(|kinds| kinds.split(',').map(str::to_owned).collect()).unwrap_or_default();
     if let Some(other) = kinds.iter().find(|kind| AuditKind::parse(kind).is_none()) {
-        return Err(invalid("kind", other, &format!("one of {}", AuditKind::ALL.map(AuditKind::as_str).join(", "))));
+        return Err(invalid(
+            "kind",
+            other,
+            &format!("one of {}", AuditKind::ALL.map(AuditKind::as_str).join(", ")),
+        ));
     }
     let sought = SearchFilter {
         resource,

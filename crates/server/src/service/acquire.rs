@@ -4,7 +4,7 @@ use super::{
     AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, draw, grant_body, refusal,
 };
 use crate::trace;
-use kunci_api::{Applied, AcquireArguments, Code, GrantBody, Problem, QueuedBody};
+use kunci_api::{AcquireArguments, Applied, Code, GrantBody, Problem, QueuedBody};
 use kunci_core::command::{Acquire, RequestIdFrom};
 use kunci_core::reply::AcquireReply;
 use kunci_replica::{AcquireCall, CallOutcome};

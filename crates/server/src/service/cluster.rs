@@ -6,8 +6,8 @@ use super::{CallKind, CallSource, Outcome, Refused, Service, Stamped, refusal};
 use kunci_api::{AddBody, ClusterBody, Code, NodeBody, Problem, RemoveBody, ReplaceBody, TransferBody};
 use kunci_core::reply::Repeated;
 use kunci_replica::{
-    BoxedStream, CallsFrom, ChangeRefused, DiskState, Lead, MemberStatus, NoLead, NodeStatus, PendingChange,
-    Removal, NodeRole,
+    BoxedStream, CallsFrom, ChangeRefused, DiskState, Lead, MemberStatus, NoLead, NodeRole, NodeStatus,
+    PendingChange, Removal,
 };
 use kunci_types::{AccessScope, NodeId};
 use std::collections::BTreeMap;

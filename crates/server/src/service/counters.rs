@@ -2,10 +2,10 @@
 //!
 //! Owns: the numbers behind `/metrics`. Never: a label that grows with resources or owners.
 
-use kunci_types::{LimitName};
 use super::rejections::Rejections;
 use kunci_api::{Code, Problem};
 use kunci_core::access::AccessRefusal;
+use kunci_types::LimitName;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Counts since the process began.
@@ -65,7 +65,10 @@ impl Counters {
 
     /// Each limit with how often it was the reason for a refusal.
     pub(crate) fn limits(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        LimitName::ALL.into_iter().map(LimitName::as_str).zip(self.limits.iter().map(|count| count.load(Ordering::Relaxed)))
+        LimitName::ALL
+            .into_iter()
+            .map(LimitName::as_str)
+            .zip(self.limits.iter().map(|count| count.load(Ordering::Relaxed)))
     }
 
     /// Each code with how often a call was refused with it.

@@ -291,11 +291,11 @@ pub fn event_body(event: &Event) -> EventBody {
     let body = EventBody {
         revision: event.revision.get(),
         cluster_time_ms: event.at.as_ms(),
-kind: event.kind.name().as_str().into(),
+        kind: event.kind.name().as_str().into(),
         ..EventBody::default()
     };
     match &event.kind {
-EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => body,
+        EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => body,
         EventKind::Resource { resource, owner, change } => {
             let (resource, owner) = (Some(resource.to_string()), Some(owner.to_string()));
             change_body(change, event.revision, EventBody { resource, owner, ..body })
@@ -304,10 +304,19 @@ EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised 
 }
 
 fn change_body(change: &ResourceChange, revision: Revision, body: EventBody) -> EventBody {
-match change {
-ResourceChange::Granted { ttl_ms } => EventBody { fencing_token: Some(revision.get()), ttl_ms: Some(*ttl_ms), ..body },
-ResourceChange::Released { token } | ResourceChange::Expired { token } | ResourceChange::Abandoned { token } => EventBody { fencing_token: Some(token.get()), ..body },
-ResourceChange::Forced { token, reason } => EventBody { fencing_token: Some(token.get()), reason: Some(reason.to_string()), ..body },
-ResourceChange::Queued | ResourceChange::TimedOut | ResourceChange::Cancelled | ResourceChange::Dropped => body,
-}
+    match change {
+        ResourceChange::Granted { ttl_ms } => {
+            EventBody { fencing_token: Some(revision.get()), ttl_ms: Some(*ttl_ms), ..body }
+        }
+        ResourceChange::Released { token }
+        | ResourceChange::Expired { token }
+        | ResourceChange::Abandoned { token } => EventBody { fencing_token: Some(token.get()), ..body },
+        ResourceChange::Forced { token, reason } => {
+            EventBody { fencing_token: Some(token.get()), reason: Some(reason.to_string()), ..body }
+        }
+        ResourceChange::Queued
+        | ResourceChange::TimedOut
+        | ResourceChange::Cancelled
+        | ResourceChange::Dropped => body,
+    }
 }

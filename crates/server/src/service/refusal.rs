@@ -8,7 +8,7 @@ use kunci_core::reply::{
     AccessLimit, AcquireRefusal, ChangeAccessRefusal, HeldBy, LeaseEnd, NotHolder, OverLimit, Repeated,
 };
 use kunci_replica::{LogAnswer, Position, Refusal};
-use kunci_types::{ProofFault, LimitName, AccessScope, FencingToken, InvalidPolicy, OutOfPolicy, Revision};
+use kunci_types::{AccessScope, FencingToken, InvalidPolicy, LimitName, OutOfPolicy, ProofFault, Revision};
 
 /// A refusal, and its place in the order that histories are checked against.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,10 +109,13 @@ pub(super) fn request_id_reused() -> Problem {
 pub(super) fn not_holder(why: NotHolder) -> Problem {
     let (reason, detail) = match why {
         NotHolder::Ended(how) => return lease_ended(how, None),
-        NotHolder::UnknownLease => (ProofFault::UnknownLease.as_str(), "no lease of this resource has this proof"),
-        NotHolder::ProofNotAllowed => {
-            (ProofFault::ProofNotAllowed.as_str(), "the policy takes no owner and token as proof; send the lease id")
+        NotHolder::UnknownLease => {
+            (ProofFault::UnknownLease.as_str(), "no lease of this resource has this proof")
         }
+        NotHolder::ProofNotAllowed => (
+            ProofFault::ProofNotAllowed.as_str(),
+            "the policy takes no owner and token as proof; send the lease id",
+        ),
     };
     Problem { reason: Some(reason.to_owned()), ..Problem::new(Code::NotHolder, detail) }
 }
@@ -147,10 +150,16 @@ pub(super) fn out_of_policy(out: OutOfPolicy) -> Problem {
 
 pub(super) fn over_limit(limit: OverLimit) -> Problem {
     let (field, what, max) = match limit {
-        OverLimit::WaitersOfResource { max } => (LimitName::WaitersPerResource, "waiters of the resource", max),
-        OverLimit::WaitersOfNamespace { max } => (LimitName::WaitersPerNamespace, "waiters of the namespace", max),
+        OverLimit::WaitersOfResource { max } => {
+            (LimitName::WaitersPerResource, "waiters of the resource", max)
+        }
+        OverLimit::WaitersOfNamespace { max } => {
+            (LimitName::WaitersPerNamespace, "waiters of the namespace", max)
+        }
         OverLimit::Waiters { max } => (LimitName::Waiters, "waiters in all", max),
-        OverLimit::LeasesOfNamespace { max } => (LimitName::LeasesPerNamespace, "leases of the namespace", max),
+        OverLimit::LeasesOfNamespace { max } => {
+            (LimitName::LeasesPerNamespace, "leases of the namespace", max)
+        }
         OverLimit::Leases { max } => (LimitName::Leases, "leases in all", max),
         OverLimit::LeasesOfCaller { max } => (LimitName::LeasesPerCaller, "leases of the caller", max),
         OverLimit::WaitersOfCaller { max } => (LimitName::WaitersPerCaller, "waiters of the caller", max),
@@ -176,7 +185,11 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
              left for all others"
         ),
     };
-    Problem { limit: Some(field.as_str().to_owned()), max: Some(max), ..Problem::new(Code::OverLimit, detail) }
+    Problem {
+        limit: Some(field.as_str().to_owned()),
+        max: Some(max),
+        ..Problem::new(Code::OverLimit, detail)
+    }
 }
 
 pub(super) fn policy_changed(replaces: Revision, current: Revision) -> Problem {

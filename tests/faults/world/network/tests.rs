@@ -1,7 +1,7 @@
 //! Each fault of the network does what it says, shown with plain datagrams.
 
 use super::super::inside;
-use super::{Network, CutDirection};
+use super::{CutDirection, Network};
 use crate::run::Run;
 use std::net::Ipv4Addr;
 use std::time::Duration;

@@ -3,20 +3,32 @@
 use super::show;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
+use kunci_api::AuditRecord;
 use kunci_server::audit::{AuditFile, Doubt, HeldAt};
 use kunci_types::Quoted;
 use serde::Serialize;
-use kunci_api::AuditRecord;
 use std::io;
 
 /// The answer under `--json`.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct HeldJson<'a> {certain: bool,doubts: Vec<DoubtJson<'a>>,end: Option<&'a AuditRecord>,grant: Option<&'a AuditRecord>,held: bool,newest_record: Option<&'a str>,resource: &'a str,}
+struct HeldJson<'a> {
+    certain: bool,
+    doubts: Vec<DoubtJson<'a>>,
+    end: Option<&'a AuditRecord>,
+    grant: Option<&'a AuditRecord>,
+    held: bool,
+    newest_record: Option<&'a str>,
+    resource: &'a str,
+}
 
 /// One reason to doubt the answer.
 #[derive(Serialize)]
-struct DoubtJson<'a> {#[serde(skip_serializing_if="Option::is_none")] gap: Option<&'a AuditRecord>,why: &'static str,}
+struct DoubtJson<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gap: Option<&'a AuditRecord>,
+    why: &'static str,
+}
 
 /// Prints who held it, the data of the lease, and the reasons to doubt the answer.
 pub(super) fn run(
@@ -26,9 +38,17 @@ pub(super) fn run(
     output: &Output,
 ) -> io::Result<Result<Exit, Failure>> {
     let found = HeldAt::find(places, resource, at_ms)?;
-    let body = HeldJson {certain: found.doubts.is_empty(), doubts: found.doubts.iter().map(doubt).collect(), end: found.end.as_ref(), grant: found.grant.as_ref(), held: found.grant.is_some(), newest_record: found.newest.as_deref(), resource};
-// This sorts the fields of the records by name too.
-let body = serde_json::to_value(body)?;
+    let body = HeldJson {
+        certain: found.doubts.is_empty(),
+        doubts: found.doubts.iter().map(doubt).collect(),
+        end: found.end.as_ref(),
+        grant: found.grant.as_ref(),
+        held: found.grant.is_some(),
+        newest_record: found.newest.as_deref(),
+        resource,
+    };
+    // This sorts the fields of the records by name too.
+    let body = serde_json::to_value(body)?;
     let said = output.answer(&body, |_| text(resource, &found));
     Ok(said.map(|()| Exit::Done))
 }

@@ -3,12 +3,12 @@
 //! Owns: the messages meanwhile, and the end of the wait. Never: makes the member a voter; the leader does that by
 //! itself.
 
-use kunci_types::{NodeRole};
 use crate::args::VoterWaitArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use kunci_api::ClusterBody;
 use kunci_client::unstable::{BootClock, Calls, Clock as _};
+use kunci_types::NodeRole;
 use std::time::Duration;
 use tokio::time::sleep;
 

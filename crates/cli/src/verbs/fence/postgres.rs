@@ -111,7 +111,8 @@ const PLACE: &str = "SELECT json_build_object('database', current_database(), 's
      'version', kunci.fence_version());";
 
 fn install(args: &DatabaseArgs, output: &Output) -> Result<Exit, Failure> {
-    let place: FencedDatabase = Psql { database: args.database.as_deref() }.changed(&format!("{SQL}\n{PLACE}"))?;
+    let place: FencedDatabase =
+        Psql { database: args.database.as_deref() }.changed(&format!("{SQL}\n{PLACE}"))?;
     output.answer(&place, |place| {
         format!("version {} of the fence is installed in database {}", place.version, place.database)
     })?;

@@ -91,15 +91,23 @@ pub(crate) fn run(args: &RedisArgs, output: &Output) -> Result<Exit, Failure> {
 
 /// A server that has the library now.
 #[derive(Serialize)]
-struct LoadedJson {address: String,loaded: bool,}
+struct LoadedJson {
+    address: String,
+    loaded: bool,
+}
 
 /// The answer of `install` under `--json`.
 #[derive(Serialize)]
-struct InstalledJson {nodes: Vec<LoadedJson>,}
+struct InstalledJson {
+    nodes: Vec<LoadedJson>,
+}
 
 /// The answer of `check` under `--json`.
 #[derive(Serialize)]
-struct CheckedJson<'a> {nodes: &'a [Report],usable: bool,}
+struct CheckedJson<'a> {
+    nodes: &'a [Report],
+    usable: bool,
+}
 
 fn install(at: &At, output: &Output) -> Result<Exit, Failure> {
     let mut nodes = Vec::new();
@@ -108,10 +116,10 @@ fn install(at: &At, output: &Output) -> Result<Exit, Failure> {
         if output.form() == Form::Human {
             output.line(&format!("{}: loaded", server.address()))?;
         }
-        nodes.push(LoadedJson {address: server.address().to_owned(), loaded: true});
+        nodes.push(LoadedJson { address: server.address().to_owned(), loaded: true });
     }
     if output.form() == Form::Json {
-        output.answer(&InstalledJson {nodes}, |_| String::new())?;
+        output.answer(&InstalledJson { nodes }, |_| String::new())?;
     }
     Ok(Exit::Done)
 }
@@ -128,7 +136,7 @@ fn check(args: &RedisCheck, output: &Output) -> Result<Exit, Failure> {
         reports.push(Report::of(server.address(), &facts));
     }
     let is_usable = !reports.iter().any(|report| report.has(Level::Error));
-    let body = CheckedJson {nodes: &reports, usable: is_usable};
+    let body = CheckedJson { nodes: &reports, usable: is_usable };
     output.answer(&body, |_| reports.iter().map(Report::text).collect::<Vec<_>>().join("\n"))?;
     Ok(if is_usable { Exit::Done } else { Exit::Refused })
 }

@@ -9,13 +9,13 @@ mod theme;
 
 pub(super) use theme::Theme;
 
-use kunci_types::{NodeRole};
 use super::clean::clean;
 use super::keys::{Screen, Tab};
 use super::model::{Model, NodeRow, Reach};
 use super::words;
 use grid::Grid;
 use kunci_client::unstable::Moment;
+use kunci_types::NodeRole;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::text::{Line, Span};

@@ -11,40 +11,135 @@ use serde::Serialize;
 /// One row of a list of locks.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct LockJson<'a> {fencing_token: Option<u64>,held_ms: Option<u64>,holder: Option<&'a str>,lock_delay_ms: Option<u64>,metadata: Option<&'a str>,queue_length: u64,remaining_ms: Option<u64>,resource: &'a str,ttl_ms: Option<u64>,}
+struct LockJson<'a> {
+    fencing_token: Option<u64>,
+    held_ms: Option<u64>,
+    holder: Option<&'a str>,
+    lock_delay_ms: Option<u64>,
+    metadata: Option<&'a str>,
+    queue_length: u64,
+    remaining_ms: Option<u64>,
+    resource: &'a str,
+    ttl_ms: Option<u64>,
+}
 
 /// The numbers of the whole cluster.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct TotalsJson {acquire: OperationJson,batcher_queue: Option<f64>,commit: OperationJson,contended: Option<f64>,expired_per_second: Option<f64>,failing_per_second: Option<f64>,fencing_rejections_per_second: Option<f64>,held: Option<f64>,leader_changes: Option<f64>,release: OperationJson,renew: OperationJson,renewals_lost_per_second: Option<f64>,term: Option<f64>,waiting: Option<f64>,}
+struct TotalsJson {
+    acquire: OperationJson,
+    batcher_queue: Option<f64>,
+    commit: OperationJson,
+    contended: Option<f64>,
+    expired_per_second: Option<f64>,
+    failing_per_second: Option<f64>,
+    fencing_rejections_per_second: Option<f64>,
+    held: Option<f64>,
+    leader_changes: Option<f64>,
+    release: OperationJson,
+    renew: OperationJson,
+    renewals_lost_per_second: Option<f64>,
+    term: Option<f64>,
+    waiting: Option<f64>,
+}
 
 /// The whole screen.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct ScreenJson<'a> {alarms: Vec<String>,cluster_id: Option<String>,expiring: Vec<LockJson<'a>>,has_more: bool,hot: Vec<LockJson<'a>>,leader: Option<u64>,locks: Vec<LockJson<'a>>,locks_trouble: Option<&'a str>,nodes: Vec<NodeJson>,revision: Option<u64>,totals: TotalsJson,}
+struct ScreenJson<'a> {
+    alarms: Vec<String>,
+    cluster_id: Option<String>,
+    expiring: Vec<LockJson<'a>>,
+    has_more: bool,
+    hot: Vec<LockJson<'a>>,
+    leader: Option<u64>,
+    locks: Vec<LockJson<'a>>,
+    locks_trouble: Option<&'a str>,
+    nodes: Vec<NodeJson>,
+    revision: Option<u64>,
+    totals: TotalsJson,
+}
 
 /// The rate and the latency of one operation.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct OperationJson {p50_ms: Option<f64>,p99_ms: Option<f64>,per_second: Option<f64>,}
+struct OperationJson {
+    p50_ms: Option<f64>,
+    p99_ms: Option<f64>,
+    per_second: Option<f64>,
+}
 
 /// One node.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct NodeJson {address: String,answers: bool,applied_index: Option<u64>,connections: Option<f64>,disk: String,disk_free_bytes: Option<f64>,fsync_p99_ms: Option<f64>,healthy: bool,id: Option<u64>,lag: Option<u64>,role: String,trouble: Option<String>,zone: String,}
+struct NodeJson {
+    address: String,
+    answers: bool,
+    applied_index: Option<u64>,
+    connections: Option<f64>,
+    disk: String,
+    disk_free_bytes: Option<f64>,
+    fsync_p99_ms: Option<f64>,
+    healthy: bool,
+    id: Option<u64>,
+    lag: Option<u64>,
+    role: String,
+    trouble: Option<String>,
+    zone: String,
+}
 
 /// The model as one JSON object.
 pub(super) fn screen(model: &Model, now: Moment) -> impl Serialize {
     let view = model.view(now);
     let totals = model.totals(now);
     let list = |tab| {
-        words::list(model, tab, now).into_iter().map(|(lock, left)| LockJson {fencing_token: lock.token, held_ms: lock.held_ms, holder: lock.holder.as_deref(), lock_delay_ms: lock.lock_delay_ms, metadata: lock.metadata.as_deref(), queue_length: lock.waiting, remaining_ms: left, resource: &lock.resource, ttl_ms: lock.ttl_ms}).collect()
+        words::list(model, tab, now)
+            .into_iter()
+            .map(|(lock, left)| LockJson {
+                fencing_token: lock.token,
+                held_ms: lock.held_ms,
+                holder: lock.holder.as_deref(),
+                lock_delay_ms: lock.lock_delay_ms,
+                metadata: lock.metadata.as_deref(),
+                queue_length: lock.waiting,
+                remaining_ms: left,
+                resource: &lock.resource,
+                ttl_ms: lock.ttl_ms,
+            })
+            .collect()
     };
-    ScreenJson {alarms: model.alarms(now), cluster_id: view.and_then(|view| view.id.clone()), expiring: list(Tab::Expiring), has_more: model.has_more, hot: list(Tab::Hot), leader: model.leader(now), locks: list(Tab::Locks), locks_trouble: model.locks.trouble.as_deref(), nodes: model.rows(now).into_iter().map(node).collect(), revision: view.map(|view| view.revision), totals: TotalsJson {acquire: operation(&totals.acquire), batcher_queue: totals.queue, commit: operation(&totals.commit), contended: totals.contended, expired_per_second: totals.expired, failing_per_second: totals.failing, fencing_rejections_per_second: totals.fencing, held: totals.held, leader_changes: totals.leader_changes, release: operation(&totals.release), renew: operation(&totals.renew), renewals_lost_per_second: totals.lost, term: totals.term, waiting: totals.waiting}}
+    ScreenJson {
+        alarms: model.alarms(now),
+        cluster_id: view.and_then(|view| view.id.clone()),
+        expiring: list(Tab::Expiring),
+        has_more: model.has_more,
+        hot: list(Tab::Hot),
+        leader: model.leader(now),
+        locks: list(Tab::Locks),
+        locks_trouble: model.locks.trouble.as_deref(),
+        nodes: model.rows(now).into_iter().map(node).collect(),
+        revision: view.map(|view| view.revision),
+        totals: TotalsJson {
+            acquire: operation(&totals.acquire),
+            batcher_queue: totals.queue,
+            commit: operation(&totals.commit),
+            contended: totals.contended,
+            expired_per_second: totals.expired,
+            failing_per_second: totals.failing,
+            fencing_rejections_per_second: totals.fencing,
+            held: totals.held,
+            leader_changes: totals.leader_changes,
+            release: operation(&totals.release),
+            renew: operation(&totals.renew),
+            renewals_lost_per_second: totals.lost,
+            term: totals.term,
+            waiting: totals.waiting,
+        },
+    }
 }
 
 fn operation(of: &Operation) -> OperationJson {
-    OperationJson {p50_ms: of.p50_ms, p99_ms: of.p99_ms, per_second: of.per_second}
+    OperationJson { p50_ms: of.p50_ms, p99_ms: of.p99_ms, per_second: of.per_second }
 }
 
 fn node(row: NodeRow) -> NodeJson {
@@ -53,5 +148,19 @@ fn node(row: NodeRow) -> NodeJson {
         Reach::Silent(_) => Some("it answered a while ago, and not since"),
         Reach::Yes | Reach::Unknown => None,
     };
-    NodeJson {address: row.address, answers: row.reach == Reach::Yes, applied_index: row.applied, connections: row.connections, disk: row.disk, disk_free_bytes: row.disk_free, fsync_p99_ms: row.fsync_p99_ms, healthy: row.healthy, id: row.id, lag: row.lag, role: row.role, trouble: trouble.map(str::to_owned), zone: row.zone}
+    NodeJson {
+        address: row.address,
+        answers: row.reach == Reach::Yes,
+        applied_index: row.applied,
+        connections: row.connections,
+        disk: row.disk,
+        disk_free_bytes: row.disk_free,
+        fsync_p99_ms: row.fsync_p99_ms,
+        healthy: row.healthy,
+        id: row.id,
+        lag: row.lag,
+        role: row.role,
+        trouble: trouble.map(str::to_owned),
+        zone: row.zone,
+    }
 }

@@ -4,7 +4,7 @@
 
 use super::ask::{self, Clients, Learned, LockQuery};
 use super::draw::{self, Theme};
-use super::keys::{Screen, Tab, KeyAction};
+use super::keys::{KeyAction, Screen, Tab};
 use super::model::Model;
 use super::{wanted, words};
 use crate::exit::{Exit, Failure};

@@ -9,10 +9,10 @@ mod totals;
 pub(super) use node::{Node, NodeRow, Reach};
 pub(super) use totals::{Operation, Totals};
 
-use kunci_types::{NodeRole};
 use super::scrape::Scrape;
 use super::told::{Cluster, Detail, Event, Lock, Member};
 use kunci_client::unstable::Moment;
+use kunci_types::NodeRole;
 use std::collections::VecDeque;
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 //! Owns: the text. Never: writes an escape sequence.
 
 use super::keys::Tab;
-use super::model::{Model,};
+use super::model::Model;
 use super::words;
 use crate::output::table;
 use kunci_client::unstable::Moment;
@@ -43,4 +43,3 @@ pub(super) fn text(model: &Model, now: Moment) -> String {
     }
     text
 }
-

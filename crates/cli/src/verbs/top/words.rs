@@ -1,11 +1,11 @@
 //! The texts of `kunci top`: the same on the live screen and in plain output.
 
-use kunci_api::{NodeBody};
 use super::clean::clean;
 use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach, Totals};
 use super::told::{Event, Lock};
 use crate::duration::human;
+use kunci_api::NodeBody;
 use kunci_client::unstable::Moment;
 
 /// The cell for an unknown value.

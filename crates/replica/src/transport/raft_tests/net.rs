@@ -128,18 +128,20 @@ impl Net {
 
     /// Nothing gets from one to the other any more, and neither notices.
     pub(super) fn part(&self, one: u64, other: u64) {
-        for route in
-            [self.route(NodeId::new(one), NodeId::new(other)), self.route(NodeId::new(other), NodeId::new(one))]
-        {
+        for route in [
+            self.route(NodeId::new(one), NodeId::new(other)),
+            self.route(NodeId::new(other), NodeId::new(one)),
+        ] {
             route.is_silent.store(true, Relaxed);
         }
     }
 
     /// Connections can be made again. Those from before are gone: bytes of them are lost.
     pub(super) fn join(&self, one: u64, other: u64) {
-        for route in
-            [self.route(NodeId::new(one), NodeId::new(other)), self.route(NodeId::new(other), NodeId::new(one))]
-        {
+        for route in [
+            self.route(NodeId::new(one), NodeId::new(other)),
+            self.route(NodeId::new(other), NodeId::new(one)),
+        ] {
             route.is_silent.store(false, Relaxed);
             route.break_all();
         }

@@ -2,7 +2,7 @@
 //!
 //! Owns: one row for each name, which has the same form wherever it stands. Never: a limit of the policy.
 
-use kunci_types::{AuditKind};
+use kunci_types::AuditKind;
 use serde_json::{Value, json};
 
 /// Text without control characters, and without white space at its ends.

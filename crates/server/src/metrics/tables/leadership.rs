@@ -1,7 +1,7 @@
 //! Who leads, and how often that changes.
 
 use crate::metrics::row::{Row, Section, Unit, label};
-use kunci_replica::{MemberStatus, NodeStatus, PendingChange, NodeRole};
+use kunci_replica::{MemberStatus, NodeRole, NodeStatus, PendingChange};
 
 pub(super) const SECTION: Section = Section { title: "Leadership", rows: ROWS, below: "" };
 

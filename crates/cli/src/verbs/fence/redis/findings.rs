@@ -48,14 +48,19 @@ pub(super) enum Level {
 struct Finding {
     /// The code for programs. It doesn't change between versions.
     code: &'static str,
-level: Level,
+    level: Level,
     /// The text: what is wrong, and how to fix it.
     text: String,
 }
 
 /// The findings about one server.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Report { address: String, findings: Vec<Finding>, library: &'static str, version: String }
+pub(super) struct Report {
+    address: String,
+    findings: Vec<Finding>,
+    library: &'static str,
+    version: String,
+}
 
 impl Report {
     /// Finds them from the facts.
@@ -98,7 +103,9 @@ impl Report {
 }
 
 impl Serialize for Level {
-fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> { serializer.serialize_str(self.as_str()) }
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
 }
 
 impl Level {

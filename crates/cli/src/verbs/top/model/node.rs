@@ -1,9 +1,9 @@
 //! One node: its answers, and whether it can be reached.
 
-use kunci_api::{NodeBody};
 use crate::verbs::top::numbers::{Numbers, quantile_ms};
 use crate::verbs::top::scrape::Scrape;
 use crate::verbs::top::told::{Cluster, Member};
+use kunci_api::NodeBody;
 use kunci_client::unstable::Moment;
 use std::time::Duration;
 
@@ -63,7 +63,10 @@ impl Node {
     /// Its own entry in its list of members.
     pub(super) fn member(&self) -> Option<&Member> {
         let (_, cluster) = self.told.as_ref()?;
-        cluster.members.iter().find(|member| Some(member.id) == cluster.node_id || member.role == NodeBody::ROLE_NEW)
+        cluster
+            .members
+            .iter()
+            .find(|member| Some(member.id) == cluster.node_id || member.role == NodeBody::ROLE_NEW)
     }
 
     pub(super) fn age(&self, now: Moment) -> Option<Duration> {

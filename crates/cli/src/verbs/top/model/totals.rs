@@ -1,7 +1,7 @@
 //! A cluster's figures, computed from its nodes' metrics as docs/metrics.md describes.
 
-use kunci_types::{EventName};
 use crate::verbs::top::numbers::{Numbers, add, quantile_ms};
+use kunci_types::EventName;
 
 /// The rate and latencies of one kind of request.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
