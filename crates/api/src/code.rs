@@ -171,7 +171,7 @@ impl Code {
             // About an election, or a batch.
             Self::NoQuorum | Self::NoLeader => Some(500),
             Self::Overloaded | Self::PeerUnreachable => Some(1_000),
-            // Somebody has to do something about it.
+            // An operator has to do something about it.
             Self::StorageLow => Some(5_000),
             Self::OutcomeUnknown => Some(200),
             Self::OverLimit => Some(2_000),

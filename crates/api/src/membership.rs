@@ -54,7 +54,7 @@ pub struct InitRequest {
     #[schema(nullable = false, maximum = 9_007_199_254_740_991_u64)]
     token_floor: Option<u64>,
     /// The first access token. With it, clients have to prove who they are from the beginning; without it, the cluster is
-    /// open to whoever reaches it.
+    /// open to every client that reaches it.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false)]
     admin_token: Option<AdminTokenRequest>,

@@ -174,7 +174,7 @@ impl Problem {
         Self::new(Code::Cancelled, "the request was cancelled, or its client stayed away for too long")
     }
 
-    /// Somebody else holds the resource, for another `remaining_ms`.
+    /// Another client holds the resource, for another `remaining_ms`.
     pub fn held(holder: &str, fencing_token: u64, remaining_ms: u64) -> Self {
         let detail = format!(
             "held by {} under fencing token {fencing_token} for another {remaining_ms} ms",

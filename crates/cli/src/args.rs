@@ -82,7 +82,7 @@ pub(crate) enum Verb {
     /// Look at the cluster and its locks, live.
     #[command(after_help = CODES)]
     Top(TopArgs),
-    /// End somebody's lease, as an operator.
+    /// End another client's lease, as an operator.
     ///
     /// A holder that is connected is told at once: `kunci exec`, and programs on kunci's client, know it within a second. Any
     /// other holder learns it when it renews next, which may be a third of its lease's time later: 10 s with a lease of 30 s, 20

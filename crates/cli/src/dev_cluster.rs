@@ -29,7 +29,7 @@ Exit codes:
    2  usage: an argument can't be used as given
   70  every node has ended by itself: their logs say why";
 
-/// Starts the nodes, forms the cluster the first time, and runs until somebody stops it.
+/// Starts the nodes, forms the cluster the first time, and runs until it is stopped.
 pub(crate) async fn run(args: &DevClusterArgs, output: &Output) -> Result<Exit, Failure> {
     let layout = Layout::new(args)?;
     layout.prepare()?;

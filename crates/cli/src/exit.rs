@@ -42,7 +42,7 @@ pub(crate) enum Exit {
     Unwritten,
     /// `server`: the node ended by itself.
     Fatal,
-    /// `exec`: somebody else had the lock.
+    /// `exec`: another client had the lock.
     Busy,
     /// `exec`: the lock was lost while the command ran.
     Lost,

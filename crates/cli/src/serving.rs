@@ -1,4 +1,4 @@
-//! Signals and the terminal of a process that serves until somebody stops it.
+//! Signals and the terminal of a process that serves until it is stopped.
 //!
 //! Owns: the messages about signals without effect, and that no terminal stops the process. Never: what the process
 //! serves.

@@ -69,7 +69,7 @@ impl<'a> Queueing<'a> {
         }
     }
 
-    /// Adds the holder to the message if the lock was refused because somebody holds it.
+    /// Adds the holder to the message if the lock was refused because it is held.
     async fn explain(&mut self, failure: Failure) -> Failure {
         let (code, begin) = match failure.code {
             Some(Code::Held) => (Code::Held, String::new()),

@@ -85,7 +85,7 @@ impl HeldLock {
         &self.lease.resource
     }
 
-    /// The lease id. Whoever knows it can renew and release the lock, so keep it secret. A job that runs as its own
+    /// The lease id. It is enough to renew and release the lock, so keep it secret. A job that runs as its own
     /// program gets it from the process that holds the lock.
     pub fn lease_id(&self) -> LeaseId {
         self.lease.lease_id

@@ -150,7 +150,7 @@ impl Client {
         LockEvents::begin(self, prefix.into(), Some(revision)).await
     }
 
-    /// Ends the lease with this fencing token, whoever holds it. Its holder and the history show `reason`.
+    /// Ends the lease with this fencing token, without its holder's proof. Its holder and the history show `reason`.
     ///
     /// # Errors
     /// When that lease isn't current, or no server can decide.

@@ -53,7 +53,7 @@ pub(crate) enum Renewal {
 /// Why a try has no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// One of so many connections gave no answer, or none yet: see [`Renewer::told_late`].
+    /// One of this number of connections gave no answer, or none yet: see [`Renewer::told_late`].
     NoAnswer { connections: u32 },
     /// A server can't decide now. Asking the others at once would only add load.
     Refused { connections: u32 },

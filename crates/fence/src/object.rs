@@ -35,7 +35,7 @@ pub enum WriteError {
     /// A larger token was admitted before.
     #[error(transparent)]
     Rejected(#[from] Rejected),
-    /// Somebody else wrote between each read and the write that followed it. Nothing was written.
+    /// Another writer wrote between each read and the write that followed it. Nothing was written.
     #[error("others wrote {path} first, {TRIES_MAX} times in a row: try again")]
     Contended {
         /// The object.

@@ -118,7 +118,7 @@ impl Passages {
             };
             let wake_at = obstacle.until.map_or(deadline, |until| until.min(deadline));
             tokio::select! {
-                // The sender lives as long as somebody waits.
+                // The sender lives as long as a request waits.
                 _ = ended.changed() => {}
                 () = sleep_until(wake_at) => {}
             }

@@ -79,7 +79,7 @@ mod tests {
         assert_eq!(in_turn([address("1.1.1.1:1")]), [address("1.1.1.1:1")]);
     }
 
-    /// The last of so many hosts answers, the others are black holes or refuse.
+    /// The last of the hosts answers, the others are black holes or refuse.
     #[tokio::test(start_paused = true)]
     async fn dead_addresses_cost_a_moment_and_not_the_whole_time() {
         for (count, refuse, at_most) in [(2, false, 250), (4, false, 750), (16, false, 750), (16, true, 0)] {

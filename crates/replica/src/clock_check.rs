@@ -113,7 +113,7 @@ fn micros(duration: Duration) -> i128 {
 mod tests {
     use super::*;
 
-    /// Clocks that go by so many ms while the raw one goes by 10 s, again and again.
+    /// Clocks that go by the given ms while the raw one goes by 10 s, again and again.
     fn disagreed_s(steps: &[(u64, u64)]) -> u64 {
         let check = ClockCheck::default();
         let mut shown = ClockReadings {

@@ -41,7 +41,7 @@ fn metrics_there_are() -> Vec<(String, String)> {
     rows.collect()
 }
 
-/// Issue 8: no leader, leader flapping, renewals failing, queue growing, fsync slow, disk filling, apply lag, fencing
+/// No leader, leader flapping, renewals failing, queue growing, fsync slow, disk filling, apply lag, fencing
 /// rejections, each at its time and not before.
 #[test]
 fn each_alert_comes_when_it_should() {

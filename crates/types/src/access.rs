@@ -177,7 +177,7 @@ fn hex<const N: usize>(text: &str) -> Option<[u8; N]> {
 pub enum AccessMode {
     /// Nobody is refused.
     Open,
-    /// Nobody is refused, and whoever [`AccessMode::Required`] would refuse is counted and recorded.
+    /// Nobody is refused, and each call that [`AccessMode::Required`] would refuse is counted and recorded.
     Trial,
     /// A call needs a caller and a rule that allows it.
     Required,
@@ -379,7 +379,7 @@ pub enum ShownToken {
         /// The hash of its text.
         hash: AccessTokenHash,
     },
-    /// The node token of the node that the client came to. Whoever can read that file may do everything with the node, so
+    /// The node token of the node that the client came to. A user who can read that file may do everything with the node, so
     /// it opens access itself, and nothing else.
     Node {
         /// The caller that the audit log names.

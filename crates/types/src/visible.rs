@@ -118,7 +118,7 @@ mod tests {
     use super::*;
     use alloc::string::ToString as _;
 
-    /// C147: no escape sequence, bell or line break of somebody else reaches the terminal.
+    /// C147: no escape sequence, bell or line break of a client reaches the terminal.
     #[test]
     fn nothing_that_drives_a_terminal_comes_through() {
         assert_eq!(Visible("a\u{1b}]0;title\u{7}b").to_string(), "a⟨U+001B⟩]0;title⟨U+0007⟩b");

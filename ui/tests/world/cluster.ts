@@ -44,7 +44,7 @@ export class Cluster {
     return cluster;
   }
 
-  /** The HTTP address of node `index`, from 0. */
+  /** The client address of node `index`, from 0. */
   url(index: number): string {
     return `http://127.0.0.1:${this.base + 10 * index}`;
   }

@@ -13,7 +13,7 @@ use crate::problem::Problem;
 use crate::view::{ListedBody, StatusBody};
 use kunci_types::ResourceName;
 
-/// An answer that can't be read: whoever is there speaks something else, or the connection is broken.
+/// An answer that can't be read: the server speaks something else, or the connection is broken.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the answer can't be read: {what} is missing or malformed")]
 pub struct BadAnswer {

@@ -27,7 +27,7 @@ pub(crate) struct ExecArgs {
     /// With --try --skip-ok a short job then runs only once, even if every machine starts it.
     #[arg(long, value_parser = parse_positive, value_name = "DURATION", conflicts_with = "lock_delay")]
     pub(crate) at_least: Option<Duration>,
-    /// End with 0 instead of 75 when somebody else has the lock.
+    /// End with 0 instead of 75 when another client has the lock.
     #[arg(long)]
     pub(crate) skip_ok: bool,
     /// Let the command have your access token, too. Without this KUNCI_ACCESS_TOKEN isn't in its environment.

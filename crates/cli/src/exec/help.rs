@@ -6,7 +6,7 @@ macro_rules! codes {
 Exit codes: the command's own, or 128 + the signal that ended it; and of exec itself
     2  usage: an argument can't be used as given; the command was not started
    69  no quorum, or no node reachable; the command was not started
-   75  somebody else has the lock; the command was not started (0 with --skip-ok)
+   75  another client has the lock; the command was not started (0 with --skip-ok)
    76  the lock was lost; the command was ended
    77  refused for another reason; the command was not started
   126  the command can't be executed

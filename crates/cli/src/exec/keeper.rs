@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// How long the kernel may take after KILL until the command's last process is gone, on a busy machine.
 const KILL_TAKES: Duration = Duration::from_millis(100);
-/// The time between TERM and KILL after the server has ended the lease: somebody else may already hold the lock.
+/// The time between TERM and KILL after the server has ended the lease: another client may already hold the lock.
 const ENDED_GRACE_MAX: Duration = Duration::from_millis(500);
 /// The longest default grace.
 const GRACE_DEFAULT_MAX: Duration = Duration::from_secs(5);

@@ -25,7 +25,7 @@ const DAYS_MAX: i64 = 36_500;
   kunci server --peer-ca ca.pem --peer-cert node-1.pem --peer-key node-1.key \\
     --tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem --client-cert-required …
 
-Keep ca.key where no node runs: whoever has it can pass for every member. Copy ca.pem and its own two files to each node.")]
+Keep ca.key where no node runs: it can make a certificate for every member. Copy ca.pem and its own two files to each node.")]
 pub(crate) struct CertArgs {
     #[command(subcommand)]
     verb: CertVerb,

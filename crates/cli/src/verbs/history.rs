@@ -12,7 +12,7 @@ use kunci_api::{EventBody, HistoryBody};
 /// `kunci history`.
 #[derive(Debug, Args)]
 #[command(after_help = CODES, after_long_help = "\
-It goes back as far as the cluster keeps events in memory. `kunci audit` goes back further, and says from where somebody called.")]
+It goes back as far as the cluster keeps events in memory. `kunci audit` goes back further, and says from where each client called.")]
 pub(crate) struct HistoryArgs {
     /// The resource.
     #[arg(value_parser = NonEmptyStringValueParser::new())]

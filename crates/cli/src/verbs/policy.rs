@@ -29,7 +29,7 @@ pub(crate) async fn run(args: &PolicyArgs, output: &Output) -> Result<Exit, Fail
     let calls = args.ask.reads()?;
     let mut answer = calls.cluster().policy().await?;
     if !args.changes.is_empty() {
-        // If somebody has changed the policy in between, the server refuses, and their change stays.
+        // If another client has changed the policy in between, the server refuses, and that change stays.
         let change = PolicyChangeRequest::new(answer.policy_revision, args.changes.iter().cloned().collect());
         // This isn't repeated: a second attempt would be refused because of the change that the first one made.
         answer = calls.change_policy(&change.map_err(names::invalid)?).await?;

@@ -81,7 +81,7 @@ impl Drop for Prometheus {
     }
 }
 
-/// Issue 8: kill the leader, fill a hot queue, stop a holder. Each is an alert within five seconds.
+/// Kill the leader, fill a hot queue, stop a holder. Each is an alert within five seconds.
 #[test]
 fn a_dead_leader_a_hot_queue_and_a_stopped_holder_are_alerts_within_five_seconds() {
     let folder = tempfile::tempdir().unwrap();

@@ -119,7 +119,7 @@ fn adding_a_wrong_address_changes_nothing() {
     let nobody = format!("127.0.0.1:{}", free_port());
     let said = refused(69, &format!("cluster add {nobody} --patience 0s --endpoints {}", a.url()));
     assert!(said.contains(&nobody), "{said}");
-    // Nobody answers peers at its HTTP address either.
+    // Nobody answers peers at its client address either.
     refused(69, &format!("cluster add {} --patience 0s --endpoints {}", a.http(), a.url()));
     assert!(refused(2, &format!("cluster add nowhere --endpoints {}", a.url())).contains("host:port"));
 

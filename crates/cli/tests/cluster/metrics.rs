@@ -134,7 +134,7 @@ fn hand_off_and_expire(leads: SocketAddr) {
     until("it has expired", || (Scrape::of(leads).get(expired) >= 1.0).then_some(()));
 }
 
-/// Issue 8: each request over either protocol is counted once, by the node that the client asked.
+/// Each request over either protocol is counted once, by the node that the client asked.
 #[test]
 fn requests_over_both_protocols_count_once_each_and_the_numbers_are_well_formed() {
     let folder = tempfile::tempdir().unwrap();
@@ -208,7 +208,7 @@ fn requests_over_both_protocols_count_once_each_and_the_numbers_are_well_formed(
     assert!(leads.get("kunci_sent_bytes_total{protocol=\"native\"}") > 500.0);
 }
 
-/// Issue 8: the metrics of the remaining nodes show an election and its end.
+/// The metrics of the remaining nodes show an election and its end.
 #[test]
 fn a_change_of_leader_shows_in_the_numbers_of_the_others() {
     let folder = tempfile::tempdir().unwrap();

@@ -38,7 +38,7 @@ fn contains(top: &mut OnTerminal, expected: &[&str]) {
     panic!("not on the screen: {expected:?}\n{}", top.screen());
 }
 
-/// Issue 8: `kunci top` shows the death of a leader within five seconds.
+/// `kunci top` shows the death of a leader within five seconds.
 #[test]
 fn the_death_of_a_leader_is_seen_within_five_seconds() {
     let folder = tempfile::tempdir().unwrap();
@@ -87,7 +87,7 @@ fn the_death_of_a_leader_is_seen_within_five_seconds() {
     );
 }
 
-/// Issue 8: it shows a growing queue and a holder that has stopped renewing within the same time.
+/// It shows a growing queue and a holder that has stopped renewing within the same time.
 #[test]
 fn a_hot_queue_and_a_stopped_holder_are_seen_within_five_seconds() {
     let folder = tempfile::tempdir().unwrap();

@@ -28,7 +28,7 @@ fn traceparent(answer: &str) -> &str {
     line.unwrap_or_else(|| panic!("no traceparent in {answer}"))
 }
 
-/// Issue 8: the logs of both nodes show a request's id from its arrival through forwarding to the commit, and never a
+/// The logs of both nodes show a request's id from its arrival through forwarding to the commit, and never a
 /// secret.
 #[test]
 fn a_followed_request_has_one_id_in_the_logs_of_both_nodes() {

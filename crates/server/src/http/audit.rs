@@ -34,7 +34,7 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
         ("from" = Option<String>, Query, description = "Not before this wall time: RFC 3339, or milliseconds since 1970."),
         ("to" = Option<String>, Query, description = "Before this wall time."),
         ("before" = Option<String>, Query, description = "Go on where another answer said `next`."),
-        ("limit" = Option<u64>, Query, description = "At most so many: 1 to 1,000, default 100."),
+        ("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100."),
     ),
     responses(
         (status = 200, description = "The records; gaps are always among them.", body = AuditBody),

@@ -27,7 +27,7 @@ const FORMING_MAX: usize = 16;
 /// How many look through the audit log at a time: each keeps a thread and a disk busy.
 const SEARCHES_MAX: usize = 4;
 
-/// A kept connection may be closed while its next request is on its way. Whoever asks more often than this is told to
+/// A kept connection may be closed while its next request is on its way. A client that asks more often than this is told to
 /// go elsewhere by an answer before that.
 const HEARD_WITHIN: Duration = Duration::from_millis(200);
 /// How long after a stop a call may still get its answer before it counts as one that waits.

@@ -82,7 +82,7 @@ pub(super) async fn init(
     }
 }
 
-/// Whoever forms the cluster owns it, so on a node that other machines can reach that is somebody on this machine, or with its
+/// The client that forms the cluster owns it. If other machines can reach the node, that must be a client on this machine, or with its
 /// node token.
 fn check_founder(
     shared: &HttpConnections,

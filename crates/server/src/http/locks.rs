@@ -245,7 +245,7 @@ pub(super) async fn queue(context: HandlerContext, Resource(resource): Resource,
     get, path = "/locks/{resource}/history", tag = "locks",
     params(
         ("resource" = String, Path, description = "The resource's name, percent-encoded."),
-        ("limit" = Option<u64>, Query, description = "Only the last so many: 1 to 1,000. Without it: all."),
+        ("limit" = Option<u64>, Query, description = "Only this number of the newest events: 1 to 1,000. Without it: all."),
     ),
     responses(
         (status = 200, description = "Its events, oldest first.", body = HistoryBody),
@@ -271,7 +271,7 @@ pub(super) async fn history(
     params(
         ("prefix" = Option<String>, Query, description = "Only names that begin with this."),
         ("after" = Option<String>, Query, description = "Only names after this one: the `next` of the page before."),
-        ("limit" = Option<u64>, Query, description = "At most so many: 1 to 1,000, default 100."),
+        ("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100."),
     ),
     responses(
         (status = 200, description = "One page.", body = ListBody),
@@ -288,7 +288,7 @@ pub(super) async fn list(context: HandlerContext, from: CallSource, RawQuery(que
 /// The resources with the longest queues, longest first.
 #[utoipa::path(
     get, path = "/hot", tag = "locks",
-    params(("limit" = Option<u64>, Query, description = "At most so many: 1 to 1,000, default 100.")),
+    params(("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100.")),
     responses(
         (status = 200, description = "Those that are waited for.", body = ListBody),
         (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
@@ -306,7 +306,7 @@ pub(super) async fn hot(context: HandlerContext, from: CallSource, RawQuery(quer
 /// A holder renews once a third of its lease's time has passed, so a lease that stays on this list has a late holder.
 #[utoipa::path(
     get, path = "/expiring", tag = "locks",
-    params(("limit" = Option<u64>, Query, description = "At most so many: 1 to 1,000, default 100.")),
+    params(("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100.")),
     responses(
         (status = 200, description = "Those that end next.", body = ListBody),
         (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),

@@ -64,7 +64,7 @@ fn doubt(doubt: &Doubt) -> DoubtJson<'_> {
 fn text(resource: &str, found: &HeldAt) -> String {
     let mut lines = match &found.grant {
         Some(grant) => {
-            let owner = Quoted(grant.owner.as_deref().unwrap_or("somebody"));
+            let owner = Quoted(grant.owner.as_deref().unwrap_or("an unknown owner"));
             vec![format!("{resource} was held by {owner}"), format!("  {}", show::text(grant))]
         }
         None => vec![format!("{resource} was held by nobody")],

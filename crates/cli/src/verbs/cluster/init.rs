@@ -1,6 +1,6 @@
 //! `kunci cluster init`.
 //!
-//! Owns: that whoever forms a cluster has its first access token, also when the answer is lost. Never: keeps one.
+//! Owns: that the operator who forms a cluster has its first access token, also when the answer is lost. Never: keeps one.
 
 use crate::args::InitArgs;
 use crate::exit::{Exit, Failure};

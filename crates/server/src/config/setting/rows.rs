@@ -105,7 +105,7 @@ impl Setting {
                 "without_tls",
                 Some("false"),
                 ValueKind::Switch,
-                "Talk to other machines in plain text, too: whoever is on the way reads every access token and lease id, and may \
+                "Talk to other machines in plain text, too: every machine in between reads every access token and lease id, and may \
                  pass for a member",
             ),
             Self::WithoutAccess => (
@@ -119,7 +119,7 @@ impl Setting {
                 "node_token_file",
                 None,
                 ValueKind::File,
-                "A file with a secret of at least 32 bytes: whoever shows it to this node may form a cluster with it, and change \
+                "A file with a secret of at least 32 bytes: a client that shows it to this node may form a cluster with it, and change \
                  access when every other access token is lost; without the file nobody can",
             ),
             Self::LogFormat => {
@@ -135,7 +135,7 @@ impl Setting {
                 "trace_one_in",
                 Some("0"),
                 ValueKind::Number { least: 0, most: 1_000_000_000 },
-                "Of so many requests one is followed through logs and spans without its client asking for it: \
+                "One in this number of requests is followed through logs and spans without its client asking for it: \
                  docs/tracing.md; 0 follows none",
             ),
             Self::Otlp => (

@@ -120,7 +120,7 @@ pub(in crate::verbs::top) struct NodeRow {
     pub(in crate::verbs::top) fsync_p99_ms: Option<f64>,
     /// Open connections of clients.
     pub(in crate::verbs::top) connections: Option<f64>,
-    /// Its HTTP address.
+    /// Its client address.
     pub(in crate::verbs::top) address: String,
     /// Whether it can be reached from here.
     pub(in crate::verbs::top) reach: Reach,

@@ -37,7 +37,7 @@ pub(in crate::verbs::top) struct Totals {
     pub(in crate::verbs::top) held: Option<f64>,
     /// Requests that wait.
     pub(in crate::verbs::top) waiting: Option<f64>,
-    /// Resources that somebody waits for.
+    /// Resources with waiters.
     pub(in crate::verbs::top) contended: Option<f64>,
     /// Commands that wait for a log entry.
     pub(in crate::verbs::top) queue: Option<f64>,
