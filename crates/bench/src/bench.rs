@@ -2,12 +2,12 @@
 //!
 //! Owns: the phases and their order. Never: what a client does in its turn.
 
-use crate::caller::{Caller, BenchContext, Failed, hex};
-use crate::phases::{Phases, FinishedRun, OnProgress};
+use crate::caller::{BenchContext, Caller, Failed, hex};
+use crate::phases::{FinishedRun, OnProgress, Phases};
 use crate::plan::{InvalidPlan, Pace, Plan, Workload};
-use crate::worker::{AcquireRelease, HandOff, Hot, Mix, Worker, Reads};
 use crate::progress::Progress;
 use crate::report::{EndedBy, Report};
+use crate::worker::{AcquireRelease, HandOff, Hot, Mix, Reads, Worker};
 use futures::future::{join_all, try_join_all};
 use kunci_client::unstable::{BootClock, Calls, SystemRandomness};
 use kunci_client::{Client, ClientBuilder, Endpoints};

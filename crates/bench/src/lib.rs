@@ -12,15 +12,15 @@
 #![forbid(unsafe_code)]
 
 mod bench;
-mod recorder;
 mod caller;
 mod phases;
 mod plan;
-mod worker;
 mod progress;
+mod recorder;
 mod report;
 mod schedule;
 mod timeline;
+mod worker;
 
 pub use bench::{Bench, BenchError, BenchedCluster};
 pub use plan::{InvalidPlan, Pace, Plan, Workload};

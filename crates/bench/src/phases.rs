@@ -3,12 +3,12 @@
 //! Owns: the order of the phases, and the progress of each second. Never: the work of a worker.
 
 use crate::bench::BenchError;
-use crate::recorder::Recorder;
 use crate::caller::BenchContext;
 use crate::plan::Plan;
-use crate::worker::{Worker, run_worker};
 use crate::progress::{Phase, Progress};
+use crate::recorder::Recorder;
 use crate::timeline::Timeline;
+use crate::worker::{Worker, run_worker};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -51,14 +51,20 @@ impl Phases<'_> {
             return Err(BenchError::Prepare(failed.detail));
         }
         let timeline = Timeline::begin(self.common.clock.clone(), &self.plan, self.common.stop.clone());
-        let recorder = Recorder::new(timeline.clone()).map_err(|error| BenchError::Begin(error.to_string()))?;
+        let recorder =
+            Recorder::new(timeline.clone()).map_err(|error| BenchError::Begin(error.to_string()))?;
         let recorder = Arc::new(recorder);
         let workers = self.measure(workers, &timeline, &recorder).await;
         let left_behind = self.give_back(workers).await;
         Ok(FinishedRun { timeline, recorder, left_behind })
     }
 
-    async fn measure<P: Worker>(&mut self, workers: Vec<P>, timeline: &Arc<Timeline>, recorder: &Arc<Recorder>) -> Vec<P> {
+    async fn measure<P: Worker>(
+        &mut self,
+        workers: Vec<P>,
+        timeline: &Arc<Timeline>,
+        recorder: &Arc<Recorder>,
+    ) -> Vec<P> {
         let mut running = JoinSet::new();
         for mut worker in workers {
             let (recorder, mut turns) = (recorder.clone(), timeline.turns());

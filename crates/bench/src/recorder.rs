@@ -113,10 +113,10 @@ impl Recorder {
             Ok(()) => {}
             Err(_) => records.recent.errors += 1,
         }
-        let Some(record) = records.kinds.get_mut(&kind).filter(|_| counts) else { return };
+        let Some(of_kind) = records.kinds.get_mut(&kind).filter(|_| counts) else { return };
         match result {
-            Ok(()) => record(&mut record.micros, latency),
-            Err(code) => *record.errors.entry(code).or_default() += 1,
+            Ok(()) => record(&mut of_kind.micros, latency),
+            Err(code) => *of_kind.errors.entry(code).or_default() += 1,
         }
     }
 

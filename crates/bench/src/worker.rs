@@ -12,8 +12,8 @@ pub(crate) use hand_off::{HandOff, Hot};
 pub(crate) use mix::Mix;
 pub(crate) use reads::Reads;
 
-use crate::recorder::{Recorder, Kind};
 use crate::caller::Failed;
+use crate::recorder::{Kind, Recorder};
 use crate::timeline::{Timeline, Turns};
 use kunci_client::unstable::Moment;
 use std::future::Future;
@@ -31,12 +31,17 @@ pub(crate) trait Worker: Send + 'static {
     }
 
     /// Waits until the client can begin its next operation. Returns early when the run is over.
-    fn ready(&mut self, _recorder: &Recorder, _timeline: &Timeline) -> impl Future<Output = Result<(), Failed>> + Send {
+    fn ready(
+        &mut self,
+        _recorder: &Recorder,
+        _timeline: &Timeline,
+    ) -> impl Future<Output = Result<(), Failed>> + Send {
         async { Ok(()) }
     }
 
     /// One operation, to start at `start`.
-    fn turn(&mut self, recorder: &Recorder, start: Moment) -> impl Future<Output = Result<(), Failed>> + Send;
+    fn turn(&mut self, recorder: &Recorder, start: Moment)
+    -> impl Future<Output = Result<(), Failed>> + Send;
 
     /// Releases all locks. Returns how many couldn't be released.
     fn give_back(self) -> impl Future<Output = u64> + Send;

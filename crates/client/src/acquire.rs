@@ -28,7 +28,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wait {
     /// Don't wait.
-    AttemptOutcome,
+    Try,
     /// Queue for this long.
     UpTo(Duration),
     /// Queue for as long as it takes.
@@ -204,7 +204,7 @@ impl<'a> AcquireLoop<'a> {
             request_id: request_id.clone(),
             ttl: self.ttl,
             wait: match wait {
-                Wait::AttemptOutcome => WaitFor::Once,
+                Wait::Try => WaitFor::Once,
                 Wait::UpTo(wait) => WaitFor::UpToMs(as_ms(wait).max(1)),
                 Wait::NoLimit => WaitFor::AsLongAsAllowed,
             },

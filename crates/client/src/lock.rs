@@ -153,7 +153,7 @@ impl LockRequest {
     }
 
     pub(crate) fn wanted_at_once(&self) -> Result<LockSpec, Error> {
-        Ok(LockSpec { wait: Wait::AttemptOutcome, ..self.wanted()? })
+        Ok(LockSpec { wait: Wait::Try, ..self.wanted()? })
     }
 
     /// Runs `body` under the lock, then releases it and returns what `body` returned.

@@ -133,7 +133,7 @@ impl Request {
 impl AcquireOne {
     fn call(&self, longest_wait_ms: u64) -> HttpCall {
         let wait = match self.wait {
-            WaitFor::Once => Wait::AttemptOutcome,
+            WaitFor::Once => Wait::Try,
             WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
             WaitFor::AsLongAsAllowed => Wait::UpToMs(longest_wait_ms),
         };
@@ -146,7 +146,7 @@ impl AcquireOne {
             metadata: self.metadata.clone(),
         };
         let waits = match wait {
-            Wait::AttemptOutcome => Duration::ZERO,
+            Wait::Try => Duration::ZERO,
             Wait::UpToMs(ms) => Duration::from_millis(ms).min(HELD_OPEN),
         };
         let path = format!("{}/acquire", lock_path(&self.resource));

@@ -60,7 +60,7 @@ impl LocksRequest {
     /// # Errors
     /// As [`LocksRequest::acquire`].
     pub async fn try_acquire(self) -> Result<HeldLocks, Error> {
-        self.take(Some(Wait::AttemptOutcome)).await
+        self.take(Some(Wait::Try)).await
     }
 
     async fn take(self, wait: Option<Wait>) -> Result<HeldLocks, Error> {

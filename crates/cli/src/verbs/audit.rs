@@ -11,7 +11,6 @@ use crate::exit::{Exit, Failure};
 use crate::output::{Form, Output};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use kunci_api::AuditRecord;
 use kunci_server::audit::{Backward, Forward, SearchFilter, files_of, now_ms, time_ms};
 use kunci_types::AuditKind;
 use std::io;

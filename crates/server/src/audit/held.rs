@@ -109,7 +109,7 @@ impl HeldAt {
 fn take(leases: &mut Vec<HeldLease>, record: &AuditRecord) -> bool {
     match record.kind.as_str() {
         kind if kind == AuditKind::Granted.as_str() => {
-            leases.push(HeldLease { grant: record.clone(), end: None })
+            leases.push(HeldLease { grant: record.clone(), end: None });
         }
         kind if LeaseEnd::parse(kind).is_some() => {
             let of = |lease: &&mut HeldLease| lease.grant.fencing_token == record.fencing_token;

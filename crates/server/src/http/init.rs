@@ -82,8 +82,8 @@ pub(super) async fn init(
     }
 }
 
-/// The client that forms the cluster owns it. If other machines can reach the node, that must be a client on this machine, or with its
-/// node token.
+/// The client that forms the cluster owns it. If other machines can reach the node, that must be a client on this
+/// machine, or with its node token.
 fn check_founder(
     shared: &HttpConnections,
     from: &CallSource,

@@ -1,8 +1,8 @@
 //! Held locks that are renewed, while others are acquired and released: a third of each.
 
 use super::{Worker, noted};
-use crate::recorder::{Recorder, Kind};
 use crate::caller::{Caller, Failed, Held};
+use crate::recorder::{Kind, Recorder};
 use futures::future::ready;
 use futures::stream::{self, StreamExt as _};
 use kunci_client::ResourceName;

@@ -1,8 +1,8 @@
 //! Acquire and release, each client on a resource of its own.
 
 use super::{Worker, noted};
-use crate::recorder::{Recorder, Kind};
 use crate::caller::{Caller, Failed, Held};
+use crate::recorder::{Kind, Recorder};
 use kunci_client::ResourceName;
 use kunci_client::unstable::Moment;
 

@@ -1,8 +1,8 @@
 //! Status requests about resources that the clients hold.
 
 use super::{Worker, noted};
-use crate::recorder::{Recorder, Kind};
 use crate::caller::{Caller, Failed, Held};
+use crate::recorder::{Kind, Recorder};
 use kunci_client::ResourceName;
 use kunci_client::unstable::Moment;
 use std::sync::Arc;

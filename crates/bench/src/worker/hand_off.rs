@@ -1,8 +1,8 @@
 //! One resource for all clients: each holder releases it at once, and queues again.
 
 use super::{Worker, noted};
-use crate::recorder::{Recorder, Kind};
 use crate::caller::{Caller, Failed, Held};
+use crate::recorder::{Kind, Recorder};
 use crate::timeline::Timeline;
 use kunci_client::ResourceName;
 use kunci_client::unstable::Moment;
