@@ -52,7 +52,7 @@ pub use policy::{PolicyAnswer, PolicyBody, PolicyChangeRequest};
 pub use problem::Problem;
 pub use protocol::{FIRST_BYTES_MAX, Protocol};
 pub use request::{
-    AcquireRequest, Asked, CancelRequest, Cancelled, FencingRejection, FencingRejectionBody,
+    AcquireArguments, AcquireRequest, CancelRequest, Cancelled, FencingRejection, FencingRejectionBody,
     FencingRejectionRequest, ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, ReleaseRequest,
     RenewManyRequest, RenewRequest, Renewed, resource,
 };

@@ -13,8 +13,8 @@ mod top;
 
 pub(crate) use bench::BenchArgs;
 pub(crate) use cluster::{
-    AddArgs, ClusterArgs, ClusterStatusArgs, ClusterVerb, DevClusterArgs, InitArgs, JoinArgs, Joining,
-    RemoveArgs, ReplaceArgs, TransferArgs,
+    AddArgs, ClusterArgs, ClusterStatusArgs, ClusterVerb, DevClusterArgs, InitArgs, JoinArgs, RemoveArgs,
+    ReplaceArgs, TransferArgs, VoterWaitArgs,
 };
 pub(crate) use dashed::with_plain_lease_ids;
 pub(crate) use endpoints::{AskArgs, EndpointsArgs};
@@ -82,7 +82,7 @@ pub(crate) enum Verb {
     /// Look at the cluster and its locks, live.
     #[command(after_help = CODES)]
     Top(TopArgs),
-    /// End somebody's lease, as an operator.
+    /// End another client's lease, as an operator.
     ///
     /// A holder that is connected is told at once: `kunci exec`, and programs on kunci's client, know it within a second. Any
     /// other holder learns it when it renews next, which may be a third of its lease's time later: 10 s with a lease of 30 s, 20
@@ -160,7 +160,7 @@ impl Verb {
 
 /// How long a call is repeated while no node or no quorum answers.
 #[derive(Debug, Args)]
-pub(crate) struct Trying {
+pub(crate) struct PatienceArgs {
     /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
     #[arg(long, default_value = "5s", value_parser = parse, value_name = "DURATION")]
     pub(crate) patience: Duration,
@@ -201,7 +201,7 @@ impl Waiting {
 
 /// What an acquire may carry.
 #[derive(Debug, Args)]
-pub(crate) struct Asking {
+pub(crate) struct LockArgs {
     /// The holder's name, for people to read; it proves nothing. Without it: host name and process id.
     #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
     pub(crate) owner: Option<String>,
@@ -228,7 +228,7 @@ pub(crate) struct AcquireArgs {
     #[command(flatten)]
     pub(crate) waiting: Waiting,
     #[command(flatten)]
-    pub(crate) asking: Asking,
+    pub(crate) lock: LockArgs,
     /// The id by which a repeated acquire applies only once. Without it: 128 random bits. Use a new one for each
     /// acquire.
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
@@ -249,7 +249,7 @@ pub(crate) struct RenewArgs {
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) ttl: Option<Duration>,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -263,7 +263,7 @@ pub(crate) struct ReleaseArgs {
     #[command(flatten)]
     pub(crate) proof: ProofArgs,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -281,7 +281,7 @@ pub(crate) struct CancelArgs {
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     pub(crate) request_id: String,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -349,7 +349,7 @@ pub(crate) struct ForceReleaseArgs {
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub(crate) reason: String,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }

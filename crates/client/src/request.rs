@@ -5,7 +5,7 @@
 use crate::http::HttpCall;
 use kunci_api::native::{self, WaitFor};
 use kunci_api::{
-    AcquireRequest, Asked, CancelRequest, Cancelled, Proof, ReleaseRequest, RenewRequest, Renewed,
+    AcquireArguments, AcquireRequest, CancelRequest, Cancelled, Proof, ReleaseRequest, RenewRequest, Renewed,
 };
 use kunci_types::{LockDelay, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
 use std::time::Duration;
@@ -137,7 +137,7 @@ impl AcquireOne {
             WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
             WaitFor::AsLongAsAllowed => Wait::UpToMs(longest_wait_ms),
         };
-        let asked = Asked {
+        let asked = AcquireArguments {
             owner: self.owner.clone(),
             request_id: Some(self.request_id.clone()),
             ttl: self.ttl,

@@ -1,9 +1,10 @@
 //! The options of `kunci cluster` and `kunci dev-cluster`.
 
-use super::{AskArgs, Trying};
+use super::{AskArgs, PatienceArgs};
 use crate::duration::parse_positive;
 use crate::exit::CODES;
 use clap::{Args, Subcommand};
+use kunci_types::NodeId;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -89,14 +90,14 @@ pub(crate) struct InitArgs {
     #[arg(long)]
     pub(crate) open: bool,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
 
 /// Waiting for a new member to become a voter.
 #[derive(Debug, Args)]
-pub(crate) struct Joining {
+pub(crate) struct VoterWaitArgs {
     /// Don't wait until the new node is a voter; it becomes one by itself.
     #[arg(long)]
     pub(crate) no_wait: bool,
@@ -104,7 +105,7 @@ pub(crate) struct Joining {
     #[arg(long, default_value = "5m", value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) within: Duration,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
 }
 
 /// `kunci cluster add`.
@@ -114,7 +115,7 @@ pub(crate) struct AddArgs {
     #[arg(value_name = "PEER")]
     pub(crate) peer: String,
     #[command(flatten)]
-    pub(crate) joining: Joining,
+    pub(crate) joining: VoterWaitArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -126,7 +127,7 @@ pub(crate) struct JoinArgs {
     #[arg(value_name = "MEMBER")]
     pub(crate) member: String,
     #[command(flatten)]
-    pub(crate) joining: Joining,
+    pub(crate) joining: VoterWaitArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -136,12 +137,12 @@ pub(crate) struct JoinArgs {
 pub(crate) struct RemoveArgs {
     /// The member's id, as `kunci cluster status` shows it.
     #[arg(value_name = "ID")]
-    pub(crate) node_id: u64,
+    pub(crate) node_id: NodeId,
     /// Remove it even if the remaining healthy members are barely a quorum.
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -151,12 +152,12 @@ pub(crate) struct RemoveArgs {
 pub(crate) struct ReplaceArgs {
     /// The id of the member to replace, as `kunci cluster status` shows it.
     #[arg(value_name = "ID")]
-    pub(crate) node_id: u64,
+    pub(crate) node_id: NodeId,
     /// Where the members reach the new node: its --peer address, such as db4:7401.
     #[arg(value_name = "PEER")]
     pub(crate) peer: String,
     #[command(flatten)]
-    pub(crate) joining: Joining,
+    pub(crate) joining: VoterWaitArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }
@@ -166,9 +167,9 @@ pub(crate) struct ReplaceArgs {
 pub(crate) struct TransferArgs {
     /// The id of the next leader. Without it: the healthy member with the highest priority.
     #[arg(value_name = "ID")]
-    pub(crate) to: Option<u64>,
+    pub(crate) to: Option<NodeId>,
     #[command(flatten)]
-    pub(crate) trying: Trying,
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }

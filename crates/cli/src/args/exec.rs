@@ -1,6 +1,6 @@
 //! The options of `kunci exec`.
 
-use super::{Asking, EndpointsArgs, Waiting};
+use super::{EndpointsArgs, LockArgs, Waiting};
 use crate::duration::{parse, parse_positive};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
@@ -27,7 +27,7 @@ pub(crate) struct ExecArgs {
     /// With --try --skip-ok a short job then runs only once, even if every machine starts it.
     #[arg(long, value_parser = parse_positive, value_name = "DURATION", conflicts_with = "lock_delay")]
     pub(crate) at_least: Option<Duration>,
-    /// End with 0 instead of 75 when somebody else has the lock.
+    /// End with 0 instead of 75 when another client has the lock.
     #[arg(long)]
     pub(crate) skip_ok: bool,
     /// Let the command have your access token, too. Without this neither KUNCI_ACCESS_TOKEN nor
@@ -38,7 +38,7 @@ pub(crate) struct ExecArgs {
     #[arg(long)]
     pub(crate) fence_postgres: bool,
     #[command(flatten)]
-    pub(crate) asking: Asking,
+    pub(crate) lock: LockArgs,
     #[command(flatten)]
     pub(crate) cluster: EndpointsArgs,
     /// The command and its arguments.

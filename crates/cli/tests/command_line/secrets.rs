@@ -1,6 +1,6 @@
 //! Secrets that a command holds are neither lost nor passed on.
 
-use crate::fake::{Fake, Weather};
+use crate::fake::{Fake, NodeCondition};
 use crate::support::{exec, kunci, run};
 use std::fs;
 
@@ -9,7 +9,7 @@ fn an_access_token_with_an_unknown_outcome_is_kept_beside_the_old_one() {
     let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
     let file = folder.path().join("token");
     fs::write(&file, "old").unwrap();
-    fake.set(Weather::Broken);
+    fake.set(NodeCondition::Broken);
 
     let ran = run(kunci(&fake, "access token new job --file").arg(&file));
 

@@ -1,9 +1,9 @@
 //! Three real nodes in this process.
 
+use crate::network::FaultyNetwork;
 use crate::step::seconds;
-use crate::weather::Weather;
 use kunci_client::{Client, Status};
-use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, Role};
+use kunci_replica::{Lead, Member, NodeRole, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
@@ -104,7 +104,7 @@ impl Cluster {
             nodes.push(node);
             until("the new node is a voter", async || {
                 let members = founder.status().members;
-                members.iter().any(|member| member.id == id && member.role == Role::Follower)
+                members.iter().any(|member| member.id == id && member.role == NodeRole::Follower)
             })
             .await;
         }
@@ -114,9 +114,9 @@ impl Cluster {
     }
 
     /// A new client with this owner, in this weather.
-    pub(crate) async fn client(&self, owner: &str, weather: &Weather) -> Client {
+    pub(crate) async fn client(&self, owner: &str, network: &FaultyNetwork) -> Client {
         let addresses = self.nodes.iter().map(|node| node.address.clone());
-        let builder = Client::builder().owner(owner).connector(Arc::new(weather.clone()));
+        let builder = Client::builder().owner(owner).connector(Arc::new(network.clone()));
         builder.connect(addresses).await.unwrap()
     }
 

@@ -8,8 +8,8 @@ use super::query::{number, parameters};
 use crate::audit::{Search, SearchFilter, time_ms};
 use crate::service::{CallKind, CallSource, Stamped};
 use axum::extract::RawQuery;
-use kunci_api::{AuditBody, AuditRecord, Code, Invalid, Problem};
-use kunci_types::{AccessScope, Owner, ResourceName};
+use kunci_api::{AuditBody, Code, Invalid, Problem};
+use kunci_types::{AccessScope, AuditKind, Owner, ResourceName};
 
 /// A page of this many when nothing is said.
 const PAGE_DEFAULT: u64 = 100;
@@ -34,7 +34,7 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
         ("from" = Option<String>, Query, description = "Not before this wall time: RFC 3339, or milliseconds since 1970."),
         ("to" = Option<String>, Query, description = "Before this wall time."),
         ("before" = Option<String>, Query, description = "Go on where another answer said `next`."),
-        ("limit" = Option<u64>, Query, description = "At most so many: 1 to 1,000, default 100."),
+        ("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100."),
     ),
     responses(
         (status = 200, description = "The records; gaps are always among them.", body = AuditBody),
@@ -98,8 +98,12 @@ fn search(query: Option<&str>) -> Result<Search, Invalid> {
     }
     let kinds: Vec<String> =
         kind.map(|kinds| kinds.split(',').map(str::to_owned).collect()).unwrap_or_default();
-    if let Some(other) = kinds.iter().find(|kind| !AuditRecord::KINDS.contains(&kind.as_str())) {
-        return Err(invalid("kind", other, &format!("one of {}", AuditRecord::KINDS.join(", "))));
+    if let Some(other) = kinds.iter().find(|kind| AuditKind::parse(kind).is_none()) {
+        return Err(invalid(
+            "kind",
+            other,
+            &format!("one of {}", AuditKind::ALL.map(AuditKind::as_str).join(", ")),
+        ));
     }
     let sought = SearchFilter {
         resource,

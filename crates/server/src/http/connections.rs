@@ -4,7 +4,7 @@
 
 use super::HttpLimits;
 use super::answer::HttpRefusal;
-use super::init::FormAsked;
+use super::init::FormRequest;
 use super::link::LeaderLink;
 use crate::certificates::Certificates;
 use crate::metrics::{HttpNumbers, ProtocolMeasures, Sources, text};
@@ -27,7 +27,7 @@ const FORMING_MAX: usize = 16;
 /// How many look through the audit log at a time: each keeps a thread and a disk busy.
 const SEARCHES_MAX: usize = 4;
 
-/// A kept connection may be closed while its next request is on its way. Whoever asks more often than this is told to
+/// A kept connection may be closed while its next request is on its way. A client that asks more often than this is told to
 /// go elsewhere by an answer before that.
 const HEARD_WITHIN: Duration = Duration::from_millis(200);
 /// How long after a stop a call may still get its answer before it counts as one that waits.
@@ -44,7 +44,7 @@ pub(super) struct HttpParts {
     /// There once this node belongs to a cluster.
     pub(super) service: SetOnce<Service>,
     /// Sends requests to form a cluster to the node.
-    pub(super) forming: mpsc::Sender<FormAsked>,
+    pub(super) forming: mpsc::Sender<FormRequest>,
     /// The way to the leader, when that is another member.
     pub(super) link: LeaderLink,
     /// Since when the node is about to stop.
@@ -71,7 +71,7 @@ pub(super) struct HttpParts {
 }
 
 impl HttpConnections {
-    pub(super) fn new(limits: HttpLimits, me: Member) -> (Self, mpsc::Receiver<FormAsked>) {
+    pub(super) fn new(limits: HttpLimits, me: Member) -> (Self, mpsc::Receiver<FormRequest>) {
         let (forming, asked) = mpsc::channel(FORMING_MAX);
         let connections = SharedSlots::new(limits.connections_max);
         let parts = HttpParts {

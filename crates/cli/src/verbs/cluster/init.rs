@@ -1,6 +1,6 @@
 //! `kunci cluster init`.
 //!
-//! Owns: that whoever forms a cluster has its first access token, also when the answer is lost. Never: keeps one.
+//! Owns: that the operator who forms a cluster has its first access token, also when the answer is lost. Never: keeps one.
 
 use crate::args::InitArgs;
 use crate::exit::{Exit, Failure};
@@ -31,7 +31,7 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
     }
     let token = if args.open { None } else { Some(admin_token(args)?) };
     let shown = token.as_ref().filter(|_| args.admin_token_file.is_none()).map(AccessToken::reveal);
-    let (patience, calls) = (args.trying.patience, target.calls(args.trying.patience)?);
+    let (patience, calls) = (args.retry.patience, target.calls(args.retry.patience)?);
     let cluster = calls.cluster();
     let forming = cluster.form(args.token_floor, token.as_ref());
     let body = match patiently(&calls, patience, output, forming).await {

@@ -15,6 +15,7 @@ use super::model::{Model, NodeRow, Reach};
 use super::words;
 use grid::Grid;
 use kunci_client::unstable::Moment;
+use kunci_types::NodeRole;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::text::{Line, Span};
@@ -104,7 +105,7 @@ fn draw_alarms(frame: &mut Frame<'_>, area: Rect, alarms: &[String], theme: &The
 fn draw_nodes(frame: &mut Frame<'_>, area: Rect, rows: &[NodeRow], theme: &Theme) {
     let style = |row: &NodeRow| match &row.reach {
         Reach::No(..) | Reach::Silent(_) => theme.warning(),
-        _ if row.role == "leader" => theme.good(),
+        _ if row.role == NodeRole::Leader.as_str() => theme.good(),
         _ => theme.plain(),
     };
     Grid {

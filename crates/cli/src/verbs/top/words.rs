@@ -5,6 +5,7 @@ use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach, Totals};
 use super::told::{Event, Lock};
 use crate::duration::human;
+use kunci_api::NodeBody;
 use kunci_client::unstable::Moment;
 
 /// The cell for an unknown value.
@@ -34,7 +35,7 @@ pub(super) fn node(row: &NodeRow) -> [String; 10] {
     let state = match &row.reach {
         Reach::No(..) => "UNREACHABLE",
         Reach::Silent(_) => "SILENT",
-        Reach::Yes if row.role == "new" => "no cluster",
+        Reach::Yes if row.role == NodeBody::ROLE_NEW => "no cluster",
         Reach::Yes | Reach::Unknown if !row.healthy => "UNHEALTHY",
         Reach::Yes if row.disk == "low" => "DISK LOW",
         Reach::Yes if row.disk == "stuck" => "DISK STUCK",

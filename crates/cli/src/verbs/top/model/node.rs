@@ -3,6 +3,7 @@
 use crate::verbs::top::numbers::{Numbers, quantile_ms};
 use crate::verbs::top::scrape::Scrape;
 use crate::verbs::top::told::{Cluster, Member};
+use kunci_api::NodeBody;
 use kunci_client::unstable::Moment;
 use std::time::Duration;
 
@@ -62,7 +63,10 @@ impl Node {
     /// Its own entry in its list of members.
     pub(super) fn member(&self) -> Option<&Member> {
         let (_, cluster) = self.told.as_ref()?;
-        cluster.members.iter().find(|member| Some(member.id) == cluster.node_id || member.role == "new")
+        cluster
+            .members
+            .iter()
+            .find(|member| Some(member.id) == cluster.node_id || member.role == NodeBody::ROLE_NEW)
     }
 
     pub(super) fn age(&self, now: Moment) -> Option<Duration> {
@@ -116,7 +120,7 @@ pub(in crate::verbs::top) struct NodeRow {
     pub(in crate::verbs::top) fsync_p99_ms: Option<f64>,
     /// Open connections of clients.
     pub(in crate::verbs::top) connections: Option<f64>,
-    /// Its HTTP address.
+    /// Its client address.
     pub(in crate::verbs::top) address: String,
     /// Whether it can be reached from here.
     pub(in crate::verbs::top) reach: Reach,

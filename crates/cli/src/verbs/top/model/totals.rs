@@ -1,6 +1,7 @@
 //! A cluster's figures, computed from its nodes' metrics as docs/metrics.md describes.
 
 use crate::verbs::top::numbers::{Numbers, add, quantile_ms};
+use kunci_types::EventName;
 
 /// The rate and latencies of one kind of request.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -36,7 +37,7 @@ pub(in crate::verbs::top) struct Totals {
     pub(in crate::verbs::top) held: Option<f64>,
     /// Requests that wait.
     pub(in crate::verbs::top) waiting: Option<f64>,
-    /// Resources that somebody waits for.
+    /// Resources with waiters.
     pub(in crate::verbs::top) contended: Option<f64>,
     /// Commands that wait for a log entry.
     pub(in crate::verbs::top) queue: Option<f64>,
@@ -69,7 +70,7 @@ impl Totals {
             commit: operation(nodes, "kunci_commit_duration_seconds", &[]),
             failing: sum_of(failing),
             lost: rate("kunci_renewals_total", "outcome", "lost"),
-            expired: rate("kunci_events_total", "kind", "expired"),
+            expired: rate("kunci_events_total", "kind", EventName::Expired.as_str()),
             fencing: sum_of(nodes.iter().map(|node| node.per_second("kunci_fencing_rejections_total", &[]))),
             held: largest("kunci_leases"),
             waiting: largest("kunci_waiters"),
