@@ -130,12 +130,19 @@ impl Watch {
         if event.data.is_empty() {
             return Ok(None);
         }
-        if event.kind.as_deref() == Some("compacted") {
-            self.stream = None;
-            let problem: Problem = serde_json::from_str(&event.data).map_err(Error::unreadable)?;
-            return Err(Error::refused(problem));
+        match event.kind.as_deref().and_then(Code::read) {
+            // The access token was removed. The next stream shows a newer one from its file, or is refused.
+            Some(Code::Unauthenticated) => {
+                (self.stream, self.is_interrupted) = (None, true);
+                Ok(None)
+            }
+            Some(Code::Compacted | Code::Forbidden) => {
+                self.stream = None;
+                let problem: Problem = serde_json::from_str(&event.data).map_err(Error::unreadable)?;
+                Err(Error::refused(problem))
+            }
+            _ => serde_json::from_str(&event.data).map(Some).map_err(Error::unreadable),
         }
-        serde_json::from_str(&event.data).map(Some).map_err(Error::unreadable)
     }
 
     async fn connect(&mut self) -> Result<Watched, Error> {

@@ -80,3 +80,16 @@ async fn another_cluster_ends_a_watch_with_an_error() {
     }
     assert!(requests.try_iter().last().unwrap().contains("cluster=one"));
 }
+
+#[tokio::test]
+async fn a_watch_begins_again_when_its_access_token_ends_and_says_when_its_right_does() {
+    let ended_by = |code: Code| {
+        let problem = serde_json::to_string(&Problem::new(code, "scripted")).unwrap();
+        answer(200, &format!("event: {}\ndata: {problem}\n\n", code.as_str()))
+    };
+    let (client, _requests) =
+        scripted(vec![ended_by(Code::Unauthenticated), granted(8), ended_by(Code::Forbidden)]);
+    let mut events = client.watch_after("", 7).await.unwrap();
+    assert_eq!(events.next().await.unwrap().revision, 8);
+    assert_eq!(events.next().await.unwrap_err().kind(), &ErrorKind::Refused(Code::Forbidden));
+}
