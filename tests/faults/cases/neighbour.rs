@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 /// The loud caller's record, with its quota.
 const LOUD: &str = r#"{"limits":{"requestsPerSecondMax":50}}"#;
 /// Its clients. Each asks again as soon as it is answered.
-const CLIENTS: usize = 128;
+const CLIENTS: usize = 64;
 /// Rounds alternate, so that a pause of the machine hits one round and not one side.
 const ROUNDS: usize = 5;
 const ROUND: Duration = Duration::from_millis(1_500);

@@ -29,7 +29,6 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::task::yield_now;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -157,7 +156,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             self.take_ends()?;
             self.shared.measures.sent.add(self.output.flush(stream)?);
             if taken == LinesTaken::Some {
-                yield_now().await;
+                self.shared.next_turn().await;
                 continue;
             }
             if self.is_over() {

@@ -11,12 +11,7 @@ use kunci_replica::AccessInForce;
 use kunci_types::{
     AccessScope, AccessTokenId, Caller, ClientAddress, Credentials, Origin, Owner, ResourceName, ShownToken,
 };
-use std::time::Duration;
 use tokio::sync::watch;
-
-/// How long the leader holds back the refusal of a caller that is over its rate. A client that asks again as soon as it is
-/// refused would otherwise take more processor time than one that is served.
-const OVER_RATE_PAUSE: Duration = Duration::from_millis(50);
 
 /// Where a call comes from, and what its client showed to prove who it is.
 #[derive(Clone, Debug, Default)]
@@ -109,7 +104,7 @@ impl Service {
         let decide = |access: &AccessInForce| AccessDecision::of(access, source, &need);
         let mut decision = decide(&self.replica.access().borrow());
         if let Some(problem) = self.over_rate(source, kind, &need, decision.caller.as_ref()) {
-            Box::pin(kunci_process::sleep(OVER_RATE_PAUSE)).await;
+            Box::pin(self.rates.pause()).await;
             return Err(self.refuse(problem));
         }
         if let AccessVerdict::Refused(_) = decision.verdict {
@@ -191,7 +186,7 @@ impl Service {
         });
         let refused: Vec<Option<Problem>> = refused.collect();
         if refused.iter().flatten().any(|problem| problem.code == Code::RateLimited) {
-            kunci_process::sleep(OVER_RATE_PAUSE).await;
+            self.rates.pause().await;
         }
         Ok((AdmittedCall { source: source.clone(), caller, need: AccessNeed::AnyCaller }, refused))
     }

@@ -2,6 +2,7 @@
 
 use kunci_types::CallerName;
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -10,10 +11,16 @@ use tokio::time::Instant;
 const BURST: Duration = Duration::from_secs(1);
 /// Callers that are remembered, until those that have been silent are forgotten.
 const REMEMBERED_MAX: usize = 20_000;
+/// The longest time for which a refusal is held back.
+const PAUSE_MS_MAX: u64 = 100;
 
-/// When the next request of each caller would be on time, by the generic cell rate algorithm.
+/// The requests of all callers that have a limit.
 #[derive(Debug, Default)]
-pub(super) struct RequestRates(Mutex<HashMap<CallerName, Instant>>);
+pub(super) struct RequestRates {
+    /// When the next request of each caller would be on time, by the generic cell rate algorithm.
+    due: Mutex<HashMap<CallerName, Instant>>,
+    pauses: AtomicU64,
+}
 
 impl RequestRates {
     /// Whether the caller may send one more request now, of at most `per_second_max`; 0 is no limit.
@@ -22,7 +29,7 @@ impl RequestRates {
             return true;
         };
         let between = BURST / per_second_max;
-        let mut due = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut due = self.due.lock().unwrap_or_else(PoisonError::into_inner);
         if due.len() >= REMEMBERED_MAX {
             due.retain(|_, due| *due > now);
         }
@@ -33,6 +40,13 @@ impl RequestRates {
             *next = at + between;
         }
         is_in_time
+    }
+
+    /// Holds a refusal back. Clients that ask again as soon as they are refused would otherwise take more processor time than
+    /// those that are served. The pauses differ, so that these clients don't all come back at the same moment.
+    pub(super) async fn pause(&self) {
+        let ms = 1 + self.pauses.fetch_add(1, Ordering::Relaxed) % PAUSE_MS_MAX;
+        kunci_process::sleep(Duration::from_millis(ms)).await;
     }
 }
 
