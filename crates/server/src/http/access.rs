@@ -59,6 +59,8 @@ pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request:
     )
 )]
 pub(super) async fn put_caller(context: HandlerContext, from: CallSource, request: Request) -> Answer {
+    // The other method of this path has a parameter, so the router doesn't check this.
+    parameters(request.uri().query(), []).map_err(|invalid| context.refuse(invalid))?;
     let caller = named(request.uri()).and_then(|name| caller_name(&name));
     let caller = caller.map_err(|invalid| context.refuse(invalid))?;
     let body: CallerRequest = context.json(request).await?;
