@@ -9,7 +9,7 @@ use super::folder_tree::FolderTree;
 use kunci_replica::planted::{RecordContent, record};
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::path::PathBuf;
+use std::ffi::OsString;
 use std::sync::{Arc, Mutex};
 
 /// Sets of voters. A majority of each set is needed.
@@ -18,7 +18,8 @@ pub(crate) type Voters = Vec<BTreeSet<NodeId>>;
 /// All log entries that were ever on one disk.
 #[derive(Default)]
 pub(crate) struct Durable {
-    files: BTreeMap<PathBuf, Read>,
+    /// By the bytes of their paths, which compare much faster than paths.
+    files: BTreeMap<OsString, Read>,
     /// The terms of the entries of each index.
     entries: BTreeMap<LogIndex, BTreeSet<RaftTerm>>,
     /// Every membership that was written, whether it was synced or not.
@@ -37,18 +38,17 @@ struct Read {
 impl Durable {
     /// Records the entries that are on the disk now.
     pub(super) fn note(&mut self, names: &FolderTree) {
-        for (path, file) in names.files().filter(|(path, _)| DataPart::of(path) == DataPart::Log) {
+        for (path, file) in names.files() {
             let content = content::lock(file);
-            let fresh = || Read {
-                file: Arc::clone(file),
-                rewrites: content.rewrites(),
-                bytes: 0,
-                written: VecDeque::new(),
+            let read = match self.files.get_mut(path.as_os_str()) {
+                Some(read) if Arc::ptr_eq(&read.file, file) && read.rewrites == content.rewrites() => read,
+                None if DataPart::of(path) != DataPart::Log => continue,
+                Some(_) | None => {
+                    let (file, rewrites) = (Arc::clone(file), content.rewrites());
+                    let fresh = Read { file, rewrites, bytes: 0, written: VecDeque::new() };
+                    self.files.entry(path.into()).insert_entry(fresh).into_mut()
+                }
             };
-            let read = self.files.entry(path.clone()).or_insert_with(fresh);
-            if !Arc::ptr_eq(&read.file, file) || read.rewrites != content.rewrites() {
-                *read = fresh();
-            }
             let bytes = content.bytes();
             while let Some((seen, length)) = bytes.get(read.bytes..).and_then(record) {
                 read.bytes += length;
@@ -59,9 +59,11 @@ impl Durable {
                     }
                 }
             }
-            let synced = if names.is_on_disk(path, file) { content.synced() } else { 0 };
+            if read.written.is_empty() || !names.is_on_disk(path, file) {
+                continue;
+            }
             while let Some((end, term, index)) = read.written.front().copied()
-                && end <= synced
+                && end <= content.synced()
             {
                 self.entries.entry(index).or_default().insert(term);
                 read.written.pop_front();
