@@ -5,16 +5,19 @@
 
 use crate::repo::Repo;
 use crate::run;
-use std::ffi::OsString;
+use anyhow::{Context, ensure};
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
 
 /// Lets the simulator seed tokio's own generator (see crates/sim/src/runtime.rs), and plant bugs (crates/sim/src/plants.rs).
 const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
 
-/// What CI runs, in this order: whether a seed always gives the same world, whether the checks find planted bugs, and
-/// then many worlds. The last also fails when a change makes it smaller than its minimums.
-const CI: [&[&str]; 3] = [&["--meta", "0..4"], &["--check-plants"], &BUDGET];
+/// The checks of the simulator itself: whether a seed always gives the same world, and whether planted bugs are found.
+const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-plants"]];
 
-/// The worlds of every CI run, and their minimums.
+/// The worlds of every CI run. The run also fails when a change makes it smaller than these minimums.
 const BUDGET: [&str; 14] = [
     "--seeds",
     "0..2500",
@@ -32,20 +35,58 @@ const BUDGET: [&str; 14] = [
     "900",
 ];
 
-/// Builds the simulator and does with it what CI does.
-pub(crate) fn ci(repo: &Repo) -> anyhow::Result<()> {
-    for arguments in CI {
-        println!("--> cargo xtask sim {}", arguments.join(" "));
-        run(repo, &arguments.iter().map(|argument| (*argument).to_owned()).collect::<Vec<_>>())?;
+/// CI's worlds, while they run on the processor time that other steps leave. Dropping this ends them.
+///
+/// Tests wait for leases and timeouts for more than half of their time, and a world is the same however slowly it runs.
+pub(crate) struct BackgroundWorlds {
+    process: Child,
+    report: PathBuf,
+}
+
+impl BackgroundWorlds {
+    /// Starts the simulator that [`check`] has built.
+    pub(crate) fn start(repo: &Repo) -> anyhow::Result<Self> {
+        let report = repo.target().join("sim/worlds.log");
+        let file = File::create(&report).with_context(|| format!("make {}", report.display()))?;
+        let mut command = Command::new("chrt");
+        command.args(["--idle", "0"]).arg(repo.target().join("sim/kunci-sim")).args(BUDGET);
+        command.stdin(Stdio::null()).stdout(file);
+        let process = command.spawn().with_context(|| format!("start {}", run::words(&command)))?;
+        println!("--> the worlds run beside the next steps; their progress is in {}", report.display());
+        Ok(Self { process, report })
     }
-    Ok(())
+
+    /// Waits for the last world, and shows the report.
+    pub(crate) fn finish(mut self) -> anyhow::Result<()> {
+        let status = self.process.wait().context("wait for the simulator")?;
+        print!("{}", fs::read_to_string(&self.report).context("read the simulator's report")?);
+        ensure!(status.success(), "the simulator ended with {status}");
+        Ok(())
+    }
+}
+
+impl Drop for BackgroundWorlds {
+    fn drop(&mut self) {
+        drop(self.process.kill());
+        drop(self.process.wait());
+    }
+}
+
+/// Builds the simulator and checks it.
+pub(crate) fn check(repo: &Repo) -> anyhow::Result<()> {
+    CHECKS.into_iter().try_for_each(|arguments| simulate(repo, arguments))
 }
 
 /// Builds the simulator and runs it with `arguments`; with none, what CI does.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     if arguments.is_empty() {
-        return ci(repo);
+        check(repo)?;
+        return simulate(repo, &BUDGET);
     }
+    simulate(repo, arguments)
+}
+
+fn simulate(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {
     let mut command = run::cargo_command(repo);
     command.args(["run", "--quiet", "--locked", "--profile", "sim", "--package", "kunci-sim", "--"]);
     command.args(arguments);

@@ -3,6 +3,7 @@
 //! Owns: their order, names and timing. Never: how a step does its work.
 
 use crate::repo::Repo;
+use crate::sim::BackgroundWorlds;
 use crate::{deny, docs, examples, fuzz, growth, layers, openapi, run, sim, test, tidy, ui, zombie};
 use anyhow::Context;
 use std::time::{Duration, Instant};
@@ -15,8 +16,8 @@ pub(crate) enum CiStep {
     Layers,
     Clippy,
     Docs,
-    Test,
     Sim,
+    Test,
     Zombie,
     Fuzz,
     Growth,
@@ -34,8 +35,8 @@ impl CiStep {
         CiStep::Layers,
         CiStep::Clippy,
         CiStep::Docs,
-        CiStep::Test,
         CiStep::Sim,
+        CiStep::Test,
         CiStep::Zombie,
         CiStep::Fuzz,
         CiStep::Growth,
@@ -89,7 +90,7 @@ impl CiStep {
             ),
             CiStep::Docs => docs::run(repo),
             CiStep::Test => test::run(repo, &[]),
-            CiStep::Sim => sim::ci(repo),
+            CiStep::Sim => sim::check(repo),
             CiStep::Zombie => zombie::check(),
             CiStep::Fuzz => fuzz::run(repo, None),
             CiStep::Growth => growth::run(repo),
@@ -101,32 +102,36 @@ impl CiStep {
     }
 }
 
-/// Runs every step in order and stops at the first that fails.
+/// Runs every step in order and stops at the first that fails. The simulator's worlds run beside all steps after its own.
 pub(crate) fn run_all(repo: &Repo) -> anyhow::Result<()> {
-    let mut done = Vec::new();
+    let (mut done, mut worlds) = (Vec::new(), None);
     for step in CiStep::ALL {
-        println!("==> {}", step.command());
-        let (result, took) = timed(|| step.run(repo));
-        result.with_context(|| {
-            let command = step.command();
-            format!("step failed after {:.1} s; to run only it again: {command}", took.as_secs_f64())
-        })?;
-        println!("==> ok in {:.1} s", took.as_secs_f64());
-        done.push((step, took));
+        done.push((step.command(), timed(step, || step.run(repo))?));
+        if step == CiStep::Sim {
+            worlds = Some(BackgroundWorlds::start(repo)?);
+        }
     }
-    println!("==> all {} steps passed", done.len());
-    for (step, took) in done {
-        println!("{:>8.1} s  {}", took.as_secs_f64(), step.command());
+    if let Some(worlds) = worlds {
+        done.push(("the wait for the last worlds", timed(CiStep::Sim, || worlds.finish())?));
+    }
+    println!("==> all {} steps passed", CiStep::ALL.len());
+    for (name, took) in done {
+        println!("{:>8.1} s  {name}", took.as_secs_f64());
     }
     Ok(())
 }
 
+/// Does a step's work, and says how long it took.
 #[expect(
     clippy::disallowed_methods,
     reason = "how long a step took is for people; no product code runs here"
 )]
-fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
-    let started = Instant::now();
-    let value = work();
-    (value, started.elapsed())
+fn timed(step: CiStep, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<Duration> {
+    let (command, started) = (step.command(), Instant::now());
+    println!("==> {command}");
+    let (result, took) = (work(), started.elapsed());
+    let seconds = took.as_secs_f64();
+    result.with_context(|| format!("step failed after {seconds:.1} s; to run only it again: {command}"))?;
+    println!("==> ok in {seconds:.1} s");
+    Ok(took)
 }
