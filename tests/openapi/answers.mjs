@@ -4,6 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 
 /** Answers of one call with one status: more say nothing new. */
 const EACH_MAX = 20;
+/** The recording cuts longer answers off, such as that to 10,000 renewals. */
+const BYTES_MAX = 1 << 20;
 /** Fewer would mean that the recording is broken, not that the node is right. */
 const KINDS_MIN = 30;
 
@@ -27,8 +29,8 @@ for (const { request, response } of log.entries) {
   if (!answers?.[status]?.content?.[type] || !type.endsWith("json")) continue;
   const key = [path, method, "responses", status, "content", type].map((name) => JSON.stringify(name)).join("][");
   const bodies = kinds.get(key) ?? new Set();
-  const { text, encoding } = response.content;
-  if (text && bodies.size < EACH_MAX) bodies.add(encoding === "base64" ? Buffer.from(text, "base64").toString() : text);
+  const { text, encoding, size } = response.content;
+  if (text && size <= BYTES_MAX && bodies.size < EACH_MAX) bodies.add(encoding === "base64" ? Buffer.from(text, "base64").toString() : text);
   kinds.set(key, bodies);
 }
 if (kinds.size < KINDS_MIN) throw new Error(`answers of ${kinds.size} kinds: expected ${KINDS_MIN} at least`);
