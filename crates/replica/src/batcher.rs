@@ -28,9 +28,6 @@ use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// The most commands that wait to be proposed, without renewals: some ten seconds at the design's rate of 6,000 a
-/// second.
-const WAITING_MAX: usize = 65_536;
 /// The most leases whose renewals wait to be proposed. They have a bound of their own, so that a flood of acquires can't
 /// cost a live holder its lease.
 const RENEWALS_WAITING_MAX: usize = 262_144;
@@ -68,10 +65,11 @@ pub(crate) struct Batcher {
 }
 
 impl Batcher {
-    /// Starts the loop that forms entries. It ends when the last handle is gone.
-    pub(crate) fn start(raft: Raft, machine: Arc<Machine>, term: Arc<LeaderTerm>) -> Self {
+    /// Starts the loop that forms entries. It ends when the last handle is gone. At most `others_max` commands wait
+    /// beside the renewals.
+    pub(crate) fn start(raft: Raft, machine: Arc<Machine>, term: Arc<LeaderTerm>, others_max: usize) -> Self {
         let renewals = Arc::new(FairQueue::new(RENEWALS_WAITING_MAX));
-        let others = Arc::new(FairQueue::new(WAITING_MAX));
+        let others = Arc::new(FairQueue::new(others_max));
         let time = Arc::<Notify>::default();
         let measures = Arc::clone(&machine.measures);
         let end = CancellationToken::new();

@@ -27,6 +27,9 @@ pub struct ReplicaConfig {
     pub entries_kept: u64,
     /// The fewest entries that one purge removes, at least one. Each purge writes a record to the log.
     pub entries_purged_min: u64,
+    /// The most commands that wait to be proposed, without renewals. Usually some ten seconds at the design's rate of 6,000 a
+    /// second.
+    pub queued_commands_max: usize,
     /// How the log uses memory and disk.
     pub log: LogOptions,
     /// The observer of applied entries.
@@ -44,6 +47,7 @@ impl ReplicaConfig {
             snapshot_every_bytes: 64 << 20,
             entries_kept: 1_000,
             entries_purged_min: 1_024,
+            queued_commands_max: 65_536,
             log: LogOptions::default(),
             observer: None,
         }

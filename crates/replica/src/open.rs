@@ -189,7 +189,12 @@ async fn start(
     let parts = Arc::new(ReplicaParts {
         me,
         member: config.member,
-        batcher: Batcher::start(raft.clone(), Arc::clone(&machine), Arc::clone(&term)),
+        batcher: Batcher::start(
+            raft.clone(),
+            Arc::clone(&machine),
+            Arc::clone(&term),
+            config.queued_commands_max,
+        ),
         raft,
         machine,
         term,

@@ -3,7 +3,8 @@
 use super::asking::{Ask, acquire, client, keep};
 use super::callers::{ask_quietly, make_caller};
 use super::scene::Scene;
-use crate::world::DiskFault;
+use crate::run::Run;
+use crate::world::{DiskFault, World};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -17,7 +18,9 @@ use tokio_util::sync::CancellationToken;
 /// Connections of the flood, and what each asks for at once: more together than wait for a log entry.
 const CONNECTIONS: usize = 80;
 const REQUESTS: usize = 2_000;
-/// A sync of each follower takes so much longer: the cluster commits at most four entries of 2,048 commands meanwhile.
+/// A node without optimisation reads lines more slowly than it commits them, and would never fill the usual queue.
+const QUEUED_MAX: &str = "512";
+/// A sync of each follower takes so much longer: the cluster commits at most four entries meanwhile.
 const SYNC: Duration = Duration::from_millis(150);
 /// Holders, the TTL of their leases, and how often they renew them.
 const HOLDERS: u64 = 20;
@@ -34,7 +37,14 @@ const QUIET_WITHIN: Duration = Duration::from_secs(2);
 /// after, over both protocols; nothing is lost on the way, no holder loses its lease, and no other caller feels it.
 #[test]
 fn a_flood_is_refused_and_takes_nobodys_lease() {
-    let mut scene = Scene::quiet("a_flood_is_refused_and_takes_nobodys_lease", 3);
+    let run = Run::begin("a_flood_is_refused_and_takes_nobodys_lease");
+    let mut world = World::prepare(&run, 3);
+    for number in 1..=3 {
+        world.node(number).set(&["--queued-commands-max", QUEUED_MAX]);
+        world.node(number).start();
+    }
+    world.form(3);
+    let mut scene = Scene::of(run, world);
     let (leader, before) = (scene.world.leader(), scene.takeovers());
     let holders: Vec<_> = (0..HOLDERS)
         .map(|number| {

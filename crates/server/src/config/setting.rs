@@ -90,11 +90,13 @@ pub enum Setting {
     NativeIdleMsMax,
     /// Time without progress in writing native answers.
     NativeWriteMsMax,
+    /// Commands that wait for a log entry.
+    QueuedCommandsMax,
 }
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 40] = [
+    pub const ALL: [Self; 41] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -135,6 +137,7 @@ impl Setting {
         Self::NativeConnectionsMax,
         Self::NativeIdleMsMax,
         Self::NativeWriteMsMax,
+        Self::QueuedCommandsMax,
     ];
 
     /// Its name, as the file spells it.

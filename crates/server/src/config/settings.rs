@@ -60,6 +60,8 @@ pub struct Settings {
     pub http_limits: HttpLimits,
     /// The limits of the native protocol's server.
     pub native_limits: NativeLimits,
+    /// The most commands that wait for a log entry, without renewals.
+    pub queued_commands_max: usize,
 }
 
 /// The PEM files of TLS between members.
@@ -114,6 +116,8 @@ impl Settings {
             audit: audit(layers)?,
             http_limits: HttpLimits { proof: proof.clone(), ..http_limits(layers)? },
             native_limits: NativeLimits { proof, ..native_limits(layers)? },
+            queued_commands_max: usize::try_from(number(layers, Setting::QueuedCommandsMax)?)
+                .unwrap_or(usize::MAX),
         })
     }
 

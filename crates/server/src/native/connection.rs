@@ -8,7 +8,7 @@ use super::call::{Call, Ended};
 use super::calls::{BatchKind, Peer, RequestEnd, StartedRequest, WaitEnds, begin, own_name, unreadable};
 use super::connections::{NativeConnections, at};
 use super::ends::Ends;
-use super::lines::{LineBuffer, ReceivedLine};
+use super::lines::{LineBuffer, READ_BYTES, ReceivedLine};
 use super::measured::measured;
 use super::order::{AnswerOrder, AnswerSlot, DueAnswer};
 use super::output::Output;
@@ -184,7 +184,10 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                 // Last: a peer that floods it keeps nothing else from happening.
                 ready = poll_fn(|cx| stream.poll_readable(cx)), if self.is_to_be_read() => {
                     ready?;
-                    self.read()?;
+                    // Long lines make a backlog without being many.
+                    if self.read()? >= READ_BYTES / 2 {
+                        self.shared.next_turn().await;
+                    }
                 }
             }
         }
@@ -367,18 +370,18 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         Ok(())
     }
 
-    fn read(&mut self) -> io::Result<()> {
+    /// Returns the number of bytes that came.
+    fn read(&mut self) -> io::Result<usize> {
         self.last_active = kunci_process::now();
         self.read_at = self.last_active;
-        match self.lines.read_from(self.stream)? {
-            Some(0) => {
-                self.peer_left();
-                self.reading = Reading::ToTheEnd;
-            }
-            // None is a false alarm.
-            read => self.shared.measures.received.add(read.map_or(0, |count| count as u64)),
+        // None is a false alarm.
+        let Some(count) = self.lines.read_from(self.stream)? else { return Ok(0) };
+        if count == 0 {
+            self.peer_left();
+            self.reading = Reading::ToTheEnd;
         }
-        Ok(())
+        self.shared.measures.received.add(count as u64);
+        Ok(count)
     }
 
     /// The peer has closed its side: its waiters are detached. Its other requests are still carried out and answered.

@@ -8,7 +8,7 @@ use kunci_api::native::{BadLine, LINE_BYTES_MAX, Line, LineFault};
 use std::io;
 
 /// How much is read at a time: more than the longest line.
-const READ_BYTES: usize = 16 << 10;
+pub(super) const READ_BYTES: usize = 16 << 10;
 
 /// Received bytes that weren't processed yet.
 #[derive(Debug, Default)]

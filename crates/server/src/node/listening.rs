@@ -71,7 +71,10 @@ pub(super) async fn open(
         certificates,
         peers,
         storage: Storage::system(),
-        replica: ReplicaConfig::new(&settings.data, me),
+        replica: ReplicaConfig {
+            queued_commands_max: settings.queued_commands_max,
+            ..ReplicaConfig::new(&settings.data, me)
+        },
         audit: settings.audit.clone(),
         http_limits: settings.http_limits.clone(),
         native_limits: settings.native_limits.clone(),

@@ -245,6 +245,12 @@ impl Setting {
                 MS,
                 "Milliseconds that writing native answers may stand still before the connection is cut off",
             ),
+            Self::QueuedCommandsMax => (
+                "queued_commands_max",
+                Some("65536"),
+                ValueKind::Number { least: 256, most: 1_000_000 },
+                "Commands that may wait for the log at the leader, renewals aside; more are refused as overloaded",
+            ),
         }
     }
 }
