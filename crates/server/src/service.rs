@@ -3,7 +3,6 @@
 //! Owns: what a caller left out (ids and defaults), and the way from a request to a command and from a reply to
 //! an answer. Never: a rule of the locks, or a protocol.
 
-pub(crate) use access::LeasesOfRemoved;
 mod access;
 mod acquire;
 mod admission;
@@ -16,8 +15,10 @@ mod rate;
 mod read;
 mod refusal;
 mod rejections;
+mod renew;
 pub(crate) mod wall_clock;
 
+pub(crate) use access::LeasesOfRemoved;
 pub use acquire::{AcquireAnswer, OpenCall};
 pub(crate) use admission::AdmittedCall;
 pub use admission::CallSource;
@@ -31,10 +32,9 @@ use crate::audit::Audit;
 use crate::trace;
 use kunci_api::{
     CancelBody, Cancelled, Code, FencingRejection, FencingRejectionBody, ForceReleaseBody, Forced, GrantBody,
-    PolicyAnswer, PolicyBody, PolicyChangeRequest, Problem, Proof, ReleaseBody, RenewBody, RenewManyBody,
-    Renewed, lease_id_text,
+    PolicyAnswer, PolicyBody, PolicyChangeRequest, Problem, Proof, ReleaseBody, lease_id_text,
 };
-use kunci_core::command::{Cancel, Command, ForceRelease, Release, Renew, Renewal, SetPolicy};
+use kunci_core::command::{Cancel, Command, ForceRelease, Release, SetPolicy};
 use kunci_core::reply::{
     CancelReply, ForceReleaseReply, Grant, ReleaseReply, Repeated, Reply, SetPolicyReply,
 };
@@ -163,77 +163,6 @@ impl Service {
     fn astray<T>(&self, reply: &LogAnswer<T>) -> Box<Refused> {
         tracing::error!(position = %reply.position, "the log answered another kind of command");
         self.refused_at(Problem::new(Code::OutcomeUnknown, "the answer can't be read; ask again"), reply)
-    }
-
-    /// Sets one lease back to its full time.
-    ///
-    /// # Errors
-    /// When the lease isn't the caller's, has ended, or the node can't decide.
-    pub async fn renew(&self, renewed: Renewed, from: &CallSource) -> Outcome<RenewBody> {
-        let admitted = self.admit_for(from, CallKind::Renew, &renewed.resource).await?;
-        let answered = self.renew_all(vec![renewed], &admitted).await?;
-        let Some(reply) = answered.value.first() else { return Err(self.astray(&answered)) };
-        match answer::renewed(reply) {
-            Ok((remaining_ms, is_final)) => Ok(Stamped {
-                body: RenewBody {
-                    renewed: true,
-                    new_expires_at: Some(wall_clock::in_ms(remaining_ms)),
-                    remaining_ms,
-                    is_final,
-                    revision: Some(answered.revision.get()),
-                },
-                position: answered.position,
-            }),
-            Err(problem) => Err(self.refused_at(*problem, &answered)),
-        }
-    }
-
-    /// Sets many leases back to their full time, each on its own account, in one log entry.
-    ///
-    /// # Errors
-    /// When the node can't decide; a lease that isn't the caller's has its own result.
-    pub async fn renew_many(&self, leases: Vec<Renewed>, from: &CallSource) -> Outcome<RenewManyBody> {
-        let names: Vec<ResourceName> = leases.iter().map(|lease| lease.resource.clone()).collect();
-        let (admitted, refused) = self.admit_each(from, CallKind::Renew, &names).await?;
-        let allowed = leases.into_iter().zip(&refused).filter(|(_, refused)| refused.is_none());
-        let allowed: Vec<Renewed> = allowed.map(|(lease, _)| lease).collect();
-        let answered = if allowed.is_empty() {
-            self.read(&admitted, |_| Vec::new()).await?
-        } else {
-            self.renew_all(allowed, &admitted).await?
-        };
-        let revision = answered.revision.get();
-        let mut replies = answered.value.iter();
-        let results = names.iter().zip(refused).filter_map(|(name, refused)| match refused {
-            Some(problem) => Some(answer::not_renewed_result(name, problem, revision)),
-            None => Some(answer::renew_result(name, replies.next()?, revision)),
-        });
-        let results: Vec<_> = results.collect();
-        for problem in results.iter().filter_map(|result| result.problem.as_ref()) {
-            self.counters.count_refusal(problem.code);
-        }
-        Ok(Stamped { body: RenewManyBody { results, revision }, position: answered.position })
-    }
-
-    async fn renew_all(
-        &self,
-        leases: Vec<Renewed>,
-        admitted: &AdmittedCall,
-    ) -> Result<LogAnswer<Vec<kunci_core::reply::RenewReply>>, Box<Refused>> {
-        let count = leases.len();
-        let leases = leases
-            .into_iter()
-            .map(|Renewed { resource, proof, ttl }| Renewal {
-                resource,
-                proof: core_proof(proof, admitted),
-                ttl,
-            })
-            .collect();
-        let answered = self.propose(Command::Renew(Renew { leases }), admitted).await?;
-        match answered.value.clone() {
-            Reply::Renew(replies) if replies.len() == count => Ok(answered.map(|_| replies)),
-            _ => Err(self.astray(&answered)),
-        }
     }
 
     /// Ends a lease by its holder's wish.
