@@ -186,15 +186,12 @@ async fn start(
     let serving = dispatch(host, incoming_here, calls, stopped.clone());
     let guard = endpoint.open(me, roster.clone(), config.member.clone(), incoming);
 
+    let batcher =
+        Batcher::start(raft.clone(), Arc::clone(&machine), Arc::clone(&term), config.queued_commands_max);
     let parts = Arc::new(ReplicaParts {
         me,
         member: config.member,
-        batcher: Batcher::start(
-            raft.clone(),
-            Arc::clone(&machine),
-            Arc::clone(&term),
-            config.queued_commands_max,
-        ),
+        batcher,
         raft,
         machine,
         term,
