@@ -30,7 +30,7 @@ export function TopBar() {
       <Here />
       <Who />
       <button type="button" class="quiet" aria-label={`Theme: ${theme.value}`} onClick={() => choose(next)} title={`colours: ${theme.value}; click for ${next}`}>
-        Theme<span class="wide">: {theme.value}</span>
+        ◐<span class="wide"> Theme: {theme.value}</span>
       </button>
       <button type="button" class="quiet" onClick={() => (helpIsOpen.value = true)} aria-label="Keys">
         ?
