@@ -35,7 +35,7 @@ const BUDGET: [&str; 14] = [
     "900",
 ];
 
-/// CI's worlds, while they run on the processor time that other steps leave. Dropping this ends them.
+/// CI's worlds, while they run on the processor time that the tests leave. Dropping this ends them.
 ///
 /// Tests wait for leases and timeouts for more than half of their time, and a world is the same however slowly it runs.
 pub(crate) struct BackgroundWorlds {
@@ -52,7 +52,7 @@ impl BackgroundWorlds {
         command.args(["--idle", "0"]).arg(repo.target().join("sim/kunci-sim")).args(BUDGET);
         command.stdin(Stdio::null()).stdout(file);
         let process = command.spawn().with_context(|| format!("start {}", run::words(&command)))?;
-        println!("--> the worlds run beside the next steps; their progress is in {}", report.display());
+        println!("--> the worlds run beside the tests; their progress is in {}", report.display());
         Ok(Self { process, report })
     }
 

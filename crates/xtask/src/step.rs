@@ -102,17 +102,16 @@ impl CiStep {
     }
 }
 
-/// Runs every step in order and stops at the first that fails. The simulator's worlds run beside all steps after its own.
+/// Runs every step in order and stops at the first that fails. The simulator's worlds run beside the next step, the tests.
 pub(crate) fn run_all(repo: &Repo) -> anyhow::Result<()> {
     let (mut done, mut worlds) = (Vec::new(), None);
     for step in CiStep::ALL {
         done.push((step.command(), timed(step, || step.run(repo))?));
         if step == CiStep::Sim {
             worlds = Some(BackgroundWorlds::start(repo)?);
+        } else if let Some(worlds) = worlds.take() {
+            done.push(("the wait for the last worlds", timed(CiStep::Sim, || worlds.finish())?));
         }
-    }
-    if let Some(worlds) = worlds {
-        done.push(("the wait for the last worlds", timed(CiStep::Sim, || worlds.finish())?));
     }
     println!("==> all {} steps passed", CiStep::ALL.len());
     for (name, took) in done {
