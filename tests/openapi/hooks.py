@@ -1,9 +1,12 @@
 """What the document can't say of a call."""
 
+import re
+
 import schemathesis
 
 WAIT_MS_MAX = 20
 NUMBER_MAX = 2**64 - 1
+HOST = re.compile(r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\])(?=:)")
 
 
 def as_digits(value):
@@ -27,3 +30,11 @@ def before_call(context, case, kwargs):
         # From then on the node would refuse all other calls. crates/server/tests/access.rs tries each in that mode.
         if case.body.get("mode") == "required":
             case.body["mode"] = "trial"
+        # The node connects to the peer that it is to add, and a test must reach no other machine.
+        if isinstance(case.body.get("peer"), str):
+            case.body["peer"] = HOST.sub("127.0.0.99", case.body["peer"])
+    # A stream is read until its first event, and nothing happens meanwhile: so it asks for those that there are.
+    if case.path == "/events" and isinstance(case.query, dict):
+        case.query.setdefault("after", 0)
+        if isinstance(case.query.get("prefix"), str):
+            case.query["prefix"] = ""

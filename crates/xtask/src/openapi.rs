@@ -33,7 +33,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
         let mut ask = tool(&tools, "schemathesis", &[]);
         ask.arg("--config-file").arg(config.join("schemathesis.toml")).arg("run").arg(&document);
         ask.arg("--url").arg(&node.url).arg("--report-har-path").arg(&answers);
-        ask.current_dir(&config).env("PYTHONDONTWRITEBYTECODE", "1");
+        ask.current_dir(&config).env("PYTHONDONTWRITEBYTECODE", "1").env("PYTHONHASHSEED", "0");
         ask.env("HYPOTHESIS_STORAGE_DIRECTORY", work.join("hypothesis"));
         ask
     };

@@ -11,8 +11,8 @@ const NAME: &str = r"^[^\x00-\x20\x7f-\xa0]([^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7
 const IDENTITY: &str = r"^(dns|uri|email):[^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7f-\xa0]$";
 /// `host:port`.
 const ADDRESS: &str = r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$";
-/// Milliseconds since 1970, or RFC 3339.
-const TIME: &str = r"^([0-9]{1,15}|[0-9]{4}-(0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](\.[0-9]{1,9})?Z)$";
+/// Milliseconds since 1970, or a time since then in RFC 3339.
+const TIME: &str = r"^([0-9]{1,15}|(19[7-9][0-9]|[2-8][0-9]{3})-(0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](\.[0-9]{1,9})?Z)$";
 /// The largest number that JSON carries exactly to everybody.
 const NUMBER_MAX: u64 = (1 << 53) - 1;
 
@@ -141,7 +141,7 @@ fn shape(name: &str, schema: &mut Value) {
         "identities" => json!({ "items": { "type": "string", "maxLength": 512, "pattern": IDENTITY } }),
         "peer" if is_text => json!({ "pattern": ADDRESS }),
         "from" | "to" if is_text => json!({ "pattern": TIME }),
-        "before" if is_text => json!({ "pattern": r"^[0-9]+\.[0-9]+$" }),
+        "before" if is_text => json!({ "pattern": r"^[0-9]{1,19}\.([0-9]{1,9}|4294967295)$" }),
         "fencingToken" | "token" | "current" => json!({ "minimum": 1, "maximum": NUMBER_MAX }),
         "nodeId" | "to" | "lifetimeMs" => json!({ "minimum": 1 }),
         "revision" | "policyRevision" | "replaces" | "after" | "Last-Event-ID" if !is_text => {
