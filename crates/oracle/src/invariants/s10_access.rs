@@ -46,7 +46,9 @@ fn over_for_long(
     let RulesVerdict::Allowed { revision: Some(told), .. } = call.verdict else { return 0 };
     let Some(told_ms) = cluster_ms(told) else { return 0 };
     let is_long_ago = |change: &RulesChange| {
-        change.revision < told
+        // A change is stamped when it is proposed, and may come into force seconds later.
+        call.ended_us > change.ended_us + OUTLIVES_MS * 1_000
+            && change.revision < told
             && cluster_ms(change.revision).is_some_and(|made_ms| told_ms > made_ms + OUTLIVES_MS)
     };
     changes.iter().rposition(is_long_ago).map_or(0, |last| last + 1)
@@ -82,24 +84,31 @@ mod tests {
     use super::*;
     use crate::history::PrefixRight;
 
-    /// A caller that may read `a/` from 0, loses that between 100 and 110, and has it again between 5,000 and 5,010 µs. Of a
+    /// A caller that may read `a/` from 0, loses that between 100 and 110, and has it again between 5,000 and 5,010 ms. Of a
     /// revision its cluster time is a hundred times as much.
     fn changes() -> [RulesChange; 3] {
         let rules = |rights| TokenRights::from([("caller".to_owned(), rights)]);
         let may_read = vec![PrefixRight { right: "read", prefix: "a/".to_owned() }];
         [(0, 0, 1, may_read.clone()), (100, 110, 20, Vec::new()), (5_000, 5_010, 90, may_read)].map(
-            |(began_us, ended_us, revision, rights)| RulesChange {
-                began_us,
-                ended_us,
+            |(began_ms, ended_ms, revision, rights)| RulesChange {
+                began_us: began_ms * 1_000,
+                ended_us: ended_ms * 1_000,
                 revision,
                 rules: rules(rights),
             },
         )
     }
 
-    fn call(from_us: u64, to_us: u64, verdict: RulesVerdict) -> AccessCall {
+    fn call(from_ms: u64, to_ms: u64, verdict: RulesVerdict) -> AccessCall {
         let (shown, scope) = (Some("caller".to_owned()), "a/1".to_owned());
-        AccessCall { began_us: from_us, ended_us: to_us, shown, right: "read", scope, verdict }
+        AccessCall {
+            began_us: from_ms * 1_000,
+            ended_us: to_ms * 1_000,
+            shown,
+            right: "read",
+            scope,
+            verdict,
+        }
     }
 
     fn told(revision: impl Into<Option<u64>>) -> RulesVerdict {
@@ -120,9 +129,9 @@ mod tests {
 
     #[test]
     fn while_a_change_is_made_both_rules_may_decide() {
-        for (from_us, to_us) in [(90, 100), (105, 107), (110, 200), (4_000, 5_000)] {
-            assert_eq!(found(&call(from_us, to_us, told(None))), 0);
-            assert_eq!(found(&call(from_us, to_us, RulesVerdict::Forbidden)), 0);
+        for (from_ms, to_ms) in [(90, 100), (105, 107), (110, 200), (4_000, 5_000)] {
+            assert_eq!(found(&call(from_ms, to_ms, told(None))), 0);
+            assert_eq!(found(&call(from_ms, to_ms, RulesVerdict::Forbidden)), 0);
         }
     }
 
@@ -138,9 +147,15 @@ mod tests {
     /// The stream began while its reader had the right.
     #[test]
     fn an_event_is_told_for_a_second_after_the_right_is_lost() {
-        assert_eq!(found(&call(50, 900, told(30))), 0);
-        assert_eq!(found(&call(50, 900, told(31))), 1);
+        assert_eq!(found(&call(50, 1_200, told(30))), 0);
+        assert_eq!(found(&call(50, 1_200, told(31))), 1);
         assert_eq!(found(&call(50, 6_000, told(95))), 0);
+    }
+
+    /// The change waited for a quorum, so the next entry's time is more than a second after its own.
+    #[test]
+    fn the_second_counts_from_when_a_change_came_into_force() {
+        assert_eq!(found(&call(105, 150, told(31))), 0);
     }
 
     #[test]
