@@ -13,6 +13,7 @@ use crate::connector::NodeConnector;
 use crate::decision::Decision;
 use crate::links::CallError;
 use crate::request::Request;
+use crate::timing::LATE_ANSWER_WITHIN;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Response, StatusCode};
@@ -32,8 +33,6 @@ use stream::{Dialer, OwnTasks};
 
 /// How long an answer may take without a wait in the queue, and how long any body may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// How long a late answer is waited for, as on a native connection.
-const LATE_ANSWER_WITHIN: Duration = Duration::from_secs(60);
 /// A server that is silent for this long is asked whether it is alive, and then again at growing intervals.
 const ASK_AFTER: Duration = Duration::from_secs(1);
 const ASK_EVERY_MAX: Duration = Duration::from_secs(10);

@@ -4,6 +4,9 @@
 
 use std::time::Duration;
 
+/// How long a late answer is waited for, over either protocol, after the client has turned to another server.
+pub(crate) const LATE_ANSWER_WITHIN: Duration = Duration::from_secs(60);
+
 /// The shortest renewal interval. With a shorter one, a client would do nothing but renew.
 const RENEW_EVERY_MIN: Duration = Duration::from_millis(10);
 

@@ -8,6 +8,7 @@ use super::line::{Lines, TooLong};
 use super::link::{CallError, Late, LinkOutcome, LinkRequest, LinkStatus, Reply};
 use crate::access_secret::AccessSecret;
 use crate::connector::BoxedStream;
+use crate::timing::LATE_ANSWER_WITHIN;
 use crate::wire;
 use kunci_api::Code;
 use kunci_api::native::{Outcome, Request, Secret};
@@ -30,8 +31,6 @@ const ASK_IDLE_AFTER: Duration = Duration::from_secs(15);
 const GONE_AFTER: Duration = Duration::from_millis(1_500);
 /// The same after a caller has waited in vain for an answer.
 const DOUBTED_GONE_AFTER: Duration = Duration::from_millis(100);
-/// How long late answers are read from a connection that was given up, while callers still wait for them.
-const LISTEN_MAX: Duration = Duration::from_secs(60);
 /// How often it is checked whether callers still wait.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The most unanswered requests on one connection, which is the protocol's limit.
@@ -204,7 +203,7 @@ impl Conversation {
                 }
             }
         };
-        kunci_process::spawn(timeout(LISTEN_MAX, listening));
+        kunci_process::spawn(timeout(LATE_ANSWER_WITHIN, listening));
     }
 
     async fn talk(&mut self, orders: &mut mpsc::Receiver<LinkRequest>) -> End {
@@ -317,7 +316,7 @@ impl Conversation {
     fn silent_at(&self) -> Instant {
         let is_idle = self.unanswered.is_empty() && self.unwritten.is_empty();
         match self.gone_at {
-            _ if self.is_silent => kunci_process::now() + LISTEN_MAX,
+            _ if self.is_silent => kunci_process::now() + LATE_ANSWER_WITHIN,
             Some(gone_at) => gone_at,
             None if is_idle => self.status.heard() + ASK_IDLE_AFTER,
             None => self.status.heard().max(self.busy_since) + ASK_AFTER,
