@@ -4,12 +4,14 @@
 
 use std::path::Path;
 
-/// The links of a page to tests: the name and the file, as ``[`name`](../file.rs)``.
+const PLAYS: &str = "renewer.txt";
+
+/// The links of a page to tests: the name and the file, as ``[`name`](../file.rs)``. A play of the renewer is a test too.
 fn named_tests(page: &str) -> Vec<(&str, &str)> {
     let links = page.split("[`").skip(1).filter_map(|link| {
         let (name, rest) = link.split_once("`](")?;
         let (file, _) = rest.split_once(')')?;
-        file.ends_with(".rs").then_some((name, file))
+        (file.ends_with(".rs") || file == PLAYS).then_some((name, file))
     });
     links.collect()
 }
@@ -29,6 +31,10 @@ fn check(page: &str, named_min: usize) {
     assert!(named.len() > named_min, "only {} tests are named", named.len());
     for (name, file) in named {
         let text = std::fs::read_to_string(docs.join(file)).unwrap_or_default();
+        if file == PLAYS {
+            assert!(text.contains(&format!("\nplay {name}\n")), "{file} has no play {name}");
+            continue;
+        }
         let at = text.find(&format!("fn {name}(")).unwrap_or_else(|| panic!("{file} has no test {name}"));
         let before: Vec<_> = text[..at].lines().rev().take(6).collect();
         assert!(before.iter().any(|line| line.contains("test]") || line.contains("test(")), "{file}: {name}");

@@ -118,14 +118,4 @@ mod tests {
         assert_eq!(timing.answer_within, S(5));
         assert!(timing.doubt_after() < Duration::MAX);
     }
-
-    #[test]
-    fn by_itself_a_lease_is_renewed_at_a_third_and_holds_two_more_tries() {
-        for ms in [100, 1_000, 6_000, 30_000, 3_600_000] {
-            let ttl = Duration::from_millis(ms);
-            let timing = Timing::new(ttl, None, None).unwrap();
-            assert_eq!(timing.renew_every, ttl / 3);
-            assert!(timing.renew_every + timing.answer_within * 2 + timing.margin() <= ttl, "{ms} ms");
-        }
-    }
 }
