@@ -126,6 +126,11 @@ impl Error {
         &self.0.kind
     }
 
+    /// The code of the server's refusal, as in `docs/errors.md`; `None` when the error doesn't come from one.
+    pub fn code(&self) -> Option<Code> {
+        self.problem().map(|problem| problem.code)
+    }
+
     /// Whether the request took effect nevertheless.
     pub fn certainty(&self) -> Certainty {
         self.0.certainty

@@ -16,6 +16,9 @@ pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 /// this time.
 pub(crate) const SUCCEEDED_AFTER: Duration = Duration::from_millis(50);
 
+/// The results that this version knows.
+const RESULTS: &[u8] = b"ARNCQTHMWPLE";
+
 /// The first request on every connection.
 pub(crate) fn hello(token: Option<Secret>) -> Request {
     Request::Hello(Hello { version: VERSION, token })
@@ -26,10 +29,13 @@ pub(crate) fn write(request: Request, tag: u64, out: &mut Vec<u8>) {
     Line { request, tag: Some(Tag::new(tag)) }.write(out);
 }
 
-/// Reads an answer and the tag of its request.
-pub(crate) fn read(line: &[u8]) -> Result<(Option<u64>, Outcome), String> {
-    let answer = Answer::parse(line).map_err(|bad| bad.to_string())?;
-    Ok((answer.tag.map(Tag::get), answer.outcome))
+/// Reads an answer and the tag of its request; `None` for a result of a later version, which is passed over.
+pub(crate) fn read(line: &[u8]) -> Result<Option<(Option<u64>, Outcome)>, String> {
+    match (Answer::parse(line), line) {
+        (Ok(answer), _) => Ok(Some((answer.tag.map(Tag::get), answer.outcome))),
+        (Err(_), [result @ b'A'..=b'Z', b' ', ..]) if !RESULTS.contains(result) => Ok(None),
+        (Err(bad), _) => Err(bad.to_string()),
+    }
 }
 
 /// A lease that ended without its holder's wish.
@@ -83,3 +89,6 @@ pub(crate) fn detail(problem: &Problem) -> String {
         _ => problem.detail.clone(),
     }
 }
+
+#[cfg(test)]
+mod tests;

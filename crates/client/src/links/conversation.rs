@@ -129,16 +129,17 @@ impl Conversation {
                 return Err("closed before a welcome".to_owned());
             }
             let read = this.lines.take_all(|line| match wire::read(line) {
-                Ok((_, Outcome::Welcome(said))) => {
+                Ok(Some((_, Outcome::Welcome(said)))) => {
                     welcome = Some(Some(Welcome { cluster: said.cluster, leader: said.leader }));
                     Ok(())
                 }
-                Ok((_, Outcome::Refused(problem))) if problem.code == Code::Unauthenticated => {
+                Ok(Some((_, Outcome::Refused(problem)))) if problem.code == Code::Unauthenticated => {
                     welcome = Some(None);
                     Ok(())
                 }
-                Ok((_, Outcome::Refused(problem))) => Err(End::broken(wire::detail(&problem))),
-                Ok(_) => Err(End::broken("another answer than a welcome")),
+                Ok(Some((_, Outcome::Refused(problem)))) => Err(End::broken(wire::detail(&problem))),
+                Ok(None) => Ok(()),
+                Ok(Some(_)) => Err(End::broken("another answer than a welcome")),
                 Err(error) => Err(End::broken(error)),
             });
             if let Err(End::Broken(why)) = read {
@@ -290,7 +291,8 @@ impl Conversation {
     fn answers(&mut self) -> Result<(), End> {
         let Self { lines, unanswered, cluster_view, secret, shown, .. } = self;
         lines.take_all(|line| {
-            match wire::read(line).map_err(End::broken)? {
+            let Some(answer) = wire::read(line).map_err(End::broken)? else { return Ok(()) };
+            match answer {
                 // Nothing was applied, and a new connection shows the newer one.
                 (_, Outcome::Refused(problem))
                     if problem.code == Code::Unauthenticated && secret.has_replaced(shown.as_ref()) =>
