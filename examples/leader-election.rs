@@ -10,11 +10,11 @@
 )]
 #![expect(clippy::print_stdout, reason = "it talks to whoever tries it out")]
 
-use kunci_client::{Client, Error, HeldLock, Retry};
+use kunci_client::{Client, HeldLock};
 use std::fs;
 use std::io::Write as _;
 use std::time::Duration;
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
@@ -28,56 +28,29 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let client = Client::builder().owner(&name).connect(endpoints.split(',')).await?;
     let mut terminated = signal(SignalKind::terminate())?;
 
-    while let Some(lock) = win(&client, &mut terminated).await? {
-        println!("{name} leads under token {}", lock.token());
-        let told_to_stop = tokio::select! {
-            // Pushed at the lock's own deadline, also when no server answers.
-            loss = lock.lost() => { println!("{name} stands down: {loss}"); false }
-            result = lead(&lock, &name, &ledger) => { result?; false }
-            _ = terminated.recv() => true,
-        };
-        // By now the work has stopped, so the next one may begin; it needn't wait for the TTL.
-        let released = lock.release().await;
-        if told_to_stop {
-            println!("{name} resigns");
-            released?;
-            break;
-        }
-        // The release of a lock that was lost has nothing to add. Candidate again.
+    // The TTL bounds how long nobody leads after a leader has died.
+    let election = client.election("election/scheduler").ttl(Duration::from_secs(3));
+    tokio::select! {
+        // When the lock is lost, also when no server answers, `lead` is stopped and this is a candidate again.
+        led = election.run(async |lock| lead(lock, &name, &ledger).await) => led??,
+        // The election is dropped here: first the work stops, then the lock is released or the queue is left.
+        _ = terminated.recv() => println!("{name} resigns"),
     }
+    // This waits for the release, so that the next leader needn't wait for the TTL.
     client.close().await;
     Ok(())
 }
 
-/// Waits for as long as it takes to be the one who leads; `None` when told to stop.
-async fn win(client: &Client, terminated: &mut Signal) -> Result<Option<HeldLock>, Error> {
-    loop {
-        // The TTL bounds how long nobody leads after a leader has died.
-        let request = client.lock("election/scheduler").ttl(Duration::from_secs(3));
-        let error = tokio::select! {
-            acquired = request.acquire() => match acquired {
-                Ok(lock) => return Ok(Some(lock)),
-                Err(error) => error,
-            },
-            // The request that is dropped here leaves the queue on the server.
-            _ = terminated.recv() => return Ok(None),
-        };
-        match error.retry() {
-            Retry::Never => return Err(error),
-            Retry::Anytime => sleep(Duration::from_millis(100)).await,
-            Retry::After(pause) => sleep(pause).await,
-        }
-        println!("still a candidate: {error}");
-    }
-}
-
-/// What only the leader does. Returns when new work shouldn't start.
+/// What only the leader does. It goes on until it is stopped, or fails.
 async fn lead(lock: &HeldLock, name: &str, ledger: &str) -> std::io::Result<()> {
-    while lock.check().is_ok() {
-        // Whatever a leader changes should compare this token, and refuse a smaller one than it has seen.
-        let line = format!("{} {name}\n", lock.token());
-        fs::File::options().create(true).append(true).open(ledger)?.write_all(line.as_bytes())?;
+    println!("{name} leads under token {}", lock.token());
+    loop {
+        // No new work starts while renewals don't get through.
+        if lock.check().is_ok() {
+            // Whatever a leader changes should compare this token, and refuse a smaller one than it has seen.
+            let line = format!("{} {name}\n", lock.token());
+            fs::File::options().create(true).append(true).open(ledger)?.write_all(line.as_bytes())?;
+        }
         sleep(Duration::from_millis(50)).await;
     }
-    Ok(())
 }

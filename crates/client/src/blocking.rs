@@ -19,6 +19,7 @@
 //! panics there.
 
 use crate::client::{Client, ClientBuilder};
+use crate::election::{Election, Leader};
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::held::HeldLock;
 use crate::lock::LockRequest;
@@ -104,6 +105,28 @@ impl BlockingClient {
     /// As [`LockRequest::try_acquire`].
     pub fn try_acquire(&self, lock: LockRequest) -> Result<BlockingLock, Error> {
         self.held(lock.try_acquire())
+    }
+
+    /// Prepares an election: choose, then [`campaign`](Self::campaign). There is no `run` here, because nothing can stop
+    /// a thread's work: the leader calls [`HeldLock::check`] before each step.
+    pub fn election(&self, resource: impl AsRef<str>) -> Election {
+        self.0.client.election(resource)
+    }
+
+    /// Waits until this candidate leads. Releasing the lock resigns.
+    ///
+    /// # Errors
+    /// As [`Election::campaign`].
+    pub fn campaign(&self, election: &Election) -> Result<BlockingLock, Error> {
+        self.held(election.campaign())
+    }
+
+    /// Who leads; `None` when nobody does.
+    ///
+    /// # Errors
+    /// As [`Election::leader`].
+    pub fn leader(&self, election: &Election) -> Result<Option<Leader>, Error> {
+        self.0.block_on(election.leader()).unwrap_or_else(|| Err(Error::closed(Certainty::NotApplied)))
     }
 
     fn held(&self, acquiring: impl Future<Output = Result<HeldLock, Error>>) -> Result<BlockingLock, Error> {

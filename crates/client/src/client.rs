@@ -7,6 +7,7 @@ use crate::clock::{BootClock, Clock};
 use crate::connector::{Connector, NodeConnector, TcpConnector};
 use crate::decide;
 use crate::decision::Decision;
+use crate::election::Election;
 use crate::endpoints::Endpoints;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::http::{HttpCall, HttpServer};
@@ -116,6 +117,11 @@ impl Client {
     /// Prepares a request for several locks, all or none.
     pub fn locks(&self, resources: impl IntoIterator<Item = impl Into<String>>) -> LocksRequest {
         LocksRequest::new(self, resources)
+    }
+
+    /// Prepares an election, whose leader is the holder of the lock on `resource`.
+    pub fn election(&self, resource: impl AsRef<str>) -> Election {
+        Election::new(self, resource.as_ref())
     }
 
     /// The status of a resource: its holder and its queue.

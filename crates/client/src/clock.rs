@@ -4,12 +4,14 @@
 //! clock. Never: a wall clock; an instant never leaves the process.
 
 mod boot;
+mod movable;
 
 use futures::future::BoxFuture;
 use std::fmt;
 use std::time::Duration;
 
 pub use boot::BootClock;
+pub use movable::MovableClock;
 
 /// A local instant, as the time since the clock's beginning. Instants of different clocks can't be compared.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -149,6 +149,16 @@ impl HeldLock {
         self.shared.is_final()
     }
 
+    /// Waits until [`HeldLock::is_final`] is true, so that the work can end in good order.
+    ///
+    /// # Errors
+    /// When the lock is lost.
+    pub async fn until_final(&self) -> Result<(), Loss> {
+        // The wait can't fail, because this lock keeps the sender.
+        let _ = self.shared.changes().wait_for(|facts| facts.is_final || facts.lost.is_some()).await;
+        self.shared.loss().map_or(Ok(()), Err)
+    }
+
     /// Each change of state, from now on.
     pub fn states(&self) -> States {
         States { shared: self.shared.clone(), changes: self.shared.changes(), last: None }

@@ -147,6 +147,12 @@ impl HttpServer {
         }
     }
 
+    /// Sends a call once, and returns the status and the body of any answer.
+    pub(crate) async fn call_once(&self, call: &HttpCall) -> Result<(StatusCode, Bytes), CallError> {
+        let response = self.send(call, None).await?;
+        Ok((response.status(), self.body(response).await?))
+    }
+
     /// Opens a stream of the events after this id, or returns the refusal.
     pub(crate) async fn events(
         &self,

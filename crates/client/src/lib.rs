@@ -22,7 +22,8 @@
 //! # Ok(()) }) }
 //! ```
 //!
-//! Programs without async code use [`blocking`]. `docs/clients.md` explains what a client must do, and why.
+//! Programs without async code use [`blocking`], and tests use [`testing`].
+//! `docs/clients.md` explains what a client must do, and why.
 
 mod access;
 mod access_secret;
@@ -36,6 +37,7 @@ mod cluster_calls;
 mod connector;
 mod decide;
 mod decision;
+mod election;
 mod endpoints;
 mod error;
 mod held;
@@ -54,6 +56,7 @@ mod several;
 mod shared;
 mod state;
 mod status;
+pub mod testing;
 mod timing;
 mod tls;
 mod trouble;
@@ -64,6 +67,7 @@ mod wire;
 
 pub use client::{Client, ClientBuilder};
 pub use cluster::Cluster;
+pub use election::{Election, Leader};
 pub use endpoints::{ENDPOINTS_DEFAULT, Endpoints, InvalidEndpoints};
 pub use error::{Certainty, Error, ErrorKind, Retry};
 pub use held::{HeldLock, InDoubt, States};

@@ -117,6 +117,14 @@ impl LockRequest {
 
     choices!();
 
+    /// The request id, 1 to 128 bytes, in place of a random one. A request with the same id and owner gets the same
+    /// grant or place in the queue, even from another process. So never use one id for two acquires, and keep it as
+    /// secret as a lease id. With it, a wait without limit ends at the policy's longest wait.
+    pub fn request_id(mut self, request_id: impl Into<String>) -> Self {
+        self.options.request_id = Some(request_id.into());
+        self
+    }
+
     /// Waits for the lock. If this is dropped, the request is cancelled on the server, and a grant that came first is
     /// released.
     ///

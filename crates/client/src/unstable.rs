@@ -5,7 +5,7 @@
 
 pub use crate::access::{AskedRight, LeasesOfCaller};
 pub use crate::calls::{Calls, PageRequest};
-pub use crate::clock::{Alarm, BootClock, Clock, Moment, RuntimeClock};
+pub use crate::clock::{Alarm, BootClock, Clock, Moment, MovableClock, RuntimeClock};
 pub use crate::cluster_calls::ClusterCalls;
 pub use crate::connector::{BoxedStream, ByteStream, Connector, TcpConnector};
 pub use crate::random::{Randomness, SystemRandomness};
@@ -16,16 +16,8 @@ pub use crate::watch::{Watch, Watched};
 pub use kunci_api as api;
 
 use crate::error::Error;
-use crate::lock::LockRequest;
 use kunci_api::Problem;
 use kunci_types::RequestId;
-
-/// The same request with this request id. A repeated request with the same id gets the same answer. Never use one id
-/// for two locks.
-pub fn with_request_id(mut lock: LockRequest, request_id: &str) -> LockRequest {
-    lock.options.request_id = Some(request_id.to_owned());
-    lock
-}
 
 /// The server's refusal, if there was one.
 pub fn problem(error: &Error) -> Option<&Problem> {

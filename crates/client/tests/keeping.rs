@@ -3,6 +3,8 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[path = "keeping/elections.rs"]
+mod elections;
 mod fake;
 
 use fake::{A, B, C, Fake, NodeCondition, RequestFault};
@@ -239,11 +241,13 @@ async fn the_hold_limit_is_said_before_it_is_reached() {
     let client = fake.client().await;
     let lock = hold(&client, s(9)).await;
     fake.world().table.final_after = Some(s(8));
-    fake.until("a final renewal", |_| lock.is_final()).await;
+    assert_eq!(lock.until_final().await, Ok(()));
+    assert!(lock.is_final());
     assert_eq!(lock.state(), State::Held);
     assert!((s(7)..s(8)).contains(&lock.remaining()), "{:?}", lock.remaining());
     let renewals = fake.count(Op::Renew);
     assert_eq!(lock.lost().await, Loss::HoldLimit);
+    assert_eq!(lock.until_final().await, Err(Loss::HoldLimit));
     assert_eq!(fake.count(Op::Renew), renewals, "no renewal after a final one");
 }
 

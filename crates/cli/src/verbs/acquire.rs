@@ -8,7 +8,7 @@ use crate::output::{Output, card};
 use crate::signals::Signals;
 use crate::waiting::Queueing;
 use kunci_api::{GrantBody, Proof, parse_lease_id};
-use kunci_client::unstable::{Calls, with_request_id};
+use kunci_client::unstable::Calls;
 use kunci_client::{Client, Error, LockRequest};
 use kunci_types::{Metadata, Owner, RequestId, ResourceName};
 
@@ -19,7 +19,7 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
     let mut lock = request(&client, &resource, &args.lock)?;
     if let Some(request_id) = &args.request_id {
         names::read("requestId", RequestId::parse(request_id))?;
-        lock = with_request_id(lock, request_id);
+        lock = lock.request_id(request_id);
     }
     if let Some(ttl) = args.ttl {
         lock = lock.ttl(ttl);

@@ -1,0 +1,113 @@
+//! Elections: of all candidates for a resource, the holder of its lock leads.
+//!
+//! Owns: campaigning through errors, and campaigning again after a loss. Never: resumes a leader's work after its lock
+//! is lost.
+
+use crate::client::Client;
+use crate::error::{Error, Retry};
+use crate::held::HeldLock;
+use crate::lock::TTL_DEFAULT;
+use crate::status::Status;
+use crate::wire::PAUSE;
+use kunci_process::sleep;
+use kunci_types::FencingToken;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+use std::time::Duration;
+
+/// An election among all clients that name the same resource. Candidates lead in the order of its queue, each under
+/// the owner of its client.
+#[derive(Clone, Debug)]
+#[must_use = "nothing is asked before `campaign`, `run` or `leader`"]
+pub struct Election {
+    client: Client,
+    resource: String,
+    ttl: Duration,
+}
+
+/// The candidate that leads an election.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Leader {
+    /// The owner of its lock.
+    pub owner: String,
+    /// Its fencing token: larger than that of every leader before it.
+    pub token: FencingToken,
+}
+
+impl Election {
+    pub(crate) fn new(client: &Client, resource: &str) -> Self {
+        Self { client: client.clone(), resource: resource.to_owned(), ttl: TTL_DEFAULT }
+    }
+
+    /// The TTL of the leader's lock: the longest time that nobody leads after a leader has died. Within the cluster's
+    /// policy, 1 s to 1 h by default. Without it 30 s.
+    pub fn ttl(mut self, ttl: Duration) -> Self {
+        self.ttl = ttl;
+        self
+    }
+
+    /// Waits without limit until this candidate leads, through every error that may be retried. Releasing the lock
+    /// resigns. If this is dropped, the candidate leaves the queue.
+    ///
+    /// # Errors
+    /// Only those with [`Retry::Never`]: an option is invalid, access is refused, or the client is closed.
+    pub async fn campaign(&self) -> Result<HeldLock, Error> {
+        loop {
+            let error = match self.client.lock(&self.resource).ttl(self.ttl).acquire().await {
+                Ok(lock) => return Ok(lock),
+                Err(error) => error,
+            };
+            let pause = match error.retry() {
+                Retry::Never => return Err(error),
+                Retry::Anytime => PAUSE,
+                Retry::After(pause) => pause.max(PAUSE),
+            };
+            tracing::warn!(resource = self.resource, %error, "a campaign goes on after an error");
+            // When the client is closed meanwhile, the next acquire says so.
+            self.client.core().closed.run_until_cancelled(sleep(pause)).await;
+        }
+    }
+
+    /// Who leads; `None` when nobody does. The answer may be out of date when it arrives, so only a held lock says that
+    /// this candidate leads.
+    ///
+    /// # Errors
+    /// As [`Client::status`].
+    pub async fn leader(&self) -> Result<Option<Leader>, Error> {
+        Ok(match self.client.status(&self.resource).await? {
+            Status::Held { holder, token, .. } => Some(Leader { owner: holder, token }),
+            Status::Free { .. } => None,
+        })
+    }
+
+    /// Campaigns, and runs `body` while this candidate leads. When the lock is lost, `body` is dropped at its current
+    /// `await`, and is called anew after the next campaign. When `body` returns, this resigns and returns its value; a
+    /// failed release doesn't change that. If this is dropped, it resigns in the background.
+    ///
+    /// # Errors
+    /// As [`Election::campaign`].
+    pub async fn run<T>(&self, mut body: impl AsyncFnMut(&HeldLock) -> T) -> Result<T, Error> {
+        loop {
+            let lock = self.campaign().await?;
+            let Some(value) = until_lost(&lock, body(&lock)).await else { continue };
+            if let Err(error) = lock.release().await {
+                tracing::debug!(%error, "after the work of a leader");
+            }
+            return Ok(value);
+        }
+    }
+}
+
+/// The result of `work`, or `None` when the lock is lost first.
+async fn until_lost<T>(lock: &HeldLock, work: impl Future<Output = T>) -> Option<T> {
+    let (mut work, mut lost) = (pin!(work), pin!(lock.lost()));
+    poll_fn(|context| {
+        // After a pause of the process the work may wake before the keeper has pushed the loss, so the clock is read too.
+        if lock.loss().is_some() || lost.as_mut().poll(context).is_ready() {
+            return Poll::Ready(None);
+        }
+        work.as_mut().poll(context).map(Some)
+    })
+    .await
+}

@@ -1,0 +1,289 @@
+//! A server for the tests of programs that use locks: `kunci test-server`, as a child process.
+//!
+//! Owns: the commands of a test, and one clock for all of its clients. Never: imitates a server; the process is the
+//! product itself. The crate's README has a whole test.
+
+mod journal;
+mod process;
+
+pub use journal::{AnswerFault, JournalEntry, RequestJournal, RequestKind};
+
+use crate::acquire::as_ms;
+use crate::client::{Client, ClientBuilder};
+use crate::clock::MovableClock;
+use crate::error::Error;
+use crate::held::HeldLock;
+use crate::state::Ending;
+use kunci_api::Code;
+use kunci_process::timeout;
+use kunci_types::Owner;
+use process::{ServerProcess, WITHIN};
+use serde_json::{Value, json};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Mutex;
+
+/// One node on loopback, with a clock that can be moved and faults that can be ordered. It ends when this is dropped,
+/// or when the test's process ends. It needs real time, so don't pause tokio's clock.
+///
+/// Every command fails with a [`TestServerError`] when the server refuses it, or doesn't answer within a minute.
+#[derive(Debug)]
+pub struct TestServer {
+    process: ServerProcess,
+    clock: MovableClock,
+    clients: Mutex<Vec<Client>>,
+}
+
+/// The options of a [`TestServer`].
+#[derive(Clone, Debug, Default)]
+#[must_use = "nothing happens before `start`"]
+pub struct TestServerBuilder {
+    binary: Option<PathBuf>,
+    requires_access: bool,
+}
+
+/// A test server didn't start, or didn't carry out a command.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct TestServerError(String);
+
+impl TestServerBuilder {
+    /// The program `kunci`. The default is the file that `KUNCI_BIN` names, or else `kunci` on the `PATH`.
+    pub fn binary(mut self, binary: impl Into<PathBuf>) -> Self {
+        self.binary = Some(binary.into());
+        self
+    }
+
+    /// The server refuses clients without its [access token](TestServer::access_token).
+    pub fn require_access(mut self) -> Self {
+        self.requires_access = true;
+        self
+    }
+
+    /// Starts the server, and waits until it serves.
+    ///
+    /// # Errors
+    /// When the program isn't found, ends, or doesn't serve within a minute.
+    pub async fn start(self) -> Result<TestServer, TestServerError> {
+        let process = ServerProcess::start(self).await?;
+        Ok(TestServer { process, clock: MovableClock::default(), clients: Mutex::default() })
+    }
+}
+
+impl TestServer {
+    /// Starts a server with the default options.
+    ///
+    /// # Errors
+    /// As [`TestServerBuilder::start`].
+    pub async fn start() -> Result<Self, TestServerError> {
+        Self::builder().start().await
+    }
+
+    /// Returns a builder with the default options.
+    pub fn builder() -> TestServerBuilder {
+        TestServerBuilder::default()
+    }
+
+    /// The server's address, as `host:port`. A client that is made from it directly keeps the machine's clock.
+    pub fn endpoint(&self) -> &str {
+        &self.process.endpoint
+    }
+
+    /// The access token of a server that requires access.
+    pub fn access_token(&self) -> Option<&str> {
+        Some(self.process.access_token.as_ref()?.reveal())
+    }
+
+    /// Connects a client whose clock moves with the server's, and which shows the server's access token.
+    ///
+    /// # Errors
+    /// As [`ClientBuilder::connect`].
+    pub async fn client(&self) -> Result<Client, Error> {
+        self.client_with(|builder| builder).await
+    }
+
+    /// The same with more options: `client_with(|client| client.owner("worker-7"))`.
+    ///
+    /// # Errors
+    /// As [`ClientBuilder::connect`].
+    pub async fn client_with(
+        &self,
+        options: impl FnOnce(ClientBuilder) -> ClientBuilder,
+    ) -> Result<Client, Error> {
+        let mut builder = Client::builder().clock(Arc::new(self.clock.clone()));
+        if let Some(token) = self.access_token() {
+            builder = builder.access_token(token);
+        }
+        let client = options(builder).connect([self.endpoint()]).await?;
+        self.clients.lock().await.push(client.clone());
+        Ok(client)
+    }
+
+    /// Moves the clocks of the clients and of the server ahead, by whole milliseconds. Nothing is renewed during that
+    /// time, as if the clients were suspended: a lock with less time left is lost, at its holder first.
+    pub async fn advance(&self, by: Duration) -> Result<(), TestServerError> {
+        let ms = as_ms(by);
+        // Otherwise a renewal could be sent at the new time and applied at the old one, and its holder would rely on
+        // time that the lease doesn't have.
+        self.process.post("clock", json!({ "prepare": true })).await?;
+        self.clock.advance(Duration::from_millis(ms));
+        self.process.post("clock", json!({ "advanceMs": ms })).await
+    }
+
+    /// Stops the clocks of the server and of the clients. Only [`Self::advance`] then makes a renewal due, or ends a
+    /// lease, a wait or a client's patience.
+    pub async fn freeze(&self) -> Result<(), TestServerError> {
+        // The clients' clock stops last and starts first, so that it is never behind.
+        self.process.post("clock", json!({ "frozen": true })).await?;
+        self.clock.freeze();
+        Ok(())
+    }
+
+    /// Lets the clocks run again.
+    pub async fn unfreeze(&self) -> Result<(), TestServerError> {
+        self.clock.unfreeze();
+        self.process.post("clock", json!({ "frozen": false })).await
+    }
+
+    /// Lets the lease of this lock expire now, and returns when its holder knows.
+    pub async fn lose(&self, lock: &HeldLock) -> Result<(), TestServerError> {
+        self.lose_as(lock, Ending::Expired).await
+    }
+
+    /// The same with another ending: expired, forced or abandoned. A lock that is lost already is an error, because the
+    /// resource may have another holder.
+    pub async fn lose_as(&self, lock: &HeldLock, how: Ending) -> Result<(), TestServerError> {
+        let resource = lock.resource().as_str();
+        if let Some(loss) = lock.loss() {
+            return Err(TestServerError(format!("expected a held lock on {resource}, but {loss}")));
+        }
+        self.lose_resource(resource, how).await?;
+        timeout(WITHIN, lock.lost()).await.map(drop).map_err(|_| {
+            TestServerError(format!("the holder of {resource} doesn't hear of its loss: restore the links"))
+        })
+    }
+
+    /// Ends the lease on a held resource as expired, forced or abandoned. Its holder may learn of it after this returns.
+    pub async fn lose_resource(&self, resource: &str, how: Ending) -> Result<(), TestServerError> {
+        let how = match how {
+            Ending::Expired => "expired",
+            Ending::Forced => "forced",
+            Ending::Abandoned => "abandoned",
+            Ending::Released | Ending::Unknown => {
+                return Err(TestServerError(format!(
+                    "no lease is lost as {how:?}: use Expired, Forced or Abandoned"
+                )));
+            }
+        };
+        self.process.post("lose", json!({ "resource": resource, "how": how })).await
+    }
+
+    /// These requests take effect, and their answers never come.
+    pub async fn drop_answers(&self, to: NextRequests) -> Result<(), TestServerError> {
+        self.answers(to, json!({ "do": "drop" })).await
+    }
+
+    /// These requests take effect, and their answers come late by this much real time.
+    pub async fn delay_answers(&self, to: NextRequests, by: Duration) -> Result<(), TestServerError> {
+        self.answers(to, json!({ "do": "delay", "ms": as_ms(by) })).await
+    }
+
+    /// These requests take no effect, and are refused with this code. For the codes about a lease, such as `held`, use
+    /// [`Self::hold`] and [`Self::lose`].
+    pub async fn refuse_answers(&self, to: NextRequests, code: Code) -> Result<(), TestServerError> {
+        self.answers(to, json!({ "do": "refuse", "code": code })).await
+    }
+
+    async fn answers(&self, to: NextRequests, mut fault: Value) -> Result<(), TestServerError> {
+        fault["op"] = json!(to.kind);
+        fault["count"] = json!(to.count);
+        fault["resource"] = json!(to.resource);
+        self.process.post("answers", fault).await
+    }
+
+    /// Breaks the open connections. Clients can connect again at once.
+    pub async fn cut_links(&self) -> Result<(), TestServerError> {
+        self.process.post("links", json!({ "do": "cut" })).await
+    }
+
+    /// Connections stay open and carry nothing, until [`Self::restore_links`].
+    pub async fn silence_links(&self) -> Result<(), TestServerError> {
+        self.process.post("links", json!({ "do": "silent" })).await
+    }
+
+    /// Ends the silence.
+    pub async fn restore_links(&self) -> Result<(), TestServerError> {
+        self.process.post("links", json!({ "do": "back" })).await
+    }
+
+    /// Somebody else, the owner `other`, takes a free resource for an hour.
+    pub async fn hold(&self, resource: &str) -> Result<(), TestServerError> {
+        self.process.post("hold", json!({ "resource": resource })).await
+    }
+
+    /// The same with this owner and TTL. Nobody renews the lease.
+    pub async fn hold_as(&self, resource: &str, owner: &Owner, ttl: Duration) -> Result<(), TestServerError> {
+        self.process
+            .post("hold", json!({ "resource": resource, "owner": owner.as_str(), "ttlMs": as_ms(ttl) }))
+            .await
+    }
+
+    /// Releases what [`Self::hold`] has taken.
+    pub async fn release(&self, resource: &str) -> Result<(), TestServerError> {
+        self.process.post("hold", json!({ "release": resource })).await
+    }
+
+    /// The cluster has no leader for this much real time. This returns at once.
+    pub async fn no_leader(&self, lasts: Duration) -> Result<(), TestServerError> {
+        self.process.post("leader", json!({ "do": "none", "ms": as_ms(lasts) })).await
+    }
+
+    /// Ends [`Self::no_leader`] early.
+    pub async fn restore_leader(&self) -> Result<(), TestServerError> {
+        self.process.post("leader", json!({ "do": "back" })).await
+    }
+
+    /// Ends all leases, waits and faults, empties the journal, and lets the clocks run. Fencing tokens go on growing.
+    pub async fn reset(&self) -> Result<(), TestServerError> {
+        self.clock.unfreeze();
+        self.process.post("reset", json!({})).await
+    }
+
+    /// The requests about locks and their answers, oldest first.
+    pub async fn journal(&self) -> Result<RequestJournal, TestServerError> {
+        self.process.get("journal").await
+    }
+
+    /// Closes the clients, and waits until the server has ended.
+    pub async fn close(self) {
+        futures::future::join_all(self.clients.into_inner().iter().map(Client::close)).await;
+        self.process.end().await;
+    }
+}
+
+/// The requests that a fault applies to.
+#[derive(Clone, Debug)]
+#[must_use = "it only selects requests for a fault"]
+pub struct NextRequests {
+    kind: RequestKind,
+    count: u32,
+    resource: Option<String>,
+}
+
+impl NextRequests {
+    /// The next request of this kind.
+    pub fn of(kind: RequestKind) -> Self {
+        Self { kind, count: 1, resource: None }
+    }
+
+    /// This many of them, at least 1. Each repetition by a client counts.
+    pub fn count(self, count: u32) -> Self {
+        Self { count, ..self }
+    }
+
+    /// Only those about this resource.
+    pub fn resource(self, resource: impl Into<String>) -> Self {
+        Self { resource: Some(resource.into()), ..self }
+    }
+}
