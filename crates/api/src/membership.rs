@@ -49,10 +49,10 @@ fn node(field: &str, id: u64) -> Result<u64, Invalid> {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct InitRequest {
-    /// Every fencing token of the new cluster is larger than this: 0 to 2^53 − 1. For a cluster that takes the place
+    /// Every fencing token of the new cluster is larger than this: 0 to 2^52. For a cluster that takes the place
     /// of another one. Default 0.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
-    #[schema(nullable = false, maximum = 9_007_199_254_740_991_u64)]
+    #[schema(nullable = false)]
     token_floor: Option<u64>,
     /// The first access token. With it, clients have to prove who they are from the beginning; without it, the cluster is
     /// open to every client that reaches it.
@@ -79,13 +79,12 @@ impl InitRequest {
     /// The floor, when there is one.
     ///
     /// # Errors
-    /// When JSON couldn't carry the tokens above it.
+    /// When it is above [`Revision::FLOOR_MAX`].
     pub fn read(&self) -> Result<Option<Revision>, Invalid> {
         let Some(floor) = self.token_floor.filter(|floor| *floor > 0) else { return Ok(None) };
-        let max = Revision::MAX.get();
-        let floor = Revision::new(floor).filter(|floor| floor.get() < max);
-        let bad =
-            || invalid("tokenFloor", format!("expected 0 to {}, so that there are tokens above it", max - 1));
+        let max = Revision::FLOOR_MAX;
+        let floor = Revision::new(floor).filter(|floor| *floor <= max);
+        let bad = || invalid("tokenFloor", format!("expected 0 to {max}, so that there are tokens above it"));
         floor.map(Some).ok_or_else(bad)
     }
 }
@@ -286,15 +285,15 @@ mod tests {
         assert!(address("peer", &long).is_err());
     }
 
-    /// Case C96: tokens stay what JSON carries exactly.
+    /// Case C96: tokens stay what JSON carries exactly. S2: no floor is accepted that the table would refuse.
     #[test]
     fn a_token_floor_leaves_room_for_tokens() {
         let floor = |json: &str| parse::<InitRequest>(json.as_bytes()).and_then(|request| request.read());
         assert_eq!(floor("{}").unwrap(), None);
         assert_eq!(floor(r#"{"tokenFloor":0}"#).unwrap(), None);
         assert_eq!(floor(r#"{"tokenFloor":41}"#).unwrap(), Revision::new(41));
-        assert!(floor(r#"{"tokenFloor":9007199254740990}"#).is_ok());
-        for bad in ["9007199254740991", "9007199254740992", "-1", "1.5", "null"] {
+        assert!(floor(r#"{"tokenFloor":4503599627370496}"#).is_ok());
+        for bad in ["4503599627370497", "9007199254740992", "-1", "1.5", "null"] {
             assert_eq!(
                 floor(&format!(r#"{{"tokenFloor":{bad}}}"#)).unwrap_err().field(),
                 Some("tokenFloor"),

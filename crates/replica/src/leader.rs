@@ -175,7 +175,8 @@ impl ReplicaParts {
             let provenance = Provenance::new(wall_clock::now(), Vec::new());
             let entry = EntryBytes(Entry { provenance, ..Entry::new(now, commands) }.encode().into());
             self.raft.client_write(entry).await.ok()?;
-            Some(self.machine.view(|state| state.table.now()))
+            // A leader whose floor was refused must not serve: its tokens would be too small.
+            self.machine.view(|state| (state.table.revision() >= self.token_floor).then(|| state.table.now()))
         })
         .await;
         match begun {

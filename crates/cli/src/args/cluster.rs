@@ -79,7 +79,8 @@ pub(crate) struct ClusterStatusArgs {
 /// `kunci cluster init`.
 #[derive(Debug, Args)]
 pub(crate) struct InitArgs {
-    /// Make every fencing token of the new cluster larger than N. Needed when it replaces a cluster that was lost.
+    /// Make every fencing token of the new cluster larger than N, at most 2^52. Needed when it replaces a cluster that was
+    /// lost.
     #[arg(long, value_name = "N")]
     pub(crate) token_floor: Option<u64>,
     /// Write the first access token to this file, which only its owner can read, in place of printing it. A token that is there

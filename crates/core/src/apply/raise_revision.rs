@@ -7,17 +7,14 @@ use crate::reply::RaiseRevisionReply;
 use crate::table::LockTable;
 use kunci_types::Revision;
 
-/// The highest floor: above it 2^52 revisions are left, more than 140 years of a million a second.
-const FLOOR_MAX: u64 = 1 << 52;
-
 impl LockTable {
     pub(super) fn raise_revision(
         &mut self,
         effects: &mut Effects,
         raise: &RaiseRevision,
     ) -> RaiseRevisionReply {
-        if raise.floor.get() > FLOOR_MAX {
-            return RaiseRevisionReply::TooHigh { max: Revision::new(FLOOR_MAX).unwrap_or(Revision::MAX) };
+        if raise.floor > Revision::FLOOR_MAX {
+            return RaiseRevisionReply::TooHigh { max: Revision::FLOOR_MAX };
         }
         if raise.floor <= self.state.head.revision {
             return RaiseRevisionReply::AlreadyAbove;

@@ -2,7 +2,7 @@
 //!
 //! Owns: one row for each name, which has the same form wherever it stands. Never: a limit of the policy.
 
-use kunci_types::{AccessRight, AuditKind};
+use kunci_types::{AccessRight, AuditKind, Revision};
 use serde_json::{Value, json};
 
 /// Text without control characters, and without white space at its ends.
@@ -147,7 +147,7 @@ fn shape(name: &str, schema: &mut Value) {
         "revision" | "policyRevision" | "replaces" | "after" | "Last-Event-ID" if !is_text => {
             json!({ "maximum": NUMBER_MAX })
         }
-        "tokenFloor" => json!({ "maximum": NUMBER_MAX - 1 }),
+        "tokenFloor" => json!({ "maximum": Revision::FLOOR_MAX.get() }),
         "limit" if !is_text => json!({ "minimum": 1, "maximum": 1_000 }),
         _ => json!({}),
     };
