@@ -1,0 +1,143 @@
+// One acquire, from its first request to a lock that the caller can rely on.
+
+package kunci
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"kunci.example/kunci-client/internal/links"
+	"kunci.example/kunci-client/internal/renewer"
+	"kunci.example/kunci-client/internal/wire"
+)
+
+// Acquire waits for the lock on a resource, whose name is 1 to 256 bytes of UTF-8 in NFC. Waiters are
+// served in order. Locks aren't reentrant: a holder that asks again waits like anybody else.
+//
+// The context bounds the wait, not the lock. The caller has to call [Lock.Release].
+//
+// The usual errors are [ErrTimedOut], [ErrCancelled], [ErrUnreachable], [ErrUnavailable] and
+// [ErrInvalid]. No error leaves a lock or a place in the queue behind.
+func (c *Client) Acquire(ctx context.Context, resource string, opts ...Option) (*Lock, error) {
+	p, err := c.plan(resource, opts)
+	if err != nil {
+		return nil, err
+	}
+	lock, err := c.acquire(ctx, p)
+	return lock, err.orNil()
+}
+
+// TryAcquire is like [Client.Acquire], but never waits in the queue. It returns [ErrHeld] when another
+// client holds the resource or waits for it, and [ErrLockDelay] during a lock-delay.
+func (c *Client) TryAcquire(ctx context.Context, resource string, opts ...Option) (*Lock, error) {
+	return c.Acquire(ctx, resource, trying(opts)...)
+}
+
+// acquire sends one request after another, each with its own id, until one ends the whole wait.
+func (c *Client) acquire(ctx context.Context, p plan) (*Lock, *Error) {
+	ctx, done, err := c.life.call(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	for {
+		askedAt := c.clock.Now()
+		lock, err := c.request(ctx, p)
+		if err == nil || !p.goesOnAfter(err) {
+			return lock, err
+		}
+		if c.clock.Now()-askedAt < wire.Pause {
+			sleep(ctx, wire.Pause)
+		}
+		if ctx.Err() != nil {
+			return nil, interrupted(ctx, NotApplied)
+		}
+		if !p.spend(c.clock.Now() - askedAt) {
+			return nil, timedOut()
+		}
+	}
+}
+
+// goesOnAfter reports whether an error ends only its request id: the policy's longest wait is over,
+// or the lease was granted while no connection was up and has ended since.
+func (p *plan) goesOnAfter(err *Error) bool {
+	if p.Try || p.RequestID != "" {
+		return false
+	}
+	return err.Kind == ErrLeaseEnded || err.Code == "timed_out" && p.Wait == 0
+}
+
+// request acquires under one request id, and takes it back if it may outlive an error.
+func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
+	if p.RequestID == "" {
+		var bits [16]byte
+		if _, err := rand.Read(bits[:]); err != nil {
+			return nil, invalid(fmt.Errorf("draw a request id: %w", err))
+		}
+		p.RequestID = hex.EncodeToString(bits[:])
+	}
+	tries := newPatience(c.patience)
+	reply, err := c.decide(ctx, p.Request, &tries)
+	if err == nil {
+		lock, err = c.handOut(ctx, p, reply)
+	}
+	// Even after a refusal, an earlier try without an answer may still reach a node.
+	if err != nil && (err.Certainty == Unknown || tries.certainty == Unknown) {
+		cancel := wire.Request{Op: wire.Cancel, Key: p.Key, Owner: p.Owner, RequestID: p.RequestID}
+		c.life.background(func() { c.takeBack(cancel) })
+	}
+	return lock, err
+}
+
+func (c *Client) handOut(ctx context.Context, p plan, reply links.Reply) (_ *Lock, err *Error) {
+	if !reply.IsUsableGrant() {
+		return nil, refused(reply.Answer)
+	}
+	leaseID := reply.LeaseID
+	l := &Lock{
+		grantName: grantName{p.Key, reply.Token}, client: c, leaseID: &leaseID,
+		owner: p.Owner, timing: p.timing, final: make(chan struct{}),
+	}
+	grant := renewer.Renewed{SentAt: reply.SentAt, Remaining: reply.Remaining}
+	// After a wait the client doesn't know when the lease began, and a repeated grant may have little
+	// time left. A renewal gives the lease its full time and an exact deadline.
+	if c.clock.Now()-grant.SentAt > p.timing.Margin() || grant.Remaining < p.TTL/2 {
+		if grant, err = c.renewFirst(ctx, l); err != nil {
+			return nil, err
+		}
+	}
+	lockCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	l.ctx, l.cancels = lockCtx, append(l.cancels, cancel)
+	c.keeper.keep(l, grant)
+	return l, nil
+}
+
+// renewFirst renews a lease that isn't handed out yet, for as long as it and the patience last.
+func (c *Client) renewFirst(ctx context.Context, l *Lock) (renewer.Renewed, *Error) {
+	giveUpAt := time.Now().Add(min(l.timing.TTL, c.patience))
+	round := c.pool.Start(ctx, l.request(wire.Renew), l.timing.AnswerWithin)
+	defer round.Close()
+	for tries := 1; ctx.Err() == nil; tries++ {
+		switch result := c.renewalResult(round.Try()).(type) {
+		case renewer.Renewed:
+			return result, nil
+		case renewer.Ended:
+			return renewer.Renewed{}, leaseEnded(Reason(result.Reason))
+		case renewer.Failed:
+			if time.Now().After(giveUpAt) && ctx.Err() == nil {
+				return renewer.Renewed{}, &Error{
+					Kind: ErrUnreachable, Certainty: Unknown, Retry: RetryAnytime,
+					detail: "the lock was granted, and no server has answered since",
+				}
+			}
+			if result.Refused || tries%result.Connections == 0 {
+				sleep(ctx, l.timing.RetryAfter())
+			}
+		}
+		round.Again()
+	}
+	return renewer.Renewed{}, interrupted(ctx, Unknown)
+}

@@ -1,0 +1,79 @@
+// The client, from Connect to Close.
+
+package kunci
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"kunci.example/kunci-client/internal/links"
+)
+
+// A Client talks to one cluster. It is safe for concurrent use, and one is enough for a process: all
+// goroutines share its connections.
+type Client struct {
+	owner    string
+	patience time.Duration
+	clock    Clock
+	logger   *slog.Logger
+	pool     *links.Pool
+	keeper   *keeper
+	life     *lifetime
+}
+
+// Connect returns a client as soon as one node has answered. The context bounds only this call. The
+// client reconnects by itself, until [Client.Close].
+//
+// The error is [ErrInvalid] for a setting that can't be used, and [ErrUnreachable] when every
+// endpoint has failed. An access token that the cluster doesn't know fails each request, not Connect.
+func Connect(ctx context.Context, config Config) (*Client, error) {
+	connections, err := config.complete()
+	if err != nil {
+		return nil, invalid(err)
+	}
+	if ctx.Err() != nil {
+		return nil, interrupted(ctx, NotApplied)
+	}
+	c := &Client{owner: config.Owner, patience: config.Patience, clock: config.Clock, logger: config.Logger}
+	c.keeper = newKeeper(c)
+	connections.Ended = c.keeper.ended
+	c.pool = links.NewPool(connections)
+	stopWaking := c.clock.OnAdvance(c.keeper.wake)
+	c.life = newLifetime(func() {
+		stopWaking()
+		c.keeper.stop()
+		c.pool.Close()
+	})
+	if err := c.pool.Connect(ctx); err != nil {
+		c.Close()
+		if ctx.Err() != nil {
+			return nil, interrupted(ctx, NotApplied)
+		}
+		return nil, unreachable(err, NotApplied)
+	}
+	return c, nil
+}
+
+// ClusterID returns the id of the cluster that was connected last. It changes when another cluster
+// answers at the same endpoints.
+func (c *Client) ClusterID() string { return c.pool.Cluster() }
+
+// Close ends the calls that wait, and refuses new ones, with [ErrClosed]. It returns when the cancels
+// and releases under way are done, each within 10 s. Call it before the program ends, or they may
+// not be sent.
+//
+// Close releases no lock: work that is under way keeps its lock, and the client renews it. The
+// client's connections and goroutines end with its last lock, or before Close returns if it has none.
+//
+// Close may be called again. Its error is always nil.
+func (c *Client) Close() error {
+	c.life.close()
+	return nil
+}
+
+func (c *Client) warn(message, resource string, err *Error) {
+	if c.logger != nil {
+		c.logger.Warn(message, "resource", resource, "error", err)
+	}
+}

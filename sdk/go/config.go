@@ -1,0 +1,164 @@
+// The settings of a client, and their defaults.
+
+package kunci
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kunci.example/kunci-client/internal/clock"
+	"kunci.example/kunci-client/internal/links"
+	"kunci.example/kunci-client/internal/wire"
+)
+
+const patienceDefault = 5 * time.Second
+
+// A Config has the settings of a [Client]. Only Endpoints is required.
+type Config struct {
+	// Endpoints are addresses of nodes, each as host:port. One is enough to find the leader; several
+	// outlive the loss of one. The client speaks the native protocol only, and refuses URLs.
+	Endpoints []string
+
+	// Owner names this client to people: 1 to 128 bytes. The default is the host name and process id.
+	Owner string
+
+	// Patience is how long an acquire is repeated while nodes answer that they can't decide, as during
+	// an election. The default is 5 s.
+	Patience time.Duration
+
+	// CAFile turns on TLS 1.3. It is a PEM file with the authorities of the nodes' certificates.
+	// CertFile and KeyFile are the certificate that the client shows, if any. All three are read again
+	// for each connection.
+	CAFile, CertFile, KeyFile string
+
+	// AccessToken proves who the client is, where the cluster requires access.
+	AccessToken Secret
+
+	// AccessTokenFile has the access token, in place of AccessToken. It is read again when a node
+	// refuses the token, so the token can be replaced while locks are held.
+	AccessTokenFile string
+
+	// Logger gets a warning when a release or a cancel fails. By default nothing is logged.
+	Logger *slog.Logger
+
+	// Clock is for tests, and package kuncitest sets it. The default is SystemClock.
+	Clock Clock
+}
+
+// A Clock is the time by which a client counts its leases. It must be safe for concurrent use.
+type Clock interface {
+	// Now returns the time since a fixed instant. It never goes back, and never blocks.
+	Now() time.Duration
+	// OnAdvance has f called each time that the clock was moved ahead, until stop is called.
+	OnAdvance(f func()) (stop func())
+}
+
+// SystemClock returns the default clock, which goes on while the machine is suspended. On Linux it
+// follows CLOCK_BOOTTIME or CLOCK_MONOTONIC_RAW, whichever says that more time has passed. Elsewhere
+// it does the same with Go's wall clock and monotonic clock, so setting the date ahead may cost a lock.
+func SystemClock() Clock { return systemClock{} }
+
+type systemClock struct{}
+
+func (systemClock) Now() time.Duration             { return clock.Now() }
+func (systemClock) OnAdvance(func()) (stop func()) { return func() {} }
+
+// complete fills in the defaults, checks the settings, and returns those of the connections.
+func (c *Config) complete() (config links.Config, err error) {
+	if c.Owner == "" {
+		c.Owner = defaultOwner()
+	}
+	if c.Clock == nil {
+		c.Clock = SystemClock()
+	}
+	c.Patience = cmp.Or(c.Patience, patienceDefault)
+	if err := cmp.Or(wire.CheckID("owner", c.Owner), checkTime("patience", c.Patience)); err != nil {
+		return config, err
+	}
+	if config.Addresses, err = c.addresses(); err != nil {
+		return config, err
+	}
+	if config.TLS, err = c.tls(); err != nil {
+		return config, err
+	}
+	config.Now = c.Clock.Now
+	config.Token, err = c.accessToken()
+	return config, err
+}
+
+func (c *Config) addresses() (addresses []string, err error) {
+	const expected = "expected host:port, such as 127.0.0.1:7400"
+	for _, endpoint := range c.Endpoints {
+		endpoint = strings.TrimSpace(endpoint)
+		switch scheme, _, isURL := strings.Cut(endpoint, "://"); {
+		case endpoint == "" || slices.Contains(addresses, endpoint):
+			// A list that a script made often ends in a comma.
+		case isURL:
+			return nil, fmt.Errorf("an endpoint begins with %s://, and this client speaks the native protocol only: %s",
+				scheme, expected)
+		case !isAddress(endpoint):
+			return nil, fmt.Errorf("endpoint %q is no address: %s", endpoint, expected)
+		default:
+			addresses = append(addresses, endpoint)
+		}
+	}
+	if len(addresses) == 0 {
+		return nil, errors.New("found no address in Config.Endpoints: " + expected)
+	}
+	return addresses, nil
+}
+
+func isAddress(endpoint string) bool {
+	host, port, err := net.SplitHostPort(endpoint)
+	if err != nil || host == "" || strings.ContainsAny(host, " ,/@") {
+		return false
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && number > 0
+}
+
+func (c *Config) tls() (*links.TLS, error) {
+	switch {
+	case (c.CertFile == "") != (c.KeyFile == ""):
+		return nil, errors.New("found only one of Config.CertFile and Config.KeyFile: set both")
+	case c.CAFile != "":
+		files := &links.TLS{CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile}
+		return files, files.Load()
+	case c.CertFile != "":
+		return nil, errors.New("a certificate is shown over TLS only: name the cluster's authority in Config.CAFile")
+	default:
+		return nil, nil
+	}
+}
+
+func (c *Config) accessToken() (*links.AccessToken, error) {
+	switch {
+	case c.AccessToken != "" && c.AccessTokenFile != "":
+		return nil, errors.New("found both Config.AccessToken and Config.AccessTokenFile: set only one")
+	case c.AccessToken != "":
+		return links.FixedToken(string(c.AccessToken))
+	case c.AccessTokenFile != "":
+		return links.TokenInFile(c.AccessTokenFile)
+	default:
+		return new(links.AccessToken), nil
+	}
+}
+
+func defaultOwner() string {
+	host, _ := os.Hostname() // without one, the process id still tells something
+	host = strings.Map(func(r rune) rune {
+		if r <= ' ' || r > '~' {
+			return -1
+		}
+		return r
+	}, host)
+	return fmt.Sprintf("%.100s-%d", cmp.Or(host, "unnamed"), os.Getpid())
+}

@@ -1,0 +1,28 @@
+// Package kunci is the client of kunci, a distributed lock service.
+//
+// [Connect] returns a [Client], and [Client.Do] runs a function under a lock. [Client.Acquire] and
+// [Client.TryAcquire] return the [Lock] itself, [Client.AcquireAll] takes several, and
+// [Client.Election] elects a leader. Package [kunci.example/kunci-client/kuncitest] has a server
+// for tests.
+//
+// # What holding a lock means
+//
+// A lock is a lease, which the client renews in the background. A process may be paused or cut off
+// for longer than its lease lasts, and then another client gets the lock. So work under a lock
+//
+//   - calls [Lock.Check] before each step,
+//   - stops when the lock's context ends, and
+//   - sends [Lock.Token] with each write, so that the protected resource can refuse an earlier
+//     holder. Only this stops every late write.
+//
+// # Contexts
+//
+// The context of a call bounds that call alone, as with [net.Dialer.DialContext]. When it ends
+// during an acquire, the client cancels the request at the cluster, and releases a grant that came
+// first. A lock has a context of its own, [Lock.Context], whose cause says why it was lost.
+//
+// # Errors
+//
+// Every error that this package makes is an [*Error]. Test for its [Kind] with [errors.Is]. Use
+// [errors.As] to learn whether the request took effect, and whether to try again.
+package kunci

@@ -1,0 +1,205 @@
+// Errors. Each answers two questions: did it happen, and may I try again?
+
+package kunci
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"kunci.example/kunci-client/internal/wire"
+)
+
+// A Kind says what went wrong. errors.Is(err, kind) reports whether err is an [*Error] of that kind.
+type Kind string
+
+// The kinds of errors. A later release may add more.
+const (
+	ErrInvalid     Kind = "invalid"     // a name, a time, an address or a file can't be used
+	ErrHeld        Kind = "held"        // another client holds the resource or waits for it
+	ErrLockDelay   Kind = "lock_delay"  // a lock-delay keeps the resource closed
+	ErrTimedOut    Kind = "timed_out"   // the wait is over, or the context's deadline has passed
+	ErrCancelled   Kind = "cancelled"   // the request or its context was cancelled
+	ErrLeaseEnded  Kind = "lease_ended" // the lease ended before the caller got the lock
+	ErrUncertain   Kind = "uncertain"   // the lock is still held, but renewals don't get through
+	ErrLost        Kind = "lost"        // the lock isn't held any more
+	ErrUnreachable Kind = "unreachable" // no node answered on any connection
+	ErrUnavailable Kind = "unavailable" // nodes answered, but none could decide in time
+	ErrRefused     Kind = "refused"     // a node refused for another reason, which is in Error.Code
+	ErrClosed      Kind = "closed"      // the client is closed
+)
+
+// Error returns the name of the kind.
+func (k Kind) Error() string { return string(k) }
+
+// A Certainty says whether a failed request took effect.
+type Certainty string
+
+const (
+	// NotApplied says that the request took no effect, and never will.
+	NotApplied Certainty = "not_applied"
+	// Unknown says that it may have, or still may. The client undoes an acquire in the background. If
+	// that fails too, the lease expires.
+	Unknown Certainty = "unknown"
+)
+
+// A Retry says whether to try again. The client has already repeated the request as often as made
+// sense, so another try is a new request.
+type Retry string
+
+// The answers to "may I try again?".
+const (
+	RetryNever   Retry = "never"   // the same request would fail again
+	RetryAnytime Retry = "anytime" // at once, or later
+	RetryAfter   Retry = "after"   // when Error.After has passed
+)
+
+// An Error is the failure of a request, or the loss of a lock. When a context ended the request, it
+// wraps that context's error and cause.
+type Error struct {
+	Kind      Kind
+	Code      string // the node's code, such as "forbidden"; empty if no node refused
+	Certainty Certainty
+	Retry     Retry
+	After     time.Duration // with RetryAfter: how long to pause
+	Reason    Reason        // with ErrLost and ErrLeaseEnded: how the lease ended
+	Status    Status        // with ErrHeld: who holds the resource
+
+	detail string
+	causes []error
+}
+
+// Error returns one line for people. It has no lease id and no access token.
+func (e *Error) Error() string {
+	// Parts of the text come from the network, and must not control a terminal or forge a log line.
+	return "kunci: " + strings.Map(func(r rune) rune {
+		if unicode.IsGraphic(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, e.detail)
+}
+
+// Is reports whether target is the error's [Kind].
+func (e *Error) Is(target error) bool { return target == e.Kind }
+
+// Unwrap returns the errors of a context, a file or the network that caused this one.
+func (e *Error) Unwrap() []error { return e.causes }
+
+func invalid(cause error) *Error {
+	return &Error{
+		Kind: ErrInvalid, Certainty: NotApplied, Retry: RetryNever,
+		detail: cause.Error(), causes: []error{cause},
+	}
+}
+
+func closed(certainty Certainty) *Error {
+	return &Error{
+		Kind: ErrClosed, Certainty: certainty, Retry: RetryNever,
+		detail: "the client is closed: connect again",
+	}
+}
+
+func timedOut() *Error {
+	return &Error{
+		Kind: ErrTimedOut, Certainty: NotApplied, Retry: RetryAnytime,
+		detail: "the wait is over; ask with a longer wait",
+	}
+}
+
+// errClosing is the cause with which Close ends the contexts of calls.
+var errClosing = errors.New("the client is closing")
+
+// interrupted returns the error of a call whose context has ended.
+func interrupted(ctx context.Context, certainty Certainty) *Error {
+	cause := context.Cause(ctx)
+	if cause == errClosing {
+		return closed(certainty)
+	}
+	err := &Error{
+		Kind: ErrCancelled, Certainty: certainty, Retry: RetryAnytime,
+		detail: "the caller stopped waiting: " + cause.Error(), causes: []error{ctx.Err(), cause},
+	}
+	if ctx.Err() == context.DeadlineExceeded {
+		err.Kind = ErrTimedOut
+	}
+	return err
+}
+
+func unreachable(cause error, certainty Certainty) *Error {
+	return &Error{
+		Kind: ErrUnreachable, Certainty: certainty, Retry: RetryAfter, After: time.Second,
+		detail: "no server can be reached: " + cause.Error(), causes: []error{cause},
+	}
+}
+
+func uncertain(resource string, remaining time.Duration) *Error {
+	return &Error{
+		Kind: ErrUncertain, Certainty: NotApplied, Retry: RetryAnytime,
+		detail: fmt.Sprintf("renewals of the lock on %s don't get through; it lasts for another %v",
+			resource, remaining.Truncate(time.Millisecond)),
+	}
+}
+
+func lost(resource string, reason Reason, certainty Certainty) *Error {
+	return &Error{
+		Kind: ErrLost, Certainty: certainty, Retry: RetryNever, Reason: reason,
+		detail: "the lock on " + resource + " is lost: " + reason.explain(),
+	}
+}
+
+func leaseEnded(reason Reason) *Error {
+	return &Error{
+		Kind: ErrLeaseEnded, Certainty: NotApplied, Retry: RetryAnytime, Reason: reason,
+		detail: "the lease ended before it could be handed out: " + reason.explain(),
+	}
+}
+
+func astray() *Error {
+	return &Error{
+		Kind: ErrRefused, Code: "outcome_unknown", Certainty: Unknown, Retry: RetryAnytime,
+		detail: "the node answered something else than what was asked; check that client and node fit",
+	}
+}
+
+// refused returns the error for any answer but the one that the request hoped for.
+func refused(answer *wire.Answer) *Error {
+	if answer.Result != wire.Refused {
+		return astray()
+	}
+	err := &Error{Code: answer.Code, Certainty: NotApplied, Retry: RetryAnytime, detail: answer.Explain()}
+	if answer.MaybeApplied {
+		err.Certainty = Unknown
+	}
+	switch answer.Code {
+	case "held":
+		err.Kind, err.Status = ErrHeld, statusOf(answer)
+	case "lock_delay":
+		err.Kind, err.Retry, err.After = ErrLockDelay, RetryAfter, answer.LockDelay
+	case "timed_out":
+		err.Kind = ErrTimedOut
+	case "cancelled":
+		err.Kind = ErrCancelled
+	case "lease_ended", "not_holder":
+		err.Kind, err.Reason = ErrLeaseEnded, Reason(answer.Ending())
+	case "invalid", "out_of_policy":
+		err.Kind, err.Retry = ErrInvalid, RetryNever
+	default:
+		err.Kind, err.Retry = ErrRefused, RetryNever
+		if answer.RetryAfter > 0 {
+			err.Retry, err.After = RetryAfter, answer.RetryAfter
+		}
+	}
+	return err
+}
+
+// orNil converts for an exported function, where a nil *Error must become a nil error.
+func (e *Error) orNil() error {
+	if e == nil {
+		return nil
+	}
+	return e
+}

@@ -1,0 +1,3 @@
+module kunci.example/kunci-client
+
+go 1.22

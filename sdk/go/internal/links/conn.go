@@ -1,0 +1,178 @@
+// One connection, from its welcome to its end: tags, and which answer belongs to which call.
+
+package links
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+
+	"kunci.example/kunci-client/internal/wire"
+)
+
+const (
+	// unansweredMax is one below the number of requests at which a node stops reading, so that it
+	// still reads a ping.
+	unansweredMax = 4095
+	// waitingMax is how much of that may be taken by acquires that wait.
+	waitingMax = 3072
+	// writeBytesMax ends a write after the line that reaches it.
+	writeBytesMax = 64 << 10
+	// ownTag marks hellos and pings.
+	ownTag = 0
+)
+
+var errAstray = errors.New("it answered another request than was asked; check that it is a kunci node")
+
+// A conn has a goroutine that reads and one that writes, so no caller ever blocks on a socket.
+type conn struct {
+	*stream
+	link     *link
+	pool     *Pool
+	ctx      context.Context // ends with the connection
+	end      context.CancelCauseFunc
+	writable signal
+
+	unanswered map[uint64]*call
+	lastTag    uint64
+	liveness
+}
+
+// startConn is called with the mutex held.
+func startConn(l *link, s *stream) *conn {
+	c := &conn{stream: s, link: l, pool: l.pool, writable: newSignal(), unanswered: map[uint64]*call{}}
+	c.ctx, c.end = context.WithCancelCause(l.ctx)
+	// Closing the socket is what ends a read or a write that blocks.
+	c.pool.running.Add(1)
+	context.AfterFunc(c.ctx, func() {
+		defer c.pool.running.Done()
+		c.socket.Close()
+	})
+	c.watch()
+	c.writable.raise()
+	c.pool.spawn(func() { c.end(c.write()) })
+	c.pool.spawn(func() {
+		c.end(c.read())
+		c.failCalls()
+	})
+	return c
+}
+
+func (c *conn) broken() error {
+	return fmt.Errorf("the connection to %s broke: %w", c.link.address, context.Cause(c.ctx))
+}
+
+func (c *conn) failCalls() {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	c.alarm.Stop()
+	if c.retiredAt.IsZero() {
+		c.pool.leadsNoMore(c.link.address)
+	}
+	c.setHealth(down)
+	err := c.broken()
+	for _, call := range c.unanswered {
+		call.finish(nil, err)
+	}
+}
+
+func (c *conn) write() error {
+	var lines []byte
+	for {
+		select {
+		case <-c.ctx.Done():
+			return c.ctx.Err()
+		case <-c.writable:
+		}
+		// One read wakes many callers. When they run first, their next requests share this write.
+		runtime.Gosched()
+		if lines = c.appendQueued(lines[:0]); len(lines) == 0 {
+			continue
+		}
+		if _, err := c.writer.Write(lines); err != nil {
+			return err
+		}
+		if len(lines) >= writeBytesMax {
+			c.writable.raise()
+		}
+	}
+}
+
+func (c *conn) appendQueued(lines []byte) []byte {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	if c.link.conn != c || c.ctx.Err() != nil {
+		return lines
+	}
+	if c.pingDue {
+		c.pingDue = false
+		lines = (&wire.Request{Op: wire.Ping}).Append(lines, ownTag)
+	}
+	lines = c.appendCalls(lines, &c.link.prompt, unansweredMax)
+	return c.appendCalls(lines, &c.link.waiting, waitingMax)
+}
+
+func (c *conn) appendCalls(lines []byte, queue *list.List, limit int) []byte {
+	for queue.Len() > 0 && len(c.unanswered) < limit && len(lines) < writeBytesMax {
+		call := queue.Front().Value.(*call)
+		// So no renewal follows the release of its lease, even before its goroutine has noticed.
+		if err := call.round.ctx.Err(); err != nil {
+			call.finish(nil, err)
+			continue
+		}
+		call.withdraw()
+		c.lastTag++
+		call.conn, call.tag = c, c.lastTag
+		c.unanswered[call.tag] = call
+		c.expectAnswer()
+		lines = call.round.request.Append(lines, call.tag)
+	}
+	return lines
+}
+
+// forget frees the place of a call. The caller holds the mutex.
+func (c *conn) forget(tag uint64) {
+	if len(c.unanswered) >= waitingMax {
+		c.writable.raise()
+	}
+	delete(c.unanswered, tag)
+}
+
+func (c *conn) read() error {
+	for {
+		answer, err := c.next()
+		if err != nil {
+			return err
+		}
+		if answer.Code == "unauthenticated" && c.pool.config.Token.replaced(c.shown) {
+			return errTokenReplaced
+		}
+		if err := c.deliver(answer); err != nil {
+			return err
+		}
+		switch {
+		case answer.Tagged:
+		case answer.Result == wire.Ended:
+			c.pool.config.Ended(answer)
+		case answer.Result == wire.Refused:
+			// A refusal without a tag is about the whole connection.
+			return errors.New(answer.Explain())
+		}
+	}
+}
+
+func (c *conn) deliver(answer *wire.Answer) error {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	if call := c.unanswered[answer.Tag]; call != nil {
+		if !answer.IsAbout(&call.round.request) {
+			return errAstray
+		}
+		c.pool.answered(c.link.address, answer)
+		call.finish(answer, nil)
+	}
+	c.heard()
+	return nil
+}

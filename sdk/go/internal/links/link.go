@@ -1,0 +1,165 @@
+// One address, kept connected for as long as the client lives.
+
+package links
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	// retryEvery is how often a broken link is tried again in the background.
+	retryEvery = 3 * time.Second
+	// retryAtOnceEvery is how often requests may cause a try before that.
+	retryAtOnceEvery = 100 * time.Millisecond
+)
+
+// health orders links from the best to the worst.
+type health int
+
+const (
+	up health = iota // a node has answered
+	connecting
+	down // broken or silent
+)
+
+type link struct {
+	pool    *Pool
+	address string
+	ctx     context.Context
+	stop    context.CancelFunc
+	wanted  signal // a call needs a connection
+
+	health    health
+	conn      *conn     // takes the calls; nil between two connections
+	err       error     // the last failure
+	notBefore time.Time // until then a call fails with err, and causes no try
+
+	// The calls that aren't sent yet. Acquires that may wait have a queue of their own, so that no
+	// number of them delays a renewal, a release or a cancel.
+	prompt, waiting list.List
+}
+
+// enqueue has the call sent as soon as there is a connection with room. The caller holds the mutex.
+func (l *link) enqueue(c *call) {
+	switch {
+	case l.conn != nil:
+		l.conn.writable.raise()
+	case time.Now().Before(l.notBefore):
+		c.finish(nil, l.err)
+		return
+	default:
+		l.wanted.raise()
+	}
+	c.queued = l.queueOf(c).PushBack(c)
+}
+
+func (l *link) queueOf(c *call) *list.List {
+	if c.round.request.MayWait() {
+		return &l.waiting
+	}
+	return &l.prompt
+}
+
+func (l *link) run() {
+	for {
+		began := time.Now()
+		if c, err := l.open(l.ctx); err != nil {
+			l.failed(fmt.Errorf("can't connect to %s: %w", l.address, err), time.Now())
+		} else {
+			// A connection that has worked for a while may be made again at once.
+			l.failed(l.serve(c), began)
+		}
+		if !l.rest() {
+			l.failed(fmt.Errorf("the connection to %s was given up", l.address), time.Now())
+			return
+		}
+	}
+}
+
+// open makes a connection, and lets it take the link's calls.
+func (l *link) open(ctx context.Context) (*conn, error) {
+	s, err := handshake(ctx, l.address, &l.pool.config)
+	if errors.Is(err, errTokenReplaced) {
+		s, err = handshake(ctx, l.address, &l.pool.config)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c, err := l.adopt(s)
+	if err != nil {
+		s.socket.Close()
+	}
+	return c, err
+}
+
+func (l *link) adopt(s *stream) (*conn, error) {
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
+	if s.welcome != nil {
+		if err := l.pool.welcomed(s.welcome); err != nil {
+			return nil, err
+		}
+	}
+	l.conn, l.health, l.notBefore = startConn(l, s), up, time.Time{}
+	l.pool.settled.raise()
+	return l.conn, nil
+}
+
+// serve returns why the link has no connection any more. A silent connection goes on taking calls
+// until a new one replaces it, because the network may only be slow.
+func (l *link) serve(c *conn) error {
+	for {
+		select {
+		case <-c.ctx.Done():
+			return c.broken()
+		case <-c.fellSilent:
+		}
+		next, err := l.open(c.ctx)
+		c.retire()
+		if err != nil {
+			return c.silence()
+		}
+		c = next
+	}
+}
+
+func (l *link) failed(err error, triedAt time.Time) {
+	l.pool.mu.Lock()
+	defer l.pool.mu.Unlock()
+	l.conn, l.health, l.err, l.notBefore = nil, down, err, triedAt.Add(retryAtOnceEvery)
+	l.pool.settled.raise()
+	if !time.Now().Before(l.notBefore) && l.ctx.Err() == nil {
+		l.wanted.raise()
+		return
+	}
+	for _, queue := range []*list.List{&l.prompt, &l.waiting} {
+		for queue.Len() > 0 {
+			queue.Front().Value.(*call).finish(nil, err)
+		}
+	}
+}
+
+// rest waits until it is time for the next try, or a call needs one. It reports whether to try.
+func (l *link) rest() bool {
+	timer := time.NewTimer(retryEvery)
+	defer timer.Stop()
+	for over := false; !over; {
+		select {
+		case <-l.ctx.Done():
+			return false
+		case <-timer.C:
+			over = true
+		case <-l.wanted:
+		}
+		l.pool.mu.Lock()
+		if over = over || l.prompt.Len()+l.waiting.Len() > 0; over {
+			l.health = connecting
+		}
+		l.pool.mu.Unlock()
+	}
+	return true
+}

@@ -1,0 +1,250 @@
+// Package links keeps the connections of one client, and carries each request to the leader.
+//
+// A [Pool] has a link for each address. A link keeps one conn open. A [Round] has the tries of one
+// request, and each try is a call on one link. The pool's mutex guards all four, and is never held
+// during I/O. The package knows nothing about what an answer means for a lock.
+package links
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"kunci.example/kunci-client/internal/wire"
+)
+
+// learnedMax bounds the addresses that are learned from redirects. A cluster has fewer members.
+const learnedMax = 16
+
+// A Config says where the nodes are, and how to reach them.
+type Config struct {
+	Addresses []string             // each host:port, all different
+	TLS       *TLS                 // nil for plain TCP
+	Token     *AccessToken         // never nil
+	Now       func() time.Duration // the clock of leases, for [Reply.SentAt]
+	Ended     func(*wire.Answer)   // gets each L line; it must not block
+}
+
+// A Pool has all connections of one client. It is safe for concurrent use.
+type Pool struct {
+	config  Config
+	ctx     context.Context
+	stop    context.CancelFunc
+	running sync.WaitGroup
+	settled signal // a link came up or failed
+
+	mu      sync.Mutex
+	links   []*link // those of the given addresses, then the learned ones
+	turn    uint
+	cluster string
+	leader  string // its address, where it is known
+	late    int    // answers of the leader that were late in a row
+}
+
+// NewPool returns a pool without connections. [Pool.Connect] makes them.
+func NewPool(config Config) *Pool {
+	// A second connection to a single node outlives the first.
+	if len(config.Addresses) == 1 {
+		config.Addresses = []string{config.Addresses[0], config.Addresses[0]}
+	}
+	p := &Pool{config: config, settled: newSignal()}
+	p.ctx, p.stop = context.WithCancel(context.Background())
+	return p
+}
+
+// Connect starts the links, and returns when one is up or each has failed. It is called once.
+func (p *Pool) Connect(ctx context.Context) error {
+	p.mu.Lock()
+	for _, address := range p.config.Addresses {
+		p.add(address)
+	}
+	p.mu.Unlock()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-p.settled:
+			if settled, err := p.connected(); settled {
+				return err
+			}
+		}
+	}
+}
+
+func (p *Pool) connected() (settled bool, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var failures failures
+	for _, l := range p.links {
+		if l.conn != nil {
+			return true, nil
+		}
+		if l.err != nil {
+			failures = append(failures, l.err)
+		}
+	}
+	return len(failures) == len(p.links), failures
+}
+
+// Close ends all connections, and returns when their goroutines have ended. No round may be in use.
+func (p *Pool) Close() {
+	p.stop()
+	p.running.Wait()
+}
+
+// Len returns the number of links.
+func (p *Pool) Len() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.links)
+}
+
+// Cluster returns the id of the cluster that sent the last welcome.
+func (p *Pool) Cluster() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.cluster
+}
+
+func (p *Pool) spawn(f func()) {
+	p.running.Add(1)
+	go func() {
+		defer p.running.Done()
+		f()
+	}()
+}
+
+// The callers of the following methods hold p.mu.
+
+func (p *Pool) add(address string) *link {
+	l := &link{pool: p, address: address, health: connecting, wanted: newSignal()}
+	l.ctx, l.stop = context.WithCancel(p.ctx)
+	p.links = append(p.links, l)
+	p.spawn(l.run)
+	return l
+}
+
+// pick returns the best link that wasn't tried, or nil: the leader's, then the working ones in turn,
+// and a broken one only when there is no other.
+func (p *Pool) pick(tried []*link) *link {
+	best := make([]*link, 0, 8)
+	for _, l := range p.links {
+		switch {
+		case slices.Contains(tried, l):
+		case len(best) == 0 || p.prefers(l, best[0]):
+			best = append(best[:0], l)
+		case !p.prefers(best[0], l):
+			best = append(best, l)
+		}
+	}
+	if len(best) == 0 {
+		return nil
+	}
+	p.turn++
+	return best[p.turn%uint(len(best))]
+}
+
+func (p *Pool) prefers(a, b *link) bool {
+	if a.health != b.health {
+		return a.health < b.health
+	}
+	return a.address == p.leader && b.address != p.leader
+}
+
+// follow returns a link to the leader that a redirect named, or nil if that address was tried.
+func (p *Pool) follow(leader string, tried []*link) *link {
+	var best *link
+	for _, l := range p.links {
+		switch {
+		case l.address != leader:
+		case slices.Contains(tried, l):
+			return nil
+		case best == nil || l.health < best.health:
+			best = l
+		}
+	}
+	if best != nil {
+		return best
+	}
+	if given := len(p.config.Addresses); len(p.links) >= given+learnedMax {
+		p.links[given].stop()
+		p.links = slices.Delete(p.links, given, given+1)
+	}
+	return p.add(leader)
+}
+
+// welcomed refuses a node of another cluster while one of this cluster is connected, because its
+// locks are other locks.
+func (p *Pool) welcomed(welcome *wire.Answer) error {
+	if welcome.Cluster == "" {
+		return errors.New("the node belongs to no cluster yet")
+	}
+	if p.cluster != "" && p.cluster != welcome.Cluster {
+		if slices.ContainsFunc(p.links, func(l *link) bool { return l.conn != nil }) {
+			return fmt.Errorf("it belongs to cluster %s, the others to %s", welcome.Cluster, p.cluster)
+		}
+		p.leader = ""
+	}
+	p.cluster = welcome.Cluster
+	if welcome.Leader != "" {
+		p.leader = welcome.Leader
+	}
+	return nil
+}
+
+// answered notes what an answer from that address says about the leader.
+func (p *Pool) answered(address string, answer *wire.Answer) {
+	switch {
+	case answer.Result == wire.Moved:
+		p.leader, p.late = answer.Leader, 0
+	case !answer.Passing():
+		p.leader, p.late = address, 0
+	case answer.Code == "no_leader" || answer.Code == "no_quorum":
+		p.leadsNoMore(address)
+	}
+}
+
+func (p *Pool) leadsNoMore(address string) {
+	if p.leader == address {
+		p.leader, p.late = "", 0
+	}
+}
+
+// wasLate notes a late answer. After two in a row, a node no longer counts as the leader.
+func (p *Pool) wasLate(address string) {
+	if p.leader != address {
+		return
+	}
+	if p.late++; p.late >= 2 {
+		p.leadsNoMore(address)
+	}
+}
+
+// A signal wakes one goroutine. Raising it never blocks, and is remembered until it is received.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// failures are the errors of several links, shown in one line.
+type failures []error
+
+func (f failures) Unwrap() []error { return f }
+
+func (f failures) Error() string {
+	texts := make([]string, len(f))
+	for i, err := range f {
+		texts[i] = err.Error()
+	}
+	return strings.Join(slices.Compact(texts), "; ")
+}

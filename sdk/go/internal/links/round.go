@@ -1,0 +1,287 @@
+// The tries of one request: redirects, time limits, and answers that come late.
+
+package links
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"kunci.example/kunci-client/internal/wire"
+)
+
+const (
+	// electedAfter is the pause when the leader's process has ended. The members notice that too, and
+	// elect another in about this time.
+	electedAfter = 50 * time.Millisecond
+	// redirectsMax is how many redirects one try follows.
+	redirectsMax = 3
+)
+
+// ErrNoneLeft says that a round has tried every link.
+var ErrNoneLeft = errors.New("every connection was tried")
+
+// A NoAnswerError says that one link gave no answer, or none yet.
+type NoAnswerError struct {
+	Err       error
+	MaybeSent bool // the request may reach a node, and take effect
+}
+
+func (e *NoAnswerError) Error() string { return e.Err.Error() }
+func (e *NoAnswerError) Unwrap() error { return e.Err }
+
+// An UndecidedError says that a node can't decide now. The same request may succeed in a moment.
+type UndecidedError struct {
+	Code, Detail string
+	MaybeApplied bool
+	After        time.Duration // the pause before the next try
+}
+
+func (e *UndecidedError) Error() string { return e.Detail }
+
+// A Reply is an answer that decides a request.
+type Reply struct {
+	*wire.Answer
+	SentAt time.Duration // read from [Config.Now] before the try that was answered
+}
+
+// A call is one request on one link.
+type call struct {
+	round     *Round
+	link      *link
+	began     time.Time
+	sentAt    time.Duration
+	redirects int // how many led to it
+
+	queued *list.Element // until it is sent
+	conn   *conn         // once it is sent
+	tag    uint64
+
+	answer   *wire.Answer
+	err      error // why there is no answer; one may still come unless the call is finished
+	finished bool
+}
+
+// withdraw takes the call from its queue or its connection. The caller holds the mutex.
+func (c *call) withdraw() {
+	if c.queued != nil {
+		c.link.queueOf(c).Remove(c.queued)
+		c.queued = nil
+	} else if c.conn != nil {
+		c.conn.forget(c.tag)
+	}
+}
+
+// finish gives the call its last result. The caller holds the mutex.
+func (c *call) finish(answer *wire.Answer, err error) {
+	c.withdraw()
+	c.answer, c.err, c.finished = answer, err, true
+	c.round.news.raise()
+}
+
+func (c *call) decided() bool {
+	return c.answer != nil && c.answer.Result != wire.Moved && !c.answer.Passing()
+}
+
+// A Round tries one request on one link after another. The answer to a slow try still counts while
+// later ones are under way. One goroutine at a time may use a round.
+type Round struct {
+	pool    *Pool
+	ctx     context.Context
+	request wire.Request
+	within  time.Duration
+	news    signal
+
+	current *call
+	tried   []*link
+	slow    []*call
+	refusal *call // a slow try that was refused
+}
+
+// Start begins a round and its first try, without blocking. Each try may take the time within, or
+// any time if that is zero. Nothing is sent after ctx has ended. The caller closes the round.
+func (p *Pool) Start(ctx context.Context, request wire.Request, within time.Duration) *Round {
+	r := &Round{pool: p, ctx: ctx, request: request, within: within, news: newSignal()}
+	r.sendNext()
+	return r
+}
+
+// Try returns the result of the try under way, or else makes one on the best link that is left. The
+// error is [ErrNoneLeft], a [*NoAnswerError] or an [*UndecidedError].
+func (r *Round) Try() (Reply, error) {
+	if r.current == nil {
+		r.sendNext()
+	}
+	reply, err := Reply{}, ErrNoneLeft
+	// A redirect replaces the current call.
+	for r.current != nil {
+		reply, err = r.await(r.current)
+	}
+	if err == nil {
+		return reply, nil
+	}
+	// A late refusal counts only when no node said anything newer: the resource may be free by now.
+	refusal := r.refusal
+	r.refusal = nil
+	if _, undecided := err.(*UndecidedError); refusal != nil && !undecided {
+		return Reply{refusal.answer, refusal.sentAt}, nil
+	}
+	return Reply{}, err
+}
+
+// Again lets every link be tried once more.
+func (r *Round) Again() { r.tried = r.tried[:0] }
+
+// Late waits for a slow try to be decided. It reports false when none is within the limit.
+func (r *Round) Late(limit time.Duration) (Reply, bool) {
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	for {
+		r.pool.mu.Lock()
+		late := r.collectSlow()
+		r.pool.mu.Unlock()
+		if late == nil {
+			late, r.refusal = r.refusal, nil
+		}
+		if late != nil {
+			return Reply{late.answer, late.sentAt}, true
+		}
+		if len(r.slow) == 0 {
+			return Reply{}, false
+		}
+		select {
+		case <-r.news:
+		case <-timer.C:
+			return Reply{}, false
+		case <-r.ctx.Done():
+			return Reply{}, false
+		}
+	}
+}
+
+// Close withdraws the tries without an answer. One that wasn't sent yet won't be.
+func (r *Round) Close() {
+	r.pool.mu.Lock()
+	defer r.pool.mu.Unlock()
+	if r.current != nil {
+		r.current.withdraw()
+	}
+	for _, c := range r.slow {
+		c.withdraw()
+	}
+}
+
+func (r *Round) sendNext() {
+	sentAt := r.pool.config.Now()
+	r.pool.mu.Lock()
+	defer r.pool.mu.Unlock()
+	if l := r.pool.pick(r.tried); l != nil {
+		r.send(&call{link: l, sentAt: sentAt})
+	}
+}
+
+// await returns when c is no longer the current call.
+func (r *Round) await(c *call) (reply Reply, err error) {
+	var timeout <-chan time.Time
+	if r.within > 0 {
+		timer := time.NewTimer(r.within)
+		defer timer.Stop()
+		timeout = timer.C
+	}
+	for r.current == c {
+		timedOut := false
+		select {
+		case <-r.news:
+		case <-r.ctx.Done():
+		case <-timeout:
+			timedOut = true
+		}
+		r.pool.mu.Lock()
+		if timedOut && !c.finished {
+			c.err = fmt.Errorf("no answer from %s within %v", c.link.address, r.within)
+			if conn := c.link.conn; conn != nil {
+				conn.doubt(c.began)
+			}
+		}
+		reply, err = r.settle(c)
+		r.pool.mu.Unlock()
+	}
+	return reply, err
+}
+
+// The callers of the following methods hold the mutex.
+
+func (r *Round) send(c *call) {
+	c.round, c.began = r, time.Now()
+	r.current, r.tried = c, append(r.tried, c.link)
+	c.link.enqueue(c)
+}
+
+// settle returns the result of the try and clears r.current, unless the try goes on.
+func (r *Round) settle(c *call) (Reply, error) {
+	r.current = nil
+	if c.decided() {
+		return Reply{c.answer, c.sentAt}, nil
+	}
+	if late := r.collectSlow(); late != nil {
+		c.withdraw()
+		return Reply{late.answer, late.sentAt}, nil
+	}
+	switch {
+	case c.answer != nil && c.answer.Result == wire.Moved:
+		return Reply{}, r.redirect(c)
+	case c.answer != nil:
+		return Reply{}, &UndecidedError{c.answer.Code, c.answer.Explain(), c.answer.MaybeApplied, c.answer.Pause()}
+	case r.ctx.Err() != nil:
+		c.withdraw()
+		return Reply{}, &NoAnswerError{fmt.Errorf("no answer from %s", c.link.address), c.conn != nil}
+	case c.finished:
+		r.pool.leadsNoMore(c.link.address)
+		if c.conn == nil && c.redirects > 0 {
+			return Reply{}, noLeader("redirected, and "+c.err.Error(), electedAfter)
+		}
+		return Reply{}, &NoAnswerError{c.err, c.conn != nil}
+	case c.err != nil:
+		r.pool.wasLate(c.link.address)
+		r.slow = append(r.slow, c)
+		return Reply{}, &NoAnswerError{c.err, true}
+	default:
+		r.current = c
+		return Reply{}, nil
+	}
+}
+
+func (r *Round) redirect(c *call) error {
+	if c.redirects == redirectsMax {
+		return noLeader(fmt.Sprintf("redirected %d times without finding the leader", redirectsMax), wire.Pause)
+	}
+	next := r.pool.follow(c.answer.Leader, r.tried)
+	if next == nil {
+		return noLeader("redirected in a circle to "+c.answer.Leader, wire.Pause)
+	}
+	r.send(&call{link: next, sentAt: r.pool.config.Now(), redirects: c.redirects + 1})
+	return nil
+}
+
+// collectSlow forgets the slow tries that have finished. It notes a refusal among them, and returns
+// one that succeeded.
+func (r *Round) collectSlow() (succeeded *call) {
+	r.slow = slices.DeleteFunc(r.slow, func(c *call) bool {
+		switch {
+		case !c.decided():
+		case c.answer.Result == wire.Refused:
+			r.refusal = c
+		default:
+			succeeded = c
+		}
+		return c.finished
+	})
+	return succeeded
+}
+
+func noLeader(detail string, after time.Duration) error {
+	return &UndecidedError{Code: "no_leader", Detail: detail, After: after}
+}

@@ -1,0 +1,78 @@
+// TLS with the nodes: whom the client trusts, and which certificate it shows.
+
+package links
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync/atomic"
+)
+
+// TLS names the PEM files by which a client and the nodes know each other.
+type TLS struct {
+	CAFile            string
+	CertFile, KeyFile string // both or neither
+
+	loaded atomic.Pointer[tls.Config]
+}
+
+// Load reads the files. It has to succeed once before a pool uses t.
+func (t *TLS) Load() error {
+	config := &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{"kunci/1"}, RootCAs: x509.NewCertPool()}
+	authorities, err := os.ReadFile(t.CAFile)
+	if err != nil {
+		return fmt.Errorf("read the authority: %w", err)
+	}
+	if !config.RootCAs.AppendCertsFromPEM(authorities) {
+		return fmt.Errorf("%s has no certificate: expected PEM, such as the ca.pem of `kunci cert ca`", t.CAFile)
+	}
+	if t.CertFile != "" {
+		cert, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
+		if err != nil {
+			return fmt.Errorf("read the certificate %s with the key %s: %w", t.CertFile, t.KeyFile, err)
+		}
+		// From Config.Certificates, one of another authority would be left out without a word.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &cert, nil
+		}
+	}
+	t.loaded.Store(config)
+	return nil
+}
+
+// secure shakes hands with the files as they are now. While they can't be read, as between the
+// replacement of a certificate and of its key, it uses those that were read last.
+func (t *TLS) secure(socket net.Conn, address string) (net.Conn, error) {
+	stale := t.Load()
+	config := t.loaded.Load().Clone()
+	config.ServerName, _, _ = net.SplitHostPort(address) // it was dialled, so it has this form
+	conn := tls.Client(socket, config)
+	err := conn.Handshake()
+	if err != nil && stale != nil {
+		err = failures{err, stale}
+	}
+	return conn, err
+}
+
+// explainTLS adds to an error of TLS what to do about it.
+func explainTLS(err error) error {
+	var advice string
+	var op *net.OpError
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		advice = "name the cluster's authority in Config.CAFile"
+	case errors.As(err, new(x509.HostnameError)):
+		advice = "use an address of its certificate, or make another with `kunci cert node ID --host`"
+	case errors.As(err, new(tls.RecordHeaderError)):
+		advice = "leave out Config.CAFile for a cluster without TLS"
+	case errors.As(err, &op) && op.Op == "remote error":
+		advice = "check that Config.CertFile is in force, and signed by the node's --client-ca"
+	default:
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, advice)
+}

@@ -1,0 +1,127 @@
+// What a line from a node means.
+
+package wire
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+const (
+	// Pause is the time between two tries when a node names no shorter one.
+	Pause = 200 * time.Millisecond
+
+	tokenMax     = 1<<53 - 1
+	leaseIDBytes = 22
+)
+
+// A Result is the type of an answer.
+type Result byte
+
+// The results. An acquire that ends with H, T or C is Refused, with the code that HTTP has for it.
+const (
+	Unknown   Result = 0 // of a later version; nothing of its line is read, not even the tag
+	Granted   Result = 'A'
+	Renewed   Result = 'N'
+	Released  Result = 'R'
+	Cancelled Result = 'C'
+	Status    Result = 'Q'
+	Moved     Result = 'M'
+	Welcome   Result = 'W'
+	Pong      Result = 'P'
+	Ended     Result = 'L'
+	Refused   Result = 'E'
+)
+
+// An Answer has the fields of all results. One that its line doesn't have is zero.
+type Answer struct {
+	Result Result
+	Op     Op
+	Key    string
+	Tag    uint64
+	Tagged bool
+
+	Token                         uint64
+	LeaseID, Holder               string
+	Remaining, HeldFor, LockDelay time.Duration
+	Queue                         int
+	Held, Final                   bool
+	Repeated                      bool // an earlier call was granted the lease, or released it
+
+	Version         uint64
+	Cluster, Leader string
+
+	Code, Detail string
+	MaybeApplied bool
+	RetryAfter   time.Duration
+	reason       string
+}
+
+// IsAbout reports whether the answer can belong to the request.
+func (a *Answer) IsAbout(r *Request) bool {
+	return a.Op == r.Op && a.Key == r.Key || a.Op == noOp && a.Result == Refused
+}
+
+// IsUsableGrant reports whether the answer is a grant whose fencing token and lease id can be ones.
+func (a *Answer) IsUsableGrant() bool {
+	return a.Result == Granted && a.hasToken() && len(a.LeaseID) == leaseIDBytes
+}
+
+// IsUsableStatus reports whether the answer is a status that names the holder, if there is one.
+func (a *Answer) IsUsableStatus() bool {
+	return a.Result == Status && (!a.Held || a.Holder != "" && a.hasToken())
+}
+
+func (a *Answer) hasToken() bool { return 1 <= a.Token && a.Token <= tokenMax }
+
+// Passing reports whether the answer is a refusal that decides nothing, so that the same request is
+// sent again after [Answer.Pause].
+func (a *Answer) Passing() bool {
+	switch a.Code {
+	case "no_leader", "no_quorum", "overloaded", "storage_low", "peer_unreachable", "not_enabled", "superseded":
+		return true
+	case "invalid", "out_of_policy", "tls_required", "unauthenticated", "forbidden", "held", "lock_delay",
+		"timed_out", "cancelled", "lease_ended", "not_holder", "request_id_reused", "over_limit", "rate_limited":
+		return false
+	default:
+		// This is outcome_unknown, or a code of a later version.
+		return a.MaybeApplied
+	}
+}
+
+// Pause returns the time from a passing refusal to the next try.
+func (a *Answer) Pause() time.Duration { return min(cmp.Or(a.RetryAfter, Pause), Pause) }
+
+// Ending returns how the lease has ended, or "" if the answer doesn't say that it has.
+func (a *Answer) Ending() string {
+	switch ended := a.Result == Ended || a.Code == "lease_ended"; {
+	case ended && isEnding(a.reason):
+		return a.reason
+	case ended || a.Code == "not_holder":
+		return "unknown"
+	default:
+		return ""
+	}
+}
+
+func isEnding(word string) bool {
+	return word == "released" || word == "expired" || word == "forced" || word == "abandoned"
+}
+
+// Explain returns a refusal in words for people.
+func (a *Answer) Explain() string {
+	switch {
+	case a.Detail != "":
+		return a.Code + ": " + a.Detail
+	case a.Code == "held":
+		return fmt.Sprintf("%s is held by %q under fencing token %d for another %v",
+			a.Key, a.Holder, a.Token, a.Remaining)
+	case a.Code == "timed_out":
+		return "the wait was over before " + a.Key + " was free"
+	case a.Code == "cancelled":
+		return "the request was cancelled, or its client stayed away for too long"
+	default:
+		return a.Code
+	}
+}

@@ -1,0 +1,185 @@
+// From a line to an answer. Fields that a result doesn't need are passed over unread.
+
+package wire
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// Parse reads a line without its "\n". After an error the connection can't be used any more.
+func Parse(line string) (*Answer, error) {
+	line = strings.TrimSuffix(line, "\r")
+	if len(line) > LineBytesMax || !utf8.ValidString(line) {
+		return nil, unreadable("the text")
+	}
+	if len(line) < 2 || line[0] < 'A' || line[0] > 'Z' || line[1] != ' ' {
+		return nil, unreadable("the result")
+	}
+	a := new(Answer)
+	if !strings.Contains("ANRCQTHMWPLE", line[:1]) {
+		return a, nil
+	}
+	p := parser{rest: line[2:]}
+	a.Result = Result(line[0])
+	p.subject(a)
+	p.fields(a)
+	if p.fault != "" {
+		return nil, unreadable(p.fault)
+	}
+	return a, nil
+}
+
+func unreadable(what string) error {
+	return fmt.Errorf("its answer can't be read: %s is missing or malformed; check that it is a kunci node", what)
+}
+
+// A parser goes on after a fault, and remembers the first.
+type parser struct {
+	rest  string
+	fault string
+}
+
+func (p *parser) check(ok bool, what string) {
+	if !ok {
+		p.fault = cmp.Or(p.fault, what)
+	}
+}
+
+// subject reads the tag, the operation and the key, and leaves the named fields.
+func (p *parser) subject(a *Answer) {
+	if i := strings.LastIndexByte(p.rest, ' '); i >= 0 && strings.HasPrefix(p.rest[i:], " #") {
+		a.Tag, a.Tagged = p.whole("the tag", p.rest[i+2:]), true
+		p.rest = p.rest[:i]
+	}
+	op := p.next()
+	if p.check(len(op) == 1 && strings.Contains("ANRCQHP?", op), "the operation"); p.fault != "" {
+		return
+	}
+	if a.Op = Op(op[0]); a.Op.hasKey() {
+		a.Key = p.decode("the key", p.next())
+		p.check(a.Key != "", "the key")
+	}
+}
+
+func (p *parser) fields(a *Answer) {
+	switch a.Result {
+	case Granted:
+		p.require("token", "lease", "ttl_ms")
+		a.Token, a.LeaseID, a.Remaining = p.number("token"), p.text("lease"), p.time("ttl_ms")
+		a.Repeated = p.is("repeated", "true")
+	case Renewed:
+		p.require("ttl_ms")
+		a.Remaining, a.Final = p.time("ttl_ms"), p.is("final", "true")
+	case Released:
+		a.Repeated = p.is("already", "true")
+	case Status:
+		a.Held = p.is("held", "true")
+		p.check(a.Held || p.is("held", "false"), "held")
+		p.status(a)
+	case Moved:
+		p.require("leader")
+		a.Leader = p.text("leader")
+	case Welcome:
+		p.require("version")
+		a.Version, a.Cluster, a.Leader = p.number("version"), p.text("cluster"), p.text("leader")
+	case Ended:
+		p.require("key", "token", "reason")
+		a.Key, a.Token, a.reason = p.text("key"), p.number("token"), p.text("reason")
+	case Refused:
+		p.refusal(a)
+	case Cancelled:
+		if a.Op == Acquire {
+			a.Result, a.Code = Refused, "cancelled"
+		}
+	case 'T':
+		p.check(a.Op == Acquire, "the result")
+		a.Result, a.Code = Refused, "timed_out"
+	case 'H':
+		p.check(a.Op == Acquire, "the result")
+		p.require("holder", "token", "ttl_ms")
+		a.Result, a.Code, a.Held = Refused, "held", true
+		p.status(a)
+	}
+}
+
+func (p *parser) status(a *Answer) {
+	p.require("queue")
+	a.Holder, a.Token, a.Queue = p.text("holder"), p.number("token"), int(min(p.number("queue"), math.MaxInt))
+	a.Remaining, a.HeldFor, a.LockDelay = p.time("ttl_ms"), p.time("held_ms"), p.time("delay_ms")
+}
+
+func (p *parser) refusal(a *Answer) {
+	p.require("code")
+	a.Code, a.Detail, a.reason = p.text("code"), p.text("detail"), p.text("reason")
+	a.MaybeApplied, a.LockDelay = !p.is("applied", "no"), p.time("delay_ms")
+	if _, ok := p.find("retry_ms"); ok {
+		a.RetryAfter = max(p.time("retry_ms"), time.Millisecond)
+	}
+	// A refused renewal or release has its reason in place of the code.
+	if isEnding(a.Code) {
+		a.Code, a.reason = "lease_ended", a.Code
+	} else if a.Code == "unknown_lease" || a.Code == "proof_not_allowed" {
+		a.Code = "not_holder"
+	}
+}
+
+func (p *parser) next() (field string) {
+	field, p.rest, _ = strings.Cut(p.rest, " ")
+	return field
+}
+
+func (p *parser) find(name string) (string, bool) {
+	for scan := *p; scan.rest != ""; {
+		if value, ok := strings.CutPrefix(scan.next(), name); ok && strings.HasPrefix(value, "=") {
+			return value[1:], true
+		}
+	}
+	return "", false
+}
+
+func (p *parser) require(names ...string) {
+	for _, name := range names {
+		_, ok := p.find(name)
+		p.check(ok, name)
+	}
+}
+
+func (p *parser) is(name, value string) bool {
+	raw, _ := p.find(name)
+	return raw == value
+}
+
+func (p *parser) text(name string) string {
+	raw, _ := p.find(name)
+	return p.decode(name, raw)
+}
+
+func (p *parser) number(name string) uint64 {
+	if raw, ok := p.find(name); ok {
+		return p.whole(name, raw)
+	}
+	return 0
+}
+
+func (p *parser) time(name string) time.Duration {
+	return time.Duration(min(p.number(name), uint64(TimeMax/time.Millisecond))) * time.Millisecond
+}
+
+func (p *parser) decode(what, raw string) string {
+	text, err := url.PathUnescape(raw)
+	p.check(err == nil && utf8.ValidString(text), what)
+	return text
+}
+
+func (p *parser) whole(what, raw string) uint64 {
+	n, err := strconv.ParseUint(raw, 10, 64)
+	p.check(err == nil && (raw == "0" || raw[0] != '0'), what)
+	return n
+}

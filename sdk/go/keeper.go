@@ -1,0 +1,216 @@
+// The keeper gives the renewer its clock and its network, and tells each lock what became of it.
+
+package kunci
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"kunci.example/kunci-client/internal/links"
+	"kunci.example/kunci-client/internal/renewer"
+	"kunci.example/kunci-client/internal/wire"
+)
+
+const (
+	// tick is how often the clock is read while a lock is held, since no timer counts a suspend.
+	tick = 250 * time.Millisecond
+	// recentEndsMax bounds the ends that are remembered for locks which are about to be handed out.
+	// Beyond it, the next renewal tells.
+	recentEndsMax = 64
+)
+
+// A keeper keeps all locks of one client. It runs no code of the program, and has goroutines only
+// for the renewals under way.
+type keeper struct {
+	client   *Client
+	renewing sync.WaitGroup
+
+	// mu also guards the state of each Lock. The clock is read while mu is held, so no answer can
+	// bring back a lock that a caller has seen lost.
+	mu         sync.Mutex
+	renewer    renewer.Renewer
+	lastKey    renewer.Key
+	locks      map[renewer.Key]*Lock
+	byGrant    map[grantName][]renewer.Key // a request id that is used twice gives two locks one grant
+	recentEnds []leaseEnd
+	timer      *time.Timer // calls wake; nil while none is set
+	timerAt    time.Duration
+}
+
+// A grantName is how a node names a lease when it reports its end.
+type grantName struct {
+	resource string
+	token    uint64
+}
+
+type leaseEnd struct {
+	grantName
+	reason  string
+	heardAt time.Duration
+}
+
+func newKeeper(c *Client) *keeper {
+	return &keeper{client: c, locks: map[renewer.Key]*Lock{}, byGrant: map[grantName][]renewer.Key{}}
+}
+
+// keep renews the lock from now on.
+func (k *keeper) keep(l *Lock, grant renewer.Renewed) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.client.life.addLocks(1)
+	k.lastKey++
+	l.key = k.lastKey
+	k.locks[l.key] = l
+	k.byGrant[l.grantName] = append(k.byGrant[l.grantName], l.key)
+	l.update(k.renewer.Keep(l.key, l.timing, grant, rand.IntN(renewer.JitterMax+1)))
+	for _, end := range k.recentEnds {
+		if end.grantName == l.grantName && end.heardAt >= grant.SentAt {
+			k.publish(k.renewer.End(l.key, end.reason))
+		}
+	}
+	k.setTimer(k.client.clock.Now())
+}
+
+// giveUp ends the lock for its release. It returns the loss if that came first.
+func (k *keeper) giveUp(l *Lock) *Error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.refresh(l)
+	loss := l.loss
+	l.givenUp = loss == nil
+	k.publish(k.renewer.End(l.key, string(ReasonReleased)))
+	return loss
+}
+
+// ended takes a node's report that a lease has ended.
+func (k *keeper) ended(report *wire.Answer) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	end := leaseEnd{grantName{report.Key, report.Token}, report.Ending(), k.client.clock.Now()}
+	keys := slices.Clone(k.byGrant[end.grantName])
+	for _, key := range keys {
+		k.publish(k.renewer.End(key, end.reason))
+	}
+	if len(keys) == 0 {
+		k.recentEnds = append(k.recentEnds, end)
+		k.recentEnds = k.recentEnds[max(len(k.recentEnds)-recentEndsMax, 0):]
+	}
+}
+
+func (k *keeper) wake() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.runDue(k.client.clock.Now())
+}
+
+// stop is called when no lock is left, and none can come.
+func (k *keeper) stop() {
+	k.mu.Lock()
+	k.stopTimer()
+	k.mu.Unlock()
+	k.renewing.Wait()
+}
+
+// renew waits for the result of one try, and after a failure for its late answer.
+func (k *keeper) renew(l *Lock, round *links.Round) {
+	defer k.renewing.Done()
+	defer round.Close()
+	reply, err := round.Try()
+	k.tell(k.renewer.Told, l, k.client.renewalResult(reply, err))
+	if err == nil {
+		return
+	}
+	// An answer that takes longer than the TTL extends nothing.
+	if reply, ok := round.Late(l.timing.TTL); ok {
+		k.tell(k.renewer.ToldLate, l, k.client.renewalResult(reply, nil))
+	}
+}
+
+type toldFunc func(renewer.Key, renewer.Result, time.Duration) []renewer.Change
+
+func (k *keeper) tell(told toldFunc, l *Lock, result renewer.Result) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := k.refresh(l)
+	k.publish(told(l.key, result, now))
+	k.setTimer(now)
+}
+
+// renewalResult says what the outcome of a try means for the lease.
+func (c *Client) renewalResult(reply links.Reply, err error) renewer.Result {
+	switch {
+	case err != nil:
+		_, undecided := err.(*links.UndecidedError)
+		return renewer.Failed{Connections: c.pool.Len(), Refused: undecided}
+	case reply.Result == wire.Renewed:
+		return renewer.Renewed{SentAt: reply.SentAt, Remaining: reply.Remaining, Final: reply.Final}
+	case reply.Ending() != "":
+		return renewer.Ended{Reason: reply.Ending()}
+	default:
+		return renewer.Failed{Connections: c.pool.Len(), Refused: true}
+	}
+}
+
+// The callers of the following methods hold k.mu.
+
+// refresh brings the lock up to the time that it returns, without waiting for the timer.
+func (k *keeper) refresh(l *Lock) time.Duration {
+	now := k.client.clock.Now()
+	if l.loss == nil && (l.facts.LossAt(now) != "" || l.facts.UncertainAt(now) != l.facts.Failing) {
+		k.runDue(now)
+	}
+	return now
+}
+
+func (k *keeper) runDue(now time.Duration) {
+	due, changes := k.renewer.Due(now)
+	k.publish(changes)
+	for _, key := range due {
+		l := k.locks[key]
+		// The round starts here, not in its goroutine, so that the nearest deadline is sent first.
+		round := k.client.pool.Start(l.ctx, l.request(wire.Renew), l.timing.AnswerWithin)
+		k.renewing.Add(1)
+		go k.renew(l, round)
+	}
+	k.stopTimer()
+	k.setTimer(now)
+}
+
+func (k *keeper) publish(changes []renewer.Change) {
+	for _, change := range changes {
+		l := k.locks[change.Key]
+		if l.update(change.Facts); l.loss != nil {
+			k.remove(l)
+		}
+	}
+}
+
+func (k *keeper) remove(l *Lock) {
+	delete(k.locks, l.key)
+	others := slices.DeleteFunc(k.byGrant[l.grantName], func(key renewer.Key) bool { return key == l.key })
+	if len(others) > 0 {
+		k.byGrant[l.grantName] = others
+	} else {
+		delete(k.byGrant, l.grantName)
+	}
+	k.client.life.addLocks(-1)
+}
+
+func (k *keeper) setTimer(now time.Duration) {
+	at, ok := k.renewer.WakeAt()
+	// The millisecond lets the answers of one read arrive, so that the next renewals go together.
+	at = min(max(at, now+time.Millisecond), now+tick)
+	if ok && (k.timer == nil || at < k.timerAt) {
+		k.stopTimer()
+		k.timer, k.timerAt = time.AfterFunc(at-now, k.wake), at
+	}
+}
+
+func (k *keeper) stopTimer() {
+	if k.timer != nil {
+		k.timer.Stop()
+		k.timer = nil
+	}
+}

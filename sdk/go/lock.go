@@ -1,0 +1,175 @@
+// A held lock, as its holder sees it.
+
+package kunci
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"kunci.example/kunci-client/internal/renewer"
+	"kunci.example/kunci-client/internal/wire"
+)
+
+// A Lock is a lease that the client renews until it is released or lost. It is safe for concurrent
+// use. A lock that the program forgets to release is renewed for as long as the process lives, up to
+// the policy's limit on the total hold.
+//
+// Having this value is no proof that the lock is still held. See the package's documentation.
+type Lock struct {
+	grantName
+	client  *Client
+	leaseID *string // behind a pointer, which package fmt doesn't follow
+	owner   string
+	timing  renewer.Timing
+	key     renewer.Key
+	ctx     context.Context
+	final   chan struct{}
+
+	releaseOnce  sync.Once
+	awaitRelease func() *Error
+
+	// The keeper's mutex guards the rest.
+	facts   renewer.Facts
+	loss    *Error
+	givenUp bool                      // Release came before any loss
+	cancels []context.CancelCauseFunc // of the contexts that end with the lock
+	changed chan struct{}             // nil while nobody listens
+}
+
+// Resource returns the name of the locked resource.
+func (l *Lock) Resource() string { return l.resource }
+
+// Owner returns the name under which others see the lock.
+func (l *Lock) Owner() string { return l.owner }
+
+// Token returns the fencing token: 1 to 2^53-1, and larger than that of every earlier grant. The
+// protected resource remembers the largest token that it has seen, and refuses smaller ones.
+func (l *Lock) Token() uint64 { return l.token }
+
+// LeaseID returns the proof of ownership. Anyone who has it can renew and release the lock.
+func (l *Lock) LeaseID() Secret { return Secret(*l.leaseID) }
+
+// String returns the resource and the fencing token.
+func (l *Lock) String() string { return fmt.Sprintf("lock on %q with token %d", l.resource, l.token) }
+
+// Context returns a context that is cancelled when the lock is lost or released, also when no node
+// answers. Its [context.Cause] is then an [*Error] of kind [ErrLost], with the [Reason]. It has the
+// values of the acquire's context, but neither its deadline nor its cancellation.
+//
+// After a suspend of the machine the context ends within 250 ms; [Lock.Check] knows at once.
+func (l *Lock) Context() context.Context { return l.ctx }
+
+// State reads the clock, and returns the state at this moment. A released lock is [Lost].
+func (l *Lock) State() State { return l.look().state }
+
+// Remaining returns how long the lock is certainly held if no further renewal gets through, or zero
+// once it is lost. It counts from before the request was sent, less 1 % of the TTL and 20 ms.
+func (l *Lock) Remaining() time.Duration { return l.look().remaining }
+
+// Check returns nil if new work may start, and otherwise [ErrUncertain] or [ErrLost]. It reads the
+// clock and asks no node, so call it before each step of work.
+func (l *Lock) Check() error {
+	now := l.look()
+	if now.state == Uncertain {
+		return uncertain(l.resource, now.remaining)
+	}
+	return now.loss.orNil()
+}
+
+// WaitHeld is like [Lock.Check], but waits while the lock is uncertain. It returns nil when the lock
+// is held, [ErrLost] when it is lost, and otherwise an error that wraps that of ctx.
+func (l *Lock) WaitHeld(ctx context.Context) error {
+	for {
+		// The context is read first, so that a loss which has ended it is reported as the loss.
+		changed, ended := l.Changed(), ctx.Err() != nil
+		switch now := l.look(); {
+		case now.state == Lost:
+			return now.loss
+		case ended:
+			return interrupted(ctx, NotApplied)
+		case now.state == Held:
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Changed returns a channel that is closed at the next change of state; there is none after [Lost].
+// Call it before [Lock.State], so that no change falls between the two.
+func (l *Lock) Changed() <-chan struct{} {
+	l.client.keeper.mu.Lock()
+	defer l.client.keeper.mu.Unlock()
+	if l.changed == nil {
+		l.changed = make(chan struct{})
+	}
+	return l.changed
+}
+
+// IsFinal reports whether the policy's limit on the total hold is near: no renewal extends the lease
+// any more, and the lock will be lost after [Lock.Remaining].
+func (l *Lock) IsFinal() bool { return l.look().final }
+
+// Final returns a channel that is closed when [Lock.IsFinal] becomes true.
+func (l *Lock) Final() <-chan struct{} { return l.final }
+
+// A snapshot is a lock at one moment.
+type snapshot struct {
+	state          State
+	remaining      time.Duration
+	loss           *Error
+	final, givenUp bool
+}
+
+func (l *Lock) look() snapshot {
+	l.client.keeper.mu.Lock()
+	defer l.client.keeper.mu.Unlock()
+	now := l.client.keeper.refresh(l)
+	s := snapshot{Held, l.facts.Deadline - now, l.loss, l.facts.Final, l.givenUp}
+	if l.loss != nil {
+		s.state, s.remaining = Lost, 0
+	} else if l.facts.UncertainAt(now) {
+		s.state = Uncertain
+	}
+	return s
+}
+
+// cancelAtEnd ends another context with the lock. With context.AfterFunc, there would be a moment at
+// which the lock is lost and that context isn't done.
+func (l *Lock) cancelAtEnd(cancel context.CancelCauseFunc) {
+	l.client.keeper.mu.Lock()
+	defer l.client.keeper.mu.Unlock()
+	if l.loss != nil {
+		cancel(l.loss)
+	} else {
+		l.cancels = append(l.cancels, cancel)
+	}
+}
+
+// update takes new facts from the keeper, which holds its mutex.
+func (l *Lock) update(facts renewer.Facts) {
+	if facts.Final && !l.facts.Final {
+		close(l.final)
+	}
+	if l.changed != nil && (facts.Loss != "" || facts.Failing != l.facts.Failing) {
+		close(l.changed)
+		l.changed = nil
+	}
+	l.facts = facts
+	if reason := Reason(facts.Loss); reason != "" {
+		l.loss = lost(l.resource, reason, reason.certainty())
+		// The lock's own context ends last: who waits for it finds the others ended too.
+		for i := len(l.cancels) - 1; i >= 0; i-- {
+			l.cancels[i](l.loss)
+		}
+		l.cancels = nil
+	}
+}
+
+func (l *Lock) request(op wire.Op) wire.Request {
+	return wire.Request{Op: op, Key: l.resource, LeaseID: *l.leaseID}
+}

@@ -1,0 +1,118 @@
+// The options of a lock, and their defaults.
+
+package kunci
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"kunci.example/kunci-client/internal/renewer"
+	"kunci.example/kunci-client/internal/wire"
+)
+
+const ttlDefault = 30 * time.Second
+
+// An Option sets one property of a lock. The call that gets an option which can't work returns
+// [ErrInvalid]. The cluster counts times in whole milliseconds.
+type Option func(*options)
+
+// options has nil for what the caller left out.
+type options struct {
+	ttl, lockDelay   time.Duration
+	wait, renewEvery *time.Duration
+	owner            string
+	requestID        *string
+	try              bool
+}
+
+// TTL sets how long the lease lasts without a renewal, and so how long others wait for a holder that
+// died. It is at least 100 ms, and within the cluster's policy, usually 1 s to 1 h. The default is 30 s.
+func TTL(d time.Duration) Option { return func(o *options) { o.ttl = d } }
+
+// Wait sets how long to wait in the queue: at least 1 ms, and within the cluster's policy. By default
+// only the context ends the wait. The cluster itself ends this wait, so the error is [NotApplied];
+// after a context's deadline it may be [Unknown].
+func Wait(d time.Duration) Option { return func(o *options) { o.wait = &d } }
+
+// Owner sets the name under which others see the lock: 1 to 128 bytes. The default is Config.Owner.
+func Owner(name string) Option { return func(o *options) { o.owner = name } }
+
+// LockDelay sets how long the resource stays closed after the lease expires or an operator ends it.
+// The default is not at all.
+func LockDelay(d time.Duration) Option { return func(o *options) { o.lockDelay = d } }
+
+// RenewEvery sets how often the lease is renewed: 10 ms to half of the TTL. The default is a third.
+// Renewals come up to a tenth earlier, at random.
+func RenewEvery(d time.Duration) Option { return func(o *options) { o.renewEvery = &d } }
+
+// RequestID sets the id of an acquire of one lock: 1 to 128 bytes. A process that stored the id can
+// ask again after a restart, with the same owner and options, and gets the same lease. Draw it at
+// random for each acquire, as the client does by default.
+func RequestID(id string) Option { return func(o *options) { o.requestID = &id } }
+
+// trying returns the options for an acquire that doesn't queue. It leaves the caller's slice alone.
+func trying(opts []Option) []Option {
+	return append(slices.Clip(opts), func(o *options) { o.try = true })
+}
+
+// A plan is an acquire whose options are checked.
+type plan struct {
+	wire.Request // without a RequestID, each request gets a fresh one
+	timing       renewer.Timing
+}
+
+func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
+	o := options{ttl: ttlDefault, owner: c.owner}
+	for _, set := range opts {
+		set(&o)
+	}
+	p := plan{Request: wire.Request{
+		Op: wire.Acquire, Key: resource, Owner: o.owner, TTL: o.ttl, Try: o.try, LockDelay: o.lockDelay,
+	}}
+	err := cmp.Or(wire.CheckResource(resource), wire.CheckID("owner", o.owner),
+		checkTime("TTL", o.ttl), checkTime("lock-delay", o.lockDelay))
+	if o.requestID != nil {
+		p.RequestID = *o.requestID
+		err = cmp.Or(err, wire.CheckID("request id", p.RequestID))
+	}
+	if o.wait != nil {
+		p.Wait = *o.wait
+		err = cmp.Or(err, checkWait(p.Wait))
+	}
+	renewEvery := o.ttl / 3
+	if o.renewEvery != nil {
+		renewEvery = *o.renewEvery
+	}
+	if err == nil {
+		p.timing, err = renewer.NewTiming(o.ttl, renewEvery)
+	}
+	if err != nil {
+		return plan{}, invalid(err)
+	}
+	return p, nil
+}
+
+// spend shortens a limited wait by the time that has passed, and reports whether some is left.
+func (p *plan) spend(passed time.Duration) bool {
+	if p.Try || p.Wait == 0 {
+		return true
+	}
+	p.Wait -= passed
+	return p.Wait >= time.Millisecond
+}
+
+func checkWait(d time.Duration) error {
+	if d < time.Millisecond {
+		return fmt.Errorf("a wait of %v is too short: use at least 1ms, or TryAcquire not to wait", d)
+	}
+	return checkTime("wait", d)
+}
+
+func checkTime(what string, d time.Duration) error {
+	if d < 0 || d > wire.TimeMax {
+		return fmt.Errorf("a %s of %v is out of range: expected 0 to %v", what, d, wire.TimeMax)
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+// How long a request is repeated, and the error when no node has decided it.
+//
+// Repeating is safe, because each request that changes something has a request id or a lease id.
+// These times bound waits for the network, so they don't use the clock of leases.
+
+package kunci
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"kunci.example/kunci-client/internal/links"
+	"kunci.example/kunci-client/internal/wire"
+)
+
+const (
+	// tryAnswerWithin is the time in which a node proposes or refuses an acquire that doesn't wait.
+	tryAnswerWithin = 2 * time.Second
+	// waitedAnswerWithin is how long an answer may take after the wait.
+	waitedAnswerWithin = 5 * time.Second
+	// waitedLong is the time after which a try may have been a wait in the queue.
+	waitedLong = time.Second
+	// pauseMax is the longest pause from a refusal to the next try.
+	pauseMax = time.Second
+	// insistFor is how long a release, a cancel or a status request is repeated.
+	insistFor = 5 * time.Second
+	// insistAnswerWithin is how long the answer to one of those may take.
+	insistAnswerWithin = time.Second
+)
+
+// patience has what the failed tries of one request have shown.
+type patience struct {
+	limit          time.Duration
+	certainty      Certainty
+	noAnswer       error                 // the last one
+	undecided      *links.UndecidedError // the last one
+	undecidedSince time.Time
+}
+
+func newPatience(limit time.Duration) patience {
+	return patience{limit: limit, certainty: NotApplied, noAnswer: links.ErrNoneLeft}
+}
+
+// note takes the error of a try. A request that may have been applied stays so, whatever comes later.
+func (p *patience) note(err error) {
+	maybeApplied := false
+	switch err := err.(type) {
+	case *links.NoAnswerError:
+		p.noAnswer, maybeApplied = err, err.MaybeSent
+	case *links.UndecidedError:
+		p.undecided, maybeApplied = err, err.MaybeApplied
+	}
+	if maybeApplied {
+		p.certainty = Unknown
+	}
+}
+
+// waited notes that the request may have been in the queue, so that earlier refusals no longer count.
+func (p *patience) waited() { p.certainty, p.undecidedSince = Unknown, time.Time{} }
+
+// pause returns how long to pause after the last refusal, or false when the patience is over. The
+// pause grows with the outage, so that a thousand clients don't disturb the election of a leader.
+func (p *patience) pause(now time.Time) (time.Duration, bool) {
+	if p.undecidedSince.IsZero() {
+		p.undecidedSince = now
+	}
+	outage := now.Sub(p.undecidedSince)
+	pause := max(p.undecided.After, min(outage/4, pauseMax))
+	return pause, outage+pause < p.limit
+}
+
+// over returns the error for a request whose time is up.
+func (p *patience) over() *Error {
+	if p.undecided == nil {
+		return unreachable(p.noAnswer, p.certainty)
+	}
+	return &Error{
+		Kind: ErrUnavailable, Code: p.undecided.Code, Certainty: p.certainty,
+		Retry: RetryAfter, After: p.undecided.After,
+		detail: fmt.Sprintf("no decision within %v: %v", p.limit, p.undecided),
+	}
+}
+
+// decide repeats an acquire until a node decides it, every connection has failed, or p is over.
+func (c *Client) decide(ctx context.Context, request wire.Request, p *patience) (links.Reply, *Error) {
+	// A wait without limit has neither bound: its connection notices when the node is gone.
+	var each, all time.Duration
+	if request.Try {
+		each, all = tryAnswerWithin, p.limit
+	} else if request.Wait > 0 {
+		each, all = request.Wait+waitedAnswerWithin, request.Wait+p.limit
+	}
+	began := time.Now()
+	round := c.pool.Start(ctx, request, each)
+	defer round.Close()
+	// All connections can break at once although the nodes are there. So each is made again before
+	// they count as unreachable.
+	mayBeCut := true
+	for {
+		triedAt := time.Now()
+		reply, err := round.Try()
+		if err == nil {
+			return reply, nil
+		}
+		if p.note(err); ctx.Err() != nil {
+			return links.Reply{}, interrupted(ctx, p.certainty)
+		}
+		long, late := time.Since(triedAt) >= waitedLong, all > 0 && time.Since(began) >= all
+		pause, patient := wire.Pause, true
+		switch err := err.(type) {
+		case *links.NoAnswerError:
+			if long && err.MaybeSent {
+				p.waited()
+				mayBeCut = true
+			}
+			continue
+		case *links.UndecidedError:
+			if long {
+				p.waited()
+			}
+			mayBeCut = true
+			pause, patient = p.pause(time.Now())
+		default:
+			if !late && (!mayBeCut || p.certainty == NotApplied) {
+				return links.Reply{}, unreachable(p.noAnswer, p.certainty)
+			}
+			mayBeCut = false
+		}
+		if late || !patient {
+			return links.Reply{}, p.over()
+		}
+		round.Again()
+		sleep(ctx, pause)
+	}
+}
+
+// insist sends a request. The caller has to call await, which repeats the request until a node
+// decides it, for 5 s at most.
+func (c *Client) insist(ctx context.Context, request wire.Request) (await func() (links.Reply, *Error)) {
+	limited, cancel := context.WithTimeout(ctx, insistFor)
+	round := c.pool.Start(limited, request, insistAnswerWithin)
+	return func() (links.Reply, *Error) {
+		defer cancel()
+		defer round.Close()
+		p := newPatience(insistFor)
+		for {
+			reply, err := round.Try()
+			if err == nil {
+				return reply, nil
+			}
+			p.note(err)
+			if _, tryNext := err.(*links.NoAnswerError); !tryNext {
+				round.Again()
+				sleep(limited, wire.Pause)
+			}
+			switch {
+			case limited.Err() == nil:
+			case ctx.Err() != nil:
+				return links.Reply{}, interrupted(ctx, p.certainty)
+			default:
+				return links.Reply{}, p.over()
+			}
+		}
+	}
+}
+
+// sleep returns after d, or when ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
