@@ -1,0 +1,113 @@
+"""What both players share: the commands and answers of docs/conformance.md, and the clock."""
+
+import os
+import random
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import Any, NoReturn
+from urllib.parse import unquote
+
+from kunci_client import AsyncHeldLock, HeldLock, KunciError, Refused
+
+_CLIENT_OPTIONS = {
+    "owner": "owner",
+    "ca": "ca",
+    "cert": "certificate",
+    "cert_key": "key",
+    "token_file": "access_token_file",
+}
+_saying = threading.Lock()
+
+
+class OwnError(Exception):
+    """The error of a body that was told to fail."""
+
+
+class Command:
+    def __init__(self, line: str) -> None:
+        self.verb, *fields = line.rstrip("\n").split(" ")
+        self._raw = dict(field.split("=", 1) for field in fields)
+        self.key = unquote(self._raw.get("key", ""))
+        self.fails = self._raw.get("fails") == "true"
+
+    def text(self, name: str) -> str:
+        return unquote(self._raw[name])
+
+    def number(self, name: str) -> int:
+        return int(self._raw[name])
+
+    def seconds(self, name: str = "time") -> float:
+        return self.number(name) / 1_000
+
+    def client_options(self) -> dict[str, Any]:
+        return {to: self.text(name) for name, to in _CLIENT_OPTIONS.items() if name in self._raw}
+
+    def options(self) -> dict[str, Any]:
+        times: dict[str, Any] = {
+            name: self.seconds(name) for name in ("ttl", "wait") if name in self._raw
+        }
+        return {**times, "request_id": self.text("id")} if "id" in self._raw else times
+
+
+class LeapingClock:
+    def __init__(self) -> None:
+        self._ahead = 0
+
+    def now(self) -> int:
+        return time.monotonic_ns() + self._ahead
+
+    def leap(self, command: Command) -> str:
+        self._ahead += command.number("time") * 1_000_000
+        return "leapt"
+
+
+class Belief:
+    """One round of the soak under a lock."""
+
+    def __init__(self, lock: HeldLock | AsyncHeldLock) -> None:
+        self._lock = lock
+        self._until = time.monotonic() + random.uniform(0, 6 if random.random() < 0.2 else 0.5)
+        self._readings: list[int] = []
+
+    def goes_on(self) -> bool:
+        reading = time.monotonic_ns()
+        if self._lock.state == "lost":
+            return False
+        self._readings.append(reading)
+        return time.monotonic() < self._until
+
+    def report(self) -> None:
+        if self._readings:
+            key = self._lock.resource.removeprefix("soak/")
+            say(f"belief {key} {self._lock.token} {self._readings[0]} {self._readings[-1]}")
+
+
+def soak_resource(command: Command) -> str:
+    return f"soak/{random.randrange(command.number('keys'))}"
+
+
+def soak_owners(command: Command) -> list[str]:
+    return [f"{command.text('owner')}-{number}" for number in range(command.number("clients"))]
+
+
+def describe(error: KunciError) -> str:
+    kind = error.code if isinstance(error, Refused) else error.kind
+    return f"{kind} certainty={error.certainty} retry={error.retry} {error}"
+
+
+def say(line: str) -> None:
+    with _saying:
+        print(line, flush=True)
+
+
+def listen(take: Callable[[Command], object]) -> None:
+    """Reads commands on a thread, so that the end of the input is seen during a command too."""
+
+    def read() -> NoReturn:
+        for line in sys.stdin:
+            take(Command(line))
+        os._exit(0)
+
+    threading.Thread(target=read, daemon=True).start()

@@ -1,0 +1,197 @@
+"""The player of docs/conformance.md for `Client`. The method `do_x` plays the verb `x`."""
+
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
+from queue import SimpleQueue
+
+from commands import (
+    Belief,
+    Command,
+    LeapingClock,
+    OwnError,
+    describe,
+    listen,
+    say,
+    soak_owners,
+    soak_resource,
+)
+from kunci_client import Client, HeldLock, KunciError, Loss
+
+
+class Player:
+    client: Client
+
+    def __init__(self) -> None:
+        self.clock = LeapingClock()
+        self.locks: dict[str, HeldLock] = {}
+        self.begun: dict[str, tuple[Future[str | None], threading.Event]] = {}
+        self.leading: set[str] = set()
+
+    def begin(self, command: Command, work: Callable[[threading.Event], str | None]) -> str:
+        stop = threading.Event()
+        self.begun[command.key] = (ThreadPoolExecutor(1).submit(work, stop), stop)
+        return "begun"
+
+    def stop(self, command: Command) -> None:
+        work, stop = self.begun.pop(command.key)
+        stop.set()
+        with suppress(KunciError):
+            if work.result() == "held":
+                self.do_drop(command)
+
+    def do_connect(self, command: Command) -> str:
+        endpoints, options = command.text("endpoints"), command.client_options()
+        self.client = Client(endpoints, clock=self.clock.now, **options).connect()
+        return "connected"
+
+    def do_acquire(self, command: Command, stop: threading.Event | None = None) -> str:
+        self.locks[command.key] = self.client.acquire(command.key, stop=stop, **command.options())
+        return "held"
+
+    def do_try(self, command: Command) -> str:
+        if lock := self.client.try_acquire(command.key, **command.options()):
+            self.locks[command.key] = lock
+        return "held" if lock else "refused"
+
+    def do_all(self, command: Command) -> str:
+        keys = command.text("keys").split(",")
+        self.locks.update(self.client.acquire_all(keys, **command.options()))
+        return "held"
+
+    def do_begin(self, command: Command) -> str:
+        return self.begin(command, lambda stop: self.do_acquire(command, stop))
+
+    def do_works(self, command: Command) -> str:
+        def work(stop: threading.Event) -> str:
+            lock = None
+            try:
+                with self.client.lock(command.key, stop=stop, **command.options()) as lock:
+                    if not lock.lost.wait(command.seconds()) and command.fails:
+                        raise OwnError
+            except OwnError:
+                return "own_error"
+            except KunciError as error:
+                if lock is None:
+                    return "not_entered"
+                return "stopped" if error.kind == "lost" else describe(error)
+            return "finished"
+
+        return self.begin(command, work)
+
+    def do_ends(self, command: Command) -> str:
+        work, _ = self.begun.pop(command.key)
+        return str(work.result())
+
+    def do_abandon(self, command: Command) -> str:
+        self.stop(command)
+        return "abandoned"
+
+    def do_release(self, command: Command) -> str:
+        self.locks[command.key].release()
+        return "released"
+
+    def do_drop(self, command: Command) -> str:
+        del self.locks[command.key]
+        return "dropped"
+
+    def do_state(self, command: Command) -> str:
+        return self.locks[command.key].state
+
+    def do_token(self, command: Command) -> str:
+        return str(self.locks[command.key].token)
+
+    def do_final(self, command: Command) -> str:
+        return "final" if self.locks[command.key].is_final else "renewable"
+
+    def do_loses(self, command: Command) -> str:
+        pushed: Future[Loss] = Future()
+        self.locks[command.key].on_lost(pushed.set_result)
+        try:
+            return pushed.result(command.seconds())
+        except TimeoutError:
+            return "held"
+
+    def do_leaps(self, command: Command) -> str:
+        return self.clock.leap(command)
+
+    def do_crowd(self, command: Command) -> str:
+        notes = []
+
+        def member(_: int) -> None:
+            with self.client.lock(command.key) as lock:
+                notes.append(lock.token)
+                time.sleep(0.002)
+                notes.append(lock.token)
+
+        with ThreadPoolExecutor(command.number("count")) as threads:
+            list(threads.map(member, range(command.number("count"))))
+        return ",".join(map(str, notes))
+
+    def do_campaigns(self, command: Command) -> str:
+        def run(stop: threading.Event) -> None:
+            def lead(lock: HeldLock) -> None:
+                self.leading.add(command.key)
+                while not stop.is_set() and not lock.lost.wait(0.05):
+                    pass
+                self.leading.remove(command.key)
+
+            self.client.election(command.key, **command.options()).run(lead, stop=stop)
+
+        return self.begin(command, run)
+
+    def do_role(self, command: Command) -> str:
+        return "leader" if command.key in self.leading else "candidate"
+
+    def do_resigns(self, command: Command) -> str:
+        self.stop(command)
+        return "resigned"
+
+    def do_leader(self, command: Command) -> str:
+        leader = self.client.election(command.key).leader()
+        return leader.owner if leader else "nobody"
+
+    def do_closes(self, _: Command) -> str:
+        self.client.close()
+        return "closed"
+
+    def do_soak(self, command: Command) -> str:
+        until = time.monotonic() + command.seconds()
+
+        def soak(owner: str) -> None:
+            client = Client(command.text("endpoints"), owner=owner)
+            while time.monotonic() < until:
+                try:
+                    lock = client.acquire(soak_resource(command), ttl=2, wait=5)
+                except KunciError:
+                    time.sleep(0.2)
+                    continue
+                belief = Belief(lock)
+                while belief.goes_on():
+                    time.sleep(0.05)
+                belief.report()
+                with suppress(KunciError):
+                    lock.release()
+            client.close()
+
+        with ThreadPoolExecutor(command.number("clients")) as threads:
+            list(threads.map(soak, soak_owners(command)))
+        return "done"
+
+
+def main() -> None:
+    player = Player()
+    commands: SimpleQueue[Command] = SimpleQueue()
+    listen(commands.put)
+    while True:
+        command = commands.get()
+        try:
+            say(getattr(player, f"do_{command.verb}")(command))
+        except KunciError as error:
+            say(describe(error))
+
+
+if __name__ == "__main__":
+    main()

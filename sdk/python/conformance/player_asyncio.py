@@ -1,0 +1,192 @@
+"""The player of docs/conformance.md for `AsyncClient`. The method `do_x` plays the verb `x`."""
+
+import asyncio
+import time
+from collections.abc import Coroutine
+from contextlib import suppress
+from typing import Any
+
+from commands import (
+    Belief,
+    Command,
+    LeapingClock,
+    OwnError,
+    describe,
+    listen,
+    say,
+    soak_owners,
+    soak_resource,
+)
+from kunci_client import AsyncClient, AsyncHeldLock, KunciError, Loss
+
+
+class Player:
+    client: AsyncClient
+
+    def __init__(self) -> None:
+        self.clock = LeapingClock()
+        self.locks: dict[str, AsyncHeldLock] = {}
+        self.begun: dict[str, asyncio.Task[str | None]] = {}
+        self.leading: set[str] = set()
+
+    def begin(self, command: Command, work: Coroutine[Any, Any, str | None]) -> str:
+        self.begun[command.key] = asyncio.create_task(work)
+        return "begun"
+
+    async def stop(self, command: Command) -> None:
+        work = self.begun.pop(command.key)
+        work.cancel()
+        with suppress(asyncio.CancelledError, KunciError):
+            if await work == "held":
+                await self.do_drop(command)
+
+    async def do_connect(self, command: Command) -> str:
+        endpoints, options = command.text("endpoints"), command.client_options()
+        self.client = await AsyncClient(endpoints, clock=self.clock.now, **options).connect()
+        return "connected"
+
+    async def do_acquire(self, command: Command) -> str:
+        self.locks[command.key] = await self.client.acquire(command.key, **command.options())
+        return "held"
+
+    async def do_try(self, command: Command) -> str:
+        if lock := await self.client.try_acquire(command.key, **command.options()):
+            self.locks[command.key] = lock
+        return "held" if lock else "refused"
+
+    async def do_all(self, command: Command) -> str:
+        keys = command.text("keys").split(",")
+        self.locks.update(await self.client.acquire_all(keys, **command.options()))
+        return "held"
+
+    async def do_begin(self, command: Command) -> str:
+        return self.begin(command, self.do_acquire(command))
+
+    async def do_works(self, command: Command) -> str:
+        async def work() -> str:
+            lock = None
+            try:
+                async with self.client.lock(command.key, **command.options()) as lock:
+                    await asyncio.sleep(command.seconds())
+                    if command.fails:
+                        raise OwnError
+            except OwnError:
+                return "own_error"
+            except KunciError as error:
+                if lock is None:
+                    return "not_entered"
+                return "stopped" if error.kind == "lost" else describe(error)
+            return "finished"
+
+        return self.begin(command, work())
+
+    async def do_ends(self, command: Command) -> str:
+        return str(await self.begun.pop(command.key))
+
+    async def do_abandon(self, command: Command) -> str:
+        await self.stop(command)
+        return "abandoned"
+
+    async def do_release(self, command: Command) -> str:
+        await self.locks[command.key].release()
+        return "released"
+
+    async def do_drop(self, command: Command) -> str:
+        del self.locks[command.key]
+        return "dropped"
+
+    async def do_state(self, command: Command) -> str:
+        return self.locks[command.key].state
+
+    async def do_token(self, command: Command) -> str:
+        return str(self.locks[command.key].token)
+
+    async def do_final(self, command: Command) -> str:
+        return "final" if self.locks[command.key].is_final else "renewable"
+
+    async def do_loses(self, command: Command) -> str:
+        pushed: asyncio.Queue[Loss] = asyncio.Queue()
+        self.locks[command.key].on_lost(pushed.put_nowait)
+        try:
+            return await asyncio.wait_for(pushed.get(), command.seconds())
+        except TimeoutError:
+            return "held"
+
+    async def do_leaps(self, command: Command) -> str:
+        return self.clock.leap(command)
+
+    async def do_crowd(self, command: Command) -> str:
+        notes = []
+
+        async def member(_: int) -> None:
+            async with self.client.lock(command.key) as lock:
+                notes.append(lock.token)
+                await asyncio.sleep(0.002)
+                notes.append(lock.token)
+
+        await asyncio.gather(*map(member, range(command.number("count"))))
+        return ",".join(map(str, notes))
+
+    async def do_campaigns(self, command: Command) -> str:
+        async def lead(_: AsyncHeldLock) -> None:
+            self.leading.add(command.key)
+            try:
+                await asyncio.Event().wait()
+            finally:
+                self.leading.remove(command.key)
+
+        return self.begin(command, self.client.election(command.key, **command.options()).run(lead))
+
+    async def do_role(self, command: Command) -> str:
+        return "leader" if command.key in self.leading else "candidate"
+
+    async def do_resigns(self, command: Command) -> str:
+        await self.stop(command)
+        return "resigned"
+
+    async def do_leader(self, command: Command) -> str:
+        leader = await self.client.election(command.key).leader()
+        return leader.owner if leader else "nobody"
+
+    async def do_closes(self, _: Command) -> str:
+        await self.client.close()
+        return "closed"
+
+    async def do_soak(self, command: Command) -> str:
+        until = time.monotonic() + command.seconds()
+
+        async def soak(owner: str) -> None:
+            client = AsyncClient(command.text("endpoints"), owner=owner)
+            while time.monotonic() < until:
+                try:
+                    lock = await client.acquire(soak_resource(command), ttl=2, wait=5)
+                except KunciError:
+                    await asyncio.sleep(0.2)
+                    continue
+                belief = Belief(lock)
+                while belief.goes_on():
+                    await asyncio.sleep(0.05)
+                belief.report()
+                with suppress(KunciError):
+                    await lock.release()
+            await client.close()
+
+        await asyncio.gather(*map(soak, soak_owners(command)))
+        return "done"
+
+
+async def main() -> None:
+    player = Player()
+    commands: asyncio.Queue[Command] = asyncio.Queue()
+    loop = asyncio.get_running_loop()
+    listen(lambda command: loop.call_soon_threadsafe(commands.put_nowait, command))
+    while True:
+        command = await commands.get()
+        try:
+            say(await getattr(player, f"do_{command.verb}")(command))
+        except KunciError as error:
+            say(describe(error))
+
+
+if __name__ == "__main__":
+    asyncio.run(main())

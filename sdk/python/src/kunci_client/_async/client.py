@@ -1,0 +1,177 @@
+"""The client for asyncio."""
+
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager
+from typing import Self, Unpack
+
+from .._core import Core
+from .._engine.refusals import unless_taken
+from .._options import ClientOptions, Duration, LockOptions, Settings, Wait, want, want_all
+from .._status import Status
+from .election import AsyncElection
+from .held import AsyncHeldLock, AsyncHeldLocks, take
+
+
+class AsyncClient:
+    """A client of one cluster. Any tasks and event loops may share it, and it survives a fork.
+
+    As an asynchronous context manager it connects at the beginning and closes at the end.
+    """
+
+    def __init__(self, endpoints: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
+        """Checks the options. Neither a thread nor a connection exists before the first use.
+
+        Args:
+            endpoints: The nodes, each as `host:port`, in a list or with commas between them. One
+                is enough to find the leader; several survive the loss of one.
+            **options: See `ClientOptions`.
+
+        Raises:
+            Invalid: An address, an option or a file can't be used.
+        """
+        self._core = Core(Settings(endpoints, options))
+
+    async def connect(self) -> Self:
+        """Waits until a node has answered, and returns the client. Other calls don't need this.
+
+        Raises:
+            Unreachable: No address answers.
+        """
+        await self._core.connect().wait_async()
+        return self
+
+    @asynccontextmanager
+    async def lock(
+        self,
+        resource: str,
+        *,
+        wait: Duration | None = None,
+        request_id: str | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncIterator[AsyncHeldLock]:
+        """Holds a lock during an `async with` block. The arguments are those of `acquire`.
+
+        At a loss the task is cancelled, and the block leaves as `LockLost`. Any other cancellation,
+        such as that of `asyncio.timeout`, passes through. As with a timeout, a generator must not
+        yield inside the block. The end of the block releases the lock. An error of the block
+        always wins, and a release that no server confirms is only logged.
+
+        Raises:
+            LockLost: The lock was lost before the block ended.
+            KunciError: The lock wasn't acquired, and the block didn't run.
+        """
+        async with await self.acquire(
+            resource, wait=wait, request_id=request_id, **options
+        ) as lock:
+            yield lock
+
+    async def acquire(
+        self,
+        resource: str,
+        *,
+        wait: Duration | None = None,
+        request_id: str | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncHeldLock:
+        """Waits for a lock, in the order of arrival. Locks aren't reentrant.
+
+        After an error or a cancellation nothing stays behind: the client cancels the
+        request in the background, and releases a grant that came first.
+
+        Args:
+            resource: 1 to 256 bytes of UTF-8 in NFC, without control characters, and without
+                white space at its ends.
+            wait: The longest wait, at least 1 ms. `None` sets no limit.
+            request_id: 1 to 128 bytes. With the same id and owner, a restarted program gets the
+                same grant. By default each acquire has 128 fresh random bits.
+            **options: See `LockOptions`.
+
+        Raises:
+            TimedOut: The wait is over.
+            KunciError: An argument is invalid, a server refused, or none could decide.
+        """
+        job = self._core.acquire([want(resource, wait, options, request_id)])
+        return await take(AsyncHeldLock, job)
+
+    async def try_acquire(
+        self, resource: str, *, request_id: str | None = None, **options: Unpack[LockOptions]
+    ) -> AsyncHeldLock | None:
+        """Takes a lock if it is free and nobody waits for it, and otherwise returns `None`.
+
+        The arguments and the errors are those of `acquire`.
+        """
+        job = self._core.acquire([want(resource, Wait.TRY, options, request_id)])
+        with unless_taken():
+            return await take(AsyncHeldLock, job)
+        return None
+
+    @asynccontextmanager
+    async def lock_all(
+        self,
+        resources: Iterable[str],
+        *,
+        wait: Duration | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncIterator[AsyncHeldLocks]:
+        """Holds the locks of `acquire_all` during an `async with` block, as `lock` holds one."""
+        async with await self.acquire_all(resources, wait=wait, **options) as locks:
+            yield locks
+
+    async def acquire_all(
+        self,
+        resources: Iterable[str],
+        *,
+        wait: Duration | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncHeldLocks:
+        """Waits for several locks, all or none. `wait` is the limit for all of them together.
+
+        They are acquired in the order of their names, so two clients never wait for each other.
+
+        Raises:
+            LockLost: One lock was lost during the wait for the others.
+            KunciError: As for `acquire`.
+        """
+        return await take(AsyncHeldLocks, self._core.acquire(want_all(resources, wait, options)))
+
+    async def try_acquire_all(
+        self, resources: Iterable[str], **options: Unpack[LockOptions]
+    ) -> AsyncHeldLocks | None:
+        """Takes several locks if each is free, and otherwise keeps none and returns `None`."""
+        job = self._core.acquire(want_all(resources, Wait.TRY, options))
+        with unless_taken():
+            return await take(AsyncHeldLocks, job)
+        return None
+
+    async def status(self, resource: str) -> Status:
+        """Returns the holder of a resource, and the length of its queue.
+
+        Raises:
+            KunciError: A server refused, or none answered within 5 s.
+        """
+        return await self._core.status(resource).wait_async()
+
+    def election(self, resource: str, **options: Unpack[LockOptions]) -> AsyncElection:
+        """Returns the election whose leader is the holder of `resource`. It sends nothing yet."""
+        return AsyncElection(self._core, want(resource, None, options))
+
+    async def close(self) -> None:
+        """Ends waiting calls with `Closed`, and waits up to 10 s for releases and cancellations.
+
+        Held locks stay held and renewed. The connections end with the last of them.
+        """
+        if job := self._core.close():
+            await job.wait_async()
+
+    async def __aenter__(self) -> Self:
+        try:
+            return await self.connect()
+        except BaseException:
+            await self.close()
+            raise
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self._core}>"

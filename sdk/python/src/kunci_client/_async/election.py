@@ -1,0 +1,59 @@
+"""Elections for asyncio."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+from .._core import Core
+from .._errors import LockInDoubt
+from .._options import Wanted
+from .._status import Holder
+from .held import AsyncHeldLock, take
+
+T = TypeVar("T")
+
+
+class AsyncElection:
+    """An election whose leader is the holder of one lock. `AsyncClient.election` makes it."""
+
+    def __init__(self, core: Core, wanted: Wanted) -> None:
+        self._core, self._wanted = core, wanted
+
+    async def campaign(self) -> AsyncHeldLock:
+        """Waits without limit until this candidate leads. To resign, release the lock.
+
+        Raises:
+            KunciError: An error that can't be retried. The campaign goes on after all others.
+        """
+        return await take(AsyncHeldLock, self._core.campaign(self._wanted))
+
+    async def leader(self) -> Holder | None:
+        """Returns the leader's owner and token, or `None`. It fails as `AsyncClient.status`."""
+        return (await self._core.status(self._wanted.resource).wait_async()).holder
+
+    async def run(self, body: Callable[[AsyncHeldLock], Awaitable[T]]) -> T:
+        """Awaits `body` each time that this candidate becomes the leader.
+
+        At a loss the body is cancelled, and the candidate campaigns again. It does so too when the
+        body leaves with the error of its lock's `check`. When the body ends in any other way, or
+        the task is cancelled, the candidate resigns.
+
+        Returns:
+            What the body returned as leader.
+
+        Raises:
+            KunciError: As for `campaign`. The body's own errors pass through too.
+        """
+        task = asyncio.current_task()
+        cancelling_before = task.cancelling() if task else 0
+        while True:
+            lock = await self.campaign()
+            try:
+                async with lock:
+                    return await body(lock)
+            except LockInDoubt as error:
+                if not lock._is_subject_of(error):
+                    raise
+                # The body's clean-up may have replaced the caller's cancellation with this error.
+                if task and task.cancelling() > cancelling_before:
+                    raise asyncio.CancelledError from error

@@ -1,0 +1,101 @@
+"""Whom a client believes, and how it proves who it is. Files may be replaced while it runs."""
+
+import re
+import ssl
+from pathlib import Path
+
+from ._errors import Invalid
+from ._log import warn
+
+# No access token is longer, so a file that was named by mistake isn't sent to a server.
+_TOKEN = re.compile(r"[!-~]{1,1024}")
+_TOKEN_FILE_BYTES_MAX = 4_096
+
+_ADVICE = {
+    "CERTIFICATE_VERIFY_FAILED": "check `ca`, and use an address that the certificate names",
+    "WRONG_VERSION_NUMBER": "leave out `ca` for a cluster without TLS",
+    "TLSV13_ALERT_CERTIFICATE_REQUIRED": "name this client's `certificate` and `key`",
+    "SSLV3_ALERT_CERTIFICATE_EXPIRED": "`kunci cert client` makes a new certificate",
+    "TLSV1_ALERT_UNKNOWN_CA": "use a certificate that the node's --client-ca has signed",
+}
+
+
+class AccessToken:
+    """The access token that a client shows, if it has one."""
+
+    def __init__(self, given: str | None, file: Path | None) -> None:
+        if given is not None and file is not None:
+            raise Invalid("found both access_token and access_token_file: use one of them")
+        self._file = file
+        self.current: str | None = None
+        if file is not None:
+            self.current = _read_token(file)
+        elif given is not None:
+            self.current = _check_token(given, "access_token")
+
+    def has_replaced(self, refused: str | None) -> bool:
+        """Says whether there is a newer token than the refused one. Reads the file again."""
+        if self._file is not None:
+            try:
+                self.current = _read_token(self._file)
+            except Invalid as error:
+                warn("the access token was refused, and there is no newer one: %s", str(error))
+        return self.current != refused
+
+
+def _read_token(file: Path) -> str:
+    try:
+        with file.open("rb") as stream:
+            return _check_token(stream.read(_TOKEN_FILE_BYTES_MAX).decode("latin-1"), str(file))
+    except OSError as error:
+        raise Invalid(f"read the access token in {file}: {error.strerror}") from None
+
+
+def _check_token(text: str, source: str) -> str:
+    if not _TOKEN.fullmatch(text := text.strip()):
+        expected = "expected a single word, as `kunci access token new` prints it"
+        raise Invalid(f"{source} holds no access token: {expected}")
+    return text
+
+
+class Tls:
+    """TLS 1.3 with the nodes."""
+
+    def __init__(self, ca: Path, certificate: Path | None, key: Path | None) -> None:
+        self._ca, self._certificate, self._key = ca, certificate, key
+        self._context = self._load()
+
+    def context(self) -> ssl.SSLContext:
+        """Reads the files again, so that a connection shows a certificate that was renewed."""
+        try:
+            self._context = self._load()
+        except Invalid as error:
+            warn("connecting with the certificates that were read before: %s", str(error))
+        return self._context
+
+    def _load(self) -> ssl.SSLContext:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.minimum_version = ssl.TLSVersion.TLSv1_3
+        context.hostname_checks_common_name = False
+        context.set_alpn_protocols(["kunci/1"])
+        try:
+            context.load_verify_locations(self._ca)
+        except OSError as error:
+            raise Invalid(f"read the authority {self._ca}: {error}; expected a PEM file") from None
+        if self._certificate is not None:
+            try:
+                # Without a password, OpenSSL would ask for one on the terminal.
+                context.load_cert_chain(self._certificate, self._key, password="")
+            except OSError as error:
+                raise Invalid(
+                    f"read the certificate {self._certificate} and its key {self._key}: {error}; "
+                    "expected PEM files that belong together, without a password"
+                ) from None
+        return context
+
+
+def explain(error: BaseException) -> str:
+    """Words the failure of a connection, with what to do about it where TLS is the cause."""
+    if isinstance(error, ssl.SSLError) and (advice := _ADVICE.get(getattr(error, "reason", ""))):
+        return f"{error}; {advice}"
+    return str(error) or type(error).__name__

@@ -1,0 +1,168 @@
+"""Acquires, from the first try to leases that the caller can rely on.
+
+However an acquire ends, it leaves no request behind: one that a server may know is cancelled.
+"""
+
+import asyncio
+import os
+
+from .. import _wire as wire
+from .._clock import MS, SECOND
+from .._errors import Certainty, KunciError, LeaseEnded, Retry, TimedOut, Unreachable
+from .._log import warn
+from .._options import Wait, Wanted
+from .._renewer import Failure, Term
+from .._state import Loss
+from .decide import Patience, decide
+from .engine import Engine
+from .keeper import renew_once
+from .lease import Lease, first_loss
+from .refusals import PAUSE, astray, error_of, timed_out
+from .release import take_back
+from .tries import Tries
+
+_REQUEST_ID_BYTES = 16
+# A candidate asks again after this time, even if a server names a longer one.
+_CAMPAIGN_PAUSE_MAX = 60.0
+
+
+async def acquire_all(locks: list[Wanted], engine: Engine) -> list[Lease]:
+    """Acquires the locks in their order under one deadline, all or none."""
+    if len(locks) == 1:
+        return [await _acquire(locks[0], engine)]
+    task = asyncio.current_task()
+    assert task is not None
+    held: list[Lease] = []
+    is_stopped = False
+
+    def stop_at_loss() -> None:
+        nonlocal is_stopped
+        if not is_stopped and any(lease.facts.loss for lease in held):
+            is_stopped = task.cancel()
+
+    began_at = engine.clock()
+    try:
+        try:
+            for wanted in locks:
+                wait = _rest_of(wanted.wait, engine.clock() - began_at if held else 0)
+                held.append(await _acquire(wanted._replace(wait=wait), engine))
+                held[-1].watchers.add(stop_at_loss)
+        except asyncio.CancelledError:
+            if not is_stopped or task.uncancel():
+                raise
+        finally:
+            for lease in held:
+                lease.watchers.discard(stop_at_loss)
+        if lost := first_loss(held, Certainty.NOT_APPLIED):
+            raise lost
+    except BaseException as error:
+        releases = engine.give_back(held)
+        if releases and isinstance(error, KunciError):
+            await asyncio.wait(releases)
+        raise
+    return held
+
+
+async def campaign(wanted: Wanted, engine: Engine) -> list[Lease]:
+    """Acquires a lock, through every error that may be retried."""
+    while True:
+        try:
+            return [await _acquire(wanted, engine)]
+        except KunciError as error:
+            if error.retry is Retry.NEVER:
+                raise
+            warn("the campaign for %r goes on after an error: %s", wanted.resource, str(error))
+            await asyncio.sleep(min(max(error.retry_after, PAUSE), _CAMPAIGN_PAUSE_MAX))
+
+
+async def _acquire(wanted: Wanted, engine: Engine) -> Lease:
+    """Sends one request after another, until there is a lease or the wait is over."""
+    began_at = asked_at = engine.clock()
+    while True:
+        wait = _rest_of(wanted.wait, asked_at - began_at)
+        try:
+            return await _request(wanted, wait, engine)
+        except TimedOut:
+            # Without a limit, only the policy's longest wait is over.
+            if wanted.request_id or wait is not Wait.NO_LIMIT:
+                raise
+        except LeaseEnded:
+            # The lease was granted while no connection was up, and has ended since.
+            if wanted.request_id or wait is Wait.TRY:
+                raise
+        if (engine.clock() - asked_at) / SECOND < PAUSE:
+            await asyncio.sleep(PAUSE)
+        asked_at = engine.clock()
+
+
+def _rest_of(wait: Wait | int, waited: int) -> Wait | int:
+    if not isinstance(wait, int):
+        return wait
+    if wait - waited < MS:
+        raise timed_out()
+    return wait - waited
+
+
+async def _request(wanted: Wanted, wait: Wait | int, engine: Engine) -> Lease:
+    """Asks under one request id."""
+    resource, owner = wanted.resource, wanted.owner or engine.owner
+    request_id = wanted.request_id or os.urandom(_REQUEST_ID_BYTES).hex()
+    request = wire.acquire(
+        resource,
+        ttl_ms=wanted.timing.ttl // MS,
+        wait_ms=wait // MS if isinstance(wait, int) else wait,
+        request_id=request_id,
+        owner=owner,
+        delay_ms=wanted.lock_delay // MS,
+    )
+    patience = Patience(engine.patience)
+    try:
+        decision = await decide(engine.links, request, wait, patience)
+        if not isinstance(decision.outcome, wire.Granted):
+            raise error_of(decision.outcome)
+        return await _hand_out(wanted, decision.outcome, decision.sent_at, engine)
+    except (Exception, asyncio.CancelledError) as error:
+        # After a try without an answer even a refusal isn't certain: that try may still arrive.
+        is_refused = isinstance(error, KunciError) and error.certainty is Certainty.NOT_APPLIED
+        if not is_refused or patience.certainty is Certainty.UNKNOWN:
+            engine.start_chore(
+                take_back(engine.links, resource, request_id=request_id, owner=owner)
+            )
+        raise
+
+
+async def _hand_out(wanted: Wanted, grant: wire.Granted, sent_at: int, engine: Engine) -> Lease:
+    if not grant.is_usable():
+        raise astray()
+    term, timing = Term(sent_at, grant.ttl_ms * MS), wanted.timing
+    # The client doesn't know when the lease began during a wait, and a repeated answer may leave
+    # little time. A renewal gives the lease its full time and an exact deadline.
+    if engine.clock() - sent_at > timing.margin or term.remaining < timing.ttl // 2:
+        term = await _renew_at_once(wanted, grant, engine)
+    lease = engine.keeper.keep(wanted, grant, term)
+    if isinstance(lease, Loss):
+        raise LeaseEnded(lease)
+    return lease
+
+
+async def _renew_at_once(wanted: Wanted, grant: wire.Granted, engine: Engine) -> Term:
+    """Repeats a renewal for as long as the client's patience and the lease last."""
+    links, timing = engine.links, wanted.timing
+    give_up_at = links.loop.time() + min(timing.ttl / SECOND, engine.patience)
+    failed = 0
+    with Tries(links, wire.renew(wanted.resource, grant.lease_id)) as tries:
+        while True:
+            renewal = await renew_once(links, tries, timing)
+            if isinstance(renewal, Loss):
+                raise LeaseEnded(renewal)
+            if isinstance(renewal, Term):
+                if engine.clock() < timing.deadline(renewal.sent_at, renewal.remaining):
+                    return renewal
+                # The answer came after its own deadline, so the lock would be handed out as lost.
+                renewal = Failure(len(links.all()), is_refusal=True)
+            if links.loop.time() >= give_up_at:
+                message = "the lock was granted, and no server has answered in time since"
+                raise Unreachable(message, certainty=Certainty.UNKNOWN, retry=Retry.ANYTIME)
+            failed += 1
+            if renewal.is_refusal or failed % renewal.connections == 0:
+                await asyncio.sleep(timing.retry_after / SECOND)

@@ -1,0 +1,41 @@
+"""One request on one link, and the ways in which it can stay without an answer."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import TYPE_CHECKING
+
+from .. import _wire as wire
+
+if TYPE_CHECKING:
+    from .link import Link
+
+
+class Fate(Enum):
+    """What is known about a request without an answer."""
+
+    NOT_SENT = auto()
+    # It may have been applied, and no answer will come.
+    BROKEN = auto()
+    # It may have been applied, and its answer may still come.
+    LATE = auto()
+
+
+@dataclass(slots=True)
+class NoAnswer:
+    fate: Fate
+    why: str
+
+
+@dataclass(slots=True, eq=False, repr=False)
+class Call:
+    request: wire.Request
+    link: "Link"
+    # The tag is unique within the link.
+    tag: int
+    # The time before the request was sent, on the clock of leases.
+    sent_at: int
+    listener: Callable[["Call", wire.Outcome | NoAnswer], None]
+
+    def tell(self, result: wire.Outcome | NoAnswer) -> None:
+        self.listener(self, result)

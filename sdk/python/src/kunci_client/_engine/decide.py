@@ -1,0 +1,142 @@
+"""Repeats one request until a server has decided it, and words the error when none does.
+
+Repeating is safe, because each request names a request id or a lease, or only reads.
+"""
+
+import asyncio
+import math
+
+from .. import _wire as wire
+from .._clock import SECOND
+from .._errors import Certainty, KunciError, Unavailable
+from .._options import Wait
+from .call import Fate, NoAnswer
+from .links import Links
+from .refusals import PAUSE, Passing, describe, unreachable
+from .tries import Decision, Tries
+
+# How long a release, a cancellation or a status request is repeated, and one answer may take.
+_INSIST_FOR = 5.0
+_INSIST_ANSWER_WITHIN = 1.0
+# A server refuses a try-once that it couldn't propose within 2 s.
+_TRY_ANSWER_WITHIN = 2.0
+# How long the answer to an acquire may take after its wait.
+_WAITED_ANSWER_WITHIN = 5.0
+# A try that took this long may have waited in the queue.
+_WAITED_LONG = 1.0
+_PAUSE_MAX = 1.0
+
+
+class Patience:
+    """The failed tries of one request."""
+
+    def __init__(self, limit: float) -> None:
+        self.limit = limit
+        self.certainty = Certainty.NOT_APPLIED
+        self._refused_since: float | None = None
+        self._last_refusal: Passing | None = None
+        self._last_failure = "no answer came"
+
+    def note(self, result: NoAnswer | Passing) -> None:
+        if isinstance(result, NoAnswer):
+            self._last_failure = result.why
+            may_be_applied = result.fate is not Fate.NOT_SENT
+        else:
+            self._last_refusal = result
+            may_be_applied = result.refusal.may_be_applied
+        if may_be_applied:
+            self.certainty = Certainty.UNKNOWN
+
+    def waited_long(self) -> None:
+        """Notes that the request may have been in the queue, so earlier refusals don't count."""
+        self._refused_since, self.certainty = None, Certainty.UNKNOWN
+
+    def pause_after(self, passing: Passing, now: float) -> float:
+        """Returns how long to pause, or raises when the patience is over."""
+        if self._refused_since is None:
+            self._refused_since = now
+        refused_for = now - self._refused_since
+        # The pause grows with the outage, so that a thousand clients don't disturb an election.
+        pause = max(passing.pause, min(refused_for / 4, _PAUSE_MAX))
+        if refused_for + pause >= self.limit:
+            raise self.over()
+        return pause
+
+    def unreachable(self) -> KunciError:
+        return unreachable(self._last_failure, self.certainty)
+
+    def over(self) -> KunciError:
+        """Returns the error when the time is up."""
+        if self._last_refusal is None:
+            return self.unreachable()
+        refusal, pause = self._last_refusal.refusal, self._last_refusal.pause
+        message = f"no decision within {self.limit:g} s: {describe(refusal)}"
+        return Unavailable(message, code=refusal.code, certainty=self.certainty, retry=pause)
+
+
+async def decide(
+    links: Links, request: wire.Request, wait: Wait | int, patience: Patience
+) -> Decision:
+    """Repeats an acquire until it is decided, each link has failed, or the patience is over."""
+    now = links.loop.time
+    waits_for, within = _limits(wait)
+    # One slow try may have been a wait in the queue, but all tries together have a limit.
+    give_up_at = now() + waits_for + patience.limit
+    may_be_cut = True
+    with Tries(links, request) as tries:
+        while True:
+            tried_at = now()
+            result = await tries.next(within)
+            if isinstance(result, Decision):
+                return result
+            was_long = now() - tried_at >= _WAITED_LONG
+            if result is None:
+                if tried_at >= give_up_at:
+                    raise patience.over()
+                if not may_be_cut or patience.certainty is Certainty.NOT_APPLIED:
+                    raise patience.unreachable()
+                # All connections can break at one moment although the servers are there. So each
+                # is made again before the servers count as unreachable.
+                may_be_cut, pause = False, PAUSE
+            elif isinstance(result, NoAnswer):
+                patience.note(result)
+                if was_long and result.fate is not Fate.NOT_SENT:
+                    patience.waited_long()
+                    may_be_cut = True
+                continue
+            else:
+                patience.note(result)
+                if was_long:
+                    patience.waited_long()
+                may_be_cut, pause = True, patience.pause_after(result, now())
+                if now() >= give_up_at:
+                    raise patience.over()
+            tries.begin_round()
+            await asyncio.sleep(pause)
+
+
+def _limits(wait: Wait | int) -> tuple[float, float | None]:
+    """Returns how long an acquire may be in the queue, and how long its answer may take."""
+    if isinstance(wait, int):
+        return wait / SECOND, wait / SECOND + _WAITED_ANSWER_WITHIN
+    # Without a limit, the connection itself notices when the server is gone.
+    return (0.0, _TRY_ANSWER_WITHIN) if wait is Wait.TRY else (math.inf, None)
+
+
+async def insist(links: Links, request: wire.Request) -> wire.Outcome:
+    """Repeats a request every 200 ms until it is decided, for 5 s at most."""
+    patience = Patience(_INSIST_FOR)
+    with Tries(links, request) as tries:
+        try:
+            async with asyncio.timeout(_INSIST_FOR):
+                while not isinstance(result := await tries.next(_INSIST_ANSWER_WITHIN), Decision):
+                    if result is not None:
+                        patience.note(result)
+                    if not isinstance(result, NoAnswer):
+                        tries.begin_round()
+                        await asyncio.sleep(PAUSE)
+                return result.outcome
+        except TimeoutError:
+            if tries.open_calls:
+                patience.certainty = Certainty.UNKNOWN
+            raise patience.over() from None

@@ -1,0 +1,97 @@
+"""Makes a TCP connection to a `host:port`, trying the addresses of a name side by side."""
+
+import asyncio
+import ipaddress
+import socket
+import threading
+from functools import partial
+from itertools import chain, zip_longest
+from typing import Any, TypeAlias
+
+from .reactor import Reactor, call_on
+
+CONNECT_WITHIN = 1.0
+# The next address is tried after this time, without giving up the earlier ones.
+_NEXT_AFTER = 0.25
+
+_Target: TypeAlias = tuple[socket.AddressFamily, tuple[Any, ...]]
+
+
+class Dialer:
+    """Connects for one link."""
+
+    def __init__(self, reactor: Reactor) -> None:
+        self._reactor = reactor
+        # A look-up can't be stopped. So the next try goes on with it, and threads don't pile up.
+        self._lookup: asyncio.Future[list[_Target] | Exception] | None = None
+
+    async def dial(self, host: str, port: int) -> socket.socket:
+        """Returns the socket that connects first, or raises `OSError`."""
+        targets = await self._targets(host, port)
+        next_after = min(_NEXT_AFTER, CONNECT_WITHIN / max(len(targets), 1))
+        tries: set[asyncio.Task[socket.socket]] = set()
+        failure: BaseException = OSError("the name has no address")
+        try:
+            while targets or tries:
+                if targets:
+                    tries.add(asyncio.create_task(self._connect(targets.pop(0))))
+                done, _ = await asyncio.wait(
+                    tries,
+                    timeout=next_after if targets else None,
+                    return_when=asyncio.FIRST_COMPLETED,
+                )
+                for task in done:
+                    tries.remove(task)
+                    if (error := task.exception()) is None:
+                        return task.result()
+                    failure = error
+            raise failure
+        finally:
+            for task in tries:
+                if not task.cancel() and task.exception() is None:
+                    task.result().close()
+
+    async def _connect(self, target: _Target) -> socket.socket:
+        family, address = target
+        sock = socket.socket(family, socket.SOCK_STREAM)
+        self._reactor.sockets.add(sock)
+        try:
+            sock.setblocking(False)
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            await self._reactor.loop.sock_connect(sock, address)
+        except BaseException:
+            sock.close()
+            raise
+        return sock
+
+    async def _targets(self, host: str, port: int) -> list[_Target]:
+        try:
+            version = ipaddress.ip_address(host).version
+        except ValueError:
+            pass
+        else:
+            return [(socket.AF_INET if version == 4 else socket.AF_INET6, (host, port))]
+        if self._lookup is None:
+            # The loop's executor isn't used, because the end of the program would wait for it.
+            lookup = self._reactor.loop.create_future()
+            look_up = partial(_look_up, host, port, lookup)
+            threading.Thread(target=look_up, name="kunci-lookup", daemon=True).start()
+            self._lookup = lookup
+        found = await asyncio.shield(self._lookup)
+        self._lookup = None
+        if isinstance(found, Exception):
+            raise found
+        return found
+
+
+def _look_up(host: str, port: int, result: asyncio.Future[list[_Target] | Exception]) -> None:
+    found: list[_Target] | Exception
+    try:
+        by_family: dict[int, list[_Target]] = {}
+        for family, *_, address in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
+            by_family.setdefault(family, []).append((family, address))
+        # IPv6 and IPv4 take turns.
+        found = [target for target in chain(*zip_longest(*by_family.values())) if target]
+    except Exception as error:
+        found = error
+    call_on(result.get_loop(), partial(result.set_result, found))

@@ -1,0 +1,110 @@
+"""The parts of one client in one process, its tasks, and its end.
+
+A closed engine takes no requests. It stops when its last lease and its last chore are gone.
+"""
+
+import asyncio
+import os
+import re
+import socket
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
+
+from .._errors import KunciError
+from .._options import Settings
+from .._state import OWN_LOSSES
+from .keeper import Keeper
+from .lease import Lease
+from .links import Links
+from .reactor import Reactor
+from .release import release
+
+T = TypeVar("T")
+
+
+class Engine:
+    def __init__(self, settings: Settings) -> None:
+        """Makes an engine without connections. Any thread that holds `reactor.running`."""
+        self.owner = settings.owner or _default_owner()
+        self.clock, self.patience = settings.clock, settings.patience
+        self.is_closed = False
+        self._requests: set[asyncio.Task[Any]] = set()
+        self._chores: set[asyncio.Task[Any]] = set()
+        self._closers: list[Callable[[], None]] = []
+        self._stopping: asyncio.Task[None] | None = None
+        self.reactor = Reactor.attach(self)
+        self.keeper = Keeper(self)
+        self.links = Links(settings, self.reactor, self.keeper.on_ended)
+
+    def start_request(self, request: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """Starts work that `close` cancels."""
+        task = self.reactor.loop.create_task(request)
+        self._requests.add(task)
+        task.add_done_callback(self._forget)
+        return task
+
+    def start_chore(self, chore: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """Starts work that `close` waits for."""
+        task = self.reactor.start_chore(chore)
+        self._chores.add(task)
+        task.add_done_callback(self._forget)
+        return task
+
+    def give_back(self, leases: list[Lease]) -> list[asyncio.Task[KunciError | None]]:
+        """Starts to release leases, the last first. Returns the releases worth waiting for."""
+        releases = []
+        for lease in reversed(leases):
+            if lease.is_given_back:
+                continue
+            lease.is_given_back = True
+            lease.end()
+            # The cancelled renewals withdraw their calls before the release's task begins.
+            self.keeper.forget(lease)
+            loss = lease.loss()
+            # After the client's own deadline, a release spares others the wait for the server's.
+            if self._stopping is None and (loss is None or loss in OWN_LOSSES):
+                task = self.start_chore(release(self.links, lease.resource, lease))
+                if loss is None:
+                    releases.append(task)
+        self.settle()
+        return releases
+
+    def close(self, on_settled: Callable[[], None] | None = None) -> None:
+        """Ends the requests, and calls back when the chores are done."""
+        if on_settled is not None:
+            self._closers.append(on_settled)
+        if not self.is_closed:
+            self.is_closed = True
+            for request in self._requests:
+                request.cancel()
+        self.settle()
+
+    def settle(self) -> None:
+        """Takes the next step towards the end of a closed engine."""
+        if not self.is_closed or self._requests or self._chores:
+            return
+        if self._stopping is None and not self.keeper.leases:
+            self._stopping = self.reactor.loop.create_task(self._stop())
+        elif self._stopping is None or self._stopping.done():
+            self._tell_closers()
+
+    def _forget(self, task: asyncio.Task[Any]) -> None:
+        self._requests.discard(task)
+        self._chores.discard(task)
+        self.settle()
+
+    async def _stop(self) -> None:
+        self.keeper.stop_timer()
+        await self.links.close()
+        self.reactor.detach(self)
+        self._tell_closers()
+
+    def _tell_closers(self) -> None:
+        while self._closers:
+            self._closers.pop()()
+
+
+def _default_owner() -> str:
+    """Returns `host-pid`, so that people see which process holds a lock."""
+    host = re.sub(r"[^!-~]", "", socket.gethostname())[:100]
+    return f"{host or 'unnamed'}-{os.getpid()}"

@@ -1,0 +1,194 @@
+"""Work that a caller hands to the engine and waits for. Callers and the engine meet only here.
+
+A caller does two things, each a single `post`: it starts a job, and it may abandon it. So wherever
+an interrupt or a cancellation hits the caller, the engine knows what there is to undo.
+"""
+
+import asyncio
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Coroutine
+from functools import partial
+from typing import Any, Generic, TypeVar
+
+from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry
+from .engine import Engine
+from .lease import Lease, first_loss
+
+T = TypeVar("T")
+
+# A blocked caller wakes this often, because not every signal interrupts its wait.
+SIGNALS_EVERY = 1.0
+# A `threading.Event` has no callbacks, so it is read this often.
+_STOP_EVERY = 0.05
+
+
+class Job(ABC, Generic[T]):
+    """The public methods run on the caller's thread, and the others on the library's."""
+
+    _value: T
+    _wake: Callable[[], None]
+
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self._error: BaseException | None = None
+
+    def wait(self, stop: threading.Event | None = None) -> T:
+        """Runs the job, and blocks until it is done or `stop` is set."""
+        reactor = self._engine.reactor
+        done = threading.Lock()
+        done.acquire()
+        self._wake = done.release
+        try:
+            _raise_if_set(stop, Certainty.NOT_APPLIED)
+            # The garbage collector may run a program's finalizer on the library's own thread.
+            if not reactor.post(self._start) or threading.get_ident() == reactor.thread.ident:
+                return self.result_unawaited()
+            while not done.acquire(timeout=SIGNALS_EVERY if stop is None else _STOP_EVERY):
+                _raise_if_set(stop, Certainty.UNKNOWN)
+                if reactor.is_inherited():
+                    return self.result_unawaited()
+        except BaseException:
+            self.abandon()
+            raise
+        return self.result()
+
+    async def wait_async(self) -> T:
+        """Runs the job, and awaits it."""
+        reactor = self._engine.reactor
+        done = asyncio.get_running_loop().create_future()
+        self._wake = partial(reactor.wake, done)
+        try:
+            if not reactor.post(self._start):
+                return self.result_unawaited()
+            await done
+        except BaseException:
+            self.abandon()
+            raise
+        return self.result()
+
+    def abandon(self) -> None:
+        """Says that nobody takes the result. This may be said at any time, and more than once."""
+        self._engine.reactor.post(self._abandon)
+
+    def result(self) -> T:
+        if self._error is None:
+            return self._value
+        try:
+            raise self._error
+        finally:
+            # A cycle through the traceback would keep the caller's frames, and their locks.
+            self._error = None
+
+    @abstractmethod
+    def result_unawaited(self) -> T:
+        """Returns the result for a caller that the library's thread can't answer."""
+
+    @abstractmethod
+    def _start(self) -> None: ...
+
+    @abstractmethod
+    def _abandon(self) -> None: ...
+
+
+class RequestJob(Job[T]):
+    """A request. If it is abandoned, it is cancelled, or its result goes to `undo`."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        request: Callable[[Engine], Coroutine[Any, Any, T]],
+        undo: Callable[[T], object] | None = None,
+    ) -> None:
+        super().__init__(engine)
+        self._request, self._undo = request, undo
+        self._task: asyncio.Task[T] | None = None
+
+    def result_unawaited(self) -> T:
+        if threading.current_thread() is self._engine.reactor.thread:
+            raise RuntimeError("a finalizer may release locks and close clients, but ask nothing")
+        raise Closed
+
+    def _start(self) -> None:
+        if self._engine.is_closed:
+            self._error = Closed()
+            self._wake()
+        else:
+            self._task = self._engine.start_request(self._request(self._engine))
+            self._task.add_done_callback(self._finish)
+
+    def _finish(self, task: asyncio.Task[T]) -> None:
+        if task.cancelled():
+            self._error = Closed(Certainty.UNKNOWN)
+        elif error := task.exception():
+            # The engine's frames tell a caller nothing, and their variables hold lease ids.
+            self._error = error.with_traceback(None) if isinstance(error, KunciError) else error
+            self._task = None
+        else:
+            self._value = task.result()
+        self._wake()
+
+    def _abandon(self) -> None:
+        task, self._task = self._task, None
+        if task is None or task.cancel():
+            return
+        if self._undo is not None and not task.cancelled() and task.exception() is None:
+            self._undo(task.result())
+
+
+class ReleaseJob(Job[None]):
+    """The release of leases. If it is abandoned, it goes on in the background."""
+
+    _value = None
+
+    def __init__(self, engine: Engine, leases: list[Lease]) -> None:
+        super().__init__(engine)
+        self._leases = leases
+        self._unfinished = 0
+
+    def result_unawaited(self) -> None:
+        if lost := first_loss(self._leases):
+            raise lost
+
+    def _start(self) -> None:
+        self._error = first_loss(self._leases)
+        for release in self._engine.give_back(self._leases):
+            self._unfinished += 1
+            release.add_done_callback(self._finish)
+        if not self._unfinished:
+            self._wake()
+
+    def _finish(self, release: asyncio.Task[KunciError | None]) -> None:
+        error = release.exception() or release.result()
+        # A loss matters more to the caller than a lease that runs out.
+        if self._error is None or isinstance(error, LockLost):
+            self._error = error
+        self._unfinished -= 1
+        if not self._unfinished:
+            self._wake()
+
+    def _abandon(self) -> None:
+        self._engine.give_back(self._leases)
+
+
+class CloseJob(Job[None]):
+    """The closing of a client. If it is abandoned, it goes on in the background."""
+
+    def result(self) -> None:
+        # The thread has nothing left to wait for, so this doesn't hold up an event loop.
+        if self._engine.reactor.is_stopped:
+            self._engine.reactor.thread.join()
+
+    def result_unawaited(self) -> None:
+        pass
+
+    def _start(self) -> None:
+        self._engine.close(self._wake)
+
+    def _abandon(self) -> None:
+        self._engine.close()
+
+
+def _raise_if_set(stop: threading.Event | None, certainty: Certainty) -> None:
+    if stop is not None and stop.is_set():
+        raise Cancelled("the request's stop event is set", certainty=certainty, retry=Retry.ANYTIME)

@@ -1,0 +1,97 @@
+"""One lease, as the engine and the lock's holder share it. Any thread may use it.
+
+It has no lock, so neither an interrupt nor a fork can leave it locked. Each change is a single
+operation on a built-in object.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
+
+from .._errors import Certainty, LockLost
+from .._state import Facts, Loss, State
+from .._timing import Timing
+
+if TYPE_CHECKING:
+    from .engine import Engine
+
+
+class End(NamedTuple):
+    """Why a lease is over for its holder."""
+
+    reason: Loss
+    is_by_holder: bool = False
+
+
+_GIVEN_BACK = End(Loss.RELEASED, is_by_holder=True)
+
+
+@dataclass(slots=True, eq=False, repr=False, kw_only=True)
+class Lease:
+    engine: "Engine"
+    key: int
+    resource: str
+    owner: str
+    token: int
+    lease_id: str
+    timing: Timing
+    facts: Facts
+    # The engine sets this when the release begins.
+    is_given_back: bool = False
+    # The engine calls these after each change. They are the library's own, and never block.
+    watchers: set[Callable[[], object]] = field(default_factory=set)
+    # Two threads may end a lease at the same time. The first entry counts.
+    _ends: list[End] = field(default_factory=list)
+
+    def end(self, end: End = _GIVEN_BACK) -> None:
+        if not self._ends:
+            self._ends.append(end)
+
+    def look(self) -> tuple[State, int]:
+        """Returns the state and the remaining time, by the clock."""
+        if self._ends:
+            return State.LOST, 0
+        if self.engine.reactor.is_inherited():
+            self.end(End(Loss.FORKED))
+            return State.LOST, 0
+        # With the clock read second, a pause in between would apply a new time to old facts.
+        now = self.engine.clock()
+        facts = self.facts
+        if loss := facts.loss_at(now):
+            # The engine may be about to publish a renewal, but a lost lock stays lost.
+            self.end(End(loss))
+            self.engine.reactor.post(partial(self.engine.keeper.lose, self, loss))
+        return facts.state_at(now), facts.remaining_at(now)
+
+    def ending(self) -> End | None:
+        self.look()
+        return self._ends[0] if self._ends else None
+
+    def loss(self) -> Loss | None:
+        """Returns why the lease ended, unless it lasts or its holder released it."""
+        end = self.ending()
+        return None if end is None or end.is_by_holder else end.reason
+
+    def notify(self) -> None:
+        for watcher in self.watchers.copy():
+            watcher()
+
+
+def first_loss(leases: Iterable[Lease], certainty: Certainty | None = None) -> LockLost | None:
+    for lease in leases:
+        if loss := lease.loss():
+            return LockLost(lease.resource, lease.token, loss, certainty)
+    return None
+
+
+@contextmanager
+def watching(leases: list[Lease], watcher: Callable[[], object]) -> Iterator[None]:
+    try:
+        for lease in leases:
+            lease.watchers.add(watcher)
+        yield
+    finally:
+        for lease in leases:
+            lease.watchers.discard(watcher)

@@ -1,0 +1,186 @@
+"""Keeps one address connected, and holds the calls that wait for the connection."""
+
+import asyncio
+import itertools
+from collections import OrderedDict
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from enum import IntEnum, auto
+
+from .. import _wire as wire
+from .._credentials import explain
+from .._names import split_address
+from .._options import Settings
+from .call import Call, Fate, NoAnswer
+from .connection import Connection
+from .dial import CONNECT_WITHIN, Dialer
+from .reactor import Reactor
+from .view import ClusterView
+
+# How long TLS and the welcome may take. A server that only accepts doesn't count as one.
+_WELCOME_WITHIN = 2.5
+# A broken link is tried again this often: in the background, and when a call needs it.
+_RETRY_EVERY = 3.0
+_RETRY_AT_ONCE_EVERY = 0.1
+
+
+class Health(IntEnum):
+    """The state of a link, the best first."""
+
+    UP = auto()
+    CONNECTING = auto()
+    DOWN = auto()
+
+
+class Link:
+    """One connection after another to one address."""
+
+    def __init__(
+        self, address: str, settings: Settings, view: ClusterView, reactor: Reactor
+    ) -> None:
+        self.address = address
+        self.tags = itertools.count(1)
+        self.why_down = f"{address} isn't connected"
+        self._settings, self._view, self._loop = settings, view, reactor.loop
+        self._dialer = Dialer(reactor)
+        self._queue: OrderedDict[int, Call] = OrderedDict()
+        self._serving: Connection | None = None
+        # These include the one that is being opened, and retired ones.
+        self._connections: list[Connection] = []
+        # This is clear while the link rests after a failure.
+        self._wanted = asyncio.Event()
+        self._wanted.set()
+        self._refuses_until = 0.0
+        self.task = self._loop.create_task(self._run())
+
+    def health(self) -> Health:
+        if self._serving is not None:
+            return Health.UP if self._serving.is_healthy() else Health.DOWN
+        return Health.CONNECTING if self._wanted.is_set() else Health.DOWN
+
+    def wake(self) -> None:
+        """Ends the rest after a failure."""
+        self._wanted.set()
+
+    def send(self, call: Call) -> None:
+        if self._serving is not None:
+            self._queue[call.tag] = call
+            self._serving.flush_soon()
+        elif self._wanted.is_set() or self._loop.time() >= self._refuses_until:
+            self._queue[call.tag] = call
+            self.wake()
+        else:
+            call.tell(NoAnswer(Fate.NOT_SENT, self.why_down))
+
+    def withdraw(self, call: Call) -> None:
+        """Forgets a call. If it wasn't sent yet, it won't be."""
+        self._queue.pop(call.tag, None)
+        for connection in self._connections:
+            connection.withdraw(call)
+
+    def doubt(self, waited: float) -> None:
+        if self._serving is not None:
+            self._serving.doubt(waited)
+
+    def close(self) -> None:
+        self.task.cancel()
+        self._fail_queued()
+        for connection in self._connections:
+            connection.close("the client no longer uses it")
+
+    async def _run(self) -> None:
+        while True:
+            began_at = self._loop.time()
+            try:
+                connection = await self._open()
+            except ConnectionError as error:
+                self.why_down = f"can't connect to {self.address}: {error}"
+                self._refuses_until = self._loop.time() + _RETRY_AT_ONCE_EVERY
+                self._fail_queued()
+            else:
+                why = await self._serve(connection)
+                self.why_down = f"the connection to {self.address} broke: {why}"
+                # A connection that has worked for a while may be made again at once.
+                self._refuses_until = began_at + _RETRY_AT_ONCE_EVERY
+                if self._loop.time() < self._refuses_until:
+                    self._fail_queued()
+            if not self._queue:
+                await self._rest()
+
+    async def _rest(self) -> None:
+        self._wanted.clear()
+        self._view.link_settled.set()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_RETRY_EVERY):
+                await self._wanted.wait()
+        self._wanted.set()
+
+    async def _serve(self, connection: Connection) -> str:
+        """Carries calls until there is no connection any more, and returns the reason."""
+        self._view.links_up += 1
+        try:
+            while True:
+                self._serving = connection
+                self._view.link_settled.set()
+                connection.serve(self._queue)
+                while connection.why_closed is None and not connection.is_silent:
+                    connection.changed.clear()
+                    await connection.changed.wait()
+                if connection.why_closed is not None:
+                    return connection.why_closed
+                # The silent connection serves meanwhile, because the network may only be slow.
+                try:
+                    connection = await self._open()
+                except ConnectionError:
+                    return "the server accepts and doesn't answer"
+                finally:
+                    self._serving.retire()
+        finally:
+            self._serving = None
+            self._view.links_up -= 1
+            self._view.leads_no_more(self.address)
+
+    async def _open(self) -> Connection:
+        """Returns a connection whose hello was answered, or raises `ConnectionError`."""
+        connection = Connection(self._settings.access_token, self._view.on_ended)
+        self._connections = [each for each in self._connections if each.why_closed is None]
+        self._connections.append(connection)
+        try:
+            await self._greet(connection)
+        except Exception as error:
+            # Whatever failed, the link has to go on: it may be the only way to renew a lock.
+            connection.close(explain(error))
+            raise ConnectionError(explain(error)) from None
+        return connection
+
+    async def _greet(self, connection: Connection) -> None:
+        host, port = split_address(self.address)
+        async with _within(CONNECT_WITHIN, "no connection"):
+            sock = await self._dialer.dial(host, port)
+        tls = self._settings.tls
+        async with _within(_WELCOME_WITHIN, "connected, and no welcome"):
+            await self._loop.create_connection(
+                lambda: connection,
+                sock=sock,
+                ssl=tls.context() if tls else None,
+                server_hostname=host if tls else None,
+            )
+            await connection.changed.wait()
+        if connection.greeting is None:
+            raise ConnectionError(connection.why_closed)
+        if isinstance(connection.greeting, wire.Welcome):
+            self._view.admit(self.address, connection.greeting)
+
+    def _fail_queued(self) -> None:
+        while self._queue:
+            _, call = self._queue.popitem(last=False)
+            call.tell(NoAnswer(Fate.NOT_SENT, self.why_down))
+
+
+@asynccontextmanager
+async def _within(limit: float, missing: str) -> AsyncIterator[None]:
+    try:
+        async with asyncio.timeout(limit):
+            yield
+    except TimeoutError:
+        raise ConnectionError(f"{missing} within {limit:g} s") from None

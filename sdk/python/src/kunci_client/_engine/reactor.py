@@ -1,0 +1,213 @@
+"""The library's thread and its event loop, and what a fork and an exit mean for them.
+
+All clients of a process share one reactor. It starts with the first engine and ends with the last.
+"""
+
+import asyncio
+import atexit
+import os
+import selectors
+import socket
+import sys
+import threading
+import traceback
+from collections import deque
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from functools import partial
+from typing import Any, ClassVar, TypeAlias, TypeVar
+from weakref import WeakSet
+
+from .._log import warn
+
+T = TypeVar("T")
+_Events: TypeAlias = list[tuple[selectors.SelectorKey, int]]
+
+# How long an ending program waits for releases and cancellations that have begun.
+_EXIT_WITHIN = 5.0
+# A fork doesn't wait longer for `running`, so that a stuck finalizer can't stop the program.
+_PAUSE_WITHIN = 5.0
+
+# The thread holds this lock except while it waits for events. A fork takes it, so the child
+# inherits no half-made socket, and no lock of OpenSSL that the thread held.
+running = threading.RLock()
+
+
+class Reactor:
+    """A daemon thread that runs an event loop, and the ways into and out of it."""
+
+    current: ClassVar["Reactor | None"] = None
+
+    @classmethod
+    def attach(cls, user: object) -> "Reactor":
+        """Returns the reactor, which runs until `detach`. Any thread that holds `running`."""
+        if cls.current is None or cls.current.is_inherited():
+            cls.current = cls()
+        cls.current._users.add(user)
+        return cls.current
+
+    def __init__(self) -> None:
+        self.sockets: WeakSet[socket.socket] = WeakSet()
+        self.is_stopped = False
+        self._pid: int | None = os.getpid()
+        self._users: set[object] = set()
+        self._chores: set[asyncio.Task[Any]] = set()
+        self._inbox: deque[Callable[[], object]] = deque()
+        self._outbox: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
+        self._is_waiting = False
+        self._selector = _Selector(self._select)
+        self.loop = asyncio.SelectorEventLoop(self._selector)
+        self.loop.set_debug(False)
+        self.thread = threading.Thread(target=self._run, name="kunci", daemon=True)
+        self.thread.start()
+
+    def detach(self, user: object) -> None:
+        self._users.remove(user)
+        if not self._users:
+            Reactor.current = None
+            self.is_stopped = True
+            self.loop.stop()
+
+    def is_inherited(self) -> bool:
+        """Says whether the thread belongs to a parent of this process. Any thread."""
+        return self._pid != os.getpid()
+
+    def post(self, order: Callable[[], object]) -> bool:
+        """Has the thread call `order`. Returns `False` if the thread may never do so.
+
+        Any thread. It takes no lock, so it is safe in a finalizer and in a signal handler, and an
+        interrupt at any point harms no other caller.
+        """
+        # Daemon threads don't run while the interpreter ends.
+        if self.is_stopped or sys.is_finalizing() or self.is_inherited():
+            return False
+        self._inbox.append(order)
+        if self._is_waiting:
+            call_on(self.loop, _nothing)
+        return not self.is_stopped
+
+    def wake(self, future: asyncio.Future[None]) -> None:
+        """Resolves a future of a caller's loop. One system call serves all futures of a turn."""
+        self._outbox.setdefault(future.get_loop(), []).append(future)
+
+    def start_chore(self, chore: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """Starts a release or a cancellation, which the end of the program waits for."""
+        task = self.loop.create_task(chore)
+        self._chores.add(task)
+        task.add_done_callback(self._chores.discard)
+        return task
+
+    def finish_chores(self) -> None:
+        """Waits for the chores, also those of orders that were just posted. Any other thread."""
+
+        async def finish() -> None:
+            while self._chores:
+                await asyncio.wait(self._chores)
+
+        def begin() -> None:
+            if self.is_stopped:
+                done.set()
+            else:
+                self._users.add(done)
+                self.loop.create_task(finish()).add_done_callback(lambda _: done.set())
+
+        done = threading.Event()
+        if self.post(begin):
+            done.wait(_EXIT_WITHIN)
+
+    def disown(self) -> None:
+        """Closes a forked child's copies of the descriptors, without a word on any of them."""
+        self._pid = None
+        for close in (self._selector.close, *(sock.close for sock in self.sockets)):
+            with suppress(OSError):
+                close()
+
+    def _run(self) -> None:
+        with running:
+            self.loop.run_forever()
+            self._take_orders()
+            self.loop.close()
+            self._wake_callers()
+
+    def _select(self, select: Callable[[float | None], _Events], timeout: float | None) -> _Events:
+        self._wake_callers()
+        # `post` appends and then reads the flag; this sets the flag and then reads the inbox. So
+        # one of the two sees the other.
+        self._is_waiting = timeout != 0
+        running.release()
+        try:
+            events = select(0 if self._inbox else timeout)
+        finally:
+            self._is_waiting = False
+            running.acquire()
+        self._take_orders()
+        return events
+
+    def _take_orders(self) -> None:
+        # Later orders wait for the next turn, so that a flood of them doesn't delay renewals.
+        for _ in range(len(self._inbox)):
+            try:
+                self._inbox.popleft()()
+            except Exception:
+                warn("an order failed, which is a bug in kunci_client: %s", traceback.format_exc())
+
+    def _wake_callers(self) -> None:
+        while self._outbox:
+            loop, futures = self._outbox.popitem()
+            call_on(loop, partial(resolve, *futures))
+
+
+class _Selector(selectors.DefaultSelector):
+    """Lets the reactor act before and after each wait of its loop."""
+
+    def __init__(
+        self, around: Callable[[Callable[[float | None], _Events], float | None], _Events]
+    ) -> None:
+        super().__init__()
+        self._around = around
+
+    def select(self, timeout: float | None = None) -> _Events:
+        return self._around(super().select, timeout)
+
+
+def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
+    """Has a loop call `callback`, unless the loop is closed. Any thread."""
+    with suppress(RuntimeError):
+        loop.call_soon_threadsafe(callback)
+
+
+def resolve(*futures: asyncio.Future[None]) -> None:
+    for future in futures:
+        if not future.done():
+            future.set_result(None)
+
+
+def _nothing() -> None:
+    pass
+
+
+# A child keeps its parent's reactor, because the finalizers of its tasks must not run here.
+_inherited: list[Reactor] = []
+
+
+def _after_fork_in_child() -> None:
+    running._at_fork_reinit()  # type: ignore[attr-defined]  # `logging` resets its locks so too.
+    if Reactor.current is not None:
+        _inherited.append(Reactor.current)
+        Reactor.current.disown()
+        Reactor.current = None
+
+
+@atexit.register
+def _before_exit() -> None:
+    if (reactor := Reactor.current) is not None:
+        reactor.finish_chores()
+
+
+if sys.platform != "win32":
+    # The parent's hooks run no Python code, so no signal handler can keep the lock from release.
+    os.register_at_fork(
+        before=partial(running.acquire, timeout=_PAUSE_WITHIN),
+        after_in_parent=running.release,
+        after_in_child=_after_fork_in_child,
+    )

@@ -1,0 +1,128 @@
+"""What a refusal means: whether it passes, whether a lease has ended, and which error it is."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from .. import _wire as wire
+from .._errors import (
+    Cancelled,
+    Certainty,
+    Invalid,
+    KunciError,
+    LeaseEnded,
+    Refused,
+    Retry,
+    TimedOut,
+    Unreachable,
+)
+from .._state import Loss
+
+# The pause between two tries when the server names no shorter one.
+PAUSE = 0.2
+
+NO_LEADER = {"no_leader", "no_quorum"}
+_PASSING = NO_LEADER | {"overloaded", "storage_low", "peer_unreachable", "not_enabled"}
+_DECIDING = {
+    "invalid",
+    "out_of_policy",
+    "tls_required",
+    "unauthenticated",
+    "forbidden",
+    "held",
+    "lock_delay",
+    "timed_out",
+    "cancelled",
+    "lease_ended",
+    "not_holder",
+    "request_id_reused",
+    "over_limit",
+    "rate_limited",
+}
+
+
+@dataclass(slots=True)
+class Passing:
+    """A refusal after which the same request may succeed, and the pause before that."""
+
+    refusal: wire.Refusal
+    pause: float = PAUSE
+
+
+def passing(outcome: wire.Outcome) -> Passing | None:
+    """Returns `None` for an answer that decides."""
+    if not isinstance(outcome, wire.Refusal) or outcome.code in _DECIDING:
+        return None
+    # Any other request that may have been applied is repeated to find out.
+    if outcome.code not in _PASSING and not outcome.may_be_applied:
+        return None
+    pause = PAUSE if outcome.retry_ms is None else min(outcome.retry_ms / 1_000, PAUSE)
+    return Passing(outcome, pause)
+
+
+def ending(outcome: wire.Outcome) -> Loss | None:
+    """Returns how a lease ended, if the answer says that it has."""
+    match outcome:
+        case wire.Ended(reason=reason) | wire.Refusal(code="lease_ended", reason=reason):
+            return Loss(reason) if reason in wire.LEASE_ENDS else Loss.UNKNOWN
+        case wire.Refusal(code="not_holder"):
+            return Loss.UNKNOWN
+    return None
+
+
+def describe(refusal: wire.Refusal) -> str:
+    if refusal.code == "tls_required":
+        return "the node speaks TLS: name its cluster's authority with the option `ca`"
+    return f"{refusal.code}: {refusal.detail}" if refusal.detail else refusal.code
+
+
+def error_of(outcome: wire.Outcome) -> KunciError:
+    """Returns the error for a decision that isn't the one that was asked for."""
+    if not isinstance(outcome, wire.Refusal):
+        return astray()
+    if loss := ending(outcome):
+        return LeaseEnded(loss)
+    code, message = outcome.code, describe(outcome)
+    match code:
+        case "timed_out":
+            return timed_out(code)
+        case "cancelled":
+            return Cancelled("the server cancelled the request", code=code, retry=Retry.ANYTIME)
+        case "invalid" | "out_of_policy":
+            return Invalid(message, code=code)
+        case "held":
+            return Refused(message, code=code, retry=Retry.ANYTIME)
+        case "lock_delay":
+            return Refused(message, code=code, retry=(outcome.delay_ms or 0) / 1_000)
+    retry = Retry.NEVER if outcome.retry_ms is None else outcome.retry_ms / 1_000
+    certainty = Certainty.UNKNOWN if outcome.may_be_applied else Certainty.NOT_APPLIED
+    return Refused(message, code=code, certainty=certainty, retry=retry)
+
+
+@contextmanager
+def unless_taken() -> Iterator[None]:
+    """Suppresses the refusal of a try-once whose resource isn't free. Any thread."""
+    try:
+        yield
+    except Refused as error:
+        if error.code not in ("held", "lock_delay"):
+            raise
+
+
+def timed_out(code: str | None = None) -> TimedOut:
+    message = "the wait was over before the resource was free: ask with a longer wait"
+    return TimedOut(message, code=code, retry=Retry.ANYTIME)
+
+
+def unreachable(why: str, certainty: Certainty = Certainty.NOT_APPLIED) -> Unreachable:
+    return Unreachable(f"no server can be reached: {why}", certainty=certainty, retry=1.0)
+
+
+def astray() -> Refused:
+    """Returns the error for an answer that doesn't fit its request."""
+    return Refused(
+        "the server answered something else than what was asked: check that it fits this client",
+        code="outcome_unknown",
+        certainty=Certainty.UNKNOWN,
+        retry=Retry.ANYTIME,
+    )

@@ -1,0 +1,34 @@
+"""Releases leases, and cancels requests that may have been granted. Nothing here raises."""
+
+from .. import _wire as wire
+from .._errors import KunciError, LockLost
+from .._log import warn
+from .decide import insist
+from .lease import Lease
+from .links import Links
+from .refusals import ending, error_of
+
+
+async def release(links: Links, resource: str, lease: Lease | wire.Granted) -> KunciError | None:
+    """Releases a lease within 5 s, or returns why not."""
+    try:
+        outcome = await insist(links, wire.release(resource, lease.lease_id))
+        if isinstance(outcome, wire.Released):
+            return None
+        if loss := ending(outcome):
+            return LockLost(resource, lease.token, loss)
+        raise error_of(outcome)
+    except KunciError as error:
+        warn("the lock on %r wasn't released, so its lease runs out: %s", resource, str(error))
+        return error.with_traceback(None)
+
+
+async def take_back(links: Links, resource: str, *, request_id: str, owner: str) -> None:
+    """Cancels a request, and releases its grant if there is one, within 5 s each."""
+    try:
+        outcome = await insist(links, wire.cancel(resource, request_id=request_id, owner=owner))
+    except KunciError as error:
+        warn("a request for %r wasn't cancelled, so any grant runs out: %s", resource, str(error))
+        return
+    if isinstance(outcome, wire.Granted) and outcome.is_usable():
+        await release(links, resource, outcome)

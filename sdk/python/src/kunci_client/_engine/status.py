@@ -1,0 +1,29 @@
+"""Asks for the status of a resource."""
+
+from .. import _wire as wire
+from .._errors import Certainty, KunciError
+from .._status import Holder, Status
+from .decide import insist
+from .engine import Engine
+from .refusals import astray, error_of
+
+
+async def status(resource: str, engine: Engine) -> Status:
+    try:
+        return _read(await insist(engine.links, wire.status(resource)))
+    except KunciError as error:
+        # A read changes nothing, whatever became of it.
+        error.certainty = Certainty.NOT_APPLIED
+        raise
+
+
+def _read(found: wire.Outcome) -> Status:
+    if not isinstance(found, wire.Listed):
+        raise error_of(found)
+    holder = None
+    if found.is_held:
+        if found.holder is None or found.token is None or not 0 < found.token <= wire.TOKEN_MAX:
+            raise astray()
+        remaining = (found.ttl_ms or 0) / 1_000
+        holder = Holder(owner=found.holder, token=found.token, remaining=remaining)
+    return Status(holder=holder, queue_length=found.queue, lock_delay=(found.delay_ms or 0) / 1_000)

@@ -1,0 +1,151 @@
+"""The tries of one request: once over each link, with redirects, and with late answers."""
+
+import asyncio
+from collections import deque
+from dataclasses import dataclass
+from typing import Self
+
+from .. import _wire as wire
+from .call import Call, Fate, NoAnswer
+from .link import Link
+from .links import Links
+from .reactor import resolve
+from .refusals import NO_LEADER, PAUSE, Passing, passing
+
+# The members notice the end of the leader's process too, and elect another in about this time.
+_SUCCESSOR_AFTER = 0.05
+_REDIRECTS_MAX = 3
+
+
+@dataclass(slots=True)
+class Decision:
+    """An answer that decides, and the time before its request was sent."""
+
+    outcome: wire.Outcome
+    sent_at: int
+
+
+class Tries:
+    """A context manager. At its end, calls that weren't sent yet are dropped."""
+
+    def __init__(self, links: Links, request: wire.Request) -> None:
+        self._links, self._request = links, request
+        self._tried: list[Link] = []
+        # The calls that may still be answered.
+        self.open_calls: set[Call] = set()
+        self._awaited: Call | None = None
+        self._result: wire.Outcome | NoAnswer | None = None
+        self._late: deque[Decision] = deque()
+        # A late refusal counts only if the next try has no answer: the lock may be free by now.
+        self._late_refusal: Decision | None = None
+        self._news: asyncio.Future[None] | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        while self.open_calls:
+            call = self.open_calls.pop()
+            call.link.withdraw(call)
+
+    def begin_round(self) -> None:
+        """Lets each link be tried once more."""
+        self._tried.clear()
+
+    async def next(self, within: float | None) -> Decision | Passing | NoAnswer | None:
+        """Tries the best link that this round hasn't tried. Returns `None` if there is none."""
+        if self._late:
+            return self._late.popleft()
+        link = self._links.pick(self._tried)
+        result = await self._follow(link, within) if link else None
+        refusal, self._late_refusal = self._late_refusal, None
+        if isinstance(result, Decision):
+            return result
+        if self._late:
+            return self._late.popleft()
+        return result if isinstance(result, Passing) else refusal or result
+
+    async def late(self) -> Decision | None:
+        """Returns the next late decision; `None` when no more can come."""
+        while self.open_calls and not self._late and not self._late_refusal:
+            self._news = self._links.loop.create_future()
+            await self._news
+        if self._late:
+            return self._late.popleft()
+        refusal, self._late_refusal = self._late_refusal, None
+        return refusal
+
+    async def _follow(self, link: Link, within: float | None) -> Decision | Passing | NoAnswer:
+        view = self._links.view
+        for redirects in range(_REDIRECTS_MAX + 1):
+            self._tried.append(link)
+            call = Call(self._request, link, next(link.tags), self._links.clock(), self._hear)
+            result = await self._send(call, within)
+            if result is None:
+                return self._late.popleft()
+            if isinstance(result, NoAnswer):
+                if result.fate is Fate.LATE:
+                    view.was_late(link.address)
+                else:
+                    view.leads_no_more(link.address)
+                if redirects and result.fate is Fate.NOT_SENT:
+                    return _no_leader(f"redirected, and {result.why}", _SUCCESSOR_AFTER)
+                return result
+            if not isinstance(result, wire.Moved):
+                return self._judge(call, result)
+            if (leader := self._links.follow(result.leader, self._tried)) is None:
+                return _no_leader(f"redirected in a circle to {result.leader}")
+            link = leader
+        return _no_leader(f"redirected {_REDIRECTS_MAX} times without finding the leader")
+
+    async def _send(self, call: Call, within: float | None) -> wire.Outcome | NoAnswer | None:
+        """Returns the call's result, or `None` if an earlier call's decision comes first."""
+        loop = self._links.loop
+        self._awaited, self._result = call, None
+        self.open_calls.add(call)
+        timer = None if within is None else loop.call_later(within, self._time_out, call, within)
+        try:
+            call.link.send(call)
+            while self._awaited and not self._late:
+                self._news = loop.create_future()
+                await self._news
+            return self._result
+        finally:
+            self._awaited = None
+            if timer is not None:
+                timer.cancel()
+
+    def _time_out(self, call: Call, within: float) -> None:
+        if call is self._awaited:
+            call.link.doubt(within)
+            why = f"no answer from {call.link.address} within {within:.3g} s"
+            call.tell(NoAnswer(Fate.LATE, why))
+
+    def _hear(self, call: Call, result: wire.Outcome | NoAnswer) -> None:
+        if not (isinstance(result, NoAnswer) and result.fate is Fate.LATE):
+            self.open_calls.discard(call)
+        if call is self._awaited:
+            self._awaited, self._result = None, result
+        elif isinstance(result, wire.Moved):
+            self._links.view.leads(result.leader)
+        elif not isinstance(result, NoAnswer):
+            match self._judge(call, result):
+                case Decision(outcome=wire.Refusal()) as refusal:
+                    self._late_refusal = refusal
+                case Decision() as decision:
+                    self._late.append(decision)
+        if self._news is not None:
+            resolve(self._news)
+
+    def _judge(self, call: Call, outcome: wire.Outcome) -> Decision | Passing:
+        """Tells whether an answer decides, and notes what it says about the leader."""
+        if passes := passing(outcome):
+            if passes.refusal.code in NO_LEADER:
+                self._links.view.leads_no_more(call.link.address)
+            return passes
+        self._links.view.leads(call.link.address)
+        return Decision(outcome, call.sent_at)
+
+
+def _no_leader(detail: str, pause: float = PAUSE) -> Passing:
+    return Passing(wire.Refusal("no_leader", detail), pause)

@@ -1,0 +1,49 @@
+"""What a client knows about its cluster: its id, and which node leads."""
+
+import asyncio
+from collections.abc import Callable
+
+from .. import _wire as wire
+from .._log import warn
+
+# After so many late answers in a row, a node no longer counts as the leader.
+_LATE_MAX = 2
+
+
+class ClusterView:
+    """The knowledge that all links of a client share."""
+
+    def __init__(self, on_ended: Callable[[wire.Ended], None]) -> None:
+        self.on_ended = on_ended
+        self.leader: str | None = None
+        self.links_up = 0
+        # This is set whenever a link has come up or failed.
+        self.link_settled = asyncio.Event()
+        self._cluster: str | None = None
+        self._late = 0
+
+    def admit(self, address: str, welcome: wire.Welcome) -> None:
+        """Notes a welcome. Raises for a node of another cluster, whose locks are other locks."""
+        found = welcome.cluster
+        if found is None:
+            raise ConnectionError("the node belongs to no cluster yet")
+        if self._cluster not in (None, found):
+            warn("%s belongs to cluster %r, and not to %r", address, found, self._cluster)
+            if self.links_up:
+                raise ConnectionError(f"its cluster is {found!r}, the others' {self._cluster!r}")
+            self.leader = None
+        self._cluster = found
+        self.leader = welcome.leader or self.leader
+
+    def leads(self, address: str) -> None:
+        self.leader, self._late = address, 0
+
+    def leads_no_more(self, address: str) -> None:
+        if self.leader == address:
+            self.leader, self._late = None, 0
+
+    def was_late(self, address: str) -> None:
+        if self.leader == address:
+            self._late += 1
+            if self._late >= _LATE_MAX:
+                self.leads_no_more(address)

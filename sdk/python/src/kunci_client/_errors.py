@@ -1,0 +1,155 @@
+"""Errors. Each one answers two questions: did it happen, and may I try again?"""
+
+from enum import StrEnum
+from typing import ClassVar
+
+from ._state import EXPLANATIONS, OWN_LOSSES, Loss
+
+
+class Certainty(StrEnum):
+    """Whether a failed request took effect."""
+
+    NOT_APPLIED = "not_applied"
+    """It didn't take effect, and it won't."""
+    UNKNOWN = "unknown"
+    """It may have. The client undoes an acquire in the background; else the lease expires."""
+
+
+class Retry(StrEnum):
+    """Whether to try again. The client has already repeated the request as often as made sense."""
+
+    NEVER = "never"
+    """The same request would fail again."""
+    ANYTIME = "anytime"
+    """Another try may succeed at any time."""
+    AFTER = "after"
+    """Another try may succeed after `KunciError.retry_after`."""
+
+
+class KunciError(Exception):
+    """The base of this library's errors. They can be pickled, and never contain a secret."""
+
+    kind: ClassVar[str] = "error"
+    """The name of the error's class that all kunci libraries share, such as `timed_out`."""
+
+    def __init__(
+        self,
+        message: str,
+        *,
+        code: str | None = None,
+        certainty: Certainty = Certainty.NOT_APPLIED,
+        retry: Retry | float = Retry.NEVER,
+    ) -> None:
+        super().__init__(message)
+        self.code: str | None = code
+        """The server's code, such as `forbidden`; `None` when no server refused."""
+        self.certainty: Certainty = certainty
+        """Whether the request took effect nevertheless."""
+        self.retry: Retry = retry if isinstance(retry, Retry) else Retry.AFTER
+        """Whether to try again."""
+        self.retry_after: float = 0.0 if isinstance(retry, Retry) else retry
+        """The seconds to wait before another try; 0 unless `retry` is `Retry.AFTER`."""
+
+    def __reduce__(self) -> tuple[object, ...]:
+        # The default would call `__init__` with the message alone.
+        return _restore, (type(self), self.args), self.__dict__
+
+
+def _restore(cls: type[KunciError], args: tuple[object, ...]) -> KunciError:
+    return cls.__new__(cls, *args)
+
+
+class Invalid(KunciError, ValueError):
+    """A name, a time, an address or a file can't be used, or breaks the cluster's policy."""
+
+    kind = "invalid"
+
+
+class TimedOut(KunciError):
+    """The wait was over before the resource was free. No grant follows."""
+
+    kind = "timed_out"
+
+
+class Cancelled(KunciError):
+    """The request was cancelled: by its `stop` event, or at the server."""
+
+    kind = "cancelled"
+
+
+class Unreachable(KunciError):
+    """No server could be reached: as many tries as there are connections failed in a row."""
+
+    kind = "unreachable"
+
+
+class Unavailable(KunciError):
+    """Servers were reached, but none could decide within the client's patience."""
+
+    kind = "unavailable"
+
+
+class Refused(KunciError):
+    """A server refused for a reason that has no class of its own. `code` names the reason."""
+
+    kind = "refused"
+
+
+class Closed(KunciError):
+    """The client is closed."""
+
+    kind = "closed"
+
+    def __init__(self, certainty: Certainty = Certainty.NOT_APPLIED) -> None:
+        super().__init__("the client is closed: make a new one", certainty=certainty)
+
+
+class LeaseEnded(KunciError):
+    """The lock was granted, and its lease ended before the caller got it."""
+
+    kind = "lease_ended"
+
+    def __init__(self, reason: Loss) -> None:
+        message = f"the lease ended before it could be handed out: {EXPLANATIONS[reason]}"
+        super().__init__(message, code="lease_ended", retry=Retry.ANYTIME)
+        self.reason: Loss = reason
+        """How the lease ended."""
+
+
+class LockInDoubt(KunciError):
+    """No new work may start under a lock. This is the base of `LockUncertain` and `LockLost`."""
+
+    resource: str
+    """The resource of the lock."""
+    token: int
+    """The fencing token of the lock."""
+
+
+class LockUncertain(LockInDoubt):
+    """The lock is still held, but renewals don't get through."""
+
+    kind = "uncertain"
+
+    def __init__(self, resource: str, token: int, remaining: float) -> None:
+        message = f"renewals of {resource!r} don't get through; it lasts another {remaining:.3f} s"
+        super().__init__(message, retry=Retry.ANYTIME)
+        self.resource, self.token = resource, token
+        self.remaining: float = remaining
+        """The seconds for which the lock is still certainly held."""
+
+
+class LockLost(LockInDoubt):
+    """The lock isn't held any more. Another client may hold the resource."""
+
+    kind = "lost"
+
+    def __init__(
+        self, resource: str, token: int, reason: Loss, certainty: Certainty | None = None
+    ) -> None:
+        if certainty is None:
+            certainty = Certainty.UNKNOWN if reason in OWN_LOSSES else Certainty.NOT_APPLIED
+        message = f"the lock on {resource!r} is lost: {EXPLANATIONS[reason]}"
+        super().__init__(message, certainty=certainty)
+        self.resource, self.token = resource, token
+        self.reason: Loss = reason
+        """Why the lock was lost."""

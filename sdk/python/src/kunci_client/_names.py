@@ -1,0 +1,58 @@
+"""The rules for names and addresses. A text that breaks them is refused, never rewritten."""
+
+import re
+import unicodedata
+from collections.abc import Iterable
+
+from ._errors import Invalid
+
+RESOURCE_BYTES_MAX = 256
+ID_BYTES_MAX = 128
+
+_CONTROL_OR_SURROGATE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
+_ADDRESS = re.compile(r"(?:\[([0-9a-fA-F:.]+)\]|([\w.-]{1,253})):(\d{1,5})", re.ASCII)
+_EXPECTED = "expected host:port, such as 127.0.0.1:7400 or [::1]:7400"
+
+
+def check_name(what: str, text: str, bytes_max: int) -> str:
+    """Returns a resource name, an owner or a request id, or raises `Invalid`."""
+    if found := _CONTROL_OR_SURROGATE.search(text):
+        raise Invalid(f"{what} has the character {found[0]!r} at index {found.start()}: remove it")
+    if not 1 <= (size := len(text.encode())) <= bytes_max:
+        raise Invalid(f"{what} has {size} bytes: expected 1 to {bytes_max}")
+    if text != text.strip():
+        raise Invalid(f"{what} begins or ends with white space: remove it")
+    if not text.isascii() and not unicodedata.is_normalized("NFC", text):
+        raise Invalid(f"{what} isn't in NFC: pass it through unicodedata.normalize('NFC', ...)")
+    return text
+
+
+def check_resource(text: str) -> str:
+    return check_name("the resource name", text, RESOURCE_BYTES_MAX)
+
+
+def split_address(address: str) -> tuple[str, int]:
+    """Returns the host and the port, or raises `Invalid`."""
+    if "://" in address:
+        # The rest of a URL may hold a password.
+        scheme = address.partition("://")[0]
+        raise Invalid(
+            f"an endpoint begins with {scheme}://, and this library speaks only the native "
+            f"protocol: {_EXPECTED}"
+        )
+    found = _ADDRESS.fullmatch(address)
+    if found is None or not 0 < int(found[3]) < 1 << 16:
+        raise Invalid(f"{address!r} is no address: {_EXPECTED}")
+    return found[1] or found[2], int(found[3])
+
+
+def check_endpoints(endpoints: str | Iterable[str]) -> list[str]:
+    """Returns the distinct addresses in their order, or raises `Invalid`."""
+    given = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+    # A list that a script made often ends in a comma.
+    addresses = list(dict.fromkeys(filter(None, map(str.strip, given))))
+    if not addresses:
+        raise Invalid(f"found no endpoint: {_EXPECTED}")
+    for address in addresses:
+        split_address(address)
+    return addresses

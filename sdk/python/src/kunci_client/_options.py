@@ -1,0 +1,163 @@
+"""The options of a client and of a lock: their meaning, their defaults, and their checks."""
+
+import os
+from collections.abc import Callable, Iterable, Mapping
+from datetime import timedelta
+from enum import Enum, auto
+from pathlib import Path
+from typing import NamedTuple, TypeAlias, TypedDict
+
+from ._clock import MS, SECOND, system_clock
+from ._credentials import AccessToken, Tls
+from ._errors import Invalid
+from ._names import ID_BYTES_MAX, check_endpoints, check_name, check_resource
+from ._timing import Timing, timing_of
+
+Duration: TypeAlias = float | timedelta
+"""Seconds, or a `timedelta`: 0 to 366 days. It is rounded to whole milliseconds."""
+
+_TTL_DEFAULT = 30.0
+_PATIENCE_DEFAULT = 5.0
+# No policy allows a longer time.
+_SECONDS_MAX = 366 * 24 * 3_600
+
+
+class ClientOptions(TypedDict, total=False):
+    """The keyword arguments of `Client` and `AsyncClient`."""
+
+    owner: str | None
+    """The owner of the client's locks, for people to read: 1 to 128 bytes. Default: `host-pid`."""
+    patience: Duration
+    """How long an acquire is repeated while servers can't decide. Default: 5 s."""
+    ca: str | os.PathLike[str] | None
+    """Turns TLS on: the PEM file of the cluster's authority, read for each connection."""
+    certificate: str | os.PathLike[str] | None
+    """The PEM file of this client's certificate, read for each connection. Needs `ca` and `key`."""
+    key: str | os.PathLike[str] | None
+    """The PEM file of the certificate's key, without a password."""
+    access_token: str | None
+    """The access token to show."""
+    access_token_file: str | os.PathLike[str] | None
+    """A file with the access token. It is read again when a node refuses the token."""
+    clock: Callable[[], int] | None
+    """For tests only: the clock of leases, in nanoseconds. It must never block or go back."""
+
+
+class LockOptions(TypedDict, total=False):
+    """The keyword arguments of every call that acquires."""
+
+    ttl: Duration
+    """How long the lease lasts without a renewal, and so how long others wait for a holder that
+    died. The cluster's policy bounds it, usually to 1 s to 1 h. Default: 30 s."""
+    owner: str | None
+    """The owner of this lock: 1 to 128 bytes. Default: the client's owner."""
+    lock_delay: Duration
+    """How long the resource stays closed after the lease expires or is forced. Default: 0."""
+    renew_every: Duration | None
+    """How often the lease is renewed: 10 ms to half of the TTL. Default: a third of the TTL."""
+
+
+class Settings:
+    """The checked options of a client."""
+
+    def __init__(self, endpoints: str | Iterable[str], options: ClientOptions) -> None:
+        _refuse_unknown(options, ClientOptions.__optional_keys__)
+        self.addresses = check_endpoints(endpoints)
+        self.owner = _optional_id("the owner", options.get("owner"))
+        self.patience = nanoseconds("patience", options.get("patience", _PATIENCE_DEFAULT)) / SECOND
+        self.clock = options.get("clock") or system_clock()
+        token_file = _path(options.get("access_token_file"))
+        self.access_token = AccessToken(options.get("access_token"), token_file)
+        ca = _path(options.get("ca"))
+        certificate, key = _path(options.get("certificate")), _path(options.get("key"))
+        if (certificate is None) != (key is None):
+            raise Invalid("found only one of certificate and key: name both")
+        if certificate and not ca:
+            raise Invalid("a certificate is shown over TLS only: name the cluster's authority, ca")
+        self.tls = Tls(ca, certificate, key) if ca else None
+
+
+class Wait(Enum):
+    """The waits that aren't a time."""
+
+    TRY = auto()
+    NO_LIMIT = auto()
+
+
+class Wanted(NamedTuple):
+    """A lock to acquire, with checked options."""
+
+    resource: str
+    timing: Timing
+    wait: Wait | int
+    lock_delay: int
+    owner: str | None
+    request_id: str | None
+
+
+def want(
+    resource: str,
+    wait: Wait | Duration | None,
+    options: LockOptions,
+    request_id: str | None = None,
+) -> Wanted:
+    """Checks the options for one lock, and fills in the defaults."""
+    _refuse_unknown(options, LockOptions.__optional_keys__)
+    ttl = nanoseconds("ttl", options.get("ttl", _TTL_DEFAULT))
+    every = options.get("renew_every")
+    return Wanted(
+        check_resource(resource),
+        timing_of(ttl, None if every is None else nanoseconds("renew_every", every)),
+        _check_wait(wait),
+        nanoseconds("lock_delay", options.get("lock_delay", 0)),
+        _optional_id("the owner", options.get("owner")),
+        _optional_id("the request id", request_id),
+    )
+
+
+def want_all(
+    resources: Iterable[str], wait: Wait | Duration | None, options: LockOptions
+) -> list[Wanted]:
+    """Checks several locks, and puts them in the order that all clients use."""
+    if isinstance(resources, str):
+        raise TypeError("resources is one string: expected a collection of names")
+    # The order of code points is the order of their UTF-8 bytes.
+    return [want(resource, wait, options) for resource in sorted(set(resources))]
+
+
+def seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def nanoseconds(what: str, duration: Duration) -> int:
+    """Checks a caller's time, and rounds it to the milliseconds that a line can carry."""
+    found = seconds(duration)
+    # `wait=True` would otherwise mean one second.
+    if isinstance(found, bool) or not 0 <= found <= _SECONDS_MAX:
+        raise Invalid(f"{what} is {found}: expected seconds, from 0 to {_SECONDS_MAX}")
+    return round(found * 1_000) * MS
+
+
+def _check_wait(wait: Wait | Duration | None) -> Wait | int:
+    if wait is None:
+        return Wait.NO_LIMIT
+    if isinstance(wait, Wait):
+        return wait
+    if (limit := nanoseconds("wait", wait)) == 0:
+        raise Invalid("wait is below 1 ms: use try_acquire not to wait, or None for no limit")
+    return limit
+
+
+def _optional_id(what: str, text: str | None) -> str | None:
+    return None if text is None else check_name(what, text, ID_BYTES_MAX)
+
+
+def _path(given: str | os.PathLike[str] | None) -> Path | None:
+    # The file is read again later, when the process may have another working directory.
+    return None if given is None else Path(given).absolute()
+
+
+def _refuse_unknown(options: Mapping[str, object], known: frozenset[str]) -> None:
+    if not known.issuperset(options):
+        unknown = min(options.keys() - known)
+        raise TypeError(f"unexpected option {unknown!r}: expected {', '.join(sorted(known))}")

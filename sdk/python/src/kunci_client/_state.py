@@ -1,0 +1,77 @@
+"""The states of a lock at its holder, and the reasons of a loss. The renewer decides them."""
+
+from enum import StrEnum
+from typing import NamedTuple
+
+
+class State(StrEnum):
+    """Whether a lock is held."""
+
+    HELD = "held"
+    """No other client can have been granted the resource."""
+    UNCERTAIN = "uncertain"
+    """The lock is still held, but renewals don't get through. Start no new work."""
+    LOST = "lost"
+    """The lock isn't held any more, and never will be. Another client may hold the resource."""
+
+
+class Loss(StrEnum):
+    """Why a lock isn't held any more."""
+
+    DEADLINE = "deadline"
+    """No renewal was answered before the client's own deadline."""
+    HOLD_LIMIT = "hold_limit"
+    """The policy's limit on the total hold is reached."""
+    EXPIRED = "expired"
+    """The server says that the lease's time ran out."""
+    FORCED = "forced"
+    """An operator ended the lease."""
+    ABANDONED = "abandoned"
+    """The server ended the lease, because its grant reached no client in time."""
+    RELEASED = "released"
+    """The lock was released, by its holder or by a program that has its lease id."""
+    UNKNOWN = "unknown"
+    """The server doesn't know the lease: it ended long ago, or belongs to another cluster."""
+    FORKED = "forked"
+    """This process is a forked child, and the lock belongs to its parent."""
+
+
+# After these losses the server may still count the lease as current.
+OWN_LOSSES = frozenset({Loss.DEADLINE, Loss.HOLD_LIMIT})
+
+EXPLANATIONS = {
+    Loss.DEADLINE: "no renewal was answered before its deadline",
+    Loss.HOLD_LIMIT: "the policy's limit on holding it is reached",
+    Loss.EXPIRED: "it has expired",
+    Loss.FORCED: "an operator ended it",
+    Loss.ABANDONED: "its grant had reached nobody in time",
+    Loss.RELEASED: "it was released",
+    Loss.UNKNOWN: "the server doesn't know it",
+    Loss.FORKED: "it belongs to the parent of this forked process",
+}
+
+
+class Facts(NamedTuple):
+    """What the state of a lease is computed from. It is immutable, so any thread may read it."""
+
+    deadline: int
+    # When the lease becomes uncertain by time alone; `None` when no renewal is to come.
+    doubt_at: int | None
+    is_final: bool
+    is_failing: bool = False
+    loss: Loss | None = None
+
+    def loss_at(self, now: int) -> Loss | None:
+        if self.loss is None and now >= self.deadline:
+            return Loss.HOLD_LIMIT if self.is_final else Loss.DEADLINE
+        return self.loss
+
+    def state_at(self, now: int) -> State:
+        if self.loss_at(now):
+            return State.LOST
+        if self.is_failing or (self.doubt_at is not None and now >= self.doubt_at):
+            return State.UNCERTAIN
+        return State.HELD
+
+    def remaining_at(self, now: int) -> int:
+        return 0 if self.loss_at(now) else self.deadline - now

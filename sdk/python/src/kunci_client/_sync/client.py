@@ -1,0 +1,181 @@
+"""The client for threads."""
+
+import threading
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from typing import Self, Unpack
+
+from .._core import Core
+from .._engine.refusals import unless_taken
+from .._options import ClientOptions, Duration, LockOptions, Settings, Wait, want, want_all
+from .._status import Status
+from .election import Election
+from .held import HeldLock, HeldLocks, take
+
+
+class Client:
+    """A client of one cluster. Any number of threads may share it, and it survives a fork.
+
+    As a context manager it connects at the beginning and closes at the end.
+    """
+
+    def __init__(self, endpoints: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
+        """Checks the options. Neither a thread nor a connection exists before the first use.
+
+        Args:
+            endpoints: The nodes, each as `host:port`, in a list or with commas between them. One
+                is enough to find the leader; several survive the loss of one.
+            **options: See `ClientOptions`.
+
+        Raises:
+            Invalid: An address, an option or a file can't be used.
+        """
+        self._core = Core(Settings(endpoints, options))
+
+    def connect(self) -> Self:
+        """Waits until a node has answered, and returns the client. Other calls don't need this.
+
+        Raises:
+            Unreachable: No address answers.
+        """
+        self._core.connect().wait()
+        return self
+
+    @contextmanager
+    def lock(
+        self,
+        resource: str,
+        *,
+        wait: Duration | None = None,
+        request_id: str | None = None,
+        stop: threading.Event | None = None,
+        **options: Unpack[LockOptions],
+    ) -> Iterator[HeldLock]:
+        """Holds a lock during a `with` block. The arguments are those of `acquire`.
+
+        Python can't stop a thread, so the block has to call `HeldLock.check` or watch
+        `HeldLock.lost`. Its end releases the lock. An error of the block always wins, and a
+        release that no server confirms is only logged.
+
+        Raises:
+            LockLost: The lock was lost before the block ended.
+            KunciError: The lock wasn't acquired, and the block didn't run.
+        """
+        with self.acquire(resource, wait=wait, request_id=request_id, stop=stop, **options) as lock:
+            yield lock
+
+    def acquire(
+        self,
+        resource: str,
+        *,
+        wait: Duration | None = None,
+        request_id: str | None = None,
+        stop: threading.Event | None = None,
+        **options: Unpack[LockOptions],
+    ) -> HeldLock:
+        """Waits for a lock, in the order of arrival. Locks aren't reentrant.
+
+        After an error or a `KeyboardInterrupt` nothing stays behind: the client cancels the
+        request in the background, and releases a grant that came first.
+
+        Args:
+            resource: 1 to 256 bytes of UTF-8 in NFC, without control characters, and without
+                white space at its ends.
+            wait: The longest wait, at least 1 ms. `None` sets no limit.
+            request_id: 1 to 128 bytes. With the same id and owner, a restarted program gets the
+                same grant. By default each acquire has 128 fresh random bits.
+            stop: An event with which another thread ends the wait. It is read every 50 ms.
+            **options: See `LockOptions`.
+
+        Raises:
+            TimedOut: The wait is over.
+            Cancelled: `stop` is set.
+            KunciError: An argument is invalid, a server refused, or none could decide.
+        """
+        job = self._core.acquire([want(resource, wait, options, request_id)])
+        return take(HeldLock, job, stop)
+
+    def try_acquire(
+        self, resource: str, *, request_id: str | None = None, **options: Unpack[LockOptions]
+    ) -> HeldLock | None:
+        """Takes a lock if it is free and nobody waits for it, and otherwise returns `None`.
+
+        The arguments and the errors are those of `acquire`.
+        """
+        job = self._core.acquire([want(resource, Wait.TRY, options, request_id)])
+        with unless_taken():
+            return take(HeldLock, job)
+        return None
+
+    @contextmanager
+    def lock_all(
+        self,
+        resources: Iterable[str],
+        *,
+        wait: Duration | None = None,
+        stop: threading.Event | None = None,
+        **options: Unpack[LockOptions],
+    ) -> Iterator[HeldLocks]:
+        """Holds the locks of `acquire_all` during a `with` block, as `lock` holds one."""
+        with self.acquire_all(resources, wait=wait, stop=stop, **options) as locks:
+            yield locks
+
+    def acquire_all(
+        self,
+        resources: Iterable[str],
+        *,
+        wait: Duration | None = None,
+        stop: threading.Event | None = None,
+        **options: Unpack[LockOptions],
+    ) -> HeldLocks:
+        """Waits for several locks, all or none. `wait` is the limit for all of them together.
+
+        They are acquired in the order of their names, so two clients never wait for each other.
+
+        Raises:
+            LockLost: One lock was lost during the wait for the others.
+            KunciError: As for `acquire`.
+        """
+        return take(HeldLocks, self._core.acquire(want_all(resources, wait, options)), stop)
+
+    def try_acquire_all(
+        self, resources: Iterable[str], **options: Unpack[LockOptions]
+    ) -> HeldLocks | None:
+        """Takes several locks if each is free, and otherwise keeps none and returns `None`."""
+        job = self._core.acquire(want_all(resources, Wait.TRY, options))
+        with unless_taken():
+            return take(HeldLocks, job)
+        return None
+
+    def status(self, resource: str) -> Status:
+        """Returns the holder of a resource, and the length of its queue.
+
+        Raises:
+            KunciError: A server refused, or none answered within 5 s.
+        """
+        return self._core.status(resource).wait()
+
+    def election(self, resource: str, **options: Unpack[LockOptions]) -> Election:
+        """Returns the election whose leader is the holder of `resource`. It sends nothing yet."""
+        return Election(self._core, want(resource, None, options))
+
+    def close(self) -> None:
+        """Ends waiting calls with `Closed`, and waits up to 10 s for releases and cancellations.
+
+        Held locks stay held and renewed. The connections end with the last of them.
+        """
+        if job := self._core.close():
+            job.wait()
+
+    def __enter__(self) -> Self:
+        try:
+            return self.connect()
+        except BaseException:
+            self.close()
+            raise
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self._core}>"

@@ -1,0 +1,60 @@
+"""Elections for threads."""
+
+import threading
+from collections.abc import Callable
+from typing import TypeVar
+
+from .._core import Core
+from .._errors import Cancelled, LockInDoubt
+from .._options import Wanted
+from .._status import Holder
+from .held import HeldLock, take
+
+T = TypeVar("T")
+
+
+class Election:
+    """An election whose leader is the holder of one lock. `Client.election` makes it."""
+
+    def __init__(self, core: Core, wanted: Wanted) -> None:
+        self._core, self._wanted = core, wanted
+
+    def campaign(self, *, stop: threading.Event | None = None) -> HeldLock:
+        """Waits without limit until this candidate leads. To resign, release the lock.
+
+        Raises:
+            Cancelled: `stop` is set.
+            KunciError: An error that can't be retried. The campaign goes on after all others.
+        """
+        return take(HeldLock, self._core.campaign(self._wanted), stop)
+
+    def leader(self) -> Holder | None:
+        """Returns the leader's owner and token, or `None`. It fails as `Client.status` does."""
+        return self._core.status(self._wanted.resource).wait().holder
+
+    def run(
+        self, body: Callable[[HeldLock], T], *, stop: threading.Event | None = None
+    ) -> T | None:
+        """Calls `body` on this thread each time that this candidate becomes the leader.
+
+        Python can't stop a thread, so the body has to watch its lock, and `stop` if there is one.
+        When it returns after a loss, or leaves with the error of its lock's `check`, the candidate
+        campaigns again. When it ends in any other way, the candidate resigns.
+
+        Returns:
+            What the body returned as leader, or `None` when `stop` ended a campaign.
+
+        Raises:
+            KunciError: As for `campaign`. The body's own errors pass through too.
+        """
+        while True:
+            try:
+                lock = self.campaign(stop=stop)
+            except Cancelled:
+                return None
+            try:
+                with lock:
+                    return body(lock)
+            except LockInDoubt as error:
+                if not lock._is_subject_of(error):
+                    raise

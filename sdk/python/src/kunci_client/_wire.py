@@ -1,0 +1,298 @@
+"""The lines of the native protocol: requests to bytes, and bytes to answers.
+
+`docs/wire.txt` fixes them for all kunci libraries. No `repr` and no error here shows a line,
+because lines hold lease ids and access tokens.
+"""
+
+import re
+from dataclasses import dataclass, field
+from typing import TypeAlias
+from urllib.parse import unquote_to_bytes
+
+from ._options import Wait
+
+LINE_BYTES_MAX = 4_096
+TOKEN_MAX = 2**53 - 1
+LEASE_ENDS = frozenset({"released", "expired", "forced", "abandoned"})
+
+_VERSION = 2
+_RESULTS = frozenset("ARNCQTHMWPLE")
+_OPS_WITH_KEY = frozenset("ANRCQ")
+_OPS_WITHOUT_KEY = frozenset("HP?")
+_RESERVED = re.compile(r"[\x00-\x20\x7f%=#,]")
+_BADLY_CODED = re.compile(r"[\x00-\x20\x7f=#,]|%(?![0-9a-fA-F]{2})")
+_NUMBER = re.compile(r"0|[1-9][0-9]{0,19}")
+_LEASE_ID = re.compile(r"[A-Za-z0-9_-]{22}")
+
+
+@dataclass(slots=True)
+class Request:
+    resource: str | None
+    text: str = field(repr=False)
+
+    def line(self, tag: int) -> bytes:
+        return f"{self.text} #{tag}\n".encode()
+
+
+PING = Request(None, "P")
+
+
+def hello(access_token: str | None) -> Request:
+    proof = "" if access_token is None else f" token={_encode(access_token)}"
+    return Request(None, f"H {_VERSION}{proof}")
+
+
+def acquire(
+    resource: str, *, ttl_ms: int, wait_ms: Wait | int, request_id: str, owner: str, delay_ms: int
+) -> Request:
+    wait = _seconds(wait_ms) if isinstance(wait_ms, int) else "try" if wait_ms is Wait.TRY else "0"
+    names = f"req={_encode(request_id)} owner={_encode(owner)}"
+    delay = f" delay={_seconds(delay_ms)}" if delay_ms else ""
+    return Request(resource, f"A {_encode(resource)} {_seconds(ttl_ms)} {wait} {names}{delay}")
+
+
+def renew(resource: str, lease_id: str) -> Request:
+    return Request(resource, f"N {_encode(resource)} {lease_id}")
+
+
+def release(resource: str, lease_id: str) -> Request:
+    return Request(resource, f"R {_encode(resource)} {lease_id}")
+
+
+def cancel(resource: str, *, request_id: str, owner: str) -> Request:
+    return Request(resource, f"C {_encode(resource)} {_encode(request_id)} owner={_encode(owner)}")
+
+
+def status(resource: str) -> Request:
+    return Request(resource, f"Q {_encode(resource)}")
+
+
+@dataclass(slots=True)
+class Granted:
+    token: int
+    lease_id: str = field(repr=False)
+    ttl_ms: int
+    is_repeated: bool
+
+    def is_usable(self) -> bool:
+        """Says whether the token is within its bounds, and the lease id may go into a line."""
+        return 0 < self.token <= TOKEN_MAX and _LEASE_ID.fullmatch(self.lease_id) is not None
+
+
+@dataclass(slots=True)
+class Renewed:
+    ttl_ms: int
+    is_final: bool
+
+
+@dataclass(slots=True)
+class Released:
+    is_repeated: bool
+
+
+@dataclass(slots=True)
+class Cancelled:
+    """The answer to a cancel. The cancelled acquire gets a `Refusal`."""
+
+
+@dataclass(slots=True, kw_only=True)
+class Listed:
+    """The status of a resource."""
+
+    is_held: bool
+    holder: str | None
+    token: int | None
+    ttl_ms: int | None
+    held_ms: int | None
+    delay_ms: int | None
+    queue: int
+
+
+@dataclass(slots=True)
+class Moved:
+    leader: str
+
+
+@dataclass(slots=True)
+class Welcome:
+    version: int
+    cluster: str | None
+    leader: str | None
+
+
+@dataclass(slots=True)
+class Pong:
+    pass
+
+
+@dataclass(slots=True)
+class Ended:
+    """The node says unasked that a lease is over."""
+
+    resource: str
+    token: int
+    reason: str
+
+
+@dataclass(slots=True)
+class Refusal:
+    code: str
+    detail: str = ""
+    may_be_applied: bool = False
+    reason: str | None = None
+    retry_ms: int | None = None
+    delay_ms: int | None = None
+    # For the code `held`: who holds the resource.
+    status: Listed | None = None
+
+
+Outcome: TypeAlias = (
+    Granted | Renewed | Released | Cancelled | Listed | Moved | Welcome | Pong | Ended | Refusal
+)
+
+
+@dataclass(slots=True)
+class Answer:
+    tag: int | None
+    resource: str | None
+    outcome: Outcome
+
+
+class BadAnswer(Exception):
+    def __init__(self, what: str) -> None:
+        super().__init__(f"an answer can't be read: {what} is missing or malformed")
+
+
+def parse(line: bytes) -> Answer | None:
+    """Reads a line without its line feed. Returns `None` for a result of a later version."""
+    line = line.removesuffix(b"\r")
+    if len(line) > LINE_BYTES_MAX:
+        raise BadAnswer("the end of the line")
+    result, *words = _utf8("the text", line).split(" ")
+    if result not in _RESULTS:
+        if len(result) == 1 and "A" <= result <= "Z":
+            return None
+        raise BadAnswer("the result")
+    tag = _number("the tag", words.pop()[1:]) if words and words[-1].startswith("#") else None
+    resource: str | None
+    match words:
+        case [op, key, *named] if op in _OPS_WITH_KEY:
+            resource = _decode("the key", key)
+        case [op, *named] if op in _OPS_WITHOUT_KEY:
+            resource = None
+        case _:
+            raise BadAnswer("the operation")
+    fields = _Fields([word.split("=", 1) for word in named if "=" in word])
+    return Answer(tag, resource, _outcome(result, op, fields))
+
+
+class _Fields(dict[str, str]):
+    """The named fields of an answer. Only those that are asked for have to be well formed."""
+
+    def text(self, name: str) -> str:
+        if name not in self:
+            raise BadAnswer(name)
+        return _decode(name, self[name])
+
+    def number(self, name: str) -> int:
+        return _number(name, self.get(name, ""))
+
+    def text_if(self, name: str) -> str | None:
+        return self.text(name) if name in self else None
+
+    def number_if(self, name: str) -> int | None:
+        return self.number(name) if name in self else None
+
+    def flag(self, name: str) -> bool:
+        return self.get(name) == "true"
+
+
+def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
+    match result:
+        case "A":
+            token, lease_id = fields.number("token"), fields.text("lease")
+            return Granted(token, lease_id, fields.number("ttl_ms"), fields.flag("repeated"))
+        case "R":
+            return Released(fields.flag("already"))
+        case "N":
+            return Renewed(fields.number("ttl_ms"), fields.flag("final"))
+        case "C":
+            return Refusal("cancelled") if op == "A" else Cancelled()
+        case "T" if op == "A":
+            return Refusal("timed_out")
+        case "H" if op == "A":
+            return Refusal("held", status=_listed(fields, is_held=True))
+        case "Q" if fields.get("held") in ("true", "false"):
+            return _listed(fields, is_held=fields.flag("held"))
+        case "M":
+            return Moved(fields.text("leader"))
+        case "W":
+            version = fields.number("version")
+            return Welcome(version, fields.text_if("cluster"), fields.text_if("leader"))
+        case "P":
+            return Pong()
+        case "L":
+            return Ended(fields.text("key"), fields.number("token"), fields.text("reason"))
+        case "E":
+            return _refusal(fields)
+    raise BadAnswer("the result")
+
+
+def _listed(fields: _Fields, *, is_held: bool) -> Listed:
+    return Listed(
+        is_held=is_held,
+        holder=fields.text_if("holder"),
+        token=fields.number_if("token"),
+        ttl_ms=fields.number_if("ttl_ms"),
+        held_ms=fields.number_if("held_ms"),
+        delay_ms=fields.number_if("delay_ms"),
+        queue=fields.number("queue"),
+    )
+
+
+def _refusal(fields: _Fields) -> Refusal:
+    code, reason = fields.text("code"), fields.text_if("reason")
+    # A refused renewal or release has its reason in place of the code.
+    if code in LEASE_ENDS:
+        code, reason = "lease_ended", code
+    elif code in ("unknown_lease", "proof_not_allowed"):
+        code, reason = "not_holder", code
+    return Refusal(
+        code,
+        detail=fields.text_if("detail") or "",
+        may_be_applied=fields.get("applied") != "no",
+        reason=reason,
+        retry_ms=fields.number_if("retry_ms"),
+        delay_ms=fields.number_if("delay_ms"),
+    )
+
+
+def _seconds(ms: int) -> str:
+    whole, rest = divmod(ms, 1_000)
+    return f"{whole}.{rest:03}".rstrip("0") if rest else str(whole)
+
+
+def _encode(text: str) -> str:
+    return _RESERVED.sub(lambda found: f"%{ord(found[0]):02X}", text)
+
+
+def _decode(what: str, raw: str) -> str:
+    if not _RESERVED.search(raw):
+        return raw
+    if _BADLY_CODED.search(raw):
+        raise BadAnswer(what)
+    return _utf8(what, unquote_to_bytes(raw))
+
+
+def _utf8(what: str, raw: bytes) -> str:
+    try:
+        return raw.decode()
+    except UnicodeDecodeError:
+        raise BadAnswer(what) from None
+
+
+def _number(what: str, raw: str) -> int:
+    # `int` alone would take signs, underscores and the digits of other scripts.
+    if not _NUMBER.fullmatch(raw) or (number := int(raw)) >= 1 << 64:
+        raise BadAnswer(what)
+    return number
