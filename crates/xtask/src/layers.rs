@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Each crate, with the crates of this workspace that it may depend on, except for its tests.
-const LAYERS: [(&str, &[&str]); 14] = [
+const LAYERS: [(&str, &[&str]); 15] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
@@ -42,6 +42,7 @@ const LAYERS: [(&str, &[&str]); 14] = [
         "kunci-cli",
         &["kunci-types", "kunci-api", "kunci-client", "kunci-server", "kunci-bench", "kunci-fence"],
     ),
+    ("kunci-conformance", &["kunci-client"]),
     ("xtask", &[]),
 ];
 

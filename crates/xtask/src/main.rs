@@ -20,6 +20,7 @@ mod openapi;
 mod programs;
 mod repo;
 mod run;
+mod sdk;
 mod sim;
 mod step;
 mod test;
@@ -129,11 +130,28 @@ enum Task {
     Openapi,
     /// Build the dashboard anew, compare it with ui/dist, and test it in Chromium against clusters of three.
     ///
-    /// Screenshots are kept in target/ui-screenshots. Nothing else needs Node: what the node embeds is committed.
+    /// Screenshots are kept in target/ui-screenshots. Building `kunci` needs no Node: what the node embeds is committed.
     Ui {
         /// Write what was built to ui/dist, and the screenshots to docs/screens.
         #[arg(long)]
         write: bool,
+    },
+    /// Check the libraries in sdk/: lints, types, tests, reference docs, and the README against the installed package.
+    ///
+    /// Needs Python 3.11, Node 20, Go 1.22, and JDK 17 with Maven. Packages and reference docs are left in target/sdk.
+    Sdk {
+        /// Only these.
+        #[arg(value_name = "LANGUAGE", value_parser = sdk::LANGUAGES)]
+        only: Vec<String>,
+    },
+    /// Test client libraries against real nodes under faults. Without arguments: the play and the soak of all five.
+    ///
+    /// `cargo xtask conformance --help` is the harness's own; docs/conformance.md explains it.
+    #[command(disable_help_flag = true)]
+    Conformance {
+        /// What the harness takes: `play --only suspend target/sdk/go/player`, for example.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
     },
     /// Build `kunci` as it is shipped, into target/dist: without its symbols, which stand in kunci.debug beside it.
     ///
@@ -180,6 +198,8 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Openapi => CiStep::Openapi.run(&repo),
         Task::Ui { write: false } => CiStep::Ui.run(&repo),
         Task::Ui { write: true } => ui::write(&repo),
+        Task::Sdk { only } => sdk::check(&repo, only),
+        Task::Conformance { arguments } => sdk::conformance(&repo, arguments),
         Task::Dist => dist::run(&repo),
         Task::Deny => CiStep::Deny.run(&repo),
     }

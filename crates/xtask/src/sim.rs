@@ -87,9 +87,18 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
 }
 
 fn simulate(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {
+    build(repo, "kunci-sim")?;
+    let mut command = Command::new(repo.target().join("sim/kunci-sim"));
+    command.args(arguments).current_dir(repo.root()).stdin(Stdio::null());
+    run::shown(command)
+}
+
+/// Builds `kunci-sim` or `kunci` into `target/sim`: optimised, and with every assertion.
+pub(crate) fn build(repo: &Repo, program: &str) -> anyhow::Result<()> {
     let mut command = run::cargo_command(repo);
-    command.args(["run", "--quiet", "--locked", "--profile", "sim", "--package", "kunci-sim", "--"]);
-    command.args(arguments);
+    command.args(["build", "--locked", "--profile", "sim", "--bin", program]);
+    // With both packages named, both programs get the same features, and share what is compiled.
+    command.args(["--package", "kunci-sim", "--package", "kunci-cli"]);
     let mut flags = std::env::var_os("RUSTFLAGS").unwrap_or_default();
     if !flags.is_empty() {
         flags.push(OsString::from(" "));

@@ -4,7 +4,7 @@
 
 use crate::repo::Repo;
 use crate::sim::BackgroundWorlds;
-use crate::{deny, docs, examples, fuzz, growth, layers, openapi, run, sim, test, tidy, ui, zombie};
+use crate::{deny, docs, examples, fuzz, growth, layers, openapi, run, sdk, sim, test, tidy, ui, zombie};
 use anyhow::Context;
 use std::time::{Duration, Instant};
 
@@ -24,12 +24,14 @@ pub(crate) enum CiStep {
     Examples,
     Openapi,
     Ui,
+    Sdk,
+    Conformance,
     Deny,
 }
 
 impl CiStep {
     /// CI's order: what fails fast and often comes first, what costs minutes comes last.
-    pub(crate) const ALL: [CiStep; 14] = [
+    pub(crate) const ALL: [CiStep; 16] = [
         CiStep::Fmt,
         CiStep::Tidy,
         CiStep::Layers,
@@ -43,6 +45,8 @@ impl CiStep {
         CiStep::Examples,
         CiStep::Openapi,
         CiStep::Ui,
+        CiStep::Sdk,
+        CiStep::Conformance,
         CiStep::Deny,
     ];
 
@@ -62,6 +66,8 @@ impl CiStep {
             CiStep::Examples => "cargo xtask examples",
             CiStep::Openapi => "cargo xtask openapi",
             CiStep::Ui => "cargo xtask ui",
+            CiStep::Sdk => "cargo xtask sdk",
+            CiStep::Conformance => "cargo xtask conformance",
             CiStep::Deny => "cargo xtask deny",
         }
     }
@@ -97,6 +103,8 @@ impl CiStep {
             CiStep::Examples => examples::run(repo),
             CiStep::Openapi => openapi::run(repo),
             CiStep::Ui => ui::run(repo),
+            CiStep::Sdk => sdk::check(repo, &[]),
+            CiStep::Conformance => sdk::conformance(repo, &[]),
             CiStep::Deny => deny::run(repo),
         }
     }

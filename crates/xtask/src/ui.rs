@@ -65,7 +65,7 @@ fn test(repo: &Repo) -> anyhow::Result<()> {
     run::build_kunci(repo)?;
     let mut command = Command::new("timeout");
     command.args(["--kill-after=10", SECONDS_MAX, "npm", "--silent", "test"]);
-    command.env("KUNCI_BINARY", repo.target().join("debug/kunci"));
+    command.env("KUNCI_BIN", repo.target().join("debug/kunci"));
     in_ui(repo, &mut command);
     run::shown(command)
         .context("screenshots are in target/ui-screenshots, and how failed tests ended in target/ui-tests")

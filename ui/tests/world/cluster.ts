@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { ClusterBody, Listed } from "../../src/api/types";
 
-export const KUNCI = resolve(process.env["KUNCI_BINARY"] ?? "../target/debug/kunci");
+export const KUNCI = resolve(process.env["KUNCI_BIN"] ?? "../target/debug/kunci");
 const NODES = 3;
 /** Nodes are ten ports apart, and have three each. */
 const PORTS = [0, 1, 2, 10, 11, 12, 20, 21, 22];

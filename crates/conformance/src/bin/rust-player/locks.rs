@@ -1,0 +1,175 @@
+//! One client, with its locks and its work in the background.
+//!
+//! Owns: the library's call for each command. Never: uses more than the public interface and the clock.
+
+use crate::command::PlayerCommand;
+use crate::words;
+use anyhow::{Context, bail};
+use kunci_client::unstable::MovableClock;
+use kunci_client::{Client, Error, ErrorKind, HeldLock, LockRequest, LocksRequest};
+use std::collections::BTreeMap;
+use std::rc::{Rc, Weak};
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+use tokio::task::{JoinHandle, JoinSet, spawn_local};
+use tokio::time::{sleep, timeout};
+
+/// How `begin`, `works` or `campaigns` has ended.
+enum TaskEnd {
+    Held(HeldLock),
+    Word(&'static str),
+}
+
+pub(crate) struct PlayerLocks {
+    client: Client,
+    clock: Arc<MovableClock>,
+    held: BTreeMap<String, HeldLock>,
+    tasks: BTreeMap<String, JoinHandle<Result<TaskEnd, Error>>>,
+    /// An election has one strong reference, and its body a second one for as long as it runs.
+    elections: BTreeMap<String, Weak<()>>,
+}
+
+impl PlayerLocks {
+    pub(crate) async fn connect(command: &PlayerCommand) -> anyhow::Result<Self> {
+        let clock = Arc::new(MovableClock::default());
+        let mut builder = Client::builder().owner(command.text("owner")?).clock(clock.clone());
+        if let Some(file) = command.optional("ca") {
+            builder = builder.ca(file);
+        }
+        if let Some(file) = command.optional("cert") {
+            builder = builder.certificate(file, command.text("cert_key")?);
+        }
+        if let Some(file) = command.optional("token_file") {
+            builder = builder.access_token_file(file);
+        }
+        let client = builder.connect(command.text("endpoints")?.split(',')).await?;
+        Ok(Self { client, clock, held: BTreeMap::new(), tasks: BTreeMap::new(), elections: BTreeMap::new() })
+    }
+
+    pub(crate) async fn answer(&mut self, command: &PlayerCommand) -> anyhow::Result<String> {
+        let key = command.optional("key").unwrap_or_default();
+        let word = match command.verb.as_str() {
+            "acquire" => self.keep([self.request(command)?.acquire().await?]),
+            "try" => self.keep([self.request(command)?.try_acquire().await?]),
+            "all" => {
+                let request = self.client.locks(command.text("keys")?.split(','));
+                let request = command.set_time("ttl", request, LocksRequest::ttl)?;
+                self.keep(command.set_time("wait", request, LocksRequest::wait)?.acquire().await?)
+            }
+            "begin" | "works" | "campaigns" => self.begin(key, command).map(|()| "begun")?,
+            "ends" => match self.tasks.remove(key).context("nothing was begun")?.await?? {
+                TaskEnd::Held(lock) => self.keep([lock]),
+                TaskEnd::Word(word) => word,
+            },
+            "abandon" => self.cancel(key).await.map(|()| "abandoned")?,
+            "resigns" => self.cancel(key).await.map(|()| "resigned")?,
+            "release" => {
+                self.held.remove(key).context("no such lock")?.release().await.map(|()| "released")?
+            }
+            "drop" => self.held.remove(key).map(|_| "dropped").context("no such lock")?,
+            "state" => words::state(self.lock(key)?.state()),
+            "token" => return Ok(self.lock(key)?.token().to_string()),
+            "final" if self.lock(key)?.is_final() => "final",
+            "final" => "renewable",
+            "loses" => {
+                timeout(command.time("time")?, self.lock(key)?.lost()).await.map_or("held", words::loss)
+            }
+            "leaps" => {
+                self.clock.advance(command.time("time")?);
+                "leapt"
+            }
+            "crowd" => return self.crowd(command).await,
+            "role" if self.elections.get(key).context("no such election")?.strong_count() > 1 => "leader",
+            "role" => "candidate",
+            "leader" => {
+                let leader = self.client.election(key).leader().await?;
+                return Ok(leader.map_or("nobody".to_owned(), |leader| leader.owner));
+            }
+            "closes" => {
+                self.client.close().await;
+                "closed"
+            }
+            verb => bail!("`{verb}` is no command of docs/conformance.md"),
+        };
+        Ok(word.to_owned())
+    }
+
+    fn request(&self, command: &PlayerCommand) -> anyhow::Result<LockRequest> {
+        let mut request =
+            command.set_time("ttl", self.client.lock(command.text("key")?), LockRequest::ttl)?;
+        if let Some(id) = command.optional("id") {
+            request = request.request_id(id);
+        }
+        command.set_time("wait", request, LockRequest::wait)
+    }
+
+    fn keep(&mut self, locks: impl IntoIterator<Item = HeldLock>) -> &'static str {
+        self.held.extend(locks.into_iter().map(|lock| (lock.resource().as_str().to_owned(), lock)));
+        "held"
+    }
+
+    fn lock(&self, key: &str) -> anyhow::Result<&HeldLock> {
+        self.held.get(key).context("no such lock")
+    }
+
+    fn begin(&mut self, key: &str, command: &PlayerCommand) -> anyhow::Result<()> {
+        let request = self.request(command)?;
+        let task = match command.verb.as_str() {
+            "begin" => spawn_local(async { request.acquire().await.map(TaskEnd::Held) }),
+            "works" => {
+                let result = if command.optional("fails").is_some() { "own_error" } else { "finished" };
+                spawn_local(work(request, command.time("time")?, result))
+            }
+            _ => {
+                let (election, running) = (self.client.election(key).ttl(command.time("ttl")?), Rc::new(()));
+                self.elections.insert(key.to_owned(), Rc::downgrade(&running));
+                let lead = async move |_: &HeldLock| {
+                    let _leading = running.clone();
+                    std::future::pending().await
+                };
+                spawn_local(async move { election.run(lead).await })
+            }
+        };
+        self.tasks.insert(key.to_owned(), task);
+        Ok(())
+    }
+
+    async fn cancel(&mut self, key: &str) -> anyhow::Result<()> {
+        let task = self.tasks.remove(key).context("nothing was begun")?;
+        task.abort();
+        drop(task.await);
+        Ok(())
+    }
+
+    async fn crowd(&self, command: &PlayerCommand) -> anyhow::Result<String> {
+        let (note, notes) = mpsc::channel();
+        let mut tasks = JoinSet::new();
+        for _ in 0..command.text("count")?.parse::<usize>()? {
+            let (request, note) = (self.request(command)?, note.clone());
+            tasks.spawn(async move {
+                let lock = request.acquire().await?;
+                note.send(lock.token().to_string())?;
+                sleep(Duration::from_millis(2)).await;
+                note.send(lock.token().to_string())?;
+                anyhow::Ok(lock.release().await?)
+            });
+        }
+        tasks.join_all().await.into_iter().collect::<anyhow::Result<()>>()?;
+        Ok(notes.try_iter().collect::<Vec<_>>().join(","))
+    }
+}
+
+/// A body's own error is a value like any other in Rust, so both are its `result`.
+async fn work(request: LockRequest, time: Duration, result: &'static str) -> Result<TaskEnd, Error> {
+    let mut was_entered = false;
+    let body = async |_: &HeldLock| {
+        was_entered = true;
+        sleep(time).await;
+        result
+    };
+    match request.with(body).await {
+        Err(_) if !was_entered => Ok(TaskEnd::Word("not_entered")),
+        Err(error) if matches!(error.kind(), ErrorKind::Lost(_)) => Ok(TaskEnd::Word("stopped")),
+        ended => ended.map(TaskEnd::Word),
+    }
+}

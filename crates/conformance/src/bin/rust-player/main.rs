@@ -1,0 +1,43 @@
+//! The player of `kunci-client`, as `docs/conformance.md` describes it.
+//!
+//! Owns: standard input and output. Never: judges an answer.
+#![expect(clippy::print_stdout, reason = "the harness reads the answers there")]
+
+mod command;
+mod locks;
+mod soak;
+mod words;
+
+use anyhow::Context;
+use command::PlayerCommand;
+use locks::PlayerLocks;
+use tokio::sync::mpsc;
+use tokio::task::LocalSet;
+
+#[tokio::main(worker_threads = 2)]
+async fn main() -> anyhow::Result<()> {
+    let (lines, input) = mpsc::unbounded_channel();
+    std::thread::spawn(move || {
+        std::io::stdin().lines().map_while(Result::ok).for_each(|line| drop(lines.send(line)));
+        std::process::exit(0);
+    });
+    LocalSet::new().run_until(answer_all(input)).await
+}
+
+async fn answer_all(mut input: mpsc::UnboundedReceiver<String>) -> anyhow::Result<()> {
+    let mut locks = None;
+    while let Some(line) = input.recv().await {
+        let command = PlayerCommand::read(&line)?;
+        let answer = match command.verb.as_str() {
+            "soak" => soak::run(&command).await.map(|()| "done".to_owned()),
+            "connect" => PlayerLocks::connect(&command).await.map(|connected| {
+                locks = Some(connected);
+                "connected".to_owned()
+            }),
+            _ => locks.as_mut().context("expected `connect` first")?.answer(&command).await,
+        };
+        // An error of the library is an answer. Any other one is a fault of the harness, and ends the player.
+        println!("{}", answer.or_else(|error| error.downcast().map(|error| words::error(&error)))?);
+    }
+    Ok(())
+}

@@ -1,0 +1,56 @@
+//! The clients of a soak.
+//!
+//! Owns: their loop, and the times at which each believed in its lock. Never: compares them.
+
+use crate::command::PlayerCommand;
+use kunci_client::{Client, HeldLock, State};
+use rustix::time::{ClockId, clock_gettime};
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+pub(crate) async fn run(command: &PlayerCommand) -> anyhow::Result<()> {
+    let (end, keys) = (Instant::now() + command.time("time")?, command.text("keys")?.parse()?);
+    let mut clients = JoinSet::new();
+    for index in 0..command.text("clients")?.parse::<usize>()? {
+        let builder = Client::builder().owner(format!("{}-{index}", command.text("owner")?));
+        clients.spawn(compete(builder.build(command.text("endpoints")?.split(','))?, keys, end));
+    }
+    clients.join_all().await;
+    Ok(())
+}
+
+async fn compete(client: Client, keys: u64, end: Instant) {
+    while Instant::now() < end {
+        let key = rand::random_range(0..keys);
+        let request = client.lock(format!("soak/{key}")).ttl(Duration::from_secs(2));
+        let Ok(lock) = request.wait(Duration::from_secs(5)).acquire().await else {
+            sleep(Duration::from_millis(200)).await;
+            continue;
+        };
+        let longest_ms = if rand::random_ratio(1, 5) { 6_000 } else { 500 };
+        let time = Duration::from_millis(rand::random_range(0..longest_ms));
+        if let Some((from_ns, until_ns)) = believe(&lock, time).await {
+            println!("belief {key} {} {from_ns} {until_ns}", lock.token());
+        }
+        let _ = lock.release().await;
+    }
+    client.close().await;
+}
+
+/// The first and the last reading of the clock after which the lock wasn't lost.
+async fn believe(lock: &HeldLock, time: Duration) -> Option<(i64, i64)> {
+    let (end, mut belief) = (Instant::now() + time, None);
+    loop {
+        let now = clock_gettime(ClockId::Monotonic);
+        let now_ns = now.tv_sec * 1_000_000_000 + now.tv_nsec;
+        if lock.state() == State::Lost {
+            return belief;
+        }
+        belief.get_or_insert((now_ns, now_ns)).1 = now_ns;
+        if Instant::now() >= end {
+            return belief;
+        }
+        sleep(Duration::from_millis(50)).await;
+    }
+}

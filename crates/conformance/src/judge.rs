@@ -1,0 +1,124 @@
+//! One scenario, played by one library.
+//!
+//! Owns: the scenario's cluster, players and proxies, and the order of its steps. Never: shares them with another
+//! scenario.
+
+mod client_steps;
+mod connect;
+mod world_steps;
+
+use crate::log::SharedLog;
+use crate::nodes::{ClusterOptions, NodeProcesses};
+use crate::player::Player;
+use crate::proxy::LineProxy;
+use crate::script::{LETTERS, Scenario, ScriptStep};
+use anyhow::{Context, ensure};
+use connect::ConnectOptions;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+/// How long the cluster may take to reach an expected state.
+const SETTLES_WITHIN: Duration = Duration::from_secs(2);
+
+pub(crate) struct ScenarioJudge<'a> {
+    /// The shell command of the player.
+    command: &'a str,
+    /// How much later than the play says something may happen.
+    room: Duration,
+    log: &'a SharedLog,
+    /// By letter, as are `proxies` and `errors`.
+    players: BTreeMap<&'a str, Player>,
+    proxies: BTreeMap<&'a str, LineProxy>,
+    /// The certainty and the retry of a client's last error.
+    errors: BTreeMap<&'a str, String>,
+    /// The largest fencing token that a step has looked at.
+    largest_token: u64,
+    nodes: NodeProcesses,
+}
+
+impl<'a> ScenarioJudge<'a> {
+    /// Plays the steps until one has an unexpected answer.
+    pub(crate) async fn play(
+        kunci: &Path,
+        command: &'a str,
+        scenario: &Scenario<'a>,
+        room: Duration,
+        log: &'a SharedLog,
+    ) -> anyhow::Result<()> {
+        let (options, steps) = cluster_options(&scenario.steps)?;
+        let nodes = NodeProcesses::form(kunci, options).await.context("form the cluster")?;
+        let (players, proxies, errors) = Default::default();
+        let largest_token = options.token_floor;
+        let mut judge = Self { command, room, log, players, proxies, errors, largest_token, nodes };
+        judge.begin(steps).await?;
+        for step in steps {
+            log.note(step.line);
+            let found = match step.words[..] {
+                [letter, ..] if LETTERS.contains(&letter) => judge.client_step(letter, step).await,
+                _ => judge.world_step(step).await,
+            };
+            let checked = found.and_then(|found| step.check(&found));
+            checked.with_context(|| format!("line {}, `{}`", step.number, step.line))?;
+        }
+        judge.end().await
+    }
+
+    /// Connects the clients before the first step, so that the start of a process takes no lease's time.
+    async fn begin(&mut self, steps: &[ScriptStep<'a>]) -> anyhow::Result<()> {
+        for letter in LETTERS {
+            let Some(first) = steps.iter().find(|step| step.words.first() == Some(&letter)) else { continue };
+            self.proxies.insert(letter, LineProxy::start(self.nodes.addresses, Some(self.log.of(letter)))?);
+            if first.words[1..] != ["connects"] {
+                let answer = self.connect(letter, ConnectOptions::default()).await?;
+                ensure!(answer == "connected", "{letter} doesn't connect: found `{answer}`");
+            }
+        }
+        Ok(())
+    }
+
+    async fn end(self) -> anyhow::Result<()> {
+        for (letter, proxy) in &self.proxies {
+            ensure!(proxy.faults().drops.is_none(), "the answer that {letter} was to lose never came");
+        }
+        for player in self.players.into_values() {
+            player.kill().await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a command that may take `within` and the room, and returns the first word of the answer.
+    async fn ask(&mut self, letter: &'a str, command: &str, within: Duration) -> anyhow::Result<String> {
+        let within = within + self.room;
+        let answer = self.player(letter)?.ask(command, within).await?;
+        let mut words = answer.split(' ');
+        let first = words.next().filter(|word| !word.is_empty()).context("the answer is empty")?;
+        let mut field = |name| words.next().and_then(|word| word.strip_prefix(name));
+        if let (Some(certainty), Some(retry)) = (field("certainty="), field("retry=")) {
+            self.errors.insert(letter, format!("{certainty} {retry}"));
+        }
+        Ok(first.to_owned())
+    }
+
+    fn player(&mut self, letter: &str) -> anyhow::Result<&mut Player> {
+        self.players
+            .get_mut(letter)
+            .with_context(|| format!("{letter} doesn't run; `{letter} connects` starts it"))
+    }
+
+    fn proxy(&self, letter: &str) -> anyhow::Result<&LineProxy> {
+        self.proxies.get(letter).with_context(|| format!("the scenario has no client {letter}"))
+    }
+}
+
+/// The options that a scenario's first step may give, and the steps after it.
+fn cluster_options<'s, 'a>(
+    steps: &'s [ScriptStep<'a>],
+) -> anyhow::Result<(ClusterOptions, &'s [ScriptStep<'a>])> {
+    let usual = ClusterOptions::default();
+    Ok(match steps.first().map(|first| &first.words[..]) {
+        Some(["secure"]) => (ClusterOptions { is_secure: true, ..usual }, &steps[1..]),
+        Some(["floor", floor]) => (ClusterOptions { token_floor: floor.parse()?, ..usual }, &steps[1..]),
+        _ => (usual, steps),
+    })
+}

@@ -1,0 +1,145 @@
+//! The steps that begin with a client's letter.
+//!
+//! Owns: the player's commands for each step, and their time limits. Never: lets a player judge itself.
+
+use super::connect::ConnectOptions;
+use super::{SETTLES_WITHIN, ScenarioJudge};
+use crate::script::{ScriptStep, seconds};
+use crate::wait::{SETUP_WITHIN, until_ok};
+use anyhow::{Context, bail, ensure};
+use rustix::process::Signal;
+use std::cmp::Ordering;
+use std::time::Duration;
+
+/// How long a call may take that has no wait of its own.
+const ENDS_WITHIN: Duration = Duration::from_secs(10);
+/// The contract's limit for a release.
+const RELEASED_WITHIN: Duration = Duration::from_secs(5);
+/// A question that needs no server gets only the room.
+const AT_ONCE: Duration = Duration::ZERO;
+
+impl<'a> ScenarioJudge<'a> {
+    /// Returns what was found; the empty text for a step without an answer.
+    pub(super) async fn client_step(
+        &mut self,
+        letter: &'a str,
+        step: &ScriptStep<'a>,
+    ) -> anyhow::Result<String> {
+        let fields = player_fields(step)?;
+        let wait = step.field("wait").map_or(Ok(ENDS_WITHIN), seconds)?;
+        let (command, within) = match step.words[1..] {
+            [verb @ ("acquire" | "try" | "ends" | "leader"), key] => {
+                (format!("{verb} key={key}{fields}"), wait)
+            }
+            ["all", keys] => (format!("all keys={keys}{fields}"), wait),
+            [verb @ ("begin" | "works" | "campaigns" | "state"), key] => {
+                (format!("{verb} key={key}{fields}"), AT_ONCE)
+            }
+            [verb @ ("release" | "drop" | "abandon" | "resigns"), key] => {
+                (format!("{verb} key={key}"), RELEASED_WITHIN)
+            }
+            ["closes"] => ("closes".to_owned(), RELEASED_WITHIN),
+            ["leaps", time] => (format!("leaps time={}", seconds(time)?.as_millis()), AT_ONCE),
+            [verb @ ("keeps" | "loses"), key, time] => {
+                let time = if verb == "loses" { seconds(time)? + self.room } else { seconds(time)? };
+                (format!("loses key={key} time={}", time.as_millis()), time)
+            }
+            _ => return self.compound_step(letter, step).await,
+        };
+        let answer = self.ask(letter, &command, within).await?;
+        let is_receipt = ["begun", "abandoned", "dropped", "leapt", "resigned"].contains(&answer.as_str());
+        Ok(if is_receipt && !command.starts_with("loses") { String::new() } else { answer })
+    }
+
+    /// A step that isn't one command of the player.
+    async fn compound_step(&mut self, letter: &'a str, step: &ScriptStep<'a>) -> anyhow::Result<String> {
+        match step.words[1..] {
+            ["connects"] => {
+                self.connect(letter, ConnectOptions { to: step.field("to"), with: step.field("with") }).await
+            }
+            ["error"] => self.errors.remove(letter).context("the client has reported no error"),
+            ["token", key] => self.token(letter, key).await,
+            [verb @ ("final" | "role"), key, ref time @ ..] => {
+                let within = time.first().map_or(Ok(SETTLES_WITHIN), |time| seconds(time))?;
+                until_ok(within + self.room, async || {
+                    let found = self.ask(letter, &format!("{verb} key={key}"), AT_ONCE).await?;
+                    step.check(&found).map(|()| found)
+                })
+                .await
+            }
+            ["crowd", key, count] => {
+                let notes = self.ask(letter, &format!("crowd key={key} count={count}"), SETUP_WITHIN).await?;
+                Ok(if took_turns(&notes, count.parse()?) { "in turn".to_owned() } else { notes })
+            }
+            ["holds", count] => {
+                let keys: Vec<String> =
+                    (0..count.parse()?).map(|index: usize| format!("many/{index}")).collect();
+                let command = format!("all keys={}{}", keys.join(","), player_fields(step)?);
+                self.ask(letter, &command, 2 * SETUP_WITHIN).await
+            }
+            ["lost", "of", count] => {
+                let mut lost = 0;
+                for index in 0..count.parse::<usize>()? {
+                    let state = self.ask(letter, &format!("state key=many/{index}"), AT_ONCE).await?;
+                    lost += usize::from(state != "held" && state != "uncertain");
+                }
+                Ok(lost.to_string())
+            }
+            ["sent", "at", "most", most] => {
+                let sent = self.proxy(letter)?.requests();
+                ensure!(sent <= most.parse()?, "found {sent} lines");
+                Ok(String::new())
+            }
+            ["stops"] => self.player(letter)?.signal(Signal::STOP).map(|()| String::new()),
+            ["continues"] => self.player(letter)?.signal(Signal::CONT).map(|()| String::new()),
+            ["dies"] => {
+                self.players.remove(letter).context("the client is dead already")?.kill().await?;
+                Ok(String::new())
+            }
+            _ => bail!("expected a step that the head of the play lists"),
+        }
+    }
+
+    /// Compares a client's token with the cluster's as text, and then with the tokens before it.
+    async fn token(&mut self, letter: &'a str, key: &str) -> anyhow::Result<String> {
+        let told = self.ask(letter, &format!("token key={key}"), AT_ONCE).await?;
+        let granted = self.nodes.operator.status(key).await?["fencingToken"].to_string();
+        ensure!(told == granted, "the client has the token {told}, and the cluster has granted {granted}");
+        let token: u64 = told.parse()?;
+        let found = match token.cmp(&self.largest_token) {
+            Ordering::Greater => "larger",
+            Ordering::Equal => "same",
+            Ordering::Less => "smaller",
+        };
+        self.largest_token = self.largest_token.max(token);
+        Ok(found.to_owned())
+    }
+}
+
+/// A step's fields as a player takes them: times are milliseconds.
+fn player_fields(step: &ScriptStep) -> anyhow::Result<String> {
+    let field = |&(name, value): &(&str, &str)| match name {
+        "ttl" | "wait" | "time" => Ok(format!(" {name}={}", seconds(value)?.as_millis())),
+        _ => Ok(format!(" {name}={value}")),
+    };
+    step.fields.iter().map(field).collect()
+}
+
+/// Whether each of `count` holders noted its token twice with nobody in between, in the order of the tokens.
+fn took_turns(notes: &str, count: usize) -> bool {
+    let Ok(tokens) = notes.split(',').map(str::parse).collect::<Result<Vec<u64>, _>>() else { return false };
+    tokens.len() == 2 * count && tokens.is_sorted() && tokens.chunk_by(u64::eq).all(|same| same.len() == 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crowd_passes_only_when_each_had_the_lock_alone() {
+        assert!(took_turns("9,9,10,10", 2));
+        for wrong in ["9,10,9,10", "9,9,9,9", "10,10,9,9", "9,9", "unreachable"] {
+            assert!(!took_turns(wrong, 2), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The harness that holds a client library to `docs/conformance.txt`. `docs/conformance.md` explains it.
+//!
+//! Owns: the arguments, and the end of all child processes at a signal. Never: calls a library under test; it talks to
+//! that library's player.
+#![expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a tool for people: its output is its product"
+)]
+
+mod belief;
+mod judge;
+mod log;
+mod nodes;
+mod operator;
+mod play;
+mod player;
+mod proxy;
+mod script;
+mod soak;
+mod wait;
+
+use anyhow::{Context, anyhow};
+use clap::{Parser, Subcommand};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// Tests client libraries against real nodes under faults.
+///
+/// A library takes part through its player, a small program that docs/conformance.md describes. Name each player by
+/// the shell command that starts it, such as 'python3 player.py'.
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask conformance")]
+struct HarnessArguments {
+    /// The program `kunci`.
+    #[arg(long, env = "KUNCI_BIN", value_name = "FILE")]
+    kunci: PathBuf,
+    #[command(subcommand)]
+    task: HarnessTask,
+}
+
+#[derive(Subcommand)]
+enum HarnessTask {
+    /// Play the scenarios of docs/conformance.txt with each player, each against a cluster of its own.
+    Play(play::PlayArguments),
+    /// Let the clients of all players compete for the same locks for a minute, while nodes and networks fail.
+    Soak(soak::SoakArguments),
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> ExitCode {
+    match run(HarnessArguments::parse()).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+async fn run(HarnessArguments { kunci, task }: HarnessArguments) -> anyhow::Result<()> {
+    let kunci = kunci.canonicalize().with_context(|| format!("find {}", kunci.display()))?;
+    // Each connection of each client costs the proxy two descriptors.
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).context("allow more open files")?;
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let work = async {
+        match task {
+            HarnessTask::Play(arguments) => play::run(&kunci, &arguments).await,
+            HarnessTask::Soak(arguments) => soak::run(&kunci, &arguments).await,
+        }
+    };
+    // Dropping the work kills its nodes and players, and removes their folders.
+    tokio::select! {
+        result = work => result,
+        _ = interrupt.recv() => Err(anyhow!("interrupted")),
+        _ = terminate.recv() => Err(anyhow!("terminated")),
+    }
+}

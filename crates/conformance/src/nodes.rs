@@ -1,0 +1,142 @@
+//! Three processes of `kunci server`.
+//!
+//! Owns: their addresses, folders and lives. Never: signals a process that it didn't start.
+
+use crate::operator::ClusterOperator;
+use crate::wait::{SETUP_WITHIN, until_ok};
+use anyhow::{Context, ensure};
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs::{self, File};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use tempfile::TempDir;
+use tokio::net::TcpStream;
+use tokio::process::Child;
+
+/// The number of nodes. The node with index `i` has the id `i + 1`.
+pub(crate) const NODES: usize = 3;
+
+/// How a cluster is formed.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ClusterOptions {
+    /// Clients speak TLS and must prove who they are.
+    pub(crate) is_secure: bool,
+    /// Every fencing token is larger.
+    pub(crate) token_floor: u64,
+}
+
+/// A cluster. Dropping it kills its nodes and removes their data.
+pub(crate) struct NodeProcesses {
+    pub(crate) operator: ClusterOperator,
+    pub(crate) addresses: [SocketAddr; NODES],
+    pub(crate) options: ClusterOptions,
+    processes: [Option<Child>; NODES],
+    folder: TempDir,
+}
+
+impl NodeProcesses {
+    /// Starts the nodes, and returns when all of them vote.
+    pub(crate) async fn form(kunci: &Path, options: ClusterOptions) -> anyhow::Result<Self> {
+        // A slow disk would delay answers at moments that no scenario has chosen.
+        let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())?;
+        // With a loopback address of its own, a node finds its ports free when it starts again.
+        let host = Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), rand::random_range(1..255));
+        let addresses = [17400, 17410, 17420].map(|port| SocketAddr::from((host, port)));
+        let operator = ClusterOperator::new(kunci, folder.path(), &addresses, options.is_secure);
+        if options.is_secure {
+            operator.make_certificates(host.into()).await?;
+        }
+        let mut nodes = Self { operator, addresses, options, processes: Default::default(), folder };
+        nodes.form_anew().await?;
+        Ok(nodes)
+    }
+
+    /// Kills the nodes, removes their data, and forms another cluster at the same addresses.
+    pub(crate) async fn rebuild(&mut self) -> anyhow::Result<()> {
+        for index in 0..NODES {
+            self.kill(index).await?;
+            fs::remove_dir_all(self.file(&format!("node-{index}")))?;
+        }
+        self.form_anew().await
+    }
+
+    async fn form_anew(&mut self) -> anyhow::Result<()> {
+        self.start_missing().await?;
+        let (first, floor) = (self.addresses[0], self.options.token_floor);
+        let access = if self.options.is_secure { "--admin-token-file admin.token" } else { "--open" };
+        self.operator
+            .run(&format!("cluster init {access} --token-floor {floor} --endpoints {first}"))
+            .await?;
+        for index in 1..NODES {
+            self.operator.insist(&format!("cluster add {} --endpoints {first}", self.peer(index))).await?;
+        }
+        if self.options.is_secure {
+            self.operator.make_caller().await?;
+        }
+        Ok(())
+    }
+
+    /// Starts every node that doesn't run, and returns when all accept connections.
+    pub(crate) async fn start_missing(&mut self) -> anyhow::Result<()> {
+        for index in 0..NODES {
+            if self.processes[index].is_none() {
+                self.processes[index] = Some(self.start(index)?);
+            }
+        }
+        for (index, address) in self.addresses.into_iter().enumerate() {
+            let listens = until_ok(SETUP_WITHIN, async || Ok(TcpStream::connect(address).await?)).await;
+            listens.with_context(|| {
+                let log = fs::read_to_string(self.log(index)).unwrap_or_default();
+                format!("the node at {address} doesn't listen; its log:\n{log}")
+            })?;
+        }
+        Ok(())
+    }
+
+    fn start(&self, index: usize) -> anyhow::Result<Child> {
+        let (address, peer) = (self.addresses[index], self.peer(index));
+        let mut arguments = format!(
+            "server --wait-for-cluster --audit=false --data node-{index} --listen {address} --peer {peer}"
+        );
+        if self.options.is_secure {
+            arguments += " --tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem";
+        }
+        let log = File::options().create(true).append(true).open(self.log(index))?;
+        self.operator.command(&arguments).stderr(log).spawn().context("start a node")
+    }
+
+    pub(crate) async fn kill(&mut self, index: usize) -> anyhow::Result<()> {
+        let mut process = self.processes[index].take().context("the node is dead already")?;
+        ensure!(process.try_wait()?.is_none(), "the node at {} has ended by itself", self.addresses[index]);
+        Ok(process.kill().await?)
+    }
+
+    pub(crate) fn signal(&self, index: usize, signal: Signal) -> anyhow::Result<()> {
+        send_signal(self.processes[index].as_ref().context("the node is dead")?, signal)
+    }
+
+    /// A file in the cluster's folder, such as `ca.pem`.
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    fn log(&self, index: usize) -> PathBuf {
+        self.file(&format!("node-{index}.log"))
+    }
+
+    fn peer(&self, index: usize) -> SocketAddr {
+        SocketAddr::new(self.addresses[index].ip(), self.addresses[index].port() + 1)
+    }
+}
+
+/// Sends a signal to a child that nobody has waited for yet, so its process id is still its own.
+pub(crate) fn send_signal(child: &Child, signal: Signal) -> anyhow::Result<()> {
+    let pid =
+        child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)).context("the process has ended")?;
+    Ok(kill_process(pid, signal)?)
+}
+
+/// Addresses as `--endpoints` and players take them.
+pub(crate) fn endpoints(addresses: &[SocketAddr]) -> String {
+    addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}

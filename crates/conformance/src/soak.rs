@@ -1,0 +1,124 @@
+//! Many clients of all libraries on few locks, for a minute of faults.
+//!
+//! Owns: the faults and their times, and how much work makes a soak count. Never: the clients' loop, which is each
+//! player's.
+
+use crate::belief::{self, HolderBelief};
+use crate::log::SharedLog;
+use crate::nodes::{ClusterOptions, NodeProcesses, endpoints};
+use crate::player::Player;
+use crate::proxy::LineProxy;
+use crate::wait::{SETUP_WITHIN, until_ok};
+use anyhow::{Context, ensure};
+use clap::Args;
+use rustix::process::Signal;
+use rustix::time::{ClockId, clock_gettime};
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::{Instant, sleep_until};
+
+const LASTS: Duration = Duration::from_secs(60);
+/// So many clients share one resource, so that a successor is always waiting.
+const CLIENTS_PER_RESOURCE: usize = 10;
+
+#[derive(Args)]
+pub(crate) struct SoakArguments {
+    /// The shell command of each player.
+    #[arg(required = true, value_name = "PLAYER")]
+    players: Vec<String>,
+    /// How many clients each player runs, half of them in each of two processes.
+    #[arg(long, value_name = "N", default_value = "200")]
+    clients: usize,
+}
+
+/// One process with half of a player's clients.
+struct SoakProcess<'a> {
+    command: &'a str,
+    player: Player,
+    proxy: LineProxy,
+}
+
+pub(crate) async fn run(kunci: &Path, arguments: &SoakArguments) -> anyhow::Result<()> {
+    let log = SharedLog::new();
+    soak(kunci, arguments, &log).await.inspect_err(|_| print!("{log}"))
+}
+
+async fn soak(
+    kunci: &Path,
+    SoakArguments { players, clients }: &SoakArguments,
+    log: &SharedLog,
+) -> anyhow::Result<()> {
+    let mut nodes = NodeProcesses::form(kunci, ClusterOptions::default()).await?;
+    let keys = (players.len() * clients).div_ceil(CLIENTS_PER_RESOURCE);
+    let load = format!("clients={} keys={keys} time={}", clients.div_ceil(2), LASTS.as_millis());
+    let mut processes = Vec::new();
+    for (index, command) in players.iter().chain(players).enumerate() {
+        let proxy = LineProxy::start(nodes.addresses, None)?;
+        let mut player = Player::start(command, log.of(command))?;
+        player
+            .send(&format!("soak endpoints={} owner=p{index} {load}", endpoints(proxy.addresses())))
+            .await?;
+        processes.push(SoakProcess { command, player, proxy });
+    }
+
+    cause_faults(&mut nodes, &processes).await?;
+    let calm_since_ns = monotonic_ns()?;
+    let mut beliefs = Vec::new();
+    for SoakProcess { command, player, .. } in &mut processes {
+        loop {
+            match player.read(LASTS).await.with_context(|| command.to_owned())?.as_str() {
+                "done" => break,
+                line => beliefs.push(HolderBelief::read(command, line)?),
+            }
+        }
+    }
+
+    belief::check(&mut beliefs)?;
+    let calm = calm_since_ns..monotonic_ns()?;
+    for player in players {
+        let own = || beliefs.iter().filter(|belief| belief.player == player);
+        let (all, late) = (own().count(), own().filter(|belief| calm.contains(&belief.from_ns)).count());
+        println!("{player}: {clients} clients held {all} locks, {late} of them after the last fault");
+        ensure!(all >= clients / 2 && late > 0, "{player} held too few locks to show anything");
+    }
+    // The players still run, so a lease that one of them has forgotten would be renewed for ever.
+    until_ok(SETUP_WITHIN, async || {
+        let locks = nodes.operator.locks().await?;
+        ensure!(locks == 0, "{locks} resources are still held or waited for");
+        Ok(())
+    })
+    .await?;
+    println!("soak: no two clients believed in one lock at one time, and no lock is left");
+    Ok(())
+}
+
+/// A client's fault lasts twice as long as its leases, and hits half of the clients, so that the others take over.
+async fn cause_faults(nodes: &mut NodeProcesses, processes: &[SoakProcess<'_>]) -> anyhow::Result<()> {
+    let (firsts, seconds) = processes.split_at(processes.len() / 2);
+    let began_at = Instant::now();
+    let at = async |second, fault: &str| {
+        sleep_until(began_at + Duration::from_secs(second)).await;
+        println!("{second:4} s  {fault}");
+    };
+    at(12, "the network of half of the clients is silent").await;
+    firsts.iter().for_each(|process| process.proxy.change(|faults| faults.is_silent = true));
+    at(16, "it is back").await;
+    firsts.iter().for_each(|process| process.proxy.change(|faults| faults.is_silent = false));
+    at(21, "the other half is stopped").await;
+    seconds.iter().try_for_each(|process| process.player.signal(Signal::STOP))?;
+    at(25, "it continues").await;
+    seconds.iter().try_for_each(|process| process.player.signal(Signal::CONT))?;
+    at(29, "the leader is killed").await;
+    nodes.kill(nodes.operator.leader().await?).await?;
+    at(33, "it starts again").await;
+    nodes.start_missing().await?;
+    at(40, "the leader is stopped").await;
+    let leader = nodes.operator.leader().await?;
+    nodes.signal(leader, Signal::STOP)?;
+    at(46, "it continues").await;
+    nodes.signal(leader, Signal::CONT)
+}
+
+fn monotonic_ns() -> anyhow::Result<u64> {
+    Ok(Duration::try_from(clock_gettime(ClockId::Monotonic))?.as_nanos().try_into()?)
+}

@@ -1,0 +1,73 @@
+//! Checks the client libraries in `sdk/`, and holds all libraries to the conformance play.
+//!
+//! Owns: the list of languages and players. Never: a language's tools, which its `check.sh` knows.
+
+use crate::repo::Repo;
+use crate::{programs, run, sim};
+use anyhow::{Context, ensure};
+use std::ffi::OsStr;
+use std::process::{Command, Stdio};
+
+/// The folders of `sdk/`.
+pub(crate) const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
+
+/// The players that the checks leave. Each uses its library as it was installed from the built package.
+const PLAYERS: [&str; 5] = [
+    "target/sdk/python/player",
+    "target/sdk/python/player-asyncio",
+    "target/sdk/typescript/player",
+    "target/sdk/go/player",
+    "target/sdk/java/player",
+];
+
+/// A check that hangs must not take CI's whole time.
+const SECONDS_MAX: &str = "600";
+
+/// Most scenarios wait most of the time. The room is for a machine that CI shares with others.
+const PLAY: [&str; 5] = ["play", "--jobs", "10", "--room", "6"];
+
+/// Runs the checks of these languages, or of all when none is named.
+pub(crate) fn check(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
+    programs::provide_all(&["/usr/lib/*/ensurepip", "javac", "mvn"])?;
+    run::build_kunci(repo)?;
+    for language in
+        LANGUAGES.into_iter().filter(|language| only.is_empty() || only.iter().any(|one| one == language))
+    {
+        let script = format!("sdk/{language}/check.sh");
+        println!("--> {script}");
+        let mut command = Command::new("timeout");
+        command.args(["--kill-after=10", SECONDS_MAX, "bash", &script]);
+        command
+            .env("KUNCI_BIN", repo.target().join("debug/kunci"))
+            .current_dir(repo.root())
+            .stdin(Stdio::null());
+        run::shown(command)
+            .with_context(|| format!("to run only this check again: cargo xtask sdk {language}"))?;
+    }
+    Ok(())
+}
+
+/// Builds the harness and runs it with `arguments`; with none, the play and the soak of all libraries.
+pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
+    for player in PLAYERS.iter().filter(|_| arguments.is_empty()) {
+        ensure!(repo.root().join(player).exists(), "{player} is missing: `cargo xtask sdk` builds it");
+    }
+    run::build_programs(repo, &["kunci-conformance", "rust-player"])?;
+    // Three unoptimised nodes take a quarter of a core while they do nothing, and each scenario has its own.
+    sim::build(repo, "kunci")?;
+    if !arguments.is_empty() {
+        return harness(repo, arguments);
+    }
+    let rust = repo.target().join("debug/rust-player");
+    let rust = rust.strip_prefix(repo.root()).unwrap_or(&rust).to_string_lossy();
+    let players = [&[&*rust], &PLAYERS[..]].concat();
+    harness(repo, &[&PLAY[..], &players].concat())?;
+    harness(repo, &[&["soak"], &players[..]].concat())
+}
+
+fn harness(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {
+    let mut command = Command::new(repo.target().join("debug/kunci-conformance"));
+    command.args(arguments).env("KUNCI_BIN", repo.target().join("sim/kunci"));
+    command.current_dir(repo.root()).stdin(Stdio::null());
+    run::shown(command)
+}
