@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# Checks the library, and leaves its package, its reference docs and its player in target/sdk/typescript.
+set -euo pipefail
+
+sdk=$(cd "$(dirname "$0")" && pwd)
+repo=$(cd "$sdk/../.." && pwd)
+out=$repo/target/sdk/typescript
+KUNCI_BIN=$(realpath "${KUNCI_BIN:-$repo/target/debug/kunci}")
+export KUNCI_BIN PATH=$sdk/node_modules/.bin:$PATH
+
+cd "$sdk"
+rm -rf "$out"
+mkdir -p "$out"/{dist,project}
+npm ci --prefer-offline --ignore-scripts || { sleep 5 && npm ci --ignore-scripts; }
+biome ci --error-on-warnings
+tsc
+typedoc
+npm pack --loglevel=warn --pack-destination "$out/dist"
+
+# The project has the package alone. Its examples find vitest and Node's types in the folder above it.
+ln -s "$sdk/node_modules" "$out/node_modules"
+echo '{ "private": true, "type": "module" }' | tee "$out/build/package.json" > "$out/project/package.json"
+npm install --offline --no-audit --no-fund --prefix "$out/project" "$out"/dist/*.tgz
+cp -R "$out"/build/{conformance,examples} "$out/project"
+cat > "$out/player" << 'END'
+#!/bin/sh
+exec node "$(dirname "$0")/project/conformance/player.js" "$@"
+END
+chmod +x "$out/player"
+
+node --test --test-timeout=300000 --test-concurrency=4 --test-reporter=spec "$out"/build/test/*.test.js

@@ -1,0 +1,160 @@
+// The player of `docs/conformance.md`: it reads one command a line, calls the installed package, and answers.
+
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type AcquireOptions, Client, type HeldLock, KunciError, LockLostError } from "kunci-client";
+import { TestClock } from "kunci-client/testing";
+import { Command } from "./command.js";
+import { soak } from "./soak.js";
+
+interface Background {
+  readonly stop: AbortController;
+  readonly answer: Promise<string>;
+}
+
+/** With the argument `worker`, the same scenarios check the other engine. */
+const renewOn = process.argv[2] === "worker" ? "worker" : "loop";
+const clock = new TestClock();
+const locks = new Map<string, HeldLock>();
+/** The signals are taken at the grant, because asking a lock for its signal would read the clock. */
+const signals = new Map<string, AbortSignal>();
+const backgrounds = new Map<string, Background>();
+const leading = new Set<string>();
+let client: Client;
+
+const verbs: Record<string, (command: Command) => string | Promise<string>> = {
+  async connect(command) {
+    client = await Client.connect({
+      endpoints: command.list("endpoints"),
+      owner: command.text("owner"),
+      ca: command.textIf("ca"),
+      certificate: command.textIf("cert"),
+      key: command.textIf("cert_key"),
+      accessTokenFile: command.textIf("token_file"),
+      clock,
+      renewOn,
+    });
+    return "connected";
+  },
+  acquire: async (command) => keep(await client.acquire(command.key, optionsOf(command))),
+  async try(command) {
+    const lock = await client.tryAcquire(command.key, optionsOf(command));
+    return lock ? keep(lock) : "refused";
+  },
+  all: async (command) => keep(...(await client.acquireAll(command.list("keys"), optionsOf(command)))),
+  begin: (command) =>
+    begin(command.key, (signal) => client.acquire(command.key, { ...optionsOf(command), signal }).then(keep)),
+  works: (command) => begin(command.key, (signal) => work(command, signal)),
+  ends: ({ key }) => find(backgrounds, key).answer,
+  abandon: ({ key }) => stop(key).then(() => "abandoned"),
+  async release({ key }) {
+    await find(locks, key).release();
+    return "released";
+  },
+  async drop({ key }) {
+    await using _lock = find(locks, key);
+    return "dropped";
+  },
+  state: ({ key }) => find(locks, key).state,
+  token: ({ key }) => String(find(locks, key).token),
+  final: ({ key }) => (find(locks, key).isFinal ? "final" : "renewable"),
+  async loses(command) {
+    const signal = find(signals, command.key);
+    return sleep(command.number("time"), "held", { signal }).catch(() => (signal.reason as LockLostError).reason);
+  },
+  leaps(command) {
+    clock.leap(command.number("time"));
+    return "leapt";
+  },
+  async crowd(command) {
+    const notes: number[] = [];
+    const body = async ({ token }: HeldLock) => {
+      notes.push(token);
+      await sleep(2);
+      notes.push(token);
+    };
+    await Promise.all(Array.from({ length: command.number("count") }, () => client.with(command.key, {}, body)));
+    return notes.join(",");
+  },
+  campaigns: (command) =>
+    begin(command.key, async (signal) => {
+      await client.election(command.key, optionsOf(command)).run(lead, { signal });
+      return "resigned";
+    }),
+  role: ({ key }) => (leading.has(key) ? "leader" : "candidate"),
+  resigns: ({ key }) => stop(key),
+  leader: async ({ key }) => (await client.election(key).leader())?.owner ?? "nobody",
+  closes: () => client.close().then(() => "closed"),
+  soak,
+};
+
+function keep(...held: HeldLock[]): string {
+  for (const lock of held) {
+    locks.set(lock.resource, lock);
+    signals.set(lock.resource, lock.signal);
+  }
+  return "held";
+}
+
+function optionsOf(command: Command): AcquireOptions {
+  return { ttlMs: command.numberIf("ttl"), waitMs: command.numberIf("wait"), requestId: command.textIf("id") };
+}
+
+function begin(key: string, run: (signal: AbortSignal) => Promise<string>): string {
+  const stop = new AbortController();
+  backgrounds.set(key, { stop, answer: run(stop.signal).catch(describe) });
+  return "begun";
+}
+
+function stop(key: string): Promise<string> {
+  const background = find(backgrounds, key);
+  background.stop.abort();
+  return background.answer;
+}
+
+async function work(command: Command, signal: AbortSignal): Promise<string> {
+  const ownError = new Error("the body's own error");
+  let hasEntered = false;
+  try {
+    return await client.with(command.key, { ...optionsOf(command), signal }, async (lock) => {
+      hasEntered = true;
+      keep(lock);
+      await sleep(command.number("time"), undefined, { signal: lock.signal });
+      if (command.textIf("fails") === "true") throw ownError;
+      return "finished";
+    });
+  } catch (error) {
+    if (!hasEntered) return "not_entered";
+    if (error === ownError) return "own_error";
+    if (error instanceof LockLostError) return "stopped";
+    throw error;
+  }
+}
+
+async function lead({ resource, signal }: HeldLock): Promise<void> {
+  leading.add(resource);
+  if (!signal.aborted) await once(signal, "abort");
+  leading.delete(resource);
+}
+
+function find<T>(map: Map<string, T>, key: string): T {
+  const found = map.get(key);
+  if (found === undefined) throw new Error(`no earlier command has the key ${key}`);
+  return found;
+}
+
+function describe(error: unknown): string {
+  if (!(error instanceof KunciError)) return `failed ${error}`;
+  const { kind, code, certainty, retry, message } = error;
+  return `${kind === "refused" ? code : kind} certainty=${certainty} retry=${retry} ${message}`;
+}
+
+async function play(command: Command): Promise<string> {
+  return verbs[command.verb]?.(command) ?? `failed ${command.verb} is no verb`;
+}
+
+for await (const line of createInterface(process.stdin).on("close", () => process.exit())) {
+  const answer = await play(new Command(line)).catch(describe);
+  console.log(answer.replaceAll("\n", " "));
+}

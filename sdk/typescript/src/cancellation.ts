@@ -1,0 +1,79 @@
+// Stops a call at whatever it waits for, and listens to the callers' signals.
+
+import { addAbortListener } from "node:events";
+import { clearTimeout } from "node:timers";
+import { startTimer } from "./timers.js";
+
+/**
+ * The cancellation of one call, which waits for one thing at a time. Each acquire and release has one, so it
+ * does without the event target that an `AbortSignal` is.
+ */
+export class Cancellation {
+  #cancelled: { readonly reason: unknown } | undefined;
+  #reject: ((reason: unknown) => void) | undefined;
+
+  /** The first reason counts. */
+  cancel(reason: unknown): void {
+    this.#cancelled ??= { reason };
+    this.#reject?.(this.#cancelled.reason);
+  }
+
+  throwIfCancelled(): void {
+    if (this.#cancelled) throw this.#cancelled.reason;
+  }
+
+  /** Works like `new Promise`, but rejects at the cancellation, and doesn't call `start` after it. */
+  wait<T>(start: (resolve: (value: T) => void, reject: (reason: unknown) => void) => void): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.throwIfCancelled();
+      this.#reject = reject;
+      start(resolve, reject);
+    });
+  }
+
+  async sleep(ms: number): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    try {
+      await this.wait<void>((resolve) => {
+        timer = startTimer(ms, resolve);
+      });
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+type Listener = (reason: unknown) => void;
+
+interface Subscription {
+  readonly listeners: Set<Listener>;
+  readonly registration: Disposable;
+}
+
+const subscriptions = new WeakMap<AbortSignal, Subscription>();
+
+/**
+ * Calls `listener` when `signal` aborts, or at once if it has. Returns the function that stops listening.
+ * All calls share one listener on a signal, because Node warns of a leak at the eleventh.
+ */
+export function onAbort(signal: AbortSignal | undefined, listener: Listener): () => void {
+  if (signal?.aborted) listener(signal.reason);
+  if (!signal || signal.aborted) return () => {};
+  const { listeners, registration } = subscriptions.get(signal) ?? subscribe(signal);
+  listeners.add(listener);
+  return () => {
+    if (!listeners.delete(listener) || listeners.size > 0) return;
+    subscriptions.delete(signal);
+    registration[Symbol.dispose]();
+  };
+}
+
+function subscribe(signal: AbortSignal): Subscription {
+  const listeners = new Set<Listener>();
+  const registration = addAbortListener(signal, () => {
+    for (const listener of listeners) listener(signal.reason);
+  });
+  const subscription = { listeners, registration };
+  subscriptions.set(signal, subscription);
+  return subscription;
+}

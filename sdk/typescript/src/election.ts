@@ -1,0 +1,83 @@
+// An election: the holder of one lock is the leader, and its waiters are the candidates.
+
+import type { Core } from "./core.js";
+import type { LockSpec } from "./engine/engine.js";
+import { hasKind, KunciError } from "./errors.js";
+import { HeldLock } from "./held-lock.js";
+import type { Holding } from "./holding.js";
+import type { Abortable } from "./options.js";
+import { runUnder } from "./scope.js";
+import { PAUSE_MS } from "./wire/refusal.js";
+
+/** The candidate that leads. */
+export interface Leader {
+  /** Its owner. */
+  readonly owner: string;
+  /** Its fencing token, which is larger than that of every leader before it. */
+  readonly token: number;
+}
+
+/** An election among the clients that name the same resource. {@link Client.election} makes one. */
+export class Election {
+  readonly #core: Core;
+  readonly #spec: LockSpec;
+
+  /** @internal */
+  constructor(core: Core, spec: LockSpec) {
+    this.#core = core;
+    this.#spec = spec;
+  }
+
+  /**
+   * Waits without limit until this client leads, through every error that may be retried. Releasing the lock
+   * resigns.
+   *
+   * @throws {@link KunciError} whose `retry` is `never`, as for a closed client or a missing right.
+   */
+  async campaign({ signal }: Abortable = {}): Promise<HeldLock> {
+    return new HeldLock(await this.#campaign(signal), "program");
+  }
+
+  /**
+   * Returns who leads now, or `null`.
+   *
+   * @throws {@link KunciError} as {@link Client.status} does.
+   */
+  async leader({ signal }: Abortable = {}): Promise<Leader | null> {
+    const status = await this.#core.status(this.#spec.resource, signal);
+    return status.held ? { owner: status.holder, token: status.token } : null;
+  }
+
+  /**
+   * Campaigns, and runs `body` while this client leads. At a loss, `lock.signal` aborts, and once `body` has
+   * ended, the client campaigns again. It does so too when `body` ends with the error of `lock.check()`.
+   *
+   * @returns After resigning: what `body` returned, or `undefined` if `signal` stopped the campaign or `body`.
+   * @throws The body's own error after resigning, or the error of {@link campaign}.
+   */
+  async run<T>(body: (lock: HeldLock) => T | PromiseLike<T>, { signal }: Abortable = {}): Promise<T | undefined> {
+    while (!signal?.aborted) {
+      try {
+        return await runUnder(await this.#campaign(signal), signal, body);
+      } catch (error) {
+        const isDeposed = hasKind(error, "lost", "uncertain") && error.resource === this.#spec.resource;
+        const isStopped = signal?.aborted && error === signal.reason;
+        if (!isDeposed && !isStopped) throw error;
+      }
+    }
+    return undefined;
+  }
+
+  #campaign(signal: AbortSignal | undefined): Promise<Holding> {
+    return this.#core.call(signal, async (cancellation) => {
+      for (;;) {
+        try {
+          return await this.#core.acquire(this.#spec, cancellation);
+        } catch (error) {
+          if (!(error instanceof KunciError) || error.retry === "never") throw error;
+          await cancellation.sleep(Math.max(error.retryAfterMs ?? 0, PAUSE_MS));
+        }
+      }
+    });
+  }
+}

@@ -1,0 +1,64 @@
+// The boundary between the public classes and the part of a client that talks to the cluster. That part runs
+// on the program's event loop or on a worker thread, so its inputs are plain data.
+
+import type { Cancellation } from "../cancellation.js";
+import type { LeaseFacts } from "../lease/state.js";
+import type { Timing } from "../lease/timing.js";
+import type { LinkSettings } from "../links/links.js";
+import type { Status } from "../status.js";
+import type { Wait } from "../wire/request.js";
+
+/** The checked options of a client. */
+export interface Settings extends LinkSettings {
+  readonly owner: string;
+  readonly patienceMs: number;
+  readonly outageMs: number;
+}
+
+/** The checked options of an acquire. */
+export interface LockSpec {
+  readonly resource: string;
+  readonly owner: string;
+  /** Without one, each request gets a fresh id. */
+  readonly requestId: string | undefined;
+  readonly timing: Timing;
+  readonly wait: Wait;
+  readonly lockDelayMs: number;
+}
+
+export interface LeaseNames {
+  /** The id of the lease within its client. */
+  readonly key: number;
+  readonly resource: string;
+  readonly owner: string;
+  readonly leaseId: string;
+  readonly token: number;
+}
+
+/** A lease that the engine renews. */
+export interface KeptLease {
+  readonly names: LeaseNames;
+  readonly facts: LeaseFacts;
+  /** The engine calls this when the state may have changed. It must not call back into the engine. */
+  onChange?: () => void;
+}
+
+export interface Engine {
+  /** Waits until a node has answered a hello. */
+  connected(): Promise<void>;
+  /** After an error or a cancellation, the engine takes the request back in the background. */
+  acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease>;
+  status(resource: string, cancellation: Cancellation): Promise<Status>;
+  /** Stops renewing a lease, and releases it within 5 s. The caller may ignore the promise. */
+  release(names: LeaseNames): Promise<void>;
+  /** Stops renewing a lease. */
+  forget(key: number): void;
+  /** Waits for the releases and cancellations that are under way. */
+  settled(): Promise<void>;
+  /** Reads the clock at once, because a test has moved it. */
+  wake(): Promise<void>;
+  /** Waits for the results of the renewals that are under way. */
+  renewed(): Promise<void>;
+  /** Ends every connection, timer and thread. Leases that are still kept are lost. */
+  stop(): Promise<void>;
+}

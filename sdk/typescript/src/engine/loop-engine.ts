@@ -1,0 +1,131 @@
+// The engine on the current thread's event loop. It owns the calls with a fixed time: release, cancel, status.
+
+import { setImmediate } from "node:timers";
+import { Cancellation } from "../cancellation.js";
+import type { Clock } from "../clock.js";
+import { closed, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
+import { Links } from "../links/links.js";
+import { Round } from "../links/round.js";
+import type { Status } from "../status.js";
+import { Tasks } from "../tasks.js";
+import { keepAlive, TimeLimit } from "../timers.js";
+import type { LeaseEnded, Outcome } from "../wire/answer.js";
+import { endingOf, errorOf, PAUSE_MS } from "../wire/refusal.js";
+import type { AcquireRequest, LockRequest } from "../wire/request.js";
+import { type AcquireContext, Acquisition } from "./acquisition.js";
+import type { Engine, KeptLease, LeaseNames, LockSpec, Settings } from "./engine.js";
+import { Keeper } from "./keeper.js";
+import { Patience } from "./patience.js";
+
+/** How long a release, a cancel or a status is repeated. */
+const BUDGET_MS = 5_000;
+/** How long the answer to one of them may take. */
+const ANSWER_WITHIN_MS = 1_000;
+
+export class LoopEngine implements Engine, AcquireContext {
+  readonly settings: Settings;
+  readonly links: Links;
+  readonly keeper: Keeper;
+  readonly #background = new Tasks();
+  readonly #reports: LeaseEnded[] = [];
+  #isStopped = false;
+
+  constructor(settings: Settings, clock: Clock) {
+    this.settings = settings;
+    this.links = new Links(settings, clock, (report) => this.#leaseEnded(report));
+    this.keeper = new Keeper(this.links);
+  }
+
+  connected(): Promise<void> {
+    return this.links.anyUp();
+  }
+
+  acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease> {
+    return new Acquisition(this, spec, cancellation).run();
+  }
+
+  async status(resource: string, cancellation: Cancellation): Promise<Status> {
+    const outcome = await this.#insist({ op: "Q", resource }, cancellation);
+    if (outcome.type === "status") return outcome.status;
+    throw outcome.type === "refused" ? errorOf(outcome) : wrongAnswer();
+  }
+
+  release(names: LeaseNames): Promise<void> {
+    this.forget(names.key);
+    return this.#background.add(keepAlive(this.#release(names)));
+  }
+
+  takeBack(request: AcquireRequest): void {
+    void this.#background.add(keepAlive(this.#takeBack(request)));
+  }
+
+  forget(key: number): void {
+    this.keeper.forget(key);
+  }
+
+  settled(): Promise<void> {
+    return this.#background.settled();
+  }
+
+  async wake(): Promise<void> {
+    this.keeper.look();
+  }
+
+  renewed(): Promise<void> {
+    return this.keeper.renewals.settled();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.keeper.stop();
+    this.links.close();
+    await this.settled();
+  }
+
+  /** One read may bring a grant and the end of its lease. So reports wait until the keeper has the lease. */
+  #leaseEnded(report: LeaseEnded): void {
+    if (this.#reports.push(report) === 1) setImmediate(() => this.keeper.ended(this.#reports.splice(0)));
+  }
+
+  async #release({ resource, leaseId }: Pick<LeaseNames, "resource" | "leaseId">): Promise<void> {
+    const outcome = await this.#insist({ op: "R", resource, leaseId });
+    if (outcome.type === "released") return;
+    if (outcome.type !== "refused") throw wrongAnswer();
+    const how = endingOf(outcome);
+    throw how ? new LockLostError(resource, how, "not_applied") : errorOf(outcome);
+  }
+
+  async #takeBack({ resource, owner, requestId }: AcquireRequest): Promise<void> {
+    try {
+      const outcome = await this.#insist({ op: "C", resource, owner, requestId });
+      if (outcome.type === "granted") await this.#release({ resource, leaseId: outcome.leaseId });
+    } catch (error) {
+      if (this.#isStopped || error instanceof LockLostError) return;
+      warn(`a request for ${resource} wasn't cancelled, and its grant would have to expire: ${messageOf(error)}`);
+    }
+  }
+
+  /** Repeats a request until a server decides it, or the budget is spent. */
+  async #insist(request: LockRequest, cancellation = new Cancellation()): Promise<Outcome> {
+    const round = new Round(this.links, request, ANSWER_WITHIN_MS);
+    const patience = new Patience(BUDGET_MS);
+    const limit = new TimeLimit(BUDGET_MS, () => {
+      if (round.isUnderWay) patience.certainty = "unknown";
+      cancellation.cancel(patience.error(request.op === "Q" ? "not_applied" : patience.certainty));
+    });
+    try {
+      while (!this.#isStopped) {
+        const attempt = await round.attempt(cancellation);
+        if (attempt.type === "decided") return attempt.outcome;
+        if (attempt.type !== "none_left") patience.note(attempt);
+        if (attempt.type === "failed") continue;
+        round.beginAnew();
+        await cancellation.sleep(PAUSE_MS);
+      }
+      throw closed(patience.certainty);
+    } finally {
+      limit.clear();
+      round.end();
+    }
+  }
+}

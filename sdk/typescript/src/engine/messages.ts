@@ -1,0 +1,50 @@
+// The messages between a client and its worker thread.
+
+import { type ErrorFields, KunciError, LockLostError } from "../errors.js";
+import type { Loss } from "../lease/state.js";
+import type { LeaseNames, LockSpec, Settings } from "./engine.js";
+
+export interface WorkerData {
+  readonly settings: Settings;
+  readonly testClock: SharedArrayBuffer | undefined;
+}
+
+/** A call of the engine's method of that name, which gets one reply. */
+export type Order =
+  | { readonly type: "connected" | "settled" | "wake" | "renewed" }
+  | { readonly type: "acquire"; readonly spec: LockSpec }
+  | { readonly type: "status"; readonly resource: string }
+  | { readonly type: "release"; readonly names: LeaseNames };
+
+export type ToWorker =
+  | { readonly type: "order"; readonly id: number; readonly order: Order }
+  | { readonly type: "cancel"; readonly id: number }
+  | { readonly type: "forget"; readonly key: number }
+  | { readonly type: "seen" };
+
+export type FromWorker =
+  | { readonly type: "resolved"; readonly id: number; readonly value: unknown }
+  | { readonly type: "rejected"; readonly id: number; readonly error: PackedError }
+  /** The leases with new facts. The worker sends the next such message only after this one was `seen`. */
+  | { readonly type: "changed"; readonly keys: number[] };
+
+/** The value of the reply to an acquire. */
+export interface SharedLease {
+  readonly names: LeaseNames;
+  readonly memory: SharedArrayBuffer;
+}
+
+/** A message keeps neither the class of an error nor its own fields. */
+interface PackedError extends ErrorFields {
+  readonly message: string;
+  readonly reason?: Loss;
+}
+
+export function packError(error: KunciError): PackedError {
+  return { ...error, message: error.message };
+}
+
+export function unpackError(packed: PackedError): KunciError {
+  const { message, resource, reason, certainty } = packed;
+  return resource && reason ? new LockLostError(resource, reason, certainty) : new KunciError(message, packed);
+}

@@ -1,0 +1,68 @@
+// How long a request is repeated, and the error at the end. It neither sleeps nor sends.
+
+import { type Certainty, KunciError, unreachable } from "../errors.js";
+import type { Failed, Passing } from "../links/round.js";
+import { detailOf, PAUSE_MS } from "../wire/refusal.js";
+
+const PAUSE_MS_MAX = 1_000;
+
+export class Patience {
+  /** Whether the request may have taken effect so far. It never goes back to `not_applied`. */
+  certainty: Certainty = "not_applied";
+  readonly #limitMs: number;
+  #refusedSince: number | undefined;
+  #aloneSince: number | undefined;
+  #lastPassing: Passing | undefined;
+  #lastFailure = "no answer has come";
+
+  constructor(limitMs: number) {
+    this.#limitMs = limitMs;
+  }
+
+  note(attempt: Failed | Passing): void {
+    if (attempt.type === "failed") {
+      if (attempt.mayBeSent) this.certainty = "unknown";
+      this.#lastFailure = attempt.why;
+    } else {
+      if (attempt.refusal.certainty === "unknown") this.certainty = "unknown";
+      this.#aloneSince = undefined;
+      this.#lastPassing = attempt;
+    }
+  }
+
+  /** A try took so long that the request may have waited in the queue. Earlier failures no longer count. */
+  waited(): void {
+    this.#refusedSince = this.#aloneSince = undefined;
+    this.certainty = "unknown";
+  }
+
+  /** Returns the pause after a passing refusal, or throws when the patience is over. */
+  pauseAfter({ afterMs }: Passing, now: number): number {
+    this.#refusedSince ??= now;
+    const refusedMs = now - this.#refusedSince;
+    // The pause grows with the outage, so that a thousand clients don't disturb an election.
+    const pauseMs = Math.max(afterMs, Math.min(refusedMs / 4, PAUSE_MS_MAX));
+    if (refusedMs + pauseMs >= this.#limitMs) throw this.error();
+    return pauseMs;
+  }
+
+  /** Every connection has failed. Throws unless another pause fits into `outageMs`. */
+  outlast(outageMs: number, now: number): void {
+    this.#aloneSince ??= now;
+    if (now - this.#aloneSince + PAUSE_MS >= outageMs) throw unreachable(this.#lastFailure, this.certainty);
+  }
+
+  /** Returns the error for when the time is up. */
+  error(certainty = this.certainty): KunciError {
+    if (!this.#lastPassing) return unreachable(this.#lastFailure, certainty);
+    const { refusal, afterMs } = this.#lastPassing;
+    const message = `no decision within ${this.#limitMs} ms: ${detailOf(refusal)}`;
+    return new KunciError(message, {
+      kind: "unavailable",
+      code: refusal.code,
+      certainty,
+      retry: "after",
+      retryAfterMs: afterMs,
+    });
+  }
+}

@@ -1,0 +1,42 @@
+// The facts of a lease in shared memory. A thread whose event loop is blocked gets no messages, but it can read
+// here what the worker thread has renewed or lost meanwhile.
+
+import { ENDINGS, type LeaseFacts, type Loss } from "../lease/state.js";
+
+const LOSSES: readonly (Loss | undefined)[] = [undefined, "deadline", "hold_limit", "client_gone", ...ENDINGS];
+const CELL = { deadline: 0, doubtAt: 1, isFailing: 2, isFinal: 3, lost: 4 } as const;
+const BYTES = Object.keys(CELL).length * BigInt64Array.BYTES_PER_ELEMENT;
+
+/**
+ * One thread writes and one reads, without a lock. A read during a write mixes older and newer facts. That is
+ * safe, because the times only grow, and each of them was true.
+ */
+export class SharedFacts {
+  readonly memory: SharedArrayBuffer;
+  readonly #cells: BigInt64Array;
+
+  constructor(memory = new SharedArrayBuffer(BYTES)) {
+    this.memory = memory;
+    this.#cells = new BigInt64Array(memory);
+  }
+
+  write(facts: LeaseFacts): void {
+    const store = (cell: number, value: number | boolean) => Atomics.store(this.#cells, cell, BigInt(value));
+    store(CELL.lost, LOSSES.indexOf(facts.lost));
+    store(CELL.deadline, Math.floor(facts.deadline));
+    store(CELL.doubtAt, Math.floor(facts.doubtAt));
+    store(CELL.isFailing, facts.isFailing);
+    store(CELL.isFinal, facts.isFinal);
+  }
+
+  read(): LeaseFacts {
+    const load = (cell: number) => Number(Atomics.load(this.#cells, cell));
+    return {
+      deadline: load(CELL.deadline),
+      doubtAt: load(CELL.doubtAt),
+      isFailing: load(CELL.isFailing) === 1,
+      isFinal: load(CELL.isFinal) === 1,
+      lost: LOSSES[load(CELL.lost)],
+    };
+  }
+}

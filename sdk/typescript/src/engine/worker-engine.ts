@@ -1,0 +1,149 @@
+// The engine for `renewOn: "worker"`: it passes each call to a thread, which has the connections and renews.
+
+import { Worker } from "node:worker_threads";
+import type { Cancellation } from "../cancellation.js";
+import { closed, messageOf } from "../errors.js";
+import type { LeaseFacts } from "../lease/state.js";
+import type { Status } from "../status.js";
+import { Tasks } from "../tasks.js";
+import { keepAlive } from "../timers.js";
+import type { Engine, KeptLease, LeaseNames, LockSpec } from "./engine.js";
+import {
+  type FromWorker,
+  type Order,
+  type SharedLease,
+  type ToWorker,
+  unpackError,
+  type WorkerData,
+} from "./messages.js";
+import { SharedFacts } from "./shared-facts.js";
+
+interface Reply {
+  resolve(value: unknown): void;
+  reject(error: Error): void;
+}
+
+export class WorkerEngine implements Engine {
+  readonly #worker: Worker;
+  readonly #replies = new Map<number, Reply>();
+  readonly #leases = new Map<number, KeptLease>();
+  readonly #background = new Tasks();
+  #lastId = 0;
+  #whyGone: string | undefined;
+
+  constructor(workerData: WorkerData) {
+    // The program's own flags, such as loaders and `--input-type`, aren't meant for this thread.
+    this.#worker = new Worker(new URL("./worker-main.js", import.meta.url), { workerData, execArgv: [] });
+    this.#worker.on("message", (message: FromWorker) => this.#heard(message));
+    this.#worker.on("error", (error) => this.#gone(`the client's worker thread has failed (${messageOf(error)})`));
+    this.#worker.on("exit", () => this.#gone("the client's worker thread has ended"));
+    this.#worker.unref();
+  }
+
+  connected(): Promise<void> {
+    return this.#order({ type: "connected" });
+  }
+
+  async acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease> {
+    try {
+      return this.#keep(await this.#orderUntil({ type: "acquire", spec }, cancellation));
+    } catch (error) {
+      // The process has to live until the thread has taken the request back.
+      void this.#background.add(this.#order({ type: "settled" }));
+      throw error;
+    }
+  }
+
+  status(resource: string, cancellation: Cancellation): Promise<Status> {
+    return this.#orderUntil({ type: "status", resource }, cancellation);
+  }
+
+  release(names: LeaseNames): Promise<void> {
+    this.#leases.delete(names.key);
+    return this.#background.add(this.#order({ type: "release", names }));
+  }
+
+  forget(key: number): void {
+    this.#leases.delete(key);
+    this.#post({ type: "forget", key });
+  }
+
+  async settled(): Promise<void> {
+    await Promise.allSettled([this.#order({ type: "settled" }), this.#background.settled()]);
+  }
+
+  async wake(): Promise<void> {
+    await Promise.allSettled([this.#order({ type: "wake" })]);
+    this.#changed(this.#leases.keys());
+  }
+
+  async renewed(): Promise<void> {
+    await Promise.allSettled([this.#order({ type: "renewed" })]);
+    this.#changed(this.#leases.keys());
+  }
+
+  async stop(): Promise<void> {
+    this.#gone("the client is closed");
+    await this.#worker.terminate();
+  }
+
+  #keep({ names, memory }: SharedLease): KeptLease {
+    const shared = new SharedFacts(memory);
+    const isGone = () => this.#whyGone !== undefined;
+    const lease = {
+      names,
+      get facts(): LeaseFacts {
+        const facts = shared.read();
+        return isGone() && !facts.lost ? { ...facts, lost: "client_gone" } : facts;
+      },
+    };
+    this.#leases.set(names.key, lease);
+    return lease;
+  }
+
+  #order<T>(order: Order, id = ++this.#lastId): Promise<T> {
+    if (this.#whyGone !== undefined) return Promise.reject(closed("not_applied", this.#whyGone));
+    this.#post({ type: "order", id, order });
+    return keepAlive(new Promise<T>((resolve, reject) => this.#replies.set(id, { resolve, reject })));
+  }
+
+  /** A cancelled order still waits for its reply: a lease that came first has to reach who can release it. */
+  async #orderUntil<T>(order: Order, cancellation: Cancellation): Promise<T> {
+    cancellation.throwIfCancelled();
+    const id = ++this.#lastId;
+    const reply = this.#order<T>(order, id);
+    try {
+      return await cancellation.wait<T>((resolve, reject) => void reply.then(resolve, reject));
+    } catch (error) {
+      if (this.#replies.has(id)) this.#post({ type: "cancel", id });
+      return reply.catch(() => Promise.reject(error));
+    }
+  }
+
+  #heard(message: FromWorker): void {
+    if (message.type === "changed") {
+      this.#post({ type: "seen" });
+      this.#changed(message.keys);
+      return;
+    }
+    const reply = this.#replies.get(message.id);
+    this.#replies.delete(message.id);
+    if (message.type === "resolved") reply?.resolve(message.value);
+    else reply?.reject(unpackError(message.error));
+  }
+
+  #changed(keys: Iterable<number>): void {
+    for (const key of keys) this.#leases.get(key)?.onChange?.();
+  }
+
+  #gone(why: string): void {
+    this.#whyGone ??= why;
+    for (const reply of this.#replies.values()) reply.reject(closed("unknown", this.#whyGone));
+    this.#replies.clear();
+    this.#changed(this.#leases.keys());
+  }
+
+  #post(message: ToWorker): void {
+    this.#worker.postMessage(message);
+  }
+}

@@ -1,0 +1,157 @@
+// The errors of the library. Each answers two questions: did it happen, and may I try again?
+
+import type { Loss } from "./lease/state.js";
+
+/**
+ * What went wrong.
+ *
+ * - `invalid`: a name, a time, an address or a file can't be used, or the cluster's policy forbids a value.
+ * - `held`, `lock_delay`: the resource isn't free. `tryAcquire` returns `null` in place of these.
+ * - `timed_out`: the wait was over before the resource was free.
+ * - `cancelled`: the request was cancelled on the server.
+ * - `lease_ended`: the lease ended before the caller got the lock.
+ * - `uncertain`: the lock is still held, but its renewals don't get through.
+ * - `lost`: the lock isn't held any more. The error is a {@link LockLostError}.
+ * - `unreachable`: every connection has failed.
+ * - `unavailable`: servers were reached, but none could decide within the client's patience.
+ * - `refused`: a server refused for another reason, which {@link KunciError.code} names.
+ * - `closed`: the client is closed.
+ */
+export type ErrorKind =
+  | "invalid"
+  | "held"
+  | "lock_delay"
+  | "timed_out"
+  | "cancelled"
+  | "lease_ended"
+  | "uncertain"
+  | "lost"
+  | "unreachable"
+  | "unavailable"
+  | "refused"
+  | "closed";
+
+/**
+ * Whether a failed request took effect. `not_applied`: it didn't, and it won't. `unknown`: it may have, or
+ * still may; the client undoes such an acquire in the background, and if that fails, the lease expires.
+ */
+export type Certainty = "not_applied" | "unknown";
+
+/** Whether to try again: `never`, `anytime`, or `after` {@link KunciError.retryAfterMs}. */
+export type Retry = "never" | "anytime" | "after";
+
+/** The fields from which a {@link KunciError} is made. */
+export type ErrorFields = Pick<KunciError, "kind" | "certainty" | "retry"> &
+  Partial<Pick<KunciError, "retryAfterMs" | "code" | "resource">>;
+
+/** An error of a request or of a lock. It never contains a lease id or an access token. */
+export class KunciError extends Error {
+  static {
+    KunciError.prototype.name = "KunciError";
+  }
+
+  /** What went wrong. */
+  readonly kind: ErrorKind;
+  /** Whether the request took effect nevertheless. */
+  readonly certainty: Certainty;
+  /** Whether to try again. The client has already repeated this request as often as made sense. */
+  readonly retry: Retry;
+  /** How long to pause before the next try, in milliseconds, when {@link retry} is `after`. */
+  readonly retryAfterMs: number | undefined;
+  /** The server's code, such as `forbidden`, when a server refused. `docs/errors.md` lists the codes. */
+  readonly code: string | undefined;
+  /** The resource of the lock, when {@link kind} is `uncertain` or `lost`. */
+  readonly resource: string | undefined;
+
+  /** Makes an error, as a test double of the client may need to. */
+  constructor(message: string, fields: ErrorFields) {
+    super(message);
+    this.kind = fields.kind;
+    this.certainty = fields.certainty;
+    this.retry = fields.retry;
+    this.retryAfterMs = fields.retryAfterMs;
+    this.code = fields.code;
+    this.resource = fields.resource;
+  }
+}
+
+/** The error of a lock that isn't held any more. Another client may hold the resource. */
+export class LockLostError extends KunciError {
+  static {
+    LockLostError.prototype.name = "LockLostError";
+  }
+
+  /** The resource of the lock. */
+  declare readonly resource: string;
+  /** Why the lock was lost. */
+  readonly reason: Loss;
+
+  /** Makes the error, as a test double of a lock may need to. */
+  constructor(resource: string, reason: Loss, certainty: Certainty) {
+    super(`the lock on ${resource} is lost: ${LOSS_IN_WORDS[reason]}`, {
+      kind: "lost",
+      certainty,
+      retry: "never",
+      resource,
+    });
+    this.reason = reason;
+  }
+}
+
+const LOSS_IN_WORDS: Record<Loss, string> = {
+  deadline: "no renewal was answered before its deadline",
+  hold_limit: "the policy's limit on holding it is reached",
+  client_gone: "the client that renewed it is gone",
+  released: "it was released",
+  expired: "it has expired",
+  forced: "an operator ended it",
+  abandoned: "it was ended because its grant had reached nobody in time",
+  unknown: "the server doesn't know it",
+};
+
+export function invalid(message: string): KunciError {
+  return new KunciError(message, { kind: "invalid", certainty: "not_applied", retry: "never" });
+}
+
+export function closed(certainty: Certainty, why = "the client is closed"): KunciError {
+  return new KunciError(`${why}: connect again`, { kind: "closed", certainty, retry: "never" });
+}
+
+export function timedOut(): KunciError {
+  const message = "the wait is over; ask with a longer wait";
+  return new KunciError(message, { kind: "timed_out", certainty: "not_applied", retry: "anytime" });
+}
+
+export function leaseEnded(how: Loss): KunciError {
+  const message = `the lease ended before it could be handed out: ${LOSS_IN_WORDS[how]}`;
+  return new KunciError(message, { kind: "lease_ended", certainty: "not_applied", retry: "anytime" });
+}
+
+export function uncertain(resource: string, remainingMs: number): KunciError {
+  const message = `renewals of the lock on ${resource} don't get through, and it lasts for another ${remainingMs} ms: start no new work`;
+  return new KunciError(message, { kind: "uncertain", certainty: "not_applied", retry: "anytime", resource });
+}
+
+export function unreachable(why: string, certainty: Certainty): KunciError {
+  const message = `no server can be reached: ${why}`;
+  return new KunciError(message, { kind: "unreachable", certainty, retry: "after", retryAfterMs: 1_000 });
+}
+
+/** The error for an answer that doesn't fit its request, whose outcome is then unknown. */
+export function wrongAnswer(): KunciError {
+  const message = "the server answered something else than what was asked; check that client and server fit";
+  return new KunciError(message, { kind: "refused", code: "outcome_unknown", certainty: "unknown", retry: "anytime" });
+}
+
+export function hasKind(error: unknown, ...kinds: ErrorKind[]): error is KunciError {
+  return error instanceof KunciError && kinds.includes(error.kind);
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Reports a fault that no caller waits for. */
+export function warn(message: string): void {
+  process.emitWarning(message, "KunciWarning");
+}

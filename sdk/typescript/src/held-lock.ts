@@ -1,0 +1,136 @@
+// A held lock, as the program sees it.
+
+import { inspect } from "node:util";
+import { uncertain, warn } from "./errors.js";
+import type { Holding } from "./holding.js";
+import type { LockState, Loss } from "./lease/state.js";
+
+/** It only warns: the work may still go on, and a release would let another holder in beside it. */
+const forgotten = new FinalizationRegistry<Holding>((holding) => {
+  if (holding.read().loss) return;
+  const advice = "use `await using`, client.with() or release()";
+  warn(`the lock on ${holding.names.resource} was dropped without a release, and stays held: ${advice}`);
+});
+
+/**
+ * A lock that is renewed in the background until it is released or lost.
+ *
+ * This object is no proof that the lock is still held: the process may have been paused, or cut off from the
+ * cluster, for longer than the lease lasts. Work that must not overlap calls {@link check} before each step,
+ * stops at {@link signal}, and sends {@link token} with each write.
+ */
+export class HeldLock implements AsyncDisposable {
+  /** The locked resource. */
+  readonly resource: string;
+  /** The owner, as other clients see it. */
+  readonly owner: string;
+  /**
+   * The fencing token: larger than that of every earlier grant, and at most `Number.MAX_SAFE_INTEGER`, so it is
+   * exact. The protected resource remembers the largest token that it has seen, and refuses smaller ones.
+   */
+  readonly token: number;
+  readonly #holding: Holding;
+  #lost: Promise<Loss> | undefined;
+  #final: Promise<boolean> | undefined;
+
+  /** @internal */
+  constructor(holding: Holding, releasedBy: "program" | "scope") {
+    this.resource = holding.names.resource;
+    this.owner = holding.names.owner;
+    this.token = holding.names.token;
+    this.#holding = holding;
+    if (releasedBy === "program") forgotten.register(this, holding, this);
+  }
+
+  /** The lease id. It is enough to renew and release the lock, so logs and JSON of this object leave it out. */
+  get leaseId(): string {
+    return this.#holding.names.leaseId;
+  }
+
+  /** The state now. It is computed from the clock, so it is right at once after a pause or a suspend. */
+  get state(): LockState {
+    return this.#holding.read().state;
+  }
+
+  /**
+   * How long the lock is certainly held if no renewal gets through, in milliseconds; 0 once it is lost. It
+   * counts from before the last answered request was sent, less 1 % of the TTL and 30 ms.
+   */
+  get remainingMs(): number {
+    return this.#holding.read().remainingMs;
+  }
+
+  /** Whether the policy's limit on the total hold is near: the lock will be lost after {@link remainingMs}. */
+  get isFinal(): boolean {
+    return this.#holding.read().isFinal;
+  }
+
+  /**
+   * Aborts with a {@link LockLostError} when the lock is lost or released. That needs no answer from a server.
+   * Within {@link Client.with} and {@link Election.run} it also follows the caller's signal.
+   */
+  get signal(): AbortSignal {
+    return this.#holding.signal;
+  }
+
+  /**
+   * Returns if new work may start.
+   *
+   * @throws {@link LockLostError} when the lock is lost or released.
+   * @throws {@link KunciError} of the kind `uncertain` while renewals don't get through.
+   */
+  check(): void {
+    const { state, remainingMs } = this.#holding.read();
+    if (state !== "held") throw this.#holding.error() ?? uncertain(this.resource, remainingMs);
+  }
+
+  /** Resolves with the reason when the lock is lost or released, and keeps the process alive until then. */
+  lost(): Promise<Loss> {
+    this.#lost ??= this.#holding.until(({ loss }) => loss);
+    return this.#lost;
+  }
+
+  /** Resolves with `true` as soon as {@link isFinal} is, or with `false` if the lock ends before that. */
+  final(): Promise<boolean> {
+    this.#final ??= this.#holding.until(({ isFinal, loss }) => (isFinal || loss ? isFinal : undefined));
+    return this.#final;
+  }
+
+  /** Yields the state now, and then whenever it is another than the one yielded last. It ends after `lost`. */
+  async *states(): AsyncGenerator<LockState, void, void> {
+    let last: LockState | undefined;
+    while (last !== "lost") {
+      last = await this.#holding.until<LockState>(({ state }) => (state === last ? undefined : state));
+      yield last;
+    }
+  }
+
+  /**
+   * Stops renewing, and waits for 5 s at most until a server confirms the release. A second call has the result
+   * of the first.
+   *
+   * @throws {@link LockLostError} when the lock had been lost before.
+   * @throws {@link KunciError} when no server confirmed the release. The lease expires then.
+   */
+  async release(): Promise<void> {
+    forgotten.unregister(this);
+    await this.#holding.release();
+  }
+
+  /**
+   * Releases the lock at the end of `await using`. It never rejects, because that would hide the block's own
+   * error in a `SuppressedError`: a loss or a failed release is a process warning. End the block with
+   * {@link check}, or use {@link Client.with}, to get a loss as an error.
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    forgotten.unregister(this);
+    const lost = await this.#holding.leave();
+    if (lost) warn(lost.message);
+  }
+
+  /** @internal */
+  [inspect.custom](): string {
+    const { resource, owner, token, state, remainingMs } = this;
+    return `HeldLock ${inspect({ resource, owner, token, state, remainingMs })}`;
+  }
+}

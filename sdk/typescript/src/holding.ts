@@ -1,0 +1,136 @@
+// The state behind a held lock: its one end, and who is told of it.
+//
+// The engine refers to this and never to the `HeldLock`, so that the garbage collector can show a lock that the
+// program has forgotten.
+
+import type { Core } from "./core.js";
+import type { KeptLease, LeaseNames } from "./engine/engine.js";
+import { LockLostError, messageOf, warn } from "./errors.js";
+import { isEnding, type LockState, type Loss, lossAt, remainingAt, stateAt } from "./lease/state.js";
+import { keepAlive } from "./timers.js";
+
+interface Reading {
+  readonly state: LockState;
+  readonly loss: Loss | undefined;
+  readonly remainingMs: number;
+  readonly isFinal: boolean;
+}
+
+export class Holding {
+  readonly names: LeaseNames;
+  readonly #core: Core;
+  readonly #lease: KeptLease;
+  #loss: Loss | undefined;
+  #isReleasedInTime = false;
+  #release: Promise<void> | undefined;
+  // Most locks are released before anybody asks for these, so they are made on demand.
+  #error: LockLostError | undefined;
+  #controller: AbortController | undefined;
+  #waiters: (() => void)[] | undefined;
+
+  constructor(core: Core, lease: KeptLease) {
+    this.names = lease.names;
+    this.#core = core;
+    this.#lease = lease;
+    // The program's listeners run after the engine has done its step.
+    lease.onChange = () => queueMicrotask(() => this.#changed());
+    if (lease.facts.lost) lease.onChange();
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    const error = this.error();
+    if (error) this.#controller.abort(error);
+    return this.#controller.signal;
+  }
+
+  /** Whether the program released the lock while it was still held. */
+  get isReleasedInTime(): boolean {
+    return this.#isReleasedInTime;
+  }
+
+  /** Reads the clock. A loss that shows here is final, whatever the engine learns a moment later. */
+  read(): Reading {
+    const { facts } = this.#lease;
+    const { isFinal } = facts;
+    const now = this.#core.clock.now();
+    const loss = this.#loss ?? lossAt(facts, now);
+    if (!loss) return { state: stateAt(facts, now), loss, remainingMs: Math.floor(remainingAt(facts, now)), isFinal };
+    if (!this.#loss) {
+      this.#core.engine.forget(this.names.key);
+      this.#end(loss);
+    }
+    return { state: "lost", loss, remainingMs: 0, isFinal };
+  }
+
+  /** Returns the error of a lost lock, which is the same object each time. */
+  error(): LockLostError | undefined {
+    const { loss } = this.read();
+    // The work under the lock may have taken effect in part.
+    if (loss) this.#error ??= new LockLostError(this.names.resource, loss, "unknown");
+    return this.#error;
+  }
+
+  /** Waits until `pick` finds a value in a reading. It has to find one in that of a lost lock. */
+  async until<T>(pick: (reading: Reading) => T | undefined): Promise<T> {
+    for (;;) {
+      const found = pick(this.read());
+      if (found !== undefined) return found;
+      this.#waiters ??= [];
+      await keepAlive(new Promise<void>((resolve) => this.#waiters?.push(resolve)));
+    }
+  }
+
+  /** Aborts the signal, while the lock stays held. */
+  interrupt(reason: unknown): void {
+    if (!this.signal.aborted) this.#controller?.abort(reason);
+  }
+
+  release(): Promise<void> {
+    const { loss } = this.read();
+    if (this.#release) return this.#release;
+    if (!loss) {
+      this.#isReleasedInTime = true;
+      this.#release = this.#core.engine.release(this.names);
+      this.#end("released");
+      return this.#release;
+    }
+    // After the client's own deadline the server may still count the lease. A release spares others the wait.
+    if (!isEnding(loss)) void this.#core.engine.release(this.names);
+    const certainty = isEnding(loss) ? "not_applied" : "unknown";
+    this.#release = Promise.reject(new LockLostError(this.names.resource, loss, certainty));
+    return this.#release;
+  }
+
+  /**
+   * Releases at the end of a scope, where an error would hide the program's own. Returns a loss that the
+   * release has met, unless the program has released the lock itself and so has that result.
+   */
+  async leave(): Promise<LockLostError | undefined> {
+    const isFirst = this.#release === undefined;
+    try {
+      await this.release();
+    } catch (error) {
+      if (!isFirst) return undefined;
+      if (error instanceof LockLostError) return error;
+      warn(`the lock on ${this.names.resource} wasn't released, and has to expire: ${messageOf(error)}`);
+    }
+    return undefined;
+  }
+
+  #end(loss: Loss): void {
+    this.#loss = loss;
+    this.#core.lockEnded();
+    this.#wakeWaiters();
+    this.#controller?.abort(this.error());
+  }
+
+  #changed(): void {
+    this.read();
+    this.#wakeWaiters();
+  }
+
+  #wakeWaiters(): void {
+    for (const wake of this.#waiters?.splice(0) ?? []) wake();
+  }
+}

@@ -1,0 +1,57 @@
+// The three states of a lock and the reasons of a loss, as they follow from the facts and the time.
+
+/**
+ * Whether a lock is held.
+ *
+ * - `held`: no other client can have been granted the resource.
+ * - `uncertain`: it is still held, but renewals don't get through. Start no new work.
+ * - `lost`: it isn't held any more, and never again. A released lock has this state too.
+ */
+export type LockState = "held" | "uncertain" | "lost";
+
+/**
+ * How a lease ended on the server: its holder `released` it, it `expired`, an operator `forced` its end, it was
+ * `abandoned` because its grant reached no client in time, or it is `unknown` to the server.
+ */
+export type Ending = "released" | "expired" | "forced" | "abandoned" | "unknown";
+
+/**
+ * Why a lock was lost: an {@link Ending}, or one of the client's own reasons.
+ *
+ * - `deadline`: no renewal was answered in time.
+ * - `hold_limit`: the policy's limit on the total hold is reached, as the last renewal had said.
+ * - `client_gone`: the client's worker thread has died, or its test server was closed.
+ */
+export type Loss = Ending | "deadline" | "hold_limit" | "client_gone";
+
+export const ENDINGS: readonly Ending[] = ["released", "expired", "forced", "abandoned", "unknown"];
+
+/** All facts about one lease. Times are readings of the client's clock. */
+export interface LeaseFacts {
+  /** When it counts as lost. */
+  readonly deadline: number;
+  /** When it becomes uncertain by time alone, unless it is final. */
+  readonly doubtAt: number;
+  readonly isFailing: boolean;
+  /** Whether no renewal extends it any more. */
+  readonly isFinal: boolean;
+  readonly lost: Loss | undefined;
+}
+
+export function isEnding(word: string | undefined): word is Ending {
+  return ENDINGS.some((ending) => ending === word);
+}
+
+export function lossAt(facts: LeaseFacts, now: number): Loss | undefined {
+  if (facts.lost || now < facts.deadline) return facts.lost;
+  return facts.isFinal ? "hold_limit" : "deadline";
+}
+
+export function stateAt(facts: LeaseFacts, now: number): LockState {
+  if (lossAt(facts, now)) return "lost";
+  return facts.isFailing || (!facts.isFinal && now >= facts.doubtAt) ? "uncertain" : "held";
+}
+
+export function remainingAt(facts: LeaseFacts, now: number): number {
+  return lossAt(facts, now) ? 0 : facts.deadline - now;
+}

@@ -1,0 +1,49 @@
+// The access token that a client shows, and the search for a newer one. No message repeats it.
+
+import { invalid, messageOf, warn } from "../errors.js";
+import { readSmallFile } from "./files.js";
+
+export interface AccessTokenSource {
+  readonly accessToken: string | undefined;
+  readonly accessTokenFile: string | undefined;
+}
+
+export class AccessToken {
+  readonly #file: string | undefined;
+  #current: string | undefined;
+  #hasWarned = false;
+
+  constructor({ accessToken, accessTokenFile }: AccessTokenSource) {
+    this.#file = accessTokenFile;
+    if (accessTokenFile !== undefined) this.#current = read(accessTokenFile);
+    else if (accessToken !== undefined) this.#current = check("the access token", accessToken);
+  }
+
+  get current(): string | undefined {
+    return this.#current;
+  }
+
+  /** Reads the file again, and returns whether it has another token than the one that a node refused. */
+  hasReplaced(refused: string | undefined): boolean {
+    if (this.#file === undefined) return false;
+    try {
+      this.#current = read(this.#file);
+      this.#hasWarned = false;
+    } catch (error) {
+      if (!this.#hasWarned) warn(`the access token was refused, and there is no newer one: ${messageOf(error)}`);
+      this.#hasWarned = true;
+    }
+    return this.#current !== refused;
+  }
+}
+
+function read(path: string): string {
+  return check(`the access token in ${path}`, readSmallFile("the access token", path).toString());
+}
+
+/** The bounds keep a file that was named by mistake from being sent to a server. */
+function check(what: string, text: string): string {
+  const token = String(text).trim();
+  if (/^[!-~]{1,1024}$/.test(token)) return token;
+  throw invalid(`${what} isn't one: expected a single word, as \`kunci access token new\` prints it`);
+}

@@ -1,0 +1,45 @@
+// One request on one connection, from the queue to its answer.
+
+import type { TimeLimit } from "../timers.js";
+import type { Outcome } from "../wire/answer.js";
+import type { LockRequest } from "../wire/request.js";
+
+/** What a caller hears. After `late` it should ask another node, and may still hear one of the others. */
+export type CallEvent =
+  | { readonly type: "answered"; readonly outcome: Outcome }
+  | { readonly type: "not_sent" | "no_answer" | "late"; readonly why: string };
+
+export class Call {
+  readonly request: LockRequest;
+  limit: TimeLimit | undefined;
+  /** Takes the call out of the queue or the connection that has it now. */
+  remove: (() => void) | undefined;
+  #listener: ((event: CallEvent) => void) | undefined;
+  #isLate = false;
+
+  constructor(request: LockRequest, listener: (event: CallEvent) => void) {
+    this.request = request;
+    this.#listener = listener;
+  }
+
+  late(why: string): void {
+    if (this.#isLate) return;
+    this.#isLate = true;
+    this.limit?.clear();
+    this.#listener?.({ type: "late", why });
+  }
+
+  finish(event: CallEvent): void {
+    const listener = this.#listener;
+    this.withdraw();
+    listener?.(event);
+  }
+
+  /** The caller hears nothing more, and a request that wasn't sent yet won't be sent. */
+  withdraw(): void {
+    this.#listener = undefined;
+    this.limit?.clear();
+    this.remove?.();
+    this.remove = undefined;
+  }
+}

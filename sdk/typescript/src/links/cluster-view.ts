@@ -1,0 +1,51 @@
+// What the connections of a client know together: the id of the cluster, and its leader.
+
+import type { Welcome } from "../wire/answer.js";
+import type { Link } from "./link.js";
+
+/** After this many late answers in a row, a node no longer counts as the leader. */
+const LATE_ANSWERS_MAX = 2;
+
+export class ClusterView {
+  readonly #connected = new Set<Link>();
+  #id: string | undefined;
+  #leader: string | undefined;
+  #lateAnswers = 0;
+
+  get leader(): string | undefined {
+    return this.#leader;
+  }
+
+  /** Notes a welcome, or returns why its node is left out: the locks of another cluster are other locks. */
+  admit(link: Link, { cluster, leader }: Welcome): string | undefined {
+    if (cluster === undefined) return "the node belongs to no cluster yet";
+    if (cluster !== this.#id) {
+      if (this.#connected.size > 0) return `it belongs to cluster ${cluster}, the others to ${this.#id}`;
+      this.#id = cluster;
+      this.#leader = undefined;
+    }
+    this.#connected.add(link);
+    this.#leader = leader ?? this.#leader;
+    return undefined;
+  }
+
+  left(link: Link): void {
+    this.#connected.delete(link);
+    this.leadsNoMore(link.address.text);
+  }
+
+  leads(address: string): void {
+    this.#leader = address;
+    this.#lateAnswers = 0;
+  }
+
+  leadsNoMore(address: string): void {
+    if (address !== this.#leader) return;
+    this.#leader = undefined;
+    this.#lateAnswers = 0;
+  }
+
+  answersLate(address: string): void {
+    if (address === this.#leader && ++this.#lateAnswers >= LATE_ANSWERS_MAX) this.leadsNoMore(address);
+  }
+}

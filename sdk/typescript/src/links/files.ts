@@ -1,0 +1,21 @@
+// Reads the files with certificates and access tokens.
+//
+// The reads are synchronous: they are small and rare, and a connection that a renewal needs must not wait in
+// the thread pool behind the program's own work.
+
+import { readFileSync, statSync } from "node:fs";
+import { invalid, messageOf } from "../errors.js";
+
+/** This has room for a system's whole list of authorities. */
+const FILE_BYTES_MAX = 1024 * 1024;
+
+export function readSmallFile(what: string, path: string): Buffer {
+  try {
+    const stats = statSync(path);
+    // A pipe or a device could block the event loop, and can't be read again.
+    if (stats.isFile() && stats.size <= FILE_BYTES_MAX) return readFileSync(path);
+  } catch (error) {
+    throw invalid(`read ${what} in ${path}: ${messageOf(error)}`);
+  }
+  throw invalid(`read ${what} in ${path}: expected a regular file of at most 1 MiB`);
+}

@@ -1,0 +1,193 @@
+// Keeps one address connected: when to connect again, and the calls that wait meanwhile.
+
+import type { Socket } from "node:net";
+import { nextTick } from "node:process";
+import { clearTimeout } from "node:timers";
+import { Cancellation } from "../cancellation.js";
+import { messageOf } from "../errors.js";
+import { startTimer, steadyNow, TimeLimit } from "../timers.js";
+import type { LeaseEnded, Welcome } from "../wire/answer.js";
+import type { AccessToken } from "./access-token.js";
+import type { Call } from "./call.js";
+import type { ClusterView } from "./cluster-view.js";
+import { Connection } from "./connection.js";
+import { dial } from "./dial.js";
+import type { Address } from "./endpoints.js";
+import type { Tls } from "./tls.js";
+
+/** A broken connection is tried again this often. */
+const RETRY_EVERY_MS = 3_000;
+/** A call causes a new try at once, but not more often than this. */
+const RETRY_AT_ONCE_EVERY_MS = 100;
+
+export type Health = "up" | "connecting" | "down";
+
+/** What all links of a client share. */
+export interface LinkContext {
+  readonly tls: Tls | undefined;
+  readonly accessToken: AccessToken;
+  readonly cluster: ClusterView;
+  /** A link has come up or gone down. */
+  changed(): void;
+  leaseEnded(ended: LeaseEnded): void;
+}
+
+export class Link {
+  readonly address: Address;
+  /** The reason for the last failure. */
+  why = "";
+  readonly #context: LinkContext;
+  /** Acquires have a queue of their own, so that no number of them delays a renewal. */
+  readonly #acquires = new Set<Call>();
+  readonly #others = new Set<Call>();
+  /** The current connection, the one that is being opened, and the retired ones. */
+  readonly #connections = new Set<Connection>();
+  #current: Connection | undefined;
+  /** A try to connect: first its dial, then the connection that waits for its welcome. */
+  #opening: Cancellation | Connection | undefined;
+  #notBefore = 0;
+  #retry: NodeJS.Timeout | undefined;
+  #isFlushPlanned = false;
+
+  constructor(address: Address, context: LinkContext) {
+    this.address = address;
+    this.#context = context;
+    void this.#open();
+  }
+
+  get health(): Health {
+    if (this.#current) return this.#current.isDoubted ? "down" : "up";
+    return this.#opening ? "connecting" : "down";
+  }
+
+  /** Sends a call, which is late after `withinMs`. The caller hears nothing before this has returned. */
+  send(call: Call, withinMs: number): void {
+    const queue = call.request.op === "A" ? this.#acquires : this.#others;
+    queue.add(call);
+    call.remove = () => queue.delete(call);
+    if (withinMs < Infinity) {
+      const sentAt = steadyNow();
+      call.limit = new TimeLimit(withinMs, () => {
+        this.#current?.doubt(sentAt);
+        call.late(`no answer from ${this.address.text} within ${Math.round(withinMs)} ms`);
+      });
+    }
+    this.#planFlush();
+  }
+
+  close(): void {
+    this.why = `the client has closed its connection to ${this.address.text}`;
+    this.#notBefore = Infinity;
+    clearTimeout(this.#retry);
+    if (this.#opening instanceof Cancellation) this.#opening.cancel(new Error(this.why));
+    this.#opening = undefined;
+    this.#dropCurrent();
+    for (const connection of this.#connections) connection.close(this.why);
+    this.#planFlush();
+  }
+
+  /** One read wakes many callers. A tick runs after all their promises, so their requests share one write. */
+  #planFlush(): void {
+    if (this.#isFlushPlanned || !this.#hasCalls) return;
+    this.#isFlushPlanned = true;
+    nextTick(() => {
+      this.#isFlushPlanned = false;
+      if (this.#hasCalls) this.#flush();
+    });
+  }
+
+  get #hasCalls(): boolean {
+    return this.#acquires.size + this.#others.size > 0;
+  }
+
+  #flush(): void {
+    if (this.#current) this.#current.send(this.#others, this.#acquires);
+    else if (this.#opening || steadyNow() >= this.#notBefore) void this.#open();
+    else this.#failCalls();
+  }
+
+  #failCalls(): void {
+    for (const call of [...this.#others, ...this.#acquires]) call.finish({ type: "not_sent", why: this.why });
+  }
+
+  async #open(): Promise<void> {
+    if (this.#opening) return;
+    clearTimeout(this.#retry);
+    this.#notBefore = steadyNow() + RETRY_AT_ONCE_EVERY_MS;
+    const dialing = new Cancellation();
+    this.#opening = dialing;
+    let socket: Socket | undefined;
+    try {
+      socket = await dial(this.address, dialing);
+      dialing.throwIfCancelled();
+      this.#opening = this.#greet(this.#context.tls?.secure(socket, this.address.host) ?? socket);
+    } catch (error) {
+      socket?.destroy();
+      if (this.#opening === dialing) this.#failedToOpen(messageOf(error));
+    }
+  }
+
+  #greet(socket: Socket): Connection {
+    const connection: Connection = new Connection(socket, this.#context.accessToken, {
+      opened: (welcome) => this.#opened(connection, welcome),
+      drained: () => this.#planFlush(),
+      silent: () => void this.#open(),
+      leaseEnded: (ended) => this.#context.leaseEnded(ended),
+      closed: (why) => this.#closed(connection, why),
+    });
+    this.#connections.add(connection);
+    return connection;
+  }
+
+  #opened(connection: Connection, welcome: Welcome | undefined): void {
+    const objection = welcome && this.#context.cluster.admit(this, welcome);
+    if (objection) {
+      connection.close(objection);
+      return;
+    }
+    const replaced = this.#current;
+    this.#current = connection;
+    this.#opening = undefined;
+    replaced?.retire();
+    this.#planFlush();
+    this.#context.changed();
+  }
+
+  #closed(connection: Connection, why: string): void {
+    this.#connections.delete(connection);
+    if (connection === this.#current) {
+      this.#dropCurrent();
+      this.#rest(`the connection to ${this.address.text} broke: ${why}`);
+      this.#planFlush();
+    } else if (connection === this.#opening && connection.hasOldToken) {
+      // The calls that wait shouldn't fail for a token that the program has replaced in time.
+      this.#opening = undefined;
+      void this.#open();
+    } else if (connection === this.#opening) {
+      this.#failedToOpen(why);
+    }
+  }
+
+  #failedToOpen(why: string): void {
+    this.#opening = undefined;
+    // The connection that was to be replaced has been heard again.
+    if (this.health === "up") return;
+    this.#dropCurrent()?.retire();
+    this.#notBefore = steadyNow() + RETRY_AT_ONCE_EVERY_MS;
+    this.#rest(`can't connect to ${this.address.text}: ${why}`);
+    this.#failCalls();
+  }
+
+  #dropCurrent(): Connection | undefined {
+    const dropped = this.#current;
+    this.#current = undefined;
+    if (dropped) this.#context.cluster.left(this);
+    return dropped;
+  }
+
+  #rest(why: string): void {
+    this.why = why;
+    if (!this.#opening) this.#retry = startTimer(RETRY_EVERY_MS, () => void this.#open());
+    this.#context.changed();
+  }
+}

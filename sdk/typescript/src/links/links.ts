@@ -1,0 +1,96 @@
+// All connections of a client, and the choice among them.
+
+import type { Clock } from "../clock.js";
+import { unreachable } from "../errors.js";
+import type { LeaseEnded } from "../wire/answer.js";
+import { AccessToken, type AccessTokenSource } from "./access-token.js";
+import { ClusterView } from "./cluster-view.js";
+import { type Address, parseAddress } from "./endpoints.js";
+import { type Health, Link, type LinkContext } from "./link.js";
+import { Tls, type TlsFiles } from "./tls.js";
+
+/** The most addresses that are learned from redirects. A cluster has fewer members. */
+const LEARNED_MAX = 16;
+/** The smallest rank is chosen. A node that doesn't lead has one more. */
+const RANKS: Record<Health, number> = { up: 0, connecting: 2, down: 4 };
+
+export interface LinkSettings extends AccessTokenSource {
+  readonly addresses: readonly Address[];
+  readonly tls: TlsFiles | undefined;
+}
+
+export class Links {
+  readonly cluster = new ClusterView();
+  readonly clock: Clock;
+  readonly #context: LinkContext;
+  readonly #links: Link[];
+  readonly #givenCount: number;
+  #turn = 0;
+  #onChange: (() => void) | undefined;
+
+  constructor(settings: LinkSettings, clock: Clock, leaseEnded: (ended: LeaseEnded) => void) {
+    const { addresses, tls } = settings;
+    this.clock = clock;
+    this.#context = {
+      tls: tls && new Tls(tls),
+      accessToken: new AccessToken(settings),
+      cluster: this.cluster,
+      changed: () => this.#onChange?.(),
+      leaseEnded,
+    };
+    // A second connection to a single server survives the end of the first.
+    const given = addresses.length === 1 ? [...addresses, ...addresses] : addresses;
+    this.#links = given.map((address) => new Link(address, this.#context));
+    this.#givenCount = given.length;
+  }
+
+  get count(): number {
+    return this.#links.length;
+  }
+
+  /** Resolves once a server has answered on one connection, and rejects when each has failed. */
+  anyUp(): Promise<void> {
+    return new Promise<void>((resolve, reject) => {
+      this.#onChange = () => {
+        const reasons = new Set(this.#links.map((link) => link.why));
+        if (this.#links.some((link) => link.health === "up")) resolve();
+        else if (!reasons.has("")) reject(unreachable([...reasons].join("; "), "not_applied"));
+      };
+      this.#onChange();
+    }).finally(() => {
+      this.#onChange = undefined;
+    });
+  }
+
+  /** Returns the leader's link, else the working ones in turn, and a broken one only if there is no other. */
+  pick(tried: readonly Link[]): Link | undefined {
+    return this.#best(this.#links.filter((link) => !tried.includes(link)));
+  }
+
+  /** Returns the link to the leader that a redirect named, unless it was tried or its address is none. */
+  follow(leader: string, tried: readonly Link[]): Link | undefined {
+    this.cluster.leads(leader);
+    const leads = (link: Link) => link.address.text === leader;
+    return tried.some(leads) ? undefined : (this.#best(this.#links.filter(leads)) ?? this.#learn(leader));
+  }
+
+  close(): void {
+    for (const link of this.#links) link.close();
+  }
+
+  #best(links: Link[]): Link | undefined {
+    const rank = (link: Link) => RANKS[link.health] + (link.address.text === this.cluster.leader ? 0 : 1);
+    const best = links.reduce((smallest, link) => Math.min(smallest, rank(link)), Infinity);
+    const equals = links.filter((link) => rank(link) === best);
+    return equals.length > 1 ? equals[this.#turn++ % equals.length] : equals[0];
+  }
+
+  #learn(leader: string): Link | undefined {
+    const address = parseAddress(leader);
+    if (!address) return undefined;
+    if (this.count >= this.#givenCount + LEARNED_MAX) this.#links.splice(this.#givenCount, 1)[0]?.close();
+    const link = new Link(address, this.#context);
+    this.#links.push(link);
+    return link;
+  }
+}

@@ -1,0 +1,171 @@
+// The tries of one request, once over each connection: redirects, and answers that come late.
+
+import type { Cancellation } from "../cancellation.js";
+import type { Outcome } from "../wire/answer.js";
+import { PAUSE_MS, pauseOf, type Refusal } from "../wire/refusal.js";
+import type { LockRequest } from "../wire/request.js";
+import { Call, type CallEvent } from "./call.js";
+import type { Link } from "./link.js";
+import type { Links } from "./links.js";
+
+/** The pause after the leader's process has ended: the members elect another in about this time. */
+const ELECTION_MS = 50;
+const REDIRECTS_MAX = 3;
+/** The most slow tries whose answers are waited for. They span more than a TTL, or more than a minute. */
+const LATE_CALLS_MAX = 16;
+
+/** A server's decision, and the time before its request was sent. */
+export interface Decided {
+  readonly type: "decided";
+  readonly outcome: Outcome;
+  readonly sentAt: number;
+}
+
+/** A refusal after which the same request may succeed in a moment, at this node or another. */
+export interface Passing {
+  readonly type: "passing";
+  readonly refusal: Refusal;
+  readonly afterMs: number;
+}
+
+export interface Failed {
+  readonly type: "failed";
+  readonly why: string;
+  readonly mayBeSent: boolean;
+}
+
+export type Attempt = Decided | Passing | Failed | { readonly type: "none_left" };
+
+/** Where and when one call of a try went. */
+interface Hop {
+  readonly link: Link;
+  readonly sentAt: number;
+  readonly redirects: number;
+}
+
+export class Round {
+  /** If this is set, it gets the late decisions. Otherwise one of them ends the current or the next try. */
+  onLate: ((decided: Decided) => void) | undefined;
+  readonly #links: Links;
+  readonly #request: LockRequest;
+  readonly #withinMs: number;
+  #tried: Link[] = [];
+  #current: Call | undefined;
+  #lateCalls: Call[] = [];
+  #lateDecision: Decided | undefined;
+  #resolve: ((attempt: Attempt) => void) | undefined;
+
+  /** The next connection is tried when an answer takes longer than `withinMs`. */
+  constructor(links: Links, request: LockRequest, withinMs: number) {
+    this.#links = links;
+    this.#request = request;
+    this.#withinMs = withinMs;
+  }
+
+  get isUnderWay(): boolean {
+    return this.#current !== undefined;
+  }
+
+  /** Tries the best connection that this round hasn't tried, and where its redirects lead. */
+  attempt(cancellation?: Cancellation): Promise<Attempt> {
+    const start = (resolve: (attempt: Attempt) => void) => {
+      this.#resolve = resolve;
+      const link = this.#hasLateSuccess ? undefined : this.#links.pick(this.#tried);
+      if (link) this.#send(link, 0);
+      else this.#settle({ type: "none_left" });
+    };
+    return cancellation ? cancellation.wait(start) : new Promise(start);
+  }
+
+  /** Lets each connection be tried once more. */
+  beginAnew(): void {
+    this.#tried = [];
+  }
+
+  /** Withdraws every try. Whoever makes a round has to end it. */
+  end(): void {
+    for (const call of this.#lateCalls) call.withdraw();
+    this.#settle({ type: "none_left" });
+  }
+
+  /** A late refusal counts only if no later try has an answer, because a held lock may be free by then. */
+  get #hasLateSuccess(): boolean {
+    return this.#lateDecision !== undefined && this.#lateDecision.outcome.type !== "refused";
+  }
+
+  #send(link: Link, redirects: number): void {
+    const hop = { link, redirects, sentAt: this.#links.clock.now() };
+    const call: Call = new Call(this.#request, (event) => {
+      if (call === this.#current) this.#heard(call, hop, event);
+      else this.#heardLate(call, hop, event);
+    });
+    this.#tried.push(link);
+    this.#current = call;
+    link.send(call, this.#withinMs);
+  }
+
+  #heard(call: Call, hop: Hop, event: CallEvent): void {
+    const { cluster } = this.#links;
+    this.#current = undefined;
+    if (event.type === "answered") {
+      if (event.outcome.type === "moved") this.#follow(event.outcome.leader, hop.redirects + 1);
+      else this.#settle(this.#judge(hop, event.outcome));
+    } else if (event.type === "late") {
+      cluster.answersLate(hop.link.address.text);
+      if (this.#lateCalls.push(call) > LATE_CALLS_MAX) this.#lateCalls.shift()?.withdraw();
+      this.#settle({ type: "failed", why: event.why, mayBeSent: true });
+    } else {
+      cluster.leadsNoMore(hop.link.address.text);
+      const mayBeSent = event.type === "no_answer";
+      if (mayBeSent || hop.redirects === 0) this.#settle({ type: "failed", why: event.why, mayBeSent });
+      else this.#settle(noLeader(`redirected, and ${event.why}`, ELECTION_MS));
+    }
+  }
+
+  #heardLate(call: Call, hop: Hop, event: CallEvent): void {
+    this.#lateCalls = this.#lateCalls.filter((other) => other !== call);
+    if (event.type !== "answered") return;
+    if (event.outcome.type === "moved") {
+      this.#links.cluster.leads(event.outcome.leader);
+      return;
+    }
+    const attempt = this.#judge(hop, event.outcome);
+    if (attempt.type !== "decided" || this.#hasLateSuccess) return;
+    if (this.onLate) this.onLate(attempt);
+    else this.#lateDecision = attempt;
+    if (this.#hasLateSuccess && this.isUnderWay) this.#settle(attempt);
+  }
+
+  #follow(leader: string, redirects: number): void {
+    const link = this.#links.follow(leader, this.#tried);
+    if (link && redirects <= REDIRECTS_MAX) this.#send(link, redirects);
+    else this.#settle(noLeader(`redirects don't lead to the leader; the last one named ${leader}`, PAUSE_MS));
+  }
+
+  /** Tells a decision from a passing refusal, and notes what the answer says about the leader. */
+  #judge({ link, sentAt }: Hop, outcome: Outcome): Decided | Passing {
+    const { cluster } = this.#links;
+    const afterMs = outcome.type === "refused" ? pauseOf(outcome) : undefined;
+    if (outcome.type !== "refused" || afterMs === undefined) {
+      cluster.leads(link.address.text);
+      return { type: "decided", outcome, sentAt };
+    }
+    if (outcome.code === "no_leader" || outcome.code === "no_quorum") cluster.leadsNoMore(link.address.text);
+    return { type: "passing", refusal: outcome, afterMs };
+  }
+
+  #settle(attempt: Attempt): void {
+    const hasAnswer = attempt.type === "decided" || attempt.type === "passing";
+    this.#current?.withdraw();
+    this.#resolve?.(hasAnswer ? attempt : (this.#lateDecision ?? attempt));
+    this.#current = this.#resolve = this.#lateDecision = undefined;
+  }
+}
+
+function noLeader(detail: string, afterMs: number): Passing {
+  return {
+    type: "passing",
+    refusal: { type: "refused", code: "no_leader", certainty: "not_applied", detail },
+    afterMs,
+  };
+}

@@ -1,0 +1,156 @@
+// The options of clients and locks, their defaults, and their checked forms.
+
+import { hostname } from "node:os";
+import { resolve } from "node:path";
+import { CLOCK_STEP_MS } from "./clock.js";
+import type { LockSpec, Settings } from "./engine/engine.js";
+import { invalid } from "./errors.js";
+import { timingOf } from "./lease/timing.js";
+import { parseEndpoints } from "./links/endpoints.js";
+import type { TlsFiles } from "./links/tls.js";
+import type { TestClock } from "./testing/test-clock.js";
+import { checkMs, checkName, checkResource, LABEL_BYTES_MAX } from "./validate.js";
+
+/** The options of a client. */
+export interface ClientOptions {
+  /**
+   * The addresses of the cluster's nodes, each as `host:port`: an array, or one string with commas. One is
+   * enough to find the leader; several survive the loss of one. The default is the environment variable
+   * `KUNCI_ENDPOINTS`, and without it `127.0.0.1:7400`.
+   */
+  readonly endpoints?: string | readonly string[] | undefined;
+  /** The owner of this client's locks, for people to read: 1 to 128 bytes. The default is `host-pid`. */
+  readonly owner?: string | undefined;
+  /**
+   * How long an acquire is repeated while servers answer that they can't decide, as during an election, in
+   * milliseconds. The default is 5,000.
+   */
+  readonly patienceMs?: number | undefined;
+  /**
+   * How long an acquire keeps its place while no server can be reached, as when a single node restarts, in
+   * milliseconds. The default is 0: it fails once every connection was tried.
+   */
+  readonly throughOutagesMs?: number | undefined;
+  /** The path of a PEM file with the authorities of the nodes' certificates. It turns TLS 1.3 on. */
+  readonly ca?: string | undefined;
+  /** The path of this client's certificate, in PEM. It needs {@link ca} and {@link key}. */
+  readonly certificate?: string | undefined;
+  /** The path of the certificate's key, in PEM. All three files are read again for each connection. */
+  readonly key?: string | undefined;
+  /** The access token that proves the caller. */
+  readonly accessToken?: string | undefined;
+  /** The path of a file with the access token. It is read again when a node refuses the token. */
+  readonly accessTokenFile?: string | undefined;
+  /**
+   * Where locks are renewed. With `"loop"`, the default, a program that blocks its event loop for two thirds
+   * of a TTL may lose the lock. With `"worker"` the client runs on a thread of its own, and the locks stay
+   * held, even by a program that hangs.
+   */
+  readonly renewOn?: "loop" | "worker" | undefined;
+  /** For tests: the clock by which this client's leases end. */
+  readonly clock?: TestClock | undefined;
+}
+
+/** The option of every call that waits. */
+export interface Abortable {
+  /** Stops the call, which then rejects with the signal's reason and leaves no request or lock behind. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The options of a lease. */
+export interface LeaseOptions {
+  /**
+   * How long the lease lasts without a renewal, in milliseconds: the longest time that others wait for a
+   * holder that died. At least 100, and within the cluster's policy (1 s to 1 h). The default is 30,000.
+   */
+  readonly ttlMs?: number | undefined;
+  /** How often the lease is renewed, in milliseconds: 10 to half of the TTL. The default is a third. */
+  readonly renewEveryMs?: number | undefined;
+  /**
+   * How long the resource stays closed after the lease expires or an operator ends it, in milliseconds. The
+   * default is 0.
+   */
+  readonly lockDelayMs?: number | undefined;
+  /** The owner of the lock, for people to read: 1 to 128 bytes. The default is the client's owner. */
+  readonly owner?: string | undefined;
+}
+
+/** The options of an acquire that doesn't wait. */
+export interface TryOptions extends LeaseOptions, Abortable {
+  /**
+   * The id by which the cluster knows the request: 1 to 128 bytes. A process that starts again with the same
+   * owner and id gets the same grant, or its place in the queue. The default is 128 random bits.
+   */
+  readonly requestId?: string | undefined;
+}
+
+/** The options of an acquire that waits. */
+export interface AcquireOptions extends TryOptions {
+  /** The longest wait in the queue, in milliseconds: at least 1. The default is `Infinity`. */
+  readonly waitMs?: number | undefined;
+}
+
+const ENDPOINTS_DEFAULT = "127.0.0.1:7400";
+const PATIENCE_MS_DEFAULT = 5_000;
+const TTL_MS_DEFAULT = 30_000;
+
+/** @internal */
+export function settingsOf(options: ClientOptions): Settings {
+  // An address in place of the options would otherwise connect to the default cluster.
+  if (typeof options !== "object" || Array.isArray(options)) {
+    throw invalid('the options of the client are no object: expected { endpoints: "host:port" }');
+  }
+  const { accessToken, accessTokenFile, renewOn = "loop" } = options;
+  if (accessToken !== undefined && accessTokenFile !== undefined) {
+    throw invalid("both accessToken and accessTokenFile are set: use one of them");
+  }
+  if (renewOn !== "loop" && renewOn !== "worker") throw invalid(`renewOn is ${renewOn}: expected loop or worker`);
+  return {
+    addresses: parseEndpoints(options.endpoints ?? (process.env.KUNCI_ENDPOINTS || ENDPOINTS_DEFAULT)),
+    owner: checkName("the owner", options.owner ?? defaultOwner(), LABEL_BYTES_MAX),
+    patienceMs: checkMs("patienceMs", options.patienceMs ?? PATIENCE_MS_DEFAULT),
+    outageMs: checkMs("throughOutagesMs", options.throughOutagesMs ?? 0),
+    tls: tlsFilesOf(options),
+    accessToken,
+    accessTokenFile: accessTokenFile === undefined ? undefined : pathOf("accessTokenFile", accessTokenFile),
+  };
+}
+
+/** @internal */
+export function specOf(resource: string, options: AcquireOptions, clientOwner: string): LockSpec {
+  const { ttlMs = TTL_MS_DEFAULT, waitMs = Infinity, lockDelayMs = 0, renewEveryMs, owner, requestId } = options;
+  if (waitMs < 1) throw invalid(`waitMs is ${waitMs}: expected at least 1; use tryAcquire to not wait at all`);
+  return {
+    resource: checkResource(resource),
+    owner: owner === undefined ? clientOwner : checkName("the owner", owner, LABEL_BYTES_MAX),
+    requestId: requestId === undefined ? undefined : checkName("the request id", requestId, LABEL_BYTES_MAX),
+    timing: timingOf({
+      ttlMs: checkMs("ttlMs", ttlMs),
+      renewEveryMs: renewEveryMs === undefined ? undefined : checkMs("renewEveryMs", renewEveryMs),
+      clockStepMs: CLOCK_STEP_MS,
+    }),
+    wait: waitMs === Infinity ? waitMs : checkMs("waitMs", waitMs),
+    lockDelayMs: checkMs("lockDelayMs", lockDelayMs),
+  };
+}
+
+function tlsFilesOf({ ca, certificate, key }: ClientOptions): TlsFiles | undefined {
+  if (certificate === undefined && key === undefined) return ca === undefined ? undefined : { ca: pathOf("ca", ca) };
+  if (certificate === undefined || key === undefined) throw invalid("only one of certificate and key is set: set both");
+  if (ca === undefined) throw invalid("a certificate is shown over TLS only: name the cluster's authority with ca");
+  return { ca: pathOf("ca", ca), own: { certificate: pathOf("certificate", certificate), key: pathOf("key", key) } };
+}
+
+/** Makes a path absolute, because the file is read again when the working directory may be another. */
+function pathOf(option: string, path: string): string {
+  // `node:tls` takes the content under the same names, and the error for a missing file would repeat it.
+  if (typeof path !== "string" || /-----BEGIN|^kunci_[0-9a-f]{16}_/.test(path)) {
+    throw invalid(`${option} is no path: expected the name of a file, not its content`);
+  }
+  return resolve(path);
+}
+
+function defaultOwner(): string {
+  const host = hostname().replace(/[^!-~]/g, "");
+  return `${host.slice(0, 100) || "unnamed"}-${process.pid}`;
+}

@@ -1,0 +1,39 @@
+// The rules for names and times. Callers may be JavaScript, so types are checked too. No name is rewritten.
+
+import { invalid } from "./errors.js";
+
+export const RESOURCE_BYTES_MAX = 256;
+/** The bound of owners and request ids. */
+export const LABEL_BYTES_MAX = 128;
+
+const FAULTS = [
+  [/\p{Cc}/u, "a control character"],
+  // UTF-8 would turn it into U+FFFD, so that different strings would name one lock.
+  [/\p{Cs}/u, "half of a surrogate pair"],
+  [/^\p{White_Space}|\p{White_Space}$/u, "white space at an end"],
+] as const;
+
+export function checkResource(name: string): string {
+  return checkName("the resource name", name, RESOURCE_BYTES_MAX);
+}
+
+export function checkName(what: string, name: string, bytesMax: number): string {
+  if (typeof name !== "string") throw invalid(`${what} is of type ${typeof name}: expected a string`);
+  const bytes = Buffer.byteLength(name);
+  if (bytes === 0 || bytes > bytesMax) throw invalid(`${what} has ${bytes} bytes: expected 1 to ${bytesMax}`);
+  // Almost every name is visible ASCII, which breaks no rule.
+  if (/^[!-~]+$/.test(name)) return name;
+  for (const [pattern, fault] of FAULTS) {
+    const at = name.search(pattern);
+    if (at >= 0) throw invalid(`${what} has ${fault}, at index ${at}: remove it`);
+  }
+  if (name !== name.normalize("NFC")) throw invalid(`${what} isn't in NFC: call normalize() on it`);
+  return name;
+}
+
+/** Returns whole milliseconds, rounded down. */
+export function checkMs(what: string, ms: number): number {
+  if (typeof ms === "number" && ms >= 0 && ms <= Number.MAX_SAFE_INTEGER) return Math.floor(ms);
+  const found = typeof ms === "number" ? ms : `of type ${typeof ms}`;
+  throw invalid(`${what} is ${found}: expected a number of milliseconds from 0 to 2^53 - 1`);
+}

@@ -1,0 +1,66 @@
+// The values in the line of an answer. Only those that are asked for are read: a later version may have more.
+
+import { BadAnswer } from "./lines.js";
+
+/** The `name=value` fields of a line. */
+export class Fields {
+  readonly #line: string;
+
+  constructor(line: string) {
+    this.#line = line;
+  }
+
+  text(name: string): string {
+    return this.textIf(name) ?? malformed(name);
+  }
+
+  textIf(name: string): string | undefined {
+    const raw = this.#raw(name);
+    return raw === undefined ? undefined : decode(name, raw);
+  }
+
+  number(name: string): number {
+    return this.numberIf(name) ?? malformed(name);
+  }
+
+  numberIf(name: string): number | undefined {
+    const raw = this.#raw(name);
+    return raw === undefined ? undefined : wholeNumber(name, raw);
+  }
+
+  /** Returns the fencing token. One that a number can't hold exactly is refused, never rounded. */
+  token(): number {
+    const token = this.number("token");
+    return token > 0 && Number.isSafeInteger(token) ? token : malformed("token");
+  }
+
+  flag(name: string): boolean {
+    return this.#raw(name) === "true";
+  }
+
+  /** Keys and values have their spaces and `=` coded, so this search can't end within one. */
+  #raw(name: string): string | undefined {
+    const prefix = ` ${name}=`;
+    const at = this.#line.indexOf(prefix);
+    if (at < 0) return undefined;
+    const end = this.#line.indexOf(" ", at + 1);
+    return this.#line.slice(at + prefix.length, end < 0 ? undefined : end);
+  }
+}
+
+export function decode(name: string, raw: string): string {
+  try {
+    return raw.includes("%") ? decodeURIComponent(raw) : raw;
+  } catch {
+    return malformed(name);
+  }
+}
+
+export function wholeNumber(name: string, raw: string): number {
+  const isNumber = /^(?:0|[1-9]\d*)$/.test(raw) && (raw.length < 20 || BigInt(raw) < 2n ** 64n);
+  return isNumber ? Number(raw) : malformed(name);
+}
+
+export function malformed(name: string): never {
+  throw new BadAnswer(`its ${name} is missing or malformed`);
+}

@@ -1,0 +1,66 @@
+// The meaning of a refusal: whether it passes, whether it ends a lease, and its error. See `docs/errors.md`.
+
+import { type Certainty, type ErrorKind, KunciError } from "../errors.js";
+import { type Ending, isEnding } from "../lease/state.js";
+import type { HeldStatus } from "../status.js";
+
+/** The pause between two tries when the server names no shorter one. */
+export const PAUSE_MS = 200;
+
+export interface Refusal {
+  readonly type: "refused";
+  readonly code: string;
+  readonly certainty: Certainty;
+  readonly detail: string;
+  readonly reason?: string | undefined;
+  /** When to ask again. */
+  readonly retryMs?: number | undefined;
+  /** The lease for which a try was refused. */
+  readonly current?: Omit<HeldStatus, "held" | "heldMs">;
+}
+
+const CODES: readonly (readonly [ErrorKind, string])[] = [
+  ["invalid", "invalid out_of_policy"],
+  ["held", "held"],
+  ["lock_delay", "lock_delay"],
+  ["timed_out", "timed_out"],
+  ["cancelled", "cancelled"],
+  // A refused renewal or release has its reason in place of the code.
+  ["lease_ended", "lease_ended released expired forced abandoned not_holder unknown_lease proof_not_allowed"],
+  ["unavailable", "no_leader no_quorum overloaded storage_low peer_unreachable not_enabled superseded"],
+  ["refused", "tls_required unauthenticated forbidden request_id_reused over_limit rate_limited"],
+];
+
+const KINDS = new Map(CODES.flatMap(([kind, codes]) => codes.split(" ").map((code) => [code, kind])));
+
+/** Any other code decides if nothing was applied. Otherwise the request is repeated to find out. */
+function kindOf({ code, certainty }: Refusal): ErrorKind {
+  return KINDS.get(code) ?? (certainty === "unknown" ? "unavailable" : "refused");
+}
+
+/** Returns the pause after a refusal that passes, or nothing for one that decides. */
+export function pauseOf(refusal: Refusal): number | undefined {
+  return kindOf(refusal) === "unavailable" ? Math.min(refusal.retryMs ?? PAUSE_MS, PAUSE_MS) : undefined;
+}
+
+/** Returns how a lease ended, when the refusal says that it has. */
+export function endingOf(refusal: Refusal): Ending | undefined {
+  if (kindOf(refusal) !== "lease_ended") return undefined;
+  const word = refusal.code === "lease_ended" ? refusal.reason : refusal.code;
+  return isEnding(word) ? word : "unknown";
+}
+
+export function detailOf({ code, detail }: Refusal): string {
+  if (code === "tls_required") return "the node speaks TLS; name its cluster's authority with the option ca";
+  return detail || code;
+}
+
+export function errorOf(refusal: Refusal): KunciError {
+  const { code, certainty, retryMs } = refusal;
+  const kind = kindOf(refusal);
+  if (kind === "held" || kind === "timed_out" || kind === "cancelled" || kind === "lease_ended") {
+    return new KunciError(detailOf(refusal), { kind, code, certainty, retry: "anytime" });
+  }
+  const retry = retryMs === undefined ? "never" : "after";
+  return new KunciError(`${code}: ${detailOf(refusal)}`, { kind, code, certainty, retry, retryAfterMs: retryMs });
+}
