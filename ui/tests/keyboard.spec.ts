@@ -3,6 +3,8 @@ import { expect, test } from "./world/test";
 
 test("views, search, rows and a lock are reached by keys alone", async ({ page, cluster }) => {
   for (const name of ["a", "b", "c"]) await cluster.acquire(`keys/${name}`, "worker-1");
+  // With a lock that doesn't match, three rows mean that the search has taken effect.
+  await cluster.acquire("not-keys", "worker-1");
   await page.goto(`${cluster.url(0)}/`);
   await expect(page.locator("table.nodes")).toBeVisible();
   for (const [key, title] of [["3", "Hot resources"], ["4", "Expiring soon"], ["5", "Events"], ["6", "Rates and latencies"], ["1", "Cluster"]]) {
@@ -28,6 +30,7 @@ test("views, search, rows and a lock are reached by keys alone", async ({ page, 
 
 test("keys that come faster than the page is drawn mean what they would mean slowly", async ({ page, cluster }) => {
   for (const name of ["a", "b", "c"]) await cluster.acquire(`fast/${name}`, "worker-1");
+  await cluster.acquire("not-fast", "worker-1");
   await page.goto(`${cluster.url(0)}/#/locks`);
   await page.keyboard.press("/");
   await expect(page.getByRole("searchbox")).toBeFocused();
@@ -42,6 +45,19 @@ test("keys that come faster than the page is drawn mean what they would mean slo
     }
   });
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("fast/b");
+});
+
+test("what is typed before the search field is drawn stays in it", async ({ page, cluster }) => {
+  await page.goto(`${cluster.url(0)}/`);
+  await expect(page.locator("table.nodes")).toBeVisible();
+  await page.evaluate(async () => {
+    document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "/", bubbles: true, cancelable: true }));
+    // The next key may come before any timer or frame.
+    await Promise.resolve();
+    document.execCommand("insertText", false, "early/");
+  });
+  await expect(page).toHaveURL(/#\/locks\?prefix=early%2F$/);
+  await expect(page.getByRole("searchbox")).toHaveValue("early/");
 });
 
 test("the help names the keys, and Escape closes it", async ({ page, cluster }) => {

@@ -1,5 +1,5 @@
 // Force release: ends the lease that was looked at, and no other.
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { lockPath, post, Refusal } from "../api/call";
 import type { ForcedBody } from "../api/types";
 import { Foreign } from "./text";
@@ -27,7 +27,7 @@ export function Force({ meant, current, onClose, onDone }: ForceProps) {
   const [state, setState] = useState<"asking" | "sending" | "done">("asking");
   const [failure, setFailure] = useState("");
 
-  useEffect(() => dialog.current?.showModal(), []);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
 
   const over = state !== "done" && current !== meant.token;
   const ready = state === "asking" && !over && token.trim() === String(meant.token) && reason.trim() !== "";

@@ -1,5 +1,5 @@
 // Keys that work in every view, and the help that names them.
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { signal } from "@preact/signals";
 import { go } from "../state/route";
 
@@ -46,7 +46,8 @@ function firstRow(): void {
 function search(): void {
   const field = () => document.querySelector<HTMLInputElement>("[data-search]");
   if (!field()) go("#/locks");
-  setTimeout(() => {
+  // After the view is rendered, and before the next key.
+  queueMicrotask(() => {
     field()?.focus();
     field()?.select();
   });
@@ -65,7 +66,7 @@ const KEYS = [
 export function Help() {
   const dialog = useRef<HTMLDialogElement>(null);
   const open = helpIsOpen.value;
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (open) dialog.current?.showModal();
   }, [open]);
   if (!open) return null;

@@ -53,7 +53,7 @@ export function Rows(props: RowsProps) {
   for (let index = first; index < last; index += 1) shown.push(index);
   if (count > 0 && at >= last) shown.push(at);
 
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (wanted.current === null) return;
     const row = box.current?.querySelector<HTMLElement>(`[data-index="${wanted.current}"]`);
     if (!row) return;

@@ -1,5 +1,5 @@
 // The field that narrows a view down to names that begin with a text. What was typed is in the URL.
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { go, toPrefix } from "../state/route";
 
 /** Typing is over when nothing was typed for so long. */
@@ -7,8 +7,9 @@ const SETTLED_MS = 200;
 
 export function Search({ view, prefix }: { view: "locks" | "events"; prefix: string }) {
   const [text, setText] = useState(prefix);
-  useEffect(() => setText(prefix), [prefix]);
-  useEffect(() => {
+  // An ordinary effect runs after the next frame, and would wipe what was typed until then.
+  useLayoutEffect(() => setText(prefix), [prefix]);
+  useLayoutEffect(() => {
     if (text === prefix) return undefined;
     const timer = setTimeout(() => go(toPrefix(view, text), true), SETTLED_MS);
     return () => clearTimeout(timer);

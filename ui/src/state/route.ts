@@ -57,8 +57,8 @@ export function toPrefix(view: "locks" | "events", prefix: string): string {
 
 /** Goes there; without a step back in the browser's history when `replace`. */
 export function go(to: string, replace = false): void {
-  if (replace) {
-    history.replaceState(null, "", to);
-    hash.value = location.hash;
-  } else location.hash = to;
+  if (replace) history.replaceState(null, "", to);
+  else location.hash = to;
+  // The browser tells of the change only later, maybe after the next key.
+  hash.value = location.hash;
 }

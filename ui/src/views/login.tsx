@@ -1,5 +1,5 @@
 // The way in, where the cluster wants to know who looks.
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { logIn } from "../state/session";
 
 export function LoginView() {
@@ -17,7 +17,7 @@ function LoginForm() {
   const [isSending, setSending] = useState(false);
   const [failure, setFailure] = useState("");
 
-  useEffect(() => field.current?.focus(), []);
+  useLayoutEffect(() => field.current?.focus(), []);
 
   const send = async () => {
     setSending(true);
