@@ -78,6 +78,12 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 			return nil, invalid(fmt.Errorf("draw a request id: %w", err))
 		}
 		p.RequestID = hex.EncodeToString(bits[:])
+	} else if _, found := c.takingBack.Load(p.cancel()); found {
+		// This call could be handed the very lease that is about to be released.
+		return nil, &Error{
+			Kind: ErrCancelled, Certainty: NotApplied, Retry: RetryAnytime,
+			detail: "the request with this id has failed, and is being cancelled: ask with a new request id",
+		}
 	}
 	tries := newPatience(c.patience)
 	reply, err := c.decide(ctx, p.Request, &tries)
@@ -86,10 +92,13 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	}
 	// Even after a refusal, an earlier try without an answer may still reach a node.
 	if err != nil && (err.Certainty == Unknown || tries.certainty == Unknown) {
-		cancel := wire.Request{Op: wire.Cancel, Key: p.Key, Owner: p.Owner, RequestID: p.RequestID}
-		c.life.background(func() { c.takeBack(cancel) })
+		c.takeBack(p.cancel())
 	}
 	return lock, err
+}
+
+func (p *plan) cancel() wire.Request {
+	return wire.Request{Op: wire.Cancel, Key: p.Key, Owner: p.Owner, RequestID: p.RequestID}
 }
 
 func (c *Client) handOut(ctx context.Context, p plan, reply links.Reply) (_ *Lock, err *Error) {

@@ -5,13 +5,15 @@ package kunci
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"kunci.example/kunci-client/internal/links"
 )
 
 // A Client talks to one cluster. It is safe for concurrent use, and one is enough for a process: all
-// goroutines share its connections.
+// goroutines share its connections. Up to 3,072 acquires wait on one connection; further ones wait in
+// the client for a place there.
 type Client struct {
 	owner    string
 	patience time.Duration
@@ -20,6 +22,8 @@ type Client struct {
 	pool     *links.Pool
 	keeper   *keeper
 	life     *lifetime
+
+	takingBack sync.Map // the set of cancels under way, each a wire.Request
 }
 
 // Connect returns a client as soon as one node has answered. The context bounds only this call. The

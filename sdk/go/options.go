@@ -49,7 +49,8 @@ func RenewEvery(d time.Duration) Option { return func(o *options) { o.renewEvery
 
 // RequestID sets the id of an acquire of one lock: 1 to 128 bytes. A process that stored the id can
 // ask again after a restart, with the same owner and options, and gets the same lease. Draw it at
-// random for each acquire, as the client does by default.
+// random for each acquire, as the client does by default. Don't use an id again after an error or a
+// release, or in two calls at once: they would share one lease, and either may end it.
 func RequestID(id string) Option { return func(o *options) { o.requestID = &id } }
 
 // trying returns the options for an acquire that doesn't queue. It leaves the caller's slice alone.
