@@ -129,9 +129,9 @@ func (l *Lock) look() snapshot {
 	l.client.keeper.mu.Lock()
 	defer l.client.keeper.mu.Unlock()
 	now := l.client.keeper.refresh(l)
-	s := snapshot{Held, l.facts.Deadline - now, l.loss, l.facts.Final, l.givenUp}
+	s := snapshot{Held, l.facts.RemainingAt(now), l.loss, l.facts.Final, l.givenUp}
 	if l.loss != nil {
-		s.state, s.remaining = Lost, 0
+		s.state = Lost
 	} else if l.facts.UncertainAt(now) {
 		s.state = Uncertain
 	}
@@ -162,9 +162,8 @@ func (l *Lock) update(facts renewer.Facts) {
 	l.facts = facts
 	if reason := Reason(facts.Loss); reason != "" {
 		l.loss = lost(l.resource, reason, reason.certainty())
-		// The lock's own context ends last: who waits for it finds the others ended too.
-		for i := len(l.cancels) - 1; i >= 0; i-- {
-			l.cancels[i](l.loss)
+		for _, cancel := range l.cancels {
+			cancel(l.loss)
 		}
 		l.cancels = nil
 	}

@@ -10,7 +10,7 @@ import (
 const redacted = "[secret]"
 
 // A Secret is an access token or a lease id. Packages fmt, log/slog and encoding/json show it as
-// "[secret]"; string(secret) is its text.
+// "[secret]", except that fmt ignores the methods of unexported fields. string(secret) is its text.
 type Secret string
 
 // Format writes "[secret]" for every verb.

@@ -28,6 +28,7 @@ func (s *Server) LoseAs(lock *kunci.Lock, how kunci.Reason) {
 	defer timer.Stop()
 	select {
 	case <-lock.Context().Done():
+		lock.State() // returns when the context of a body has ended too
 	case <-timer.C:
 		s.t.Fatalf("kuncitest: the %v didn't learn of its loss in %v; with cut or silent links, use LoseResource",
 			lock, limit)

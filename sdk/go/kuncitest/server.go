@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -43,6 +44,7 @@ type Server struct {
 
 	mu      sync.Mutex
 	clients []*kunci.Client
+	closed  bool
 }
 
 // An Option changes how the server starts.
@@ -112,6 +114,11 @@ func (s *Server) ClientWith(config kunci.Config) *kunci.Client {
 		config.AccessToken = s.AccessToken
 	}
 	client, err := kunci.Connect(context.Background(), config)
+	// A busy machine may be slower than the client's own time limits.
+	for began := time.Now(); errors.Is(err, kunci.ErrUnreachable) && time.Since(began) < limit; {
+		time.Sleep(time.Second)
+		client, err = kunci.Connect(context.Background(), config)
+	}
 	if err != nil {
 		s.t.Fatalf("kuncitest: connect: %v", err)
 	}
@@ -126,6 +133,10 @@ func (s *Server) ClientWith(config kunci.Config) *kunci.Client {
 func (s *Server) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.closed {
+		return // another test's server may have the port by now
+	}
+	s.closed = true
 	// A fault would delay the cancels and releases that the clients wait for. If this fails, the
 	// server has ended already.
 	s.call(http.MethodPost, "reset", fields{}, new(any))
@@ -133,13 +144,10 @@ func (s *Server) Close() {
 		client.Close()
 	}
 	// A closed client runs on until its last lock is gone.
-	if len(s.clients) > 0 {
-		s.clock.advance(pastEveryDeadline)
-	}
+	s.clock.advance(pastEveryDeadline)
 	for _, client := range s.clients {
 		client.Close()
 	}
-	s.clients = nil
 	s.stop()
 }
 

@@ -56,6 +56,14 @@ func (f Facts) UncertainAt(now time.Duration) bool {
 	return f.Failing || !f.Final && now >= f.DoubtAt
 }
 
+// RemainingAt returns how long the lease certainly lasts from that time; zero once it is lost.
+func (f Facts) RemainingAt(now time.Duration) time.Duration {
+	if f.LossAt(now) != "" {
+		return 0
+	}
+	return f.Deadline - now
+}
+
 type lease struct {
 	Facts
 	key        Key

@@ -1,0 +1,109 @@
+// Settings, options, and the end of a client.
+
+package kunci_test
+
+import (
+	"io/fs"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	kunci "kunci.example/kunci-client"
+	"kunci.example/kunci-client/kuncitest"
+)
+
+func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
+	t.Parallel()
+	here := []string{"127.0.0.1:1"}
+	for words, config := range map[string]kunci.Config{
+		"found no address":     {Endpoints: []string{" "}},
+		"native protocol only": {Endpoints: []string{"http://127.0.0.1:7400"}},
+		"is no address":        {Endpoints: []string{"127.0.0.1"}},
+		"white space":          {Endpoints: here, Owner: "w "},
+		"patience of -1s":      {Endpoints: here, Patience: -time.Second},
+		"set both":             {Endpoints: here, CertFile: "a"},
+		"over TLS only":        {Endpoints: here, CertFile: "a", KeyFile: "b"},
+		"has no certificate":   {Endpoints: here, CAFile: "go.mod"},
+		"set only one":         {Endpoints: here, AccessToken: "a", AccessTokenFile: "b"},
+		"a single word":        {Endpoints: here, AccessTokenFile: "go.mod"},
+	} {
+		says(t, is(t, errOf(kunci.Connect(background, config)), kunci.ErrInvalid), words)
+	}
+	is(t, errOf(kunci.Connect(background, kunci.Config{Endpoints: here, CAFile: "missing"})), fs.ErrNotExist)
+}
+
+func TestOptionsThatCannotWorkAreRefusedBeforeAnythingIsSent(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	with := func(opt kunci.Option) error { return errOf(client.Acquire(background, "r", opt)) }
+	for words, err := range map[string]error{
+		"TTL of 30ns":         with(kunci.TTL(30)),
+		"TryAcquire":          with(kunci.Wait(0)),
+		"out of range":        with(kunci.Wait(math.MaxInt64)),
+		"lock-delay of -1ns":  with(kunci.LockDelay(-1)),
+		"every 0s":            with(kunci.RenewEvery(0)),
+		"0 bytes":             with(kunci.RequestID("")),
+		"at byte 1":           with(kunci.Owner("a\nb")),
+		"257 bytes":           errOf(client.Status(background, strings.Repeat("r", 257))),
+		"isn't UTF-8":         errOf(client.AcquireAll(background, []string{"a", "\xff"})),
+		"leave out RequestID": errOf(client.AcquireAll(background, []string{"a"}, kunci.RequestID("x"))),
+		"leave out Wait":      errOf(client.Election("r", kunci.Wait(time.Second)).Campaign(background)),
+	} {
+		says(t, is(t, err, kunci.ErrInvalid), words)
+	}
+	equal(t, len(node.got("A")), 0)
+}
+
+func TestTheNodeRefusesNamesThatAreNotInNFC(t *testing.T) {
+	t.Parallel()
+	client := kuncitest.Start(t).Client()
+	says(t, is(t, errOf(client.Acquire(background, "e\u0301")), kunci.ErrInvalid), "NFC")
+	says(t, is(t, errOf(client.Acquire(background, "r", kunci.Owner("e\u0301"))), kunci.ErrInvalid), "NFC")
+}
+
+func TestOptionsReachTheNode(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	lock := acquire(t, client, "r",
+		kunci.Wait(time.Minute), kunci.RequestID("x"), kunci.Owner("me"), kunci.LockDelay(time.Second))
+	says(t, node.got("A"), "A r 3600 60 req=x owner=me delay=1 #")
+	equal(t, lock.Owner(), "me")
+}
+
+func TestCloseEndsEveryCallThatWaits(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, script{"A": noAnswer})
+	calls := []<-chan error{
+		async(func() error { return errOf(client.Acquire(background, "a")) }),
+		async(func() error { return errOf(client.AcquireAll(background, []string{"b"})) }),
+		async(func() error { return client.Election("c").Run(background, nil) }),
+	}
+	node.await("A", len(calls))
+	client.Close()
+	for _, call := range calls {
+		is(t, receive(t, call), kunci.ErrClosed)
+	}
+	is(t, errOf(client.Status(background, "r")), kunci.ErrClosed)
+}
+
+// This test looks at all goroutines, so it isn't parallel.
+func TestAClosedClientEndsWithItsLastLock(t *testing.T) {
+	for name, end := range map[string]func(*node, *kunci.Lock){
+		"released": func(_ *node, lock *kunci.Lock) { equal(t, lock.Release(), nil) },
+		"lost":     func(n *node, _ *kunci.Lock) { n.clock.leap(time.Hour) },
+	} {
+		node, client := scripted(t, usual)
+		lock := acquire(t, client, "r")
+		client.Close()
+		node.clock.leap(50 * time.Minute)
+		equal(t, lock.WaitHeld(background), nil)
+		equal(t, len(goroutines()) > 0, true)
+
+		end(node, lock)
+		eventually(t, "nothing is left after the lock was "+name, func() bool {
+			return node.open.Load() == 0 && len(goroutines()) == 0
+		})
+		equal(t, receive(t, async(lock.Release)) == nil, name == "released")
+	}
+}

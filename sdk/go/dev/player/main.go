@@ -1,0 +1,99 @@
+//go:build linux
+
+// Player lets the conformance harness drive the library. docs/conformance.md has its commands.
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"log"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	kunci "kunci.example/kunci-client"
+)
+
+func main() {
+	// Input is read while a command runs, so that its end also ends a command that waits.
+	lines := make(chan string, 1024)
+	go func() {
+		p := newPlayer()
+		for line := range lines {
+			fmt.Println(answer(p.play(parse(line))))
+		}
+	}()
+	input := bufio.NewScanner(os.Stdin)
+	input.Buffer(nil, 1<<20)
+	for input.Scan() {
+		lines <- input.Text()
+	}
+}
+
+func answer(word string, err error) string {
+	if err == nil {
+		return word
+	}
+	var failure *kunci.Error
+	if !errors.As(err, &failure) {
+		log.Fatalf("expected a *kunci.Error: %v", err)
+	}
+	kind := string(failure.Kind)
+	if failure.Kind == kunci.ErrRefused {
+		kind = failure.Code
+	}
+	return fmt.Sprintf("%s certainty=%s retry=%s %v", kind, failure.Certainty, failure.Retry, err)
+}
+
+type command struct {
+	verb   string
+	fields map[string]string // still encoded, since a comma in a name differs from one in a list
+}
+
+func parse(line string) command {
+	words := strings.Split(line, " ")
+	c := command{words[0], map[string]string{}}
+	for _, word := range words[1:] {
+		name, value, _ := strings.Cut(word, "=")
+		c.fields[name] = value
+	}
+	return c
+}
+
+func (c command) text(name string) string { return must(url.PathUnescape(c.fields[name])) }
+func (c command) number(name string) int  { return must(strconv.Atoi(c.fields[name])) }
+
+func (c command) time(name string) time.Duration {
+	return time.Duration(c.number(name)) * time.Millisecond
+}
+
+func (c command) list(name string) (items []string) {
+	for _, item := range strings.Split(c.fields[name], ",") {
+		items = append(items, must(url.PathUnescape(item)))
+	}
+	return items
+}
+
+func (c command) options() (opts []kunci.Option) {
+	for name := range c.fields {
+		switch name {
+		case "ttl":
+			opts = append(opts, kunci.TTL(c.time(name)))
+		case "wait":
+			opts = append(opts, kunci.Wait(c.time(name)))
+		case "id":
+			opts = append(opts, kunci.RequestID(c.text(name)))
+		}
+	}
+	return opts
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}

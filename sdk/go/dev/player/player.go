@@ -1,0 +1,233 @@
+//go:build linux
+
+// The commands, each as a program would use the library.
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	kunci "kunci.example/kunci-client"
+)
+
+// A leapingClock moves ahead as in a suspend: it wakes nobody.
+type leapingClock struct {
+	kunci.Clock
+	ahead atomic.Int64
+}
+
+func (c *leapingClock) Now() time.Duration { return c.Clock.Now() + time.Duration(c.ahead.Load()) }
+
+// A slot has what the player keeps under one key.
+type slot struct {
+	lock   atomic.Pointer[kunci.Lock]
+	leads  atomic.Bool
+	cancel context.CancelFunc     // of the work in the background
+	wait   func() (string, error) // for its result
+}
+
+func (s *slot) keep(lock *kunci.Lock, err error) (string, error) {
+	if err == nil {
+		s.lock.Store(lock)
+	}
+	if errors.Is(err, kunci.ErrHeld) {
+		return "refused", nil
+	}
+	return "held", err
+}
+
+func (s *slot) begin(work func(context.Context) (string, error)) (string, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	s.cancel, s.wait = cancel, sync.OnceValues(func() (string, error) { return work(ctx) })
+	go s.wait()
+	return "begun", nil
+}
+
+type player struct {
+	client *kunci.Client
+	clock  *leapingClock
+	slots  map[string]*slot
+}
+
+func newPlayer() *player {
+	return &player{clock: &leapingClock{Clock: kunci.SystemClock()}, slots: map[string]*slot{}}
+}
+
+func (p *player) slot(key string) *slot {
+	if p.slots[key] == nil {
+		p.slots[key] = new(slot)
+	}
+	return p.slots[key]
+}
+
+func (p *player) play(c command) (word string, err error) {
+	ctx, key := context.Background(), c.text("key")
+	switch s := p.slot(key); c.verb {
+	case "connect":
+		p.client, err = kunci.Connect(ctx, kunci.Config{
+			Endpoints: c.list("endpoints"), Owner: c.text("owner"), Clock: p.clock,
+			CAFile: c.text("ca"), CertFile: c.text("cert"), KeyFile: c.text("cert_key"),
+			AccessTokenFile: c.text("token_file"),
+		})
+		return "connected", err
+	case "acquire":
+		return s.keep(p.client.Acquire(ctx, key, c.options()...))
+	case "try":
+		return s.keep(p.client.TryAcquire(ctx, key, c.options()...))
+	case "all":
+		set, err := p.client.AcquireAll(ctx, c.list("keys"), c.options()...)
+		if err == nil {
+			for _, lock := range set.Locks() {
+				p.slot(lock.Resource()).lock.Store(lock)
+			}
+		}
+		return "held", err
+	case "begin":
+		return s.begin(func(ctx context.Context) (string, error) {
+			return s.keep(p.client.Acquire(ctx, key, c.options()...))
+		})
+	case "works":
+		return s.begin(func(ctx context.Context) (string, error) { return p.work(ctx, c, s) })
+	case "campaigns":
+		return s.begin(func(ctx context.Context) (string, error) { return "", p.campaign(ctx, c, s) })
+	case "leader":
+		leader, err := p.client.Election(key).Leader(ctx)
+		if leader == nil {
+			return "nobody", err
+		}
+		return leader.Owner, nil
+	case "crowd":
+		return p.crowd(ctx, c)
+	case "leaps":
+		p.clock.ahead.Add(int64(c.time("time")))
+		return "leapt", nil
+	case "closes":
+		return "closed", p.client.Close()
+	case "soak":
+		return "done", soak(c)
+	default:
+		return s.play(c)
+	}
+}
+
+func (s *slot) play(c command) (string, error) {
+	switch lock := s.lock.Load(); c.verb {
+	case "ends":
+		return s.wait()
+	case "abandon":
+		s.cancel()
+		if word, err := s.wait(); word == "held" && err == nil {
+			s.lock.Load().Release()
+		}
+		return "abandoned", nil
+	case "resigns":
+		s.cancel()
+		_, err := s.wait()
+		return "resigned", choose(errors.Is(err, context.Canceled), nil, err)
+	case "role":
+		return choose(s.leads.Load(), "leader", "candidate"), nil
+	case "release":
+		return "released", lock.Release()
+	case "drop":
+		defer lock.Release()
+		return "dropped", nil
+	case "state":
+		return string(lock.State()), nil
+	case "token":
+		return fmt.Sprint(lock.Token()), nil
+	case "final":
+		return choose(lock.IsFinal(), "final", "renewable"), nil
+	case "loses":
+		sleep(lock.Context(), c.time("time"))
+		var loss *kunci.Error
+		if errors.As(context.Cause(lock.Context()), &loss) {
+			return string(loss.Reason), nil
+		}
+		return "held", nil
+	default:
+		return "", fmt.Errorf("there is no command %q", c.verb)
+	}
+}
+
+func (p *player) work(ctx context.Context, c command, s *slot) (string, error) {
+	own, entered := errors.New("the body's own error"), false
+	err := p.client.Do(ctx, c.text("key"), func(ctx context.Context, lock *kunci.Lock) error {
+		entered = true
+		s.lock.Store(lock)
+		return cmp.Or(sleep(ctx, c.time("time")), choose(c.text("fails") == "true", own, nil))
+	}, c.options()...)
+	switch {
+	case !entered:
+		return "not_entered", nil
+	case err == own:
+		return "own_error", nil
+	case errors.Is(err, kunci.ErrLost):
+		return "stopped", nil
+	default:
+		return "finished", err
+	}
+}
+
+func (p *player) campaign(ctx context.Context, c command, s *slot) error {
+	election := p.client.Election(c.text("key"), c.options()...)
+	return election.Run(ctx, func(ctx context.Context, lock *kunci.Lock) error {
+		s.lock.Store(lock)
+		s.leads.Store(true)
+		defer s.leads.Store(false)
+		<-ctx.Done()
+		return ctx.Err()
+	})
+}
+
+func (p *player) crowd(ctx context.Context, c command) (string, error) {
+	noted := make(chan uint64, 2*c.number("count"))
+	err := together(c.number("count"), func(int) error {
+		return p.client.Do(ctx, c.text("key"), func(_ context.Context, lock *kunci.Lock) error {
+			noted <- lock.Token()
+			time.Sleep(2 * time.Millisecond)
+			noted <- lock.Token()
+			return nil
+		})
+	})
+	close(noted)
+	var notes []string
+	for token := range noted {
+		notes = append(notes, fmt.Sprint(token))
+	}
+	return strings.Join(notes, ","), err
+}
+
+// together runs f on count goroutines, waits for all, and returns the first error.
+func together(count int, f func(int) error) (first error) {
+	errs := make(chan error)
+	for i := range count {
+		go func() { errs <- f(i) }()
+	}
+	for range count {
+		first = cmp.Or(first, <-errs)
+	}
+	return first
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func choose[T any](condition bool, yes, no T) T {
+	if condition {
+		return yes
+	}
+	return no
+}

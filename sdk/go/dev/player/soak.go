@@ -1,0 +1,70 @@
+//go:build linux
+
+// The soak: many clients report from when to when they believed in a lock.
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"syscall"
+	"time"
+	"unsafe"
+
+	kunci "kunci.example/kunci-client"
+)
+
+const pauseAfterError = 200 * time.Millisecond
+
+func soak(c command) error {
+	ctx, cancel := context.WithTimeout(context.Background(), c.time("time"))
+	defer cancel()
+	return together(c.number("clients"), func(i int) error {
+		config := kunci.Config{Endpoints: c.list("endpoints"), Owner: fmt.Sprintf("%s-%d", c.text("owner"), i)}
+		client, err := kunci.Connect(ctx, config)
+		for errors.Is(err, kunci.ErrUnreachable) && sleep(ctx, pauseAfterError) == nil {
+			client, err = kunci.Connect(ctx, config)
+		}
+		if err != nil {
+			return err
+		}
+		for ctx.Err() == nil {
+			believe(ctx, client, rand.N(c.number("keys")))
+		}
+		return client.Close()
+	})
+}
+
+func believe(ctx context.Context, client *kunci.Client, key int) {
+	lock, err := client.Acquire(ctx, fmt.Sprint("soak/", key), kunci.TTL(2*time.Second), kunci.Wait(5*time.Second))
+	if err != nil {
+		sleep(ctx, pauseAfterError)
+		return
+	}
+	defer lock.Release()
+	ctx, cancel := context.WithTimeout(ctx, rand.N(choose(rand.N(5) == 0, 6*time.Second, 500*time.Millisecond)))
+	defer cancel()
+	var from, until int64
+	for now := monotonic(); lock.State() != kunci.Lost; now = monotonic() {
+		from, until = cmp.Or(from, now), now
+		if sleep(ctx, 50*time.Millisecond) != nil {
+			break
+		}
+	}
+	if from != 0 {
+		fmt.Println("belief", key, lock.Token(), from, until)
+	}
+}
+
+// monotonic reads CLOCK_MONOTONIC, which all processes share. Package time shows only differences.
+func monotonic() int64 {
+	var now syscall.Timespec
+	if _, _, errno := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, 1, uintptr(unsafe.Pointer(&now)), 0); errno != 0 {
+		log.Fatal(errno)
+	}
+	return now.Nano()
+}

@@ -1,0 +1,41 @@
+// The clock, on sources that a test moves and on the machine's.
+
+package clock
+
+import (
+	"testing"
+	"time"
+)
+
+func TestTheClockFollowsTheFasterSourceAndNeverGoesBack(t *testing.T) {
+	const ms = time.Millisecond
+	withSuspend, steady := 9*time.Hour, 5*time.Hour
+	clock := newFaster(func() (_, _ time.Duration) { return withSuspend, steady })
+	for _, step := range []struct {
+		name                      string
+		withSuspend, steady, want time.Duration
+	}{
+		{"a suspend", time.Hour, 0, time.Hour},
+		{"a daemon slows one source", 1800 * ms, 2000 * ms, 2000 * ms},
+		{"a short suspend", 500 * ms, 0, 500 * ms},
+		{"the date is set back", -time.Hour, 0, 0},
+		{"time passes afterwards", 10 * ms, 10 * ms, 10 * ms},
+		{"a suspend afterwards", time.Minute, 0, time.Minute},
+	} {
+		before := clock.now()
+		withSuspend, steady = withSuspend+step.withSuspend, steady+step.steady
+		if got := clock.now() - before; got != step.want {
+			t.Errorf("%s: %v passed, want %v", step.name, got, step.want)
+		}
+	}
+}
+
+func TestEverySourceOfTheMachineMoves(t *testing.T) {
+	for name, read := range map[string]sources{"system": systemSources(), "portable": portableSources} {
+		withSuspend, steady := read()
+		time.Sleep(20 * time.Millisecond)
+		if a, b := read(); a == withSuspend || b-steady < 10*time.Millisecond {
+			t.Errorf("%s: %v and %v passed in 20 ms", name, a-withSuspend, b-steady)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+// What a connection writes, over a pipe that takes nothing until the test reads it.
+
+package links
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"kunci.example/kunci-client/internal/wire"
+)
+
+// piped returns a pool with one connection, and the node's end of it.
+func piped(t *testing.T) (*Pool, net.Conn) {
+	near, far := net.Pipe()
+	far.SetDeadline(time.Now().Add(30 * time.Second))
+	p := NewPool(Config{Now: func() time.Duration { return 0 }})
+	t.Cleanup(p.Close)
+	p.links = []*link{{pool: p, ctx: p.ctx}}
+	p.links[0].adopt(&stream{socket: near, writer: near, reader: bufio.NewReader(near)})
+	return p, far
+}
+
+// expect reads the next request that is no ping.
+func expect(t *testing.T, lines *bufio.Scanner, prefix string) {
+	t.Helper()
+	for lines.Scan() && lines.Text() == "P #0" {
+	}
+	if !strings.HasPrefix(lines.Text(), prefix) {
+		t.Fatalf("got %q and %v, want %q", lines.Text(), lines.Err(), prefix)
+	}
+}
+
+func TestWaitersLeaveRoomForARelease(t *testing.T) {
+	p, node := piped(t)
+	lines := bufio.NewScanner(node)
+	for range unansweredMax {
+		p.Start(p.ctx, wire.Request{Op: wire.Acquire, Key: "r"}, 0)
+	}
+	for range waitingMax {
+		expect(t, lines, "A r")
+	}
+	p.Start(p.ctx, wire.Request{Op: wire.Release, Key: "r"}, 0)
+	expect(t, lines, "R r")
+	fmt.Fprintf(node, "R R r #%d\nT A r #1\n", waitingMax+1)
+	expect(t, lines, "A r")
+}
+
+func TestABlockedWriteBlocksNoCallerAndWhatIsGivenUpIsNeverSent(t *testing.T) {
+	p, node := piped(t)
+	p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "first"}, 0)
+	node.Read(make([]byte, len("Q ")))
+
+	ctx, cancel := context.WithCancel(p.ctx)
+	p.Start(ctx, wire.Request{Op: wire.Renew, Key: "unnoticed"}, 0)
+	p.Start(p.ctx, wire.Request{Op: wire.Renew, Key: "closed"}, 0).Close()
+	round := p.Start(ctx, wire.Request{Op: wire.Renew, Key: "cancelled"}, 0)
+	cancel()
+	if _, err := round.Try(); err.(*NoAnswerError).MaybeSent {
+		t.Error("a request that was never written counts as sent")
+	}
+	p.Start(p.ctx, wire.Request{Op: wire.Release, Key: "last"}, 0)
+
+	lines := bufio.NewScanner(node)
+	expect(t, lines, "first")
+	expect(t, lines, "R last")
+	// The pool has to close while this write blocks.
+	p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "unread"}, 0)
+	node.Read(make([]byte, 1))
+}

@@ -1,0 +1,79 @@
+// What a holder sees.
+
+package kunci_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	kunci "kunci.example/kunci-client"
+)
+
+func TestALockThatIsSeenLostHasEndedItsContext(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	lock := acquire(t, client, "r")
+	node.clock.leap(lock.Remaining())
+	equal(t, lock.State(), kunci.Lost)
+	equal(t, is(t, context.Cause(lock.Context()), kunci.ErrLost).Reason, kunci.ReasonDeadline)
+}
+
+func TestWaitHeldWaitsOutAnUncertainLock(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, script{"N": noAnswer})
+	lock := acquire(t, client, "r")
+	changed := lock.Changed()
+	node.clock.leap(50 * time.Minute)
+	receive(t, changed)
+	is(t, lock.Check(), kunci.ErrUncertain)
+
+	result := async(func() error { return lock.WaitHeld(background) })
+	ctx, cancel := context.WithTimeout(background, 50*time.Millisecond)
+	defer cancel()
+	is(t, lock.WaitHeld(ctx), context.DeadlineExceeded)
+	node.clock.leap(time.Hour)
+	is(t, receive(t, result), kunci.ErrLost)
+}
+
+func TestAFinalRenewalIsPushed(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, script{"N": "N N KEY ttl_ms=3000000 final=true TAG\n"})
+	lock := acquire(t, client, "r", kunci.RenewEvery(time.Second))
+	equal(t, lock.IsFinal(), false)
+	node.clock.leap(time.Second)
+	receive(t, lock.Final())
+	equal(t, lock.IsFinal(), true)
+}
+
+func TestACallbackThatBlocksDelaysNoRenewal(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	first, err := client.Acquire(background, "first")
+	equal(t, err, nil)
+	context.AfterFunc(first.Context(), func() { <-node.finished })
+	acquire(t, client, "second")
+	node.clock.leap(30 * time.Minute)
+	node.await("N", 1)
+}
+
+func TestEveryCallOfReleaseHasTheResultOfTheFirst(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	lock := acquire(t, client, "r")
+	for _, call := range []<-chan error{async(lock.Release), async(lock.Release), async(lock.Release)} {
+		equal(t, receive(t, call), nil)
+	}
+	node.follow(script{"R": "E R KEY code=forbidden TAG\n"})
+	equal(t, lock.Release(), nil)
+	equal(t, is(t, context.Cause(lock.Context()), kunci.ErrLost).Reason, kunci.ReasonReleased)
+}
+
+func TestALockThatWasLostByItsDeadlineIsStillReleased(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	lock := acquire(t, client, "r")
+	node.clock.leap(time.Hour)
+	equal(t, is(t, lock.Release(), kunci.ErrLost).Certainty, kunci.Unknown)
+	node.await("R", 1)
+}
