@@ -11,12 +11,12 @@ use crate::hash_trie::HashTrie;
 use crate::index::Index;
 use crate::invariants::broken;
 use crate::lease::{Holding, Lease};
-use crate::reply::{AppliedEntry, Placed, Reply};
+use crate::reply::{AppliedEntry, LeaseEnd, Placed, Reply};
 use crate::request::{RequestKey, RequestRecord};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use immutable_chunkmap::map::MapM;
-use kunci_types::{ClusterTime, Origin, Policy, ResourceName, Revision};
+use kunci_types::{ClusterTime, FencingToken, Origin, Policy, ResourceName, Revision};
 
 /// The feature level of this release: it knows every command up to it.
 pub const FEATURE_LEVEL: u32 = 1;
@@ -33,6 +33,8 @@ pub struct LockTable {
     pub(crate) index: Index,
     /// [`DUE_PER_ENTRY_MAX`], but for tests.
     pub(crate) due_max: usize,
+    /// `None`, but for tests: see [`LockTable::set_forced_end`].
+    pub(crate) forced_end: Option<(FencingToken, LeaseEnd)>,
 }
 
 /// The state that can't be derived: the content of a snapshot. A clone shares all parts that aren't changed later.
@@ -89,13 +91,19 @@ impl LockTable {
     }
 
     pub(crate) fn of(state: TableState, index: Index) -> Self {
-        Self { state, index, due_max: DUE_PER_ENTRY_MAX }
+        Self { state, index, due_max: DUE_PER_ENTRY_MAX, forced_end: None }
     }
 
     /// Limits the changes that time makes in one entry to `due_max` instead of [`DUE_PER_ENTRY_MAX`], so that a test
     /// reaches the limit with a few locks. The limit isn't in snapshots.
     pub fn set_due_max(&mut self, due_max: usize) {
         self.due_max = due_max;
+    }
+
+    /// Makes a forced release of the lease with this token end it as `how`, so that a test can have one lease expire
+    /// while the others go on. The last call counts. It isn't in snapshots, so it is only for a table without replicas.
+    pub fn set_forced_end(&mut self, token: FencingToken, how: LeaseEnd) {
+        self.forced_end = Some((token, how));
     }
 
     /// Applies one entry whole.

@@ -21,12 +21,14 @@ pub(crate) struct ClusterClock {
     sampled: Duration,
     /// Time that passed and isn't in `elapsed`.
     skipped: Duration,
+    /// Only a `TestReplica` sets this.
+    is_frozen: bool,
 }
 
 impl ClusterClock {
     /// Begins at the cluster time of the first entry of the leader's term.
     pub(crate) fn start(start: ClusterTime) -> Self {
-        Self { start, elapsed: Duration::ZERO, sampled: raw_now(), skipped: Duration::ZERO }
+        Self { start, elapsed: Duration::ZERO, sampled: raw_now(), skipped: Duration::ZERO, is_frozen: false }
     }
 
     /// Cluster time now.
@@ -42,8 +44,18 @@ impl ClusterClock {
         std::mem::take(&mut self.skipped)
     }
 
+    /// Adds time that didn't pass. Only for a `TestReplica`: it breaks the guarantee of [`Self::sample`].
+    pub(crate) fn advance(&mut self, ms: u64) {
+        self.start = self.start.plus_ms(ms);
+    }
+
+    /// Stops the clock at its last sample, or lets it go on from there. Only for a `TestReplica`.
+    pub(crate) fn set_frozen(&mut self, is_frozen: bool) {
+        (self.is_frozen, self.sampled) = (is_frozen, raw_now());
+    }
+
     fn sample_at(&mut self, now: Duration) -> ClusterTime {
-        let passed = now.saturating_sub(self.sampled);
+        let passed = if self.is_frozen { Duration::ZERO } else { now.saturating_sub(self.sampled) };
         self.elapsed += passed.min(SAMPLE_MAX);
         self.skipped += passed.saturating_sub(SAMPLE_MAX);
         self.sampled = self.sampled.max(now);

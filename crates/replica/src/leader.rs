@@ -160,7 +160,7 @@ impl ReplicaParts {
 
     /// Begins the term: applies all entries of earlier terms, then the takeover, then starts the clock at the log's
     /// time.
-    async fn take_over(&self, term: RaftTerm) -> bool {
+    pub(crate) async fn take_over(&self, term: RaftTerm) -> bool {
         #[cfg(kunci_plants)]
         if crate::planted::is(crate::planted::Bug::TakeOverLate) {
             kunci_process::sleep(Duration::from_secs(6)).await;
@@ -200,13 +200,13 @@ impl ReplicaParts {
     }
 
     /// Stops serving. Published at once, since the next step may be a takeover, which takes time.
-    fn step_down(&self, phase: LeaderPhase, metrics: &RaftMetrics<TypeConfig>) {
+    pub(crate) fn step_down(&self, phase: LeaderPhase, metrics: &RaftMetrics<TypeConfig>) {
         self.term.end(phase);
         self.machine.pending_calls.end_all();
         self.say_who_leads(metrics);
     }
 
-    fn say_who_leads(&self, metrics: &RaftMetrics<TypeConfig>) {
+    pub(crate) fn say_who_leads(&self, metrics: &RaftMetrics<TypeConfig>) {
         self.lead.send_if_modified(|lead| {
             let (node_id, phase) = (self.me.node_id, self.term.phase());
             let seen = LeadInputs { node_id, phase, metrics, roster: &self.roster, before: lead }.lead();

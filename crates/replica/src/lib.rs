@@ -59,6 +59,7 @@ mod state_machine;
 mod status;
 mod succession;
 mod term;
+mod test_replica;
 mod wall_clock;
 
 pub use access_in_force::AccessInForce;
@@ -77,4 +78,5 @@ pub use replica::Replica;
 pub use state_machine::StateMachine;
 pub use status::{DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, PendingChange, Readings};
 pub use storage::Storage;
+pub use test_replica::TestReplica;
 pub use transport::{BoxedStream, CallsFrom, Invited, PeerEndpoint, PeerSecurity, PeerTls, TlsError};

@@ -123,7 +123,7 @@ impl Machine {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn state_mut(&self) -> RwLockWriteGuard<'_, MachineState> {
+    pub(crate) fn state_mut(&self) -> RwLockWriteGuard<'_, MachineState> {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 

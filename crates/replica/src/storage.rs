@@ -1,4 +1,4 @@
-//! Where a node keeps its data: the files of the system, or those of a simulated disk.
+//! Where a node keeps its data: the files of the system, those of a simulated disk, or files in memory.
 //!
 //! Owns: the few file operations that a data folder needs, and the kind of log that uses them. Never: the content of a
 //! file, or the order of write, sync and rename; the owner of each file decides that.
@@ -6,9 +6,11 @@
 //! Only syncs take time. The system's files block their thread for it, so such work runs on other threads (`work`); on
 //! a simulated disk the task waits, and simulated time passes.
 
+mod memory;
 mod system;
 
 use futures::future::BoxFuture;
+pub(crate) use memory::MemoryFiles;
 use std::any::Any;
 use std::fmt;
 use std::io;

@@ -152,7 +152,8 @@ impl LeaderTerm {
         );
     }
 
-    fn clock(&self) -> MutexGuard<'_, Option<ClusterClock>> {
+    /// The clock, while this node leads.
+    pub(crate) fn clock(&self) -> MutexGuard<'_, Option<ClusterClock>> {
         self.clock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,7 +3,7 @@
 use crate::command::ForceRelease;
 use crate::effects::Effects;
 use crate::grant::LeaseEnding;
-use crate::reply::ForceReleaseReply;
+use crate::reply::{ForceReleaseReply, LeaseEnd};
 use crate::table::LockTable;
 
 impl LockTable {
@@ -14,7 +14,13 @@ impl LockTable {
             return ForceReleaseReply::OtherToken { held_by };
         }
         let owner = lease.terms.owner.clone();
-        self.end_lease(effects, &force.resource, LeaseEnding::Forced(&force.reason));
+        let ending = match self.forced_end.take_if(|(token, _)| *token == force.token) {
+            None | Some((_, LeaseEnd::Forced)) => LeaseEnding::Forced(&force.reason),
+            Some((_, LeaseEnd::Released)) => LeaseEnding::Released,
+            Some((_, LeaseEnd::Expired)) => LeaseEnding::Expired,
+            Some((_, LeaseEnd::Abandoned)) => LeaseEnding::Abandoned,
+        };
+        self.end_lease(effects, &force.resource, ending);
         self.check_touched(&force.resource);
         ForceReleaseReply::Forced { owner }
     }

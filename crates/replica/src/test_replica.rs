@@ -1,0 +1,145 @@
+//! The replica of `kunci test-server`: a cluster of one, in memory, that a test controls.
+//!
+//! Owns: the only way to move or stop cluster time, to choose how a lease ends, and to do without a leader on demand.
+//! Never: a disk or another member. A [`TestReplica`] can't be made from a [`Replica`], so no other replica has these.
+
+use crate::config::{OpenError, ReplicaConfig};
+use crate::log_answer::{LogAnswer, Refusal};
+use crate::raft_types::{EntryBytes, Member};
+use crate::replica::Replica;
+use crate::storage::{MemoryFiles, Storage};
+use crate::term::LeaderPhase;
+use crate::transport::{
+    AcceptedStream, BoxedStream, PeerConnector, PeerEndpoint, PeerListener, PeerSecurity,
+};
+use futures::future::BoxFuture;
+use kunci_core::LockTable;
+use kunci_core::command::{Command, Entry, ForceRelease};
+use kunci_core::reply::Reply;
+use kunci_types::{LeaseEnd, RaftTerm};
+use std::future::{pending, ready};
+use std::io;
+use std::sync::Arc;
+
+/// The log is in memory, so it is kept shorter than on a disk.
+const SNAPSHOT_EVERY_BYTES: u64 = 4 << 20;
+/// A takeover has a second, and a busy machine may stall for longer.
+const TAKE_OVER_TRIES: usize = 10;
+
+/// A replica whose time, leases and leadership a test controls. It keeps nothing beyond its process.
+pub struct TestReplica {
+    replica: Replica,
+    /// Kept here too, since each takeover starts a new clock.
+    is_frozen: bool,
+}
+
+impl TestReplica {
+    /// Forms a cluster that no other node can join.
+    ///
+    /// # Errors
+    /// When the consensus library doesn't start.
+    pub async fn form(member: Member) -> Result<Self, OpenError> {
+        let config = ReplicaConfig {
+            snapshot_every_bytes: SNAPSHOT_EVERY_BYTES,
+            ..ReplicaConfig::new("/test", member)
+        };
+        let peers = PeerEndpoint::new(Box::new(NoPeers), Arc::new(NoPeers), PeerSecurity::Plain);
+        let replica = Replica::form_on(Storage::on(MemoryFiles::default()), config, peers, None).await?;
+        Ok(Self { replica, is_frozen: false })
+    }
+
+    /// The replica, for everything that any replica does.
+    pub fn replica(&self) -> &Replica {
+        &self.replica
+    }
+
+    /// Moves cluster time forward by `ms` in one entry. Everything that is due then has ended when this returns.
+    ///
+    /// # Errors
+    /// When the replica has failed.
+    pub async fn advance(&mut self, ms: u64) -> Result<(), Refusal> {
+        let parts = &self.replica.parts;
+        let now = parts.term.now().unwrap_or_else(|| self.replica.local_view(LockTable::now).value);
+        // The entry has no commands, and the clock follows it: a renewal in the first entry with the new time would
+        // save a lease that is over.
+        let entry = EntryBytes(Entry::new(now.plus_ms(ms), Vec::new()).encode().into());
+        loop {
+            parts.raft.client_write(entry.clone()).await.map_err(|_| Refusal::OutcomeUnknown)?;
+            if !self.replica.local_view(LockTable::is_behind).value {
+                break;
+            }
+        }
+        if let Some(clock) = parts.term.clock().as_mut() {
+            clock.advance(ms);
+        }
+        Ok(())
+    }
+
+    /// Stops cluster time, or lets it go on. [`TestReplica::advance`] moves it either way.
+    pub fn set_frozen(&mut self, is_frozen: bool) {
+        self.is_frozen = is_frozen;
+        if let Some(clock) = self.replica.parts.term.clock().as_mut() {
+            clock.set_frozen(is_frozen);
+        }
+    }
+
+    /// Proposes a forced release that ends its lease as `how`.
+    ///
+    /// # Errors
+    /// As [`Replica::propose`].
+    pub async fn end_lease(
+        &mut self,
+        force: ForceRelease,
+        how: LeaseEnd,
+    ) -> Result<LogAnswer<Reply>, Refusal> {
+        self.replica.check_serves()?;
+        self.replica.parts.machine.state_mut().table.set_forced_end(force.token, how);
+        self.replica.propose(Command::ForceRelease(force)).await
+    }
+
+    /// Stops serving as a leader that has lost its term does, until [`TestReplica::take_over`].
+    pub fn step_down(&mut self) {
+        let parts = &self.replica.parts;
+        parts.step_down(LeaderPhase::NotLeading, &parts.metrics());
+    }
+
+    /// Takes over as a new leader does, unless this node serves.
+    ///
+    /// # Errors
+    /// When the replica has failed.
+    pub async fn take_over(&mut self) -> Result<(), Refusal> {
+        if self.replica.check_serves().is_ok() {
+            return Ok(());
+        }
+        let parts = Arc::clone(&self.replica.parts);
+        for _ in 0..TAKE_OVER_TRIES {
+            if parts.take_over(RaftTerm::new(parts.metrics().current_term)).await {
+                self.set_frozen(self.is_frozen);
+                parts.say_who_leads(&parts.metrics());
+                return Ok(());
+            }
+        }
+        Err(Refusal::NoLeader)
+    }
+
+    /// Forgets the events that watches and histories read.
+    pub fn forget_events(&mut self) {
+        let machine = &self.replica.parts.machine;
+        machine.view(|state| machine.events.reset(state.table.revision()));
+    }
+}
+
+/// A network without other nodes.
+struct NoPeers;
+
+impl PeerListener for NoPeers {
+    fn accept(&mut self) -> BoxFuture<'_, io::Result<AcceptedStream>> {
+        Box::pin(pending())
+    }
+}
+
+impl PeerConnector for NoPeers {
+    fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<BoxedStream>> {
+        Box::pin(ready(Err(io::Error::other("a test server connects to no other node"))))
+    }
+}
