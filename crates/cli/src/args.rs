@@ -27,6 +27,7 @@ use crate::duration::{parse, parse_positive, parse_wait};
 use crate::exit::CODES;
 use crate::output::Form;
 use crate::server::{ConfigArgs, ServerArgs};
+use crate::test_server::TestServerArgs;
 use crate::verbs::access::AccessArgs;
 use crate::verbs::audit::AuditArgs;
 use crate::verbs::cert::CertArgs;
@@ -110,6 +111,8 @@ pub(crate) enum Verb {
     Whoami(WhoAmIArgs),
     /// Run a whole cluster on this machine, for trying out.
     DevCluster(DevClusterArgs),
+    /// Run a node for your program's tests: they can move its clock, end leases and drop answers.
+    TestServer(TestServerArgs),
     /// Put load on a cluster and measure it.
     Bench(BenchArgs),
     /// Compare fencing tokens where writes land, so that late ones are turned away.

@@ -21,6 +21,7 @@ mod server;
 mod serving;
 mod signals;
 mod target;
+mod test_server;
 mod trouble;
 mod variables;
 mod verbs;
@@ -110,6 +111,7 @@ async fn talk(verb: Verb, output: &Output) -> Result<Exit, Failure> {
         Verb::Top(args) => verbs::top::run(&args, output).await,
         Verb::Cluster(args) => verbs::cluster::run(&args, output).await,
         Verb::DevCluster(args) => dev_cluster::run(&args, output).await,
+        Verb::TestServer(args) => test_server::run(&args, output).await,
         Verb::Access(args) => verbs::access::run(&args, output).await,
         Verb::Login(args) => verbs::login::login(&args, output).await,
         Verb::Whoami(args) => verbs::login::who_am_i(&args, output).await,

@@ -144,7 +144,7 @@ impl HttpServer {
     }
 
     /// From now on `/metrics` shows the numbers of the native protocol and of the certificates too. The first call counts.
-    pub(crate) fn shows(&self, native: &NativeServer, certificates: Certificates) {
+    pub fn shows(&self, native: &NativeServer, certificates: Certificates) {
         // Once said is enough.
         self.shared.certificates.set(certificates).ok();
         self.shared.native.set(native.measures()).ok();

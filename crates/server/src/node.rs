@@ -180,8 +180,10 @@ fn end_on_panic() {
     }));
 }
 
+/// Raises this process's limit of open files as far as it may.
+///
 /// Each connection is an open file, and the usual limit is from a time when a process had few.
-fn raise_open_files_max() {
+pub fn raise_open_files_max() {
     let limit = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
         tracing::debug!(%error, "the limit of open files stays as it is");

@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Each crate, with the crates of this workspace that it may depend on, except for its tests.
-const LAYERS: [(&str, &[&str]); 15] = [
+const LAYERS: [(&str, &[&str]); 16] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
@@ -21,6 +21,7 @@ const LAYERS: [(&str, &[&str]); 15] = [
         "kunci-server",
         &["kunci-types", "kunci-process", "kunci-core", "kunci-replica", "kunci-api", "kunci-tls"],
     ),
+    ("kunci-test-server", &["kunci-types", "kunci-core", "kunci-replica", "kunci-api", "kunci-server"]),
     ("kunci-client", &["kunci-types", "kunci-process", "kunci-api", "kunci-tls"]),
     ("kunci-bench", &["kunci-types", "kunci-client"]),
     ("kunci-oracle", &[]),
@@ -40,7 +41,15 @@ const LAYERS: [(&str, &[&str]); 15] = [
     ),
     (
         "kunci-cli",
-        &["kunci-types", "kunci-api", "kunci-client", "kunci-server", "kunci-bench", "kunci-fence"],
+        &[
+            "kunci-types",
+            "kunci-api",
+            "kunci-client",
+            "kunci-server",
+            "kunci-test-server",
+            "kunci-bench",
+            "kunci-fence",
+        ],
     ),
     ("kunci-conformance", &["kunci-client"]),
     ("xtask", &[]),

@@ -1,0 +1,97 @@
+//! The faults that wait for requests: answers to drop, to delay, or to replace with a refusal.
+//!
+//! Owns: which request gets which fault. Never: a protocol.
+
+use kunci_api::{Code, Problem};
+use kunci_types::ResourceName;
+use serde::{Deserialize, Serialize};
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+/// The most rules that wait at a time.
+const RULES_MAX: usize = 1_024;
+
+/// The requests that faults and the journal are about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum LockOp {
+    Acquire,
+    Renew,
+    Release,
+    Cancel,
+    Status,
+}
+
+/// What happens to one request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AnswerFault {
+    /// The node gets the request, and the client no answer.
+    Drop,
+    /// The node gets the request, and the client gets the answer this much later.
+    Delay(Duration),
+    /// The node doesn't get the request, and the client gets a refusal.
+    Refuse(Code),
+}
+
+/// The name of a fault, in controls and in the journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum AnswerFaultName {
+    Drop,
+    Delay,
+    Refuse,
+}
+
+impl AnswerFault {
+    pub(crate) fn name(self) -> AnswerFaultName {
+        match self {
+            Self::Drop => AnswerFaultName::Drop,
+            Self::Delay(_) => AnswerFaultName::Delay,
+            Self::Refuse(_) => AnswerFaultName::Refuse,
+        }
+    }
+}
+
+/// A fault for the next `count` requests of one kind.
+#[derive(Debug)]
+pub(crate) struct AnswerRule {
+    pub(crate) op: LockOp,
+    /// `None` matches every resource.
+    pub(crate) resource: Option<ResourceName>,
+    pub(crate) fault: AnswerFault,
+    pub(crate) count: NonZeroU64,
+}
+
+/// The rules that aren't used up, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct AnswerRules(Vec<AnswerRule>);
+
+impl AnswerRules {
+    pub(crate) fn add(&mut self, rule: AnswerRule) -> Result<(), Box<Problem>> {
+        if self.0.len() >= RULES_MAX {
+            let detail =
+                format!("{RULES_MAX} rules wait for requests, which is the limit: use count, or reset");
+            return Err(Problem::new(Code::OverLimit, detail).into());
+        }
+        self.0.push(rule);
+        Ok(())
+    }
+
+    /// Uses the oldest rule that matches a request about these resources.
+    pub(crate) fn take(&mut self, op: LockOp, resources: &[ResourceName]) -> Option<AnswerFault> {
+        let (at, rule) = self.0.iter_mut().enumerate().find(|(_, rule)| {
+            rule.op == op && rule.resource.as_ref().is_none_or(|resource| resources.contains(resource))
+        })?;
+        let fault = rule.fault;
+        match NonZeroU64::new(rule.count.get() - 1) {
+            Some(left) => rule.count = left,
+            None => drop(self.0.remove(at)),
+        }
+        Some(fault)
+    }
+}
+
+/// The refusal of [`AnswerFault::Refuse`].
+pub(crate) fn refusal(code: Code) -> Problem {
+    Problem::new(code, "the test server was told to refuse this request")
+}

@@ -1,0 +1,185 @@
+//! One connection of the native protocol, between its client and the node.
+//!
+//! Owns: passing lines on in both directions, under the faults. Never: changes a line, or answers one that it can't
+//! read; the node does that.
+
+mod open_requests;
+
+use crate::answers::{AnswerFault, LockOp, refusal};
+use crate::journal::NotedRequest;
+use crate::locked;
+use crate::proxy::FaultProxy;
+use kunci_api::native::{Answer, At, BadLine, LINE_BYTES_MAX, Line, Op, Request};
+use kunci_api::{Code, Problem};
+use open_requests::OpenRequests;
+use std::io;
+use std::pin::pin;
+use std::sync::Mutex;
+use std::time::Duration;
+use tokio::io::{
+    AsyncBufRead, AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
+};
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep_until, timeout};
+
+/// How long a client may go on sending after the last answer. Closing over unread bytes would take that answer from it.
+const LAST_BYTES_WITHIN: Duration = Duration::from_secs(1);
+/// How long a client may read nothing, as at a node.
+const WRITE_WITHIN: Duration = Duration::from_secs(10);
+
+/// What the two directions of a connection share.
+struct LineRelay<'a> {
+    proxy: &'a FaultProxy,
+    open: Mutex<OpenRequests>,
+    /// There is an answer that didn't come from the node.
+    refused: Notify,
+}
+
+/// Serves a connection to its end.
+pub(crate) async fn serve(
+    from_client: impl AsyncRead + Unpin,
+    to_client: OwnedWriteHalf,
+    proxy: &FaultProxy,
+) -> io::Result<()> {
+    let (from_node, mut to_node) = proxy.connect().await?.into_split();
+    let relay = LineRelay { proxy, open: Mutex::default(), refused: Notify::new() };
+    // The node closes a connection that begins with silence, and a fault may keep the client's first line from it.
+    locked(&relay.open).add((Request::Ping.subject(), None), NotedRequest::OF_PROXY)?;
+    to_node.write_all(b"P\n").await?;
+
+    let mut requests = pin!(relay.pass_requests(from_client, to_node));
+    let mut answers = pin!(relay.pass_answers(from_node, to_client));
+    tokio::select! {
+        // A client may close its own side and go on reading.
+        ended = &mut requests => {
+            ended?;
+            answers.await
+        }
+        ended = &mut answers => {
+            ended?;
+            timeout(LAST_BYTES_WITHIN, requests).await?
+        }
+    }
+}
+
+impl LineRelay<'_> {
+    async fn pass_requests(
+        &self,
+        client: impl AsyncRead + Unpin,
+        mut node: OwnedWriteHalf,
+    ) -> io::Result<()> {
+        let (mut client, mut bytes) = (BufReader::new(client), Vec::new());
+        let mut begins_line = true;
+        loop {
+            bytes.clear();
+            let read = read_line(&mut client, &mut bytes).await;
+            // A silent link doesn't tell the node of the connection's end either.
+            self.proxy.links.bytes_pass().await;
+            if read? == 0 {
+                return Ok(());
+            }
+            let is_for_node = match bytes.strip_suffix(b"\n") {
+                Some(line) if begins_line => self.take_request(line).await?,
+                _ => true,
+            };
+            begins_line = bytes.ends_with(b"\n");
+            if is_for_node {
+                node.write_all(&bytes).await?;
+            }
+        }
+    }
+
+    /// Notes a line of the client, and says whether the node is to get it.
+    async fn take_request(&self, bytes: &[u8]) -> io::Result<bool> {
+        let line = match Line::parse(bytes) {
+            Ok(line) => line,
+            Err(BadLine { subject: None, .. }) => return Ok(true),
+            // Its refusal mustn't be taken for the answer to the next request.
+            Err(BadLine { subject: Some(subject), tag, .. }) => {
+                return locked(&self.open).add((subject, tag), NotedRequest::default()).map(|()| true);
+            }
+        };
+        let subject = line.request.subject();
+        let noted = match lock_op(subject.op) {
+            Some(op) => self.proxy.note(op, subject.key.as_slice(), bytes).await,
+            None => NotedRequest::default(),
+        };
+        let Some(AnswerFault::Refuse(code)) = noted.fault else {
+            return locked(&self.open).add((subject, line.tag), noted).map(|()| true);
+        };
+        let answer = self.refusal(&line, code);
+        locked(&self.proxy.journal).answer(&noted, &answer);
+        locked(&self.open).add_answered((subject, line.tag), answer)?;
+        self.refused.notify_one();
+        Ok(false)
+    }
+
+    fn refusal(&self, line: &Line, code: Code) -> Vec<u8> {
+        let request_id = match &line.request {
+            Request::Acquire(acquire) => acquire.request_id.clone().map(String::from),
+            _ => None,
+        };
+        let position = self.proxy.service.position();
+        let answer = Answer {
+            subject: Some(line.request.subject()),
+            outcome: Problem { request_id, ..refusal(code) }.into(),
+            at: At { index: position.index.get(), place: position.place },
+            tag: line.tag,
+        };
+        let mut bytes = Vec::new();
+        answer.write(&mut bytes);
+        bytes
+    }
+
+    async fn pass_answers(&self, node: OwnedReadHalf, mut client: OwnedWriteHalf) -> io::Result<()> {
+        let (mut node, mut line) = (BufReader::new(node), Vec::new());
+        let mut is_node_open = true;
+        loop {
+            let due = locked(&self.open).next_due();
+            if !is_node_open && due.is_none() {
+                return Ok(());
+            }
+            let mut unasked = None;
+            tokio::select! {
+                read = read_line(&mut node, &mut line), if is_node_open => {
+                    is_node_open = read.is_ok_and(|count| count > 0);
+                    unasked = self.take_answer(std::mem::take(&mut line));
+                }
+                () = self.refused.notified() => {}
+                () = sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+            }
+            self.proxy.links.bytes_pass().await;
+            let mut bytes = locked(&self.open).take_due();
+            bytes.extend(unasked.into_iter().flatten());
+            timeout(WRITE_WITHIN, client.write_all(&bytes)).await??;
+        }
+    }
+
+    /// Gives a line of the node to its request. Returns a line that answers none, such as the end of a lease.
+    fn take_answer(&self, line: Vec<u8>) -> Option<Vec<u8>> {
+        if let Ok(Answer { subject: Some(subject), tag, .. }) = Answer::parse(line.trim_ascii_end())
+            && let Some(noted) = locked(&self.open).answer((subject, tag), &line)
+        {
+            locked(&self.proxy.journal).answer(&noted, &line);
+            return None;
+        }
+        Some(line)
+    }
+}
+
+/// Appends the rest of a line with its end, or the next part of a line that is too long. Safe to drop while it waits.
+async fn read_line(from: &mut (impl AsyncBufRead + Unpin), line: &mut Vec<u8>) -> io::Result<usize> {
+    from.take((LINE_BYTES_MAX + "\r\n".len()) as u64).read_until(b'\n', line).await
+}
+
+fn lock_op(op: Op) -> Option<LockOp> {
+    match op {
+        Op::Acquire => Some(LockOp::Acquire),
+        Op::Renew => Some(LockOp::Renew),
+        Op::Release => Some(LockOp::Release),
+        Op::Cancel => Some(LockOp::Cancel),
+        Op::Status => Some(LockOp::Status),
+        Op::Hello | Op::Ping => None,
+    }
+}
