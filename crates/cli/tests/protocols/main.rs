@@ -1,13 +1,15 @@
 //! Each verb against real nodes, over the native protocol and over HTTP.
 //!
-//! Owns: the choice of the cluster, equal answers of both protocols, `exec` over the native protocol, and `nc`. Never:
-//! network faults; `command_line` has a scripted server for them.
+//! Owns: the choice of the cluster, equal answers of both protocols, `exec` over the native protocol, `nc`, and the
+//! test server. Never: a verb under network faults; `command_line` has a scripted server for them.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
 mod acquire;
 mod at_least;
 mod careful;
 mod choice;
+#[path = "../console/mod.rs"]
+mod console;
 mod dashes;
 mod exec;
 mod exec_loss;
@@ -18,5 +20,6 @@ mod node;
 mod processes;
 mod same;
 mod support;
+mod test_server;
 mod undecided;
 mod waiting;

@@ -1,0 +1,122 @@
+//! `kunci test-server`: a running one, and a client that speaks lines with it.
+
+mod faults;
+mod locks;
+mod process;
+
+use crate::processes::{kunci, run, until};
+use serde_json::Value;
+use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
+use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+/// How long a test waits for a line that must come.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// How long a test waits for a line that mustn't come.
+const MOMENT: Duration = Duration::from_millis(150);
+
+/// A test server. It ends when this is dropped, which closes its standard input.
+struct Server {
+    process: Child,
+    first_line: String,
+    endpoint: String,
+}
+
+impl Server {
+    fn start(flags: &str) -> Self {
+        let mut process = kunci(None, &format!("test-server {flags}")).stdin(Stdio::piped()).spawn().unwrap();
+        let mut first_line = String::new();
+        BufReader::new(process.stdout.as_mut().unwrap()).read_line(&mut first_line).unwrap();
+        let endpoint = told(&first_line, "endpoint");
+        Self { process, first_line, endpoint }
+    }
+
+    /// A server whose clock only the test moves.
+    fn frozen() -> Self {
+        let server = Self::start("");
+        server.control("clock", r#"{"frozen":true}"#);
+        server
+    }
+
+    fn http(&self, path: &str, options: &[&str]) -> Value {
+        let mut curl = Command::new("curl");
+        curl.arg("-s").args(options).arg(format!("{}{path}", self.endpoint));
+        serde_json::from_str(&run(curl.stdout(Stdio::piped())).stdout).unwrap()
+    }
+
+    fn try_control(&self, name: &str, body: &str) -> Value {
+        self.http(&format!("/test/{name}"), &["--json", body])
+    }
+
+    fn control(&self, name: &str, body: &str) {
+        let answer = self.try_control(name, body);
+        assert!(answer["code"].is_null(), "{name} {body}: {answer}");
+    }
+
+    /// One field of every entry of the journal.
+    fn journal(&self, field: &str) -> Vec<Value> {
+        let journal = self.http("/test/journal", &[]);
+        journal["entries"].as_array().unwrap().iter().map(|entry| entry[field].clone()).collect()
+    }
+
+    fn connect(&self) -> Talk {
+        Talk(BufReader::new(TcpStream::connect(&self.endpoint).unwrap()))
+    }
+
+    /// A connection that is told when its leases end. The leader that it hears of is the address with the faults.
+    fn client(&self) -> Talk {
+        let mut client = self.connect();
+        client.ask("H 2", &format!("W H … leader={} …", self.endpoint));
+        client
+    }
+
+    /// A connection that waits in the empty queue of `r`.
+    fn waiter(&self) -> Talk {
+        let mut waiter = self.client();
+        waiter.send("A r 30 600 req=w owner=w");
+        until("the waiter is queued", || waiter.ask("Q r", "Q …").contains("queue=1"));
+        waiter
+    }
+}
+
+fn told(first_line: &str, field: &str) -> String {
+    serde_json::from_str::<Value>(first_line).unwrap()[field].as_str().unwrap().to_owned()
+}
+
+/// A connection. In expected lines `…` stands for anything, and an empty line for the connection's end.
+struct Talk(BufReader<TcpStream>);
+
+impl Talk {
+    fn send(&mut self, lines: &str) {
+        self.0.get_mut().write_all(format!("{lines}\n").as_bytes()).unwrap();
+    }
+
+    #[track_caller]
+    fn hear(&mut self, expected: &str) -> String {
+        self.0.get_ref().set_read_timeout(Some(PATIENCE)).unwrap();
+        let mut line = String::new();
+        self.0.read_line(&mut line).unwrap();
+        assert!(crate::console::is_as_shown(expected, &line), "expected {expected}, found {line}");
+        line
+    }
+
+    #[track_caller]
+    fn hear_nothing(&mut self) {
+        self.0.get_ref().set_read_timeout(Some(MOMENT)).unwrap();
+        assert_eq!(self.0.fill_buf().unwrap_err().kind(), ErrorKind::WouldBlock);
+    }
+
+    #[track_caller]
+    fn ask(&mut self, line: &str, expected: &str) -> String {
+        self.send(line);
+        self.hear(expected)
+    }
+
+    /// Returns the lease id.
+    #[track_caller]
+    fn acquire(&mut self, arguments: &str) -> String {
+        let grant = self.ask(&format!("A {arguments}"), "A A …");
+        grant.split(' ').find_map(|field| field.strip_prefix("lease=")).unwrap().to_owned()
+    }
+}
