@@ -1,0 +1,67 @@
+package kunci.client;
+
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+
+/** What a line from a server means. */
+sealed interface Answer {
+  /** How a lease ended, when this is a refusal which says that it has. */
+  default Optional<Loss> ending() {
+    return Optional.empty();
+  }
+
+  default boolean isUnauthenticated() {
+    return this instanceof Refused refused && refused.code.equals("unauthenticated");
+  }
+
+  record Granted(long token, Secret leaseId, long ttlMs, boolean isRepeated) implements Answer {}
+
+  record Renewed(long ttlMs, boolean isFinal) implements Answer {}
+
+  record Released(boolean wasAlready) implements Answer {}
+
+  record Cancelled() implements Answer {}
+
+  record Queried(Status status) implements Answer {}
+
+  record Moved(String leader) implements Answer {}
+
+  record Welcome(long version, Optional<String> cluster, Optional<String> leader)
+      implements Answer {}
+
+  record Pong() implements Answer {}
+
+  /** A server's report, which answers no request. */
+  record Ended(String resource, long token, Loss how) implements Answer {}
+
+  /** Any refusal, with those of its fields that the client knows, by their names in the line. */
+  record Refused(
+      String code, Certainty certainty, Map<String, String> texts, Map<String, Long> numbers)
+      implements Answer {
+    @Override
+    public Optional<Loss> ending() {
+      return switch (code) {
+        case "lease_ended" -> Optional.of(Loss.read(texts.getOrDefault("reason", "")));
+        case "expired", "released", "forced", "abandoned" -> Optional.of(Loss.read(code));
+        case "not_holder", "unknown_lease", "proof_not_allowed" -> Optional.of(Loss.UNKNOWN);
+        default -> Optional.empty();
+      };
+    }
+
+    /** Returns a field of milliseconds, in nanoseconds. */
+    OptionalLong time(String name) {
+      Long millis = numbers.get(name);
+      return millis == null ? OptionalLong.empty() : OptionalLong.of(Nanos.ofMillis(millis));
+    }
+
+    String words() {
+      return switch (code) {
+        case "tls_required" -> "the node speaks TLS; name its cluster's authority with ca()";
+        case "timed_out" -> "the wait is over; ask with a longer wait";
+        case "cancelled" -> "the request was cancelled; ask again if the lock is still wanted";
+        default -> texts.getOrDefault("detail", code);
+      };
+    }
+  }
+}

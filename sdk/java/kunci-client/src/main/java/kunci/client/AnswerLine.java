@@ -1,0 +1,160 @@
+package kunci.client;
+
+import static kunci.client.Coding.bad;
+
+import java.net.ProtocolException;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.regex.Pattern;
+
+/**
+ * An answer and the tag of its request, as read from a line. Fields that a later version adds are
+ * passed over.
+ */
+record AnswerLine(OptionalLong tag, Answer answer) {
+  static final int BYTES_MAX = 4_096;
+
+  private static final long TOKEN_MAX = (1L << 53) - 1;
+  private static final Pattern LEASE_ID = Pattern.compile("[\\w-]{22}");
+  private static final List<String> REFUSAL_TEXTS = List.of("detail", "reason", "holder");
+  private static final List<String> REFUSAL_NUMBERS =
+      List.of("retry_ms", "delay_ms", "min_ms", "max_ms", "token", "ttl_ms", "queue");
+
+  /** Reads a line without its line feed. A result of a later version gives nothing. */
+  static Optional<AnswerLine> read(byte[] bytes, int length) throws ProtocolException {
+    int end = length > 0 && bytes[length - 1] == '\r' ? length - 1 : length;
+    if (end < 3 || end > BYTES_MAX || bytes[0] < 'A' || bytes[0] > 'Z' || bytes[1] != ' ') {
+      throw bad("the result");
+    }
+    char result = (char) bytes[0];
+    if ("ARNCQTHMWPLE".indexOf(result) < 0) {
+      return Optional.empty();
+    }
+    String[] words = Coding.utf8("its text", bytes, end).split(" ", -1);
+    if (words[1].length() != 1 || !"ANRCQHP?".contains(words[1])) {
+      throw bad("the operation");
+    }
+    String last = words[words.length - 1];
+    OptionalLong tag =
+        last.startsWith("#")
+            ? OptionalLong.of(Coding.number("the tag", last.substring(1)))
+            : OptionalLong.empty();
+    return Optional.of(
+        new AnswerLine(tag, answer(result, words[1].equals("A"), new Fields(words))));
+  }
+
+  private static Answer answer(char result, boolean isOfAcquire, Fields fields)
+      throws ProtocolException {
+    if ((result == 'T' || result == 'H') && !isOfAcquire) {
+      throw bad("the result");
+    }
+    return switch (result) {
+      case 'A' ->
+          new Answer.Granted(
+              fields.token(), fields.leaseId(), fields.number("ttl_ms"), fields.flag("repeated"));
+      case 'N' -> new Answer.Renewed(fields.number("ttl_ms"), fields.flag("final"));
+      case 'R' -> new Answer.Released(fields.flag("already"));
+      case 'C' ->
+          isOfAcquire ? fields.refusal("cancelled", Certainty.NOT_APPLIED) : new Answer.Cancelled();
+      case 'T' -> fields.refusal("timed_out", Certainty.NOT_APPLIED);
+      case 'H' -> fields.refusal("held", Certainty.NOT_APPLIED);
+      case 'E' ->
+          fields.refusal(
+              fields.text("code"),
+              "no".equals(fields.raw("applied")) ? Certainty.NOT_APPLIED : Certainty.UNKNOWN);
+      case 'Q' -> new Answer.Queried(fields.status());
+      case 'M' -> new Answer.Moved(fields.text("leader"));
+      case 'W' ->
+          new Answer.Welcome(
+              fields.number("version"), fields.textIfAny("cluster"), fields.textIfAny("leader"));
+      case 'P' -> new Answer.Pong();
+      case 'L' ->
+          new Answer.Ended(fields.text("key"), fields.token(), Loss.read(fields.text("reason")));
+      default -> throw bad("the result");
+    };
+  }
+
+  /**
+   * The {@code name=value} words of a line. A key is never one, because its equals signs are coded.
+   */
+  private record Fields(String[] words) {
+    /** Returns a value as it is in the line, or null. */
+    String raw(String name) {
+      for (String word : words) {
+        if (word.startsWith(name) && word.startsWith("=", name.length())) {
+          return word.substring(name.length() + 1);
+        }
+      }
+      return null;
+    }
+
+    Optional<String> textIfAny(String name) throws ProtocolException {
+      String raw = raw(name);
+      return raw == null ? Optional.empty() : Optional.of(Coding.decode(name, raw));
+    }
+
+    String text(String name) throws ProtocolException {
+      return textIfAny(name).orElseThrow(() -> bad(name));
+    }
+
+    long number(String name) throws ProtocolException {
+      return Coding.number(name, Objects.requireNonNullElse(raw(name), ""));
+    }
+
+    Duration timeOrZero(String name) throws ProtocolException {
+      return raw(name) == null ? Duration.ZERO : Duration.ofMillis(number(name));
+    }
+
+    boolean flag(String name) {
+      return "true".equals(raw(name));
+    }
+
+    long token() throws ProtocolException {
+      long token = number("token");
+      if (token < 1 || token > TOKEN_MAX) {
+        throw bad("token");
+      }
+      return token;
+    }
+
+    Secret leaseId() throws ProtocolException {
+      String text = text("lease");
+      if (!LEASE_ID.matcher(text).matches()) {
+        throw bad("lease");
+      }
+      return new Secret(text);
+    }
+
+    Status status() throws ProtocolException {
+      Optional<Holder> holder =
+          switch (text("held")) {
+            case "true" ->
+                Optional.of(
+                    new Holder(
+                        text("holder"), token(), timeOrZero("ttl_ms"), timeOrZero("held_ms")));
+            case "false" -> Optional.empty();
+            default -> throw bad("held");
+          };
+      return new Status(holder, timeOrZero("delay_ms"), number("queue"));
+    }
+
+    Answer refusal(String code, Certainty certainty) throws ProtocolException {
+      Map<String, String> texts = new HashMap<>();
+      for (String name : REFUSAL_TEXTS) {
+        textIfAny(name).ifPresent(text -> texts.put(name, text));
+      }
+      Map<String, Long> numbers = new HashMap<>();
+      for (String name : REFUSAL_NUMBERS) {
+        if (raw(name) != null) {
+          numbers.put(name, number(name));
+        }
+      }
+      return new Answer.Refused(code, certainty, texts, numbers);
+    }
+  }
+}

@@ -1,0 +1,93 @@
+package kunci.client;
+
+import java.util.OptionalLong;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+
+/**
+ * Repeats an acquire under one request id until a server decides it or the patience ends. It runs
+ * on the loop.
+ */
+final class Asking {
+  /** A server refuses a try that it couldn't propose within this time. */
+  private static final long ANSWER_WITHIN = 2 * Nanos.SECOND;
+
+  private static final long ANSWER_AFTER_WAIT_WITHIN = 5 * Nanos.SECOND;
+
+  /** A try that took this long has reached a server. */
+  private static final long WAITED_LONG = Nanos.SECOND;
+
+  final Round round;
+  private final Patience patience;
+  private final long decidedBy;
+  private final BiConsumer<Outcome.Decided, Certainty> onDecided;
+  private final Consumer<KunciException> onError;
+  private boolean mayBeCut = true;
+
+  /** With the decision, {@code onDecided} learns whether an earlier try may still take effect. */
+  Asking(
+      Core core,
+      Request.Acquire request,
+      BiConsumer<Outcome.Decided, Certainty> onDecided,
+      Consumer<KunciException> onError) {
+    this.onDecided = onDecided;
+    this.onError = onError;
+    boolean isTry = request.queue() instanceof Wait.Try;
+    long wait = request.queue() instanceof Wait.UpTo upTo ? upTo.nanos() : Nanos.FOREVER;
+    patience = new Patience(core.patience);
+    decidedBy = Loop.now() + (isTry ? 0 : wait) + core.patience;
+    round =
+        new Round(
+            core, request, isTry ? ANSWER_WITHIN : wait + ANSWER_AFTER_WAIT_WITHIN, this::tried);
+  }
+
+  private void tried(Outcome outcome) {
+    long now = Loop.now();
+    boolean tookLong = now - round.triedAt() >= WAITED_LONG;
+    if (outcome instanceof Outcome.Decided decided) {
+      round.cancel();
+      onDecided.accept(decided, patience.certainty());
+    } else if (outcome instanceof Outcome.Failed failed) {
+      if (tookLong && failed.certainty() == Certainty.UNKNOWN) {
+        patience.waitedLong();
+        mayBeCut = true;
+      }
+      patience.failed(failed);
+      round.tryNext();
+    } else if (outcome instanceof Outcome.Passing passing) {
+      if (tookLong) {
+        patience.waitedLong();
+      }
+      refused(passing, now);
+    } else {
+      noneLeft(now);
+    }
+  }
+
+  private void refused(Outcome.Passing passing, long now) {
+    mayBeCut = true;
+    OptionalLong pause = patience.pauseAfter(passing, now);
+    if (pause.isEmpty() || now >= decidedBy) {
+      fail(patience.over(patience.certainty()));
+    } else {
+      round.beginAnewAfter(pause.getAsLong());
+    }
+  }
+
+  private void noneLeft(long now) {
+    if (now >= decidedBy) {
+      fail(patience.over(patience.certainty()));
+    } else if (mayBeCut && patience.certainty() == Certainty.UNKNOWN) {
+      // All connections can break at one moment although the servers are there.
+      mayBeCut = false;
+      round.beginAnewAfter(Round.PAUSE);
+    } else {
+      fail(patience.unreachable());
+    }
+  }
+
+  private void fail(KunciException error) {
+    round.cancel();
+    onError.accept(error);
+  }
+}

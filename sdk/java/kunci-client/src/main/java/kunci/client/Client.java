@@ -1,0 +1,206 @@
+package kunci.client;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+
+/**
+ * The connections to one cluster. A program needs one client, and shares it between its threads.
+ *
+ * <pre>{@code
+ * try (Client client = Client.connect("10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400");
+ *     HeldLock lock = client.lock("orders/42").acquire()) {
+ *   ship(order, lock.token());
+ * }
+ * }</pre>
+ *
+ * <p>One daemon thread serves the connections and renews all locks. It never runs the program's
+ * code: futures are completed on other daemon threads, which the client starts as needed.
+ */
+public final class Client implements AutoCloseable {
+  private final Core core;
+
+  private Client(Core core) {
+    this.core = core;
+  }
+
+  /** Connects with the default options; see {@link Builder#connect}. */
+  public static Client connect(String... endpoints) {
+    return builder().connect(endpoints);
+  }
+
+  /** Returns a builder with the default options. */
+  public static Builder builder() {
+    return new Builder();
+  }
+
+  /**
+   * Describes a request for one lock. Nothing is checked or sent before it is acquired.
+   *
+   * @param resource 1 to 256 bytes of UTF-8 in NFC, without control characters, and without white
+   *     space at its ends
+   */
+  public LockRequest lock(String resource) {
+    return new LockRequest(core, Objects.requireNonNull(resource, "resource"), Choices.DEFAULT);
+  }
+
+  /** Describes a request for several locks, all or none. A repeated name counts once. */
+  public LocksRequest locks(Collection<String> resources) {
+    return new LocksRequest(core, List.copyOf(resources), Choices.DEFAULT);
+  }
+
+  /**
+   * Describes an election, whose leader is the holder of a resource.
+   *
+   * @param ttl the longest time that the candidates wait for a leader that died
+   */
+  public Election election(String resource, Duration ttl) {
+    return new Election(this, resource, ttl);
+  }
+
+  /**
+   * Asks who holds a resource. It takes 5 s at most, and an interrupt doesn't end it.
+   *
+   * @throws KunciException when the name is invalid, or no server answers
+   */
+  public Status status(String resource) {
+    return Futures.join(core.status(resource));
+  }
+
+  /** Does the same as {@link #status} without blocking. */
+  public CompletableFuture<Status> statusAsync(String resource) {
+    return Futures.relay(core.status(resource), core.workers, unwanted -> {});
+  }
+
+  /** Returns the owner of this client's locks, as others see it. */
+  public String owner() {
+    return core.owner;
+  }
+
+  /**
+   * Ends every acquire with {@link ErrorKind#CLOSED}, and waits for the cancels and releases that
+   * are under way, which take 5 s each at most.
+   *
+   * <p>It releases no held lock, so that work under way keeps its lock. The client's threads and
+   * connections end with its last lock.
+   */
+  @Override
+  public void close() {
+    core.close();
+  }
+
+  @Override
+  public String toString() {
+    return "Client[owner=" + core.owner + "]";
+  }
+
+  /** The options of a client. A builder belongs to one thread. */
+  public static final class Builder {
+    private String owner;
+    private Duration patience = Duration.ofSeconds(5);
+    private Path ca;
+    private Path certificate;
+    private Path key;
+    private Supplier<AccessToken> accessToken = AccessToken::none;
+    private Clock clock = BootClock.SYSTEM;
+
+    private Builder() {}
+
+    /**
+     * Names the owner of the locks, for people: 1 to 128 bytes. The default is {@code host-pid}.
+     */
+    public Builder owner(String owner) {
+      this.owner = Objects.requireNonNull(owner, "owner");
+      return this;
+    }
+
+    /** Sets how long an acquire is repeated while servers can't decide. The default is 5 s. */
+    public Builder patience(Duration patience) {
+      this.patience = Objects.requireNonNull(patience, "patience");
+      return this;
+    }
+
+    /**
+     * Turns TLS on, and trusts the authorities in this PEM file, which is read for each connection.
+     */
+    public Builder ca(Path file) {
+      this.ca = Objects.requireNonNull(file, "file");
+      return this;
+    }
+
+    /**
+     * Shows a certificate. Both files are PEM as {@code kunci cert client} writes them, the key in
+     * unencrypted PKCS #8. They are read for each connection. This needs {@link #ca}.
+     */
+    public Builder certificate(Path certificate, Path key) {
+      this.certificate = Objects.requireNonNull(certificate, "certificate");
+      this.key = Objects.requireNonNull(key, "key");
+      return this;
+    }
+
+    /** Proves who the client is with this access token. */
+    public Builder accessToken(String token) {
+      Objects.requireNonNull(token, "token");
+      accessToken = () -> AccessToken.given(token);
+      return this;
+    }
+
+    /**
+     * Proves who the client is with the access token in a file. The file is read again when a node
+     * refuses the token, so it can be replaced while locks are held.
+     */
+    public Builder accessTokenFile(Path file) {
+      Objects.requireNonNull(file, "file");
+      accessToken = () -> AccessToken.inFile(file);
+      return this;
+    }
+
+    /** Counts leases on a clock that a test moves. This is for tests only. */
+    public Builder clock(TestClock clock) {
+      this.clock = clock.asClock();
+      return this;
+    }
+
+    /**
+     * Makes the client, and waits until a node has answered or each has failed. An interrupt
+     * doesn't end this wait.
+     *
+     * @param endpoints some nodes of the cluster; each is {@code host:port}, or several with commas
+     * @throws KunciException when an option is invalid, or no node can be reached
+     */
+    public Client connect(String... endpoints) {
+      Client client = build(endpoints);
+      try {
+        Futures.join(client.core.<Void>submit(client.core.links::whenAnyIsUp));
+        return client;
+      } catch (KunciException e) {
+        client.close();
+        throw e;
+      }
+    }
+
+    /**
+     * Makes a client that connects at its first request, for programs that must start while the
+     * cluster is away.
+     *
+     * @param endpoints as for {@link #connect}
+     * @throws KunciException when an option is invalid
+     */
+    public Client build(String... endpoints) {
+      List<Endpoint> nodes = Endpoint.parseAll(endpoints);
+      String name = owner == null ? Names.defaultOwner() : Names.owner(owner);
+      if (certificate != null && ca == null) {
+        throw Errors.invalid("a certificate is shown over TLS only: name the authority with ca()");
+      }
+      Tls tls = ca == null ? null : new Tls(ca, certificate, key);
+      return new Client(
+          Core.start(
+              new Core.Settings(
+                  nodes, name, Nanos.of("patience", patience), tls, accessToken.get(), clock)));
+    }
+  }
+}

@@ -1,0 +1,18 @@
+package kunci.client;
+
+/**
+ * The time on which leases are counted. Timers and the client's patience use {@link
+ * System#nanoTime}.
+ */
+interface Clock {
+  /** How much of a suspend a clock may miss. Leases count from this much earlier. */
+  long RESOLUTION = 10 * Nanos.MILLI;
+
+  /** Returns nanoseconds that never go back, from any thread. */
+  long now();
+
+  /** Calls {@code wake} whenever a test moves this clock, until the returned action has run. */
+  default Runnable whenMoved(Runnable wake) {
+    return () -> {};
+  }
+}

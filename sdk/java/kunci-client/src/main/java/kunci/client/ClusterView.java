@@ -1,0 +1,69 @@
+package kunci.client;
+
+import java.net.ProtocolException;
+import java.util.HashSet;
+import java.util.Set;
+
+/**
+ * What the connections of one client know together: the id of the cluster, and its leader. It
+ * belongs to the loop.
+ */
+final class ClusterView {
+  private static final int LATE_ANSWERS_MAX = 2;
+
+  private String cluster;
+  private Endpoint leader;
+  private int lateAnswers;
+  private final Set<Link> connected = new HashSet<>();
+
+  /**
+   * Notes a welcome. A node of another cluster than the connected ones is refused, because its
+   * locks are other locks.
+   */
+  void welcomed(Answer.Welcome welcome) throws ProtocolException {
+    String found =
+        welcome
+            .cluster()
+            .orElseThrow(() -> new ProtocolException("the node belongs to no cluster yet"));
+    if (cluster != null && !cluster.equals(found)) {
+      if (!connected.isEmpty()) {
+        throw new ProtocolException(
+            "it belongs to cluster " + found + ", the others to " + cluster);
+      }
+      leader = null;
+    }
+    cluster = found;
+    leader = welcome.leader().flatMap(Endpoint::parse).orElse(leader);
+  }
+
+  void up(Link link) {
+    connected.add(link);
+  }
+
+  void down(Link link) {
+    if (connected.remove(link)) {
+      leadsNoMore(link.endpoint);
+    }
+  }
+
+  boolean isLeader(Endpoint node) {
+    return node.equals(leader);
+  }
+
+  void leads(Endpoint node) {
+    leader = node;
+    lateAnswers = 0;
+  }
+
+  void leadsNoMore(Endpoint node) {
+    if (isLeader(node)) {
+      leads(null);
+    }
+  }
+
+  void isLate(Endpoint node) {
+    if (isLeader(node) && ++lateAnswers >= LATE_ANSWERS_MAX) {
+      leads(null);
+    }
+  }
+}

@@ -1,0 +1,196 @@
+package kunci.client;
+
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+
+/**
+ * The parts of one client, the way onto its loop, and its end.
+ *
+ * <p>Any thread may submit work and close. Everything else, and all state of the links and the
+ * keeper, belongs to the loop's thread and needs no locks.
+ */
+final class Core {
+  final String owner;
+  final long patience;
+
+  /** Null without TLS. */
+  final Tls tls;
+
+  final AccessToken accessToken;
+  final Clock clock;
+  final Workers workers = new Workers();
+  final Loop loop = new Loop();
+  final Links links;
+  final Keeper keeper;
+
+  /** The results that a close waits for. */
+  private final Set<CompletableFuture<?>> underWay = ConcurrentHashMap.newKeySet();
+
+  /** The results that a close fails. Each stays here until it is cleaned up. */
+  private final Set<CompletableFuture<?>> acquires = new HashSet<>();
+
+  private final List<CompletableFuture<Void>> closers = new ArrayList<>();
+  private final CompletableFuture<Void> stopped = new CompletableFuture<>();
+  private final Runnable stopIfDone = this::stopIfDone;
+  private volatile boolean isClosed;
+
+  record Settings(
+      List<Endpoint> endpoints,
+      String owner,
+      long patience,
+      Tls tls,
+      AccessToken accessToken,
+      Clock clock) {}
+
+  private Core(Settings settings) {
+    owner = settings.owner;
+    patience = settings.patience;
+    tls = settings.tls;
+    accessToken = settings.accessToken;
+    clock = settings.clock;
+    links = new Links(this, settings.endpoints);
+    keeper = new Keeper(this);
+  }
+
+  static Core start(Settings settings) {
+    Core core = new Core(settings);
+    core.stopped.thenRun(core.clock.whenMoved(() -> core.loop.offer(core.keeper::wake)));
+    core.loop.start(core::loopEnded);
+    return core;
+  }
+
+  /** Starts work on the loop. The work completes the future that it gets, or throws its error. */
+  <T> CompletableFuture<T> submit(Consumer<CompletableFuture<T>> work) {
+    return submitEvenIfClosed(
+        result -> {
+          if (isClosed) {
+            throw Errors.closed(Certainty.NOT_APPLIED);
+          }
+          work.accept(result);
+        });
+  }
+
+  /** Starts work for a held lock, which outlives the close of its client. */
+  <T> CompletableFuture<T> submitEvenIfClosed(Consumer<CompletableFuture<T>> work) {
+    CompletableFuture<T> result = track(new CompletableFuture<>());
+    Runnable task =
+        () -> {
+          try {
+            if (!result.isDone()) {
+              work.accept(result);
+            }
+          } catch (KunciException e) {
+            result.completeExceptionally(e);
+          }
+        };
+    if (!loop.offer(task)) {
+      result.completeExceptionally(Errors.closed(Certainty.NOT_APPLIED));
+    }
+    return result;
+  }
+
+  CompletableFuture<Status> status(String resource) {
+    Objects.requireNonNull(resource, "resource");
+    return submit(
+        result ->
+            Insisting.ask(
+                this,
+                new Request.Query(Names.resource(resource)),
+                result,
+                decided -> {
+                  if (decided.answer() instanceof Answer.Queried queried) {
+                    result.complete(queried.status());
+                  } else {
+                    result.completeExceptionally(Errors.of(decided.answer()));
+                  }
+                }));
+  }
+
+  /** Keeps the loop running until the result is there, and fails the result if the loop fails. */
+  <T> CompletableFuture<T> track(CompletableFuture<T> result) {
+    underWay.add(result);
+    result.whenComplete(
+        (value, error) -> {
+          underWay.remove(result);
+          stopWhenDone();
+        });
+    return result;
+  }
+
+  /** Lets a close fail an acquire, and runs {@code cleanUp} on the loop after any failure. */
+  void trackAcquire(CompletableFuture<?> result, Runnable cleanUp) {
+    acquires.add(result);
+    result.whenComplete(
+        (value, error) ->
+            loop.runOrOffer(
+                () -> {
+                  if (error != null) {
+                    cleanUp.run();
+                  }
+                  acquires.remove(result);
+                  stopWhenDone();
+                }));
+  }
+
+  /** Runs blocking work on a worker, and passes its value or its error on, on the loop. */
+  <T> void offload(Callable<T> work, Consumer<T> onValue, Consumer<Exception> onError) {
+    workers.execute(
+        () -> {
+          try {
+            T value = work.call();
+            loop.offer(() -> onValue.accept(value));
+          } catch (Exception e) {
+            loop.offer(() -> onError.accept(e));
+          }
+        });
+  }
+
+  void close() {
+    var settled = new CompletableFuture<Void>();
+    loop.offer(
+        () -> {
+          isClosed = true;
+          closers.add(settled);
+          List.copyOf(acquires)
+              .forEach(acquire -> acquire.completeExceptionally(Errors.closed(Certainty.UNKNOWN)));
+          stopWhenDone();
+        });
+    CompletableFuture.anyOf(settled, stopped).join();
+  }
+
+  /** Notes that some work or a lock has ended, which may have been the last of a closed client. */
+  void stopWhenDone() {
+    if (isClosed) {
+      loop.offer(stopIfDone);
+    }
+  }
+
+  private void stopIfDone() {
+    if (!underWay.isEmpty() || !acquires.isEmpty()) {
+      return;
+    }
+    if (keeper.isEmpty()) {
+      loop.stop();
+    } else {
+      closers.forEach(closer -> closer.complete(null));
+      closers.clear();
+    }
+  }
+
+  private void loopEnded() {
+    try {
+      keeper.giveUp();
+      underWay.forEach(result -> result.completeExceptionally(Errors.closed(Certainty.UNKNOWN)));
+      workers.retire();
+    } finally {
+      stopped.complete(null);
+    }
+  }
+}

@@ -1,0 +1,51 @@
+package kunci.client;
+
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** The address of a node. An IPv6 host has no brackets here. */
+record Endpoint(String host, int port) {
+  private static final Pattern FORM =
+      Pattern.compile("(?:([\\w.-]{1,253})|\\[([\\p{XDigit}.]*:[\\p{XDigit}:.]+)]):(\\d{1,5})");
+  private static final String EXPECTED = "expected host:port, such as 127.0.0.1:7400";
+
+  static Optional<Endpoint> parse(String text) {
+    Matcher parts = FORM.matcher(text);
+    if (!parts.matches()) {
+      return Optional.empty();
+    }
+    int port = Integer.parseInt(parts.group(3));
+    String host = Objects.requireNonNullElse(parts.group(1), parts.group(2));
+    return port < 1 || port > 65_535 ? Optional.empty() : Optional.of(new Endpoint(host, port));
+  }
+
+  static List<Endpoint> parseAll(String... lists) {
+    Set<Endpoint> all = new LinkedHashSet<>();
+    for (String text : String.join(",", List.of(lists)).split(",")) {
+      if (text.contains("://")) {
+        throw Errors.invalid(
+            "an endpoint is a URL, and this library speaks only the native protocol: " + EXPECTED);
+      }
+      // A list that a script made often ends in a comma.
+      if (!text.isBlank()) {
+        all.add(
+            parse(text.strip())
+                .orElseThrow(() -> Errors.invalid("`" + text + "` is no address: " + EXPECTED)));
+      }
+    }
+    if (all.isEmpty()) {
+      throw Errors.invalid("found no address: " + EXPECTED);
+    }
+    return List.copyOf(all);
+  }
+
+  @Override
+  public String toString() {
+    return (host.contains(":") ? "[" + host + "]" : host) + ":" + port;
+  }
+}

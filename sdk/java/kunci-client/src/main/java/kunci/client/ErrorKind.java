@@ -1,0 +1,25 @@
+package kunci.client;
+
+/** What went wrong. A later release may add kinds. */
+public enum ErrorKind {
+  /** A name, a time, an address or a file is invalid, or out of the cluster's policy. */
+  INVALID,
+  /** The wait was over before the resource was free. */
+  TIMED_OUT,
+  /** The request was cancelled on the server. */
+  CANCELLED,
+  /** The lease ended before the caller got the lock. */
+  LEASE_ENDED,
+  /** Renewals don't get through; see {@link LockUncertainException}. */
+  UNCERTAIN,
+  /** The lock is lost; see {@link LockLostException}. */
+  LOST,
+  /** No server could be reached: as many tries as there are connections failed in a row. */
+  UNREACHABLE,
+  /** Servers were reached, but none could decide within the client's patience. */
+  UNAVAILABLE,
+  /** A server refused for another reason, which {@link KunciException#code} names. */
+  REFUSED,
+  /** The client or the election is closed. */
+  CLOSED
+}

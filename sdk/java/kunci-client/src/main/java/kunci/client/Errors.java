@@ -1,0 +1,99 @@
+package kunci.client;
+
+import java.util.Objects;
+import java.util.OptionalLong;
+
+/** Makes the errors that several parts of the client share. */
+final class Errors {
+  private Errors() {}
+
+  static KunciException invalid(String message) {
+    return new KunciException(ErrorKind.INVALID, Certainty.NOT_APPLIED, Retry.NEVER, message);
+  }
+
+  static KunciException closed(Certainty certainty) {
+    return new KunciException(
+        ErrorKind.CLOSED, certainty, Retry.NEVER, "the client is closed: connect again");
+  }
+
+  static KunciException timedOut() {
+    return new KunciException(
+        ErrorKind.TIMED_OUT,
+        Certainty.NOT_APPLIED,
+        Retry.ANYTIME,
+        "the wait is over; ask with a longer wait");
+  }
+
+  static KunciException leaseEnded(Loss how) {
+    return new KunciException(
+        ErrorKind.LEASE_ENDED,
+        Certainty.NOT_APPLIED,
+        Retry.ANYTIME,
+        "the lease ended before it could be handed out: " + how.words);
+  }
+
+  static KunciException lostTouch() {
+    return new KunciException(
+        ErrorKind.UNREACHABLE,
+        Certainty.UNKNOWN,
+        Retry.ANYTIME,
+        "the lock was granted, and no server has answered since");
+  }
+
+  static KunciException unreachable(Certainty certainty, String why) {
+    return new KunciException(
+        ErrorKind.UNREACHABLE,
+        certainty,
+        Retry.AFTER,
+        Nanos.SECOND,
+        null,
+        "no server can be reached: " + why);
+  }
+
+  /** The error for any answer but the one that the caller hoped for. */
+  static KunciException of(Answer answer) {
+    if (answer instanceof Answer.Refused refused) {
+      return refused(refused);
+    }
+    return new KunciException(
+        ErrorKind.REFUSED,
+        Certainty.UNKNOWN,
+        Retry.ANYTIME,
+        0,
+        "outcome_unknown",
+        "the server answered something else than what was asked; check that client and server fit");
+  }
+
+  /** Whether an error only says that a try found the resource taken. */
+  static boolean isTaken(Throwable error) {
+    return error instanceof KunciException e
+        && e.code().filter(code -> code.equals("held") || code.equals("lock_delay")).isPresent();
+  }
+
+  /** The text of a failure of the system, which may have no message. */
+  static String words(Throwable error) {
+    return Objects.requireNonNullElse(error.getMessage(), error.toString());
+  }
+
+  private static KunciException refused(Answer.Refused refused) {
+    String code = refused.code();
+    ErrorKind kind =
+        switch (code) {
+          case "timed_out" -> ErrorKind.TIMED_OUT;
+          case "cancelled" -> ErrorKind.CANCELLED;
+          case "invalid", "out_of_policy" -> ErrorKind.INVALID;
+          default -> refused.ending().isPresent() ? ErrorKind.LEASE_ENDED : ErrorKind.REFUSED;
+        };
+    if (code.equals("held") || (kind != ErrorKind.INVALID && kind != ErrorKind.REFUSED)) {
+      return new KunciException(kind, refused.certainty(), Retry.ANYTIME, 0, code, refused.words());
+    }
+    OptionalLong after = refused.time(code.equals("lock_delay") ? "delay_ms" : "retry_ms");
+    return new KunciException(
+        kind,
+        refused.certainty(),
+        after.isPresent() ? Retry.AFTER : Retry.NEVER,
+        after.orElse(0),
+        code,
+        code + ": " + refused.words());
+  }
+}

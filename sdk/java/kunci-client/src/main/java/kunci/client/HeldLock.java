@@ -1,0 +1,232 @@
+package kunci.client;
+
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+
+/**
+ * A lock that is renewed in the background until it is released or lost. It belongs to no thread.
+ *
+ * <p>This object is no proof that the lock is still held: the process may have been paused or cut
+ * off for longer than the lease lasts. Call {@link #check} before each step, and send {@link
+ * #token} with each write, so that the protected resource can refuse an earlier holder.
+ *
+ * <p>A lock that becomes garbage without a release is still renewed, because its work may go on.
+ * The client logs a warning.
+ */
+public final class HeldLock implements AutoCloseable {
+  final Core core;
+  final Holding holding;
+  private final AtomicBoolean isGivenBack = new AtomicBoolean();
+  private final CompletableFuture<Void> released = new CompletableFuture<>();
+
+  HeldLock(Core core, Holding holding) {
+    this.core = core;
+    this.holding = holding;
+  }
+
+  /** Returns the locked resource. */
+  public String resource() {
+    return holding.resource;
+  }
+
+  /**
+   * Returns the fencing token, which is larger than that of every earlier grant: 1 to
+   * 2<sup>53</sup> − 1.
+   */
+  public long token() {
+    return holding.token;
+  }
+
+  /** Returns the lease id. It is enough to renew and release the lock, so keep it secret. */
+  public String leaseId() {
+    return holding.leaseId.reveal();
+  }
+
+  /** Returns the owner, as others see it. */
+  public String owner() {
+    return holding.owner;
+  }
+
+  /** Returns the state by the clock now. A released lock is {@link LockState#LOST}. */
+  public LockState state() {
+    return holding.state();
+  }
+
+  /** Returns why the lock isn't held any more, or nothing while it is. */
+  public Optional<Loss> loss() {
+    return Optional.ofNullable(holding.loss());
+  }
+
+  /**
+   * Returns how long the lock is certainly held if no renewal gets through; zero once it is lost.
+   * The time counts from before the last answered request was sent, less 1 % of the TTL and 30 ms.
+   */
+  public Duration remaining() {
+    return Duration.ofNanos(holding.remaining());
+  }
+
+  /**
+   * Returns if new work may start. It asks no server.
+   *
+   * @throws LockUncertainException while renewals don't get through
+   * @throws LockLostException when the lock is lost or released
+   */
+  public void check() {
+    if (state() != LockState.HELD) {
+      holding.checkNotLost();
+      throw new LockUncertainException(resource(), remaining());
+    }
+  }
+
+  /**
+   * Does the same as {@link #check}, but waits while the lock is uncertain, which is for {@link
+   * #remaining} at most unless a renewal is answered.
+   *
+   * @throws LockLostException when the lock is lost or released
+   * @throws InterruptedException when the thread is interrupted before or while it waits
+   */
+  public void awaitCertain() throws InterruptedException {
+    Futures.checkInterrupt();
+    holding.awaitCertain();
+    holding.checkNotLost();
+  }
+
+  /**
+   * Returns a new future that completes when the lock is lost, also when no server answers. It is
+   * cancelled when the lock is released first. Completing it doesn't change the lock.
+   */
+  public CompletableFuture<Loss> lost() {
+    return Futures.signal(holding.lost, core.workers);
+  }
+
+  /**
+   * Calls the listener once when the lock is lost, or soon if it is lost already, but not for a
+   * release. The listener may block; what it throws is logged.
+   */
+  public void onLost(Consumer<? super Loss> listener) {
+    Objects.requireNonNull(listener, "listener");
+    holding.lost.thenAccept(
+        end -> end.ifPresent(loss -> core.workers.execute(() -> listener.accept(loss))));
+  }
+
+  /**
+   * Tells whether the policy's limit on the total hold is near: no renewal extends the lease any
+   * more, and the lock will be lost after {@link #remaining}.
+   */
+  public boolean isFinal() {
+    return holding.isFinal();
+  }
+
+  /**
+   * Returns a new future that completes with the remaining time when {@link #isFinal} becomes true.
+   * It is cancelled when the lock ends first.
+   */
+  public CompletableFuture<Duration> finalRenewal() {
+    return Futures.signal(holding.finalRenewal, core.workers);
+  }
+
+  /**
+   * Bounds how long the lock lasts from now on, also if this process ends. A later call replaces
+   * the bounds, and {@link #release} still ends the lock at once. This is for scheduled jobs.
+   *
+   * <p>It waits for a server, for 10 s at most, when the lease has to be extended.
+   *
+   * @param atLeast the lease lasts this long without this process, as far as the policy's longest
+   *     TTL and its limit on the total hold allow
+   * @param atMost after this time the client releases the lock, which is lost with {@link
+   *     Loss#HOLD_LIMIT}. Later renewals reach beyond it only by the policy's shortest TTL or by 1
+   *     % of the TTL and 70 ms, but a server never shortens the lease that there is
+   * @throws LockLostException when the lock is lost or released
+   * @throws KunciException when the times are invalid, or no server confirmed the extension
+   */
+  public void keepBetween(Duration atLeast, Duration atMost) {
+    long least = Nanos.of("atLeast", atLeast);
+    long most = Nanos.of("atMost", atMost);
+    if (least > most) {
+      throw Errors.invalid(
+          "atLeast is " + Nanos.text(least) + ": expected at most atMost, " + Nanos.text(most));
+    }
+    holding.checkNotLost();
+    Futures.join(
+        core.<Void>submitEvenIfClosed(done -> core.keeper.bound(holding, least, most, done)));
+  }
+
+  /**
+   * Releases the lock and waits until a server has confirmed it, for 5 s at most. An interrupt
+   * doesn't end this wait. A second call has the outcome of the first.
+   *
+   * @throws LockLostException at once, when the lock was lost before
+   * @throws KunciException when no server confirmed the release; then the lease expires
+   */
+  public void release() {
+    Futures.join(giveBack());
+  }
+
+  /**
+   * Does the same as {@link #release} without blocking. Cancelling the future doesn't stop the
+   * release.
+   */
+  public CompletableFuture<Void> releaseAsync() {
+    return Futures.relay(giveBack().copy(), core.workers, unwanted -> {});
+  }
+
+  /**
+   * Releases the lock unless that was done. A release that no server confirms is only logged,
+   * because the work under the lock was protected.
+   *
+   * @throws LockLostException when the lock was lost before, so that the work may have overlapped
+   *     with another holder's
+   */
+  @Override
+  public void close() {
+    if (!isGivenBack()) {
+      throwIfLost(giveBack());
+    }
+  }
+
+  @Override
+  public String toString() {
+    return "HeldLock[resource=" + resource() + ", token=" + token() + ", state=" + state() + "]";
+  }
+
+  boolean isGivenBack() {
+    return isGivenBack.get();
+  }
+
+  /** Releases a lock that no caller waits for. */
+  void discard() {
+    giveBack();
+  }
+
+  /** Starts the release once, from any thread. */
+  CompletableFuture<Void> giveBack() {
+    if (isGivenBack.compareAndSet(false, true)) {
+      Loss before = holding.giveUp();
+      if (before != null) {
+        released.completeExceptionally(new LockLostException(resource(), before));
+      }
+      // After the client's own deadline the server may still count the lease. A release spares
+      // others the wait.
+      if (before == null || !before.isServersWord()) {
+        Futures.forward(
+            core.submitEvenIfClosed(done -> core.keeper.release(holding, done)), released);
+      }
+    }
+    return released;
+  }
+
+  /** Waits for a release, and reports only a loss. */
+  static void throwIfLost(CompletableFuture<Void> release) {
+    try {
+      Futures.join(release);
+    } catch (LockLostException e) {
+      throw e;
+    } catch (KunciException unconfirmed) {
+      // The keeper has logged it, and the lease expires.
+    }
+  }
+}

@@ -1,0 +1,13 @@
+package kunci.client;
+
+import java.time.Duration;
+
+/**
+ * The holder of a resource, as others see it.
+ *
+ * @param owner its name, for people
+ * @param token the fencing token of its lease
+ * @param remaining how long the lease lasts if it isn't renewed
+ * @param heldFor how long ago it was granted
+ */
+public record Holder(String owner, long token, Duration remaining, Duration heldFor) {}

@@ -1,0 +1,63 @@
+package kunci.client;
+
+import java.time.Duration;
+import java.util.Optional;
+
+/**
+ * An error of a request or a lock. Each one answers two questions: did it happen ({@link
+ * #certainty}), and may I try again ({@link #retry})?
+ */
+public sealed class KunciException extends RuntimeException
+    permits LockLostException, LockUncertainException {
+  private static final long serialVersionUID = 1;
+
+  private final ErrorKind kind;
+  private final Certainty certainty;
+  private final Retry retry;
+  private final Duration retryAfter;
+  private final String code;
+
+  KunciException(ErrorKind kind, Certainty certainty, Retry retry, String message) {
+    this(kind, certainty, retry, 0, null, message);
+  }
+
+  KunciException(
+      ErrorKind kind,
+      Certainty certainty,
+      Retry retry,
+      long retryAfter,
+      String code,
+      String message) {
+    super(message);
+    this.kind = kind;
+    this.certainty = certainty;
+    this.retry = retry;
+    this.retryAfter = Duration.ofNanos(retryAfter);
+    this.code = code;
+  }
+
+  /** Returns what went wrong. */
+  public ErrorKind kind() {
+    return kind;
+  }
+
+  /** Returns the server's code, such as {@code forbidden}, when a refusal caused this error. */
+  public Optional<String> code() {
+    return Optional.ofNullable(code);
+  }
+
+  /** Tells whether the request may have taken effect nevertheless. */
+  public Certainty certainty() {
+    return certainty;
+  }
+
+  /** Tells whether to try again. */
+  public Retry retry() {
+    return retry;
+  }
+
+  /** Returns the pause for {@link Retry#AFTER}, and zero otherwise. */
+  public Duration retryAfter() {
+    return retryAfter;
+  }
+}

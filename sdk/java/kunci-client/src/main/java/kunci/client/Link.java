@@ -1,0 +1,183 @@
+package kunci.client;
+
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/**
+ * Keeps one address connected, and queues the requests that can't be written yet. It belongs to the
+ * loop.
+ */
+final class Link {
+  private static final long RETRY_EVERY = 3 * Nanos.SECOND;
+
+  /** A request makes a broken connection again at once, but not more often than this. */
+  private static final long RETRY_AT_ONCE_EVERY = 100 * Nanos.MILLI;
+
+  /** A server stops reading at 4,096 requests without an answer, and a ping needs a place too. */
+  private static final int UNANSWERED_MAX = 4_095;
+
+  /**
+   * Acquires may wait for hours, so they leave places for the renewals and releases that they wait
+   * for.
+   */
+  private static final int UNANSWERED_FOR_ACQUIRE_MAX = UNANSWERED_MAX - Renewer.ON_THEIR_WAY_MAX;
+
+  /** The best comes first. */
+  enum Health {
+    UP,
+    CONNECTING,
+    DOWN
+  }
+
+  final Endpoint endpoint;
+  private final Core core;
+  private final Set<Call> acquires = new LinkedHashSet<>();
+  private final Set<Call> others = new LinkedHashSet<>();
+  private final Runnable flush = this::flush;
+  private final Loop.Timer retry;
+
+  /** The connection that carries requests, or null. */
+  private Conversation conversation;
+
+  /** The connection that is being made, or null. A silent one is used until this replaces it. */
+  private Opening opening;
+
+  private String lastFailure;
+  private long notBefore;
+
+  Link(Core core, Endpoint endpoint) {
+    this.core = core;
+    this.endpoint = endpoint;
+    retry = core.loop.timer(this::connect);
+  }
+
+  Health health() {
+    if (conversation != null) {
+      return conversation.isDoubted() ? Health.DOWN : Health.UP;
+    }
+    return opening != null ? Health.CONNECTING : Health.DOWN;
+  }
+
+  /** Returns why the last connection failed, or null. */
+  String lastFailure() {
+    return lastFailure;
+  }
+
+  /** Queues a call, which hears nothing before this method has returned. */
+  void send(Call call) {
+    queueOf(call).add(call);
+    flushSoon();
+  }
+
+  /** Takes a call out of the queue, and tells whether it was still there. */
+  boolean withdraw(Call call) {
+    return queueOf(call).remove(call);
+  }
+
+  /** A caller has waited in vain since that time. */
+  void doubt(long since) {
+    if (conversation != null) {
+      conversation.doubt(since);
+    }
+  }
+
+  void flushSoon() {
+    core.loop.atEndOfTurn(flush);
+  }
+
+  /** The next call for a connection with so many unanswered ones, or null. */
+  Call next(int unanswered) {
+    Set<Call> queue =
+        others.isEmpty() && unanswered < UNANSWERED_FOR_ACQUIRE_MAX ? acquires : others;
+    if (queue.isEmpty() || unanswered >= UNANSWERED_MAX) {
+      return null;
+    }
+    Call call = queue.iterator().next();
+    queue.remove(call);
+    return call;
+  }
+
+  void connect() {
+    retry.cancel();
+    if (opening == null) {
+      notBefore = Loop.now() + RETRY_AT_ONCE_EVERY;
+      opening = new Opening(core, this);
+      opening.begin();
+    }
+  }
+
+  void opened(Conversation next) {
+    Conversation silent = conversation;
+    opening = null;
+    conversation = next;
+    core.links.view.up(this);
+    changed(silent);
+  }
+
+  void notOpened(String why) {
+    Conversation silent = conversation;
+    opening = null;
+    notBefore = Loop.now() + RETRY_AT_ONCE_EVERY;
+    down("can't connect to " + endpoint + ": " + why);
+    changed(silent);
+    failQueued();
+  }
+
+  void broke(Conversation broken, String why) {
+    if (broken == conversation) {
+      down(why);
+      flushSoon();
+    }
+  }
+
+  /** Ends a link that is no longer among the client's. */
+  void close() {
+    if (opening != null) {
+      opening.cancel();
+    }
+    notOpened("its address gave way to a newer one");
+    retry.cancel();
+  }
+
+  private void down(String why) {
+    conversation = null;
+    lastFailure = why;
+    core.links.view.down(this);
+    if (opening == null) {
+      retry.ringAfter(RETRY_EVERY);
+    }
+  }
+
+  private void changed(Conversation replaced) {
+    if (replaced != null) {
+      replaced.retire();
+    }
+    core.links.healthChanged();
+    flushSoon();
+  }
+
+  private void flush() {
+    if (conversation != null) {
+      conversation.flush();
+    } else if (opening == null && !(acquires.isEmpty() && others.isEmpty())) {
+      if (Loop.now() >= notBefore) {
+        connect();
+      } else {
+        failQueued();
+      }
+    }
+  }
+
+  private void failQueued() {
+    List<Call> queued = Stream.concat(others.stream(), acquires.stream()).toList();
+    others.clear();
+    acquires.clear();
+    queued.forEach(call -> call.failed(Certainty.NOT_APPLIED, lastFailure));
+  }
+
+  private Set<Call> queueOf(Call call) {
+    return call.request() instanceof Request.Acquire ? acquires : others;
+  }
+}

@@ -1,0 +1,33 @@
+package kunci.client;
+
+/** A lock isn't held any more, and another client may hold its resource. */
+public final class LockLostException extends KunciException {
+  private static final long serialVersionUID = 1;
+
+  private final String resource;
+  private final Loss reason;
+
+  LockLostException(String resource, Loss reason) {
+    this(resource, reason, reason.isServersWord() ? Certainty.NOT_APPLIED : Certainty.UNKNOWN);
+  }
+
+  LockLostException(String resource, Loss reason, Certainty certainty) {
+    super(
+        ErrorKind.LOST,
+        certainty,
+        Retry.NEVER,
+        "the lock on " + resource + " is lost: " + reason.words);
+    this.resource = resource;
+    this.reason = reason;
+  }
+
+  /** Returns the resource of the lock. */
+  public String resource() {
+    return resource;
+  }
+
+  /** Returns why it was lost. */
+  public Loss reason() {
+    return reason;
+  }
+}

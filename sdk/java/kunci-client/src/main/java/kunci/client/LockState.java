@@ -1,0 +1,11 @@
+package kunci.client;
+
+/** Whether a lock is held. */
+public enum LockState {
+  /** No other client can have been granted the resource. */
+  HELD,
+  /** The lock is still held, but renewals don't get through. Start no new work. */
+  UNCERTAIN,
+  /** The lock isn't held, and never will be again. Another client may hold the resource. */
+  LOST
+}

@@ -1,0 +1,196 @@
+package kunci.client;
+
+import java.io.Closeable;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.channels.SelectionKey;
+import java.nio.channels.Selector;
+import java.nio.channels.SocketChannel;
+import java.util.LinkedHashSet;
+import java.util.NavigableSet;
+import java.util.Queue;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * The one thread of a client that serves sockets and timers. It never blocks on anything else.
+ *
+ * <p>A turn reads, runs tasks, rings timers, and writes last, so that the requests of one turn
+ * share a write. Other threads may only offer tasks.
+ */
+final class Loop {
+  /** A flood of tasks must not delay answers and renewals. */
+  private static final int TASKS_PER_TURN_MAX = 1_024;
+
+  private static final long ORIGIN = System.nanoTime();
+
+  private final Selector selector;
+  private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
+  private final AtomicBoolean needsWakeup = new AtomicBoolean();
+  private final NavigableSet<Timer> timers = new TreeSet<>();
+  private final Set<Runnable> endOfTurn = new LinkedHashSet<>();
+  private long timersMade;
+  private volatile Thread thread;
+  private volatile boolean isStopped;
+
+  Loop() {
+    try {
+      selector = Selector.open();
+    } catch (IOException e) {
+      throw Errors.unreachable(Certainty.NOT_APPLIED, "open a selector: " + Errors.words(e));
+    }
+  }
+
+  /** The time of timers, which may stand still during a suspend. */
+  static long now() {
+    return System.nanoTime() - ORIGIN;
+  }
+
+  /** Starts the thread. It runs {@code atEnd} last, also after a failure. */
+  void start(Runnable atEnd) {
+    thread =
+        Workers.daemon(
+            "kunci-io",
+            () -> {
+              try {
+                while (!isStopped) {
+                  turn();
+                }
+              } catch (IOException e) {
+                throw new UncheckedIOException("wait for the connections of a kunci client", e);
+              } finally {
+                isStopped = true;
+                selector.keys().forEach(key -> closeQuietly(key.channel()));
+                closeQuietly(selector);
+                tasks.clear();
+                atEnd.run();
+              }
+            });
+    thread.start();
+  }
+
+  /** Queues a task unless the loop has stopped. A task that is queued at the stop is dropped. */
+  boolean offer(Runnable task) {
+    if (isStopped) {
+      return false;
+    }
+    tasks.add(task);
+    if (needsWakeup.compareAndSet(true, false)) {
+      selector.wakeup();
+    }
+    return true;
+  }
+
+  /** Runs a task now if this is the loop's thread, which saves a turn, and else queues it. */
+  void runOrOffer(Runnable task) {
+    if (Thread.currentThread() == thread && !isStopped) {
+      task.run();
+    } else {
+      offer(task);
+    }
+  }
+
+  /** Runs an action once at the end of this turn, however often it is named. */
+  void atEndOfTurn(Runnable action) {
+    endOfTurn.add(action);
+  }
+
+  Timer timer(Runnable action) {
+    return new Timer(action);
+  }
+
+  /** Runs {@code onReady} when the channel is ready, in place of an earlier action. */
+  SelectionKey watch(SocketChannel channel, int operations, Runnable onReady) throws IOException {
+    return channel.register(selector, operations, onReady);
+  }
+
+  void stop() {
+    isStopped = true;
+  }
+
+  static void closeQuietly(Closeable unwanted) {
+    try {
+      unwanted.close();
+    } catch (IOException e) {
+      // Nothing more can be done with it, and nobody waits for its bytes.
+    }
+  }
+
+  private void turn() throws IOException {
+    // Only timers that were due before the sockets were read may ring. Otherwise a pause of this
+    // process would look like the silence of a server whose answer has long arrived.
+    long beganAt = now();
+    select(timers.isEmpty() ? Nanos.FOREVER : timers.first().at - beganAt);
+    for (SelectionKey key : selector.selectedKeys()) {
+      if (key.isValid()) {
+        ((Runnable) key.attachment()).run();
+      }
+    }
+    selector.selectedKeys().clear();
+    for (int i = 0; i < TASKS_PER_TURN_MAX && !tasks.isEmpty(); i++) {
+      tasks.remove().run();
+    }
+    while (!timers.isEmpty() && timers.first().at <= beganAt) {
+      Timer due = timers.first();
+      due.cancel();
+      due.action.run();
+    }
+    while (!endOfTurn.isEmpty()) {
+      Runnable action = endOfTurn.iterator().next();
+      endOfTurn.remove(action);
+      action.run();
+    }
+  }
+
+  private void select(long timeout) throws IOException {
+    // A stray interrupt would end each select at once.
+    Thread.interrupted();
+    needsWakeup.set(true);
+    if (timeout <= 0 || !tasks.isEmpty()) {
+      selector.selectNow();
+    } else {
+      selector.select(timeout / Nanos.MILLI + 1);
+    }
+    needsWakeup.set(false);
+  }
+
+  /** An action that can be set to run at one time. */
+  final class Timer implements Comparable<Timer> {
+    private final long number = timersMade++;
+    private final Runnable action;
+    private long at;
+    private boolean isSet;
+
+    private Timer(Runnable action) {
+      this.action = action;
+    }
+
+    void ringAfter(long delay) {
+      cancel();
+      ringBy(now() + delay);
+    }
+
+    /** Sets the timer, unless it is set to ring by then. */
+    void ringBy(long time) {
+      if (!isSet || time < at) {
+        cancel();
+        at = time;
+        isSet = timers.add(this);
+      }
+    }
+
+    void cancel() {
+      if (isSet) {
+        timers.remove(this);
+        isSet = false;
+      }
+    }
+
+    @Override
+    public int compareTo(Timer other) {
+      return at != other.at ? Long.compare(at, other.at) : Long.compare(number, other.number);
+    }
+  }
+}

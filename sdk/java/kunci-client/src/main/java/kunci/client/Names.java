@@ -1,0 +1,83 @@
+package kunci.client;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.FileInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.security.SecureRandom;
+import java.text.Normalizer;
+import java.util.Arrays;
+import java.util.Base64;
+import java.util.Comparator;
+
+/** The rules for resources, owners and request ids. A name is refused, never rewritten. */
+final class Names {
+  /** The order of several locks. {@link String#compareTo} differs from it beyond U+FFFF. */
+  static final Comparator<String> BY_BYTES =
+      Comparator.comparing(name -> name.getBytes(UTF_8), Arrays::compareUnsigned);
+
+  private static final SecureRandom RANDOM = new SecureRandom();
+
+  private Names() {}
+
+  static String resource(String text) {
+    return check("resource name", text, 256);
+  }
+
+  static String owner(String text) {
+    return check("owner", text, 128);
+  }
+
+  static String requestId(String text) {
+    return check("request id", text, 128);
+  }
+
+  static String freshRequestId() {
+    byte[] bits = new byte[16];
+    RANDOM.nextBytes(bits);
+    return Base64.getUrlEncoder().withoutPadding().encodeToString(bits);
+  }
+
+  static String defaultOwner() {
+    String host = hostName().replaceAll("[^!-~]", "");
+    return (host.isEmpty() ? "unnamed" : host.substring(0, Math.min(host.length(), 100)))
+        + "-"
+        + ProcessHandle.current().pid();
+  }
+
+  /** Avoids {@code InetAddress.getLocalHost}, which waits for a name server. */
+  private static String hostName() {
+    try (InputStream file = new FileInputStream("/proc/sys/kernel/hostname")) {
+      return new String(file.readNBytes(256), US_ASCII);
+    } catch (IOException notLinux) {
+      return System.getenv()
+          .getOrDefault("HOSTNAME", System.getenv().getOrDefault("COMPUTERNAME", ""));
+    }
+  }
+
+  private static String check(String what, String text, int bytesMax) {
+    int bytes = text.getBytes(UTF_8).length;
+    if (bytes == 0 || bytes > bytesMax) {
+      throw Errors.invalid(what + " has " + bytes + " bytes: expected 1 to " + bytesMax);
+    }
+    for (int at = 0; at < text.length(); at = text.offsetByCodePoints(at, 1)) {
+      int type = Character.getType(text.codePointAt(at));
+      if (type == Character.CONTROL || type == Character.SURROGATE) {
+        String found = type == Character.CONTROL ? "a control character" : "half a surrogate pair";
+        throw Errors.invalid(what + " has " + found + " at index " + at + ": remove it");
+      }
+    }
+    if (Character.isSpaceChar(text.charAt(0))
+        || Character.isSpaceChar(text.charAt(text.length() - 1))) {
+      throw Errors.invalid(what + " begins or ends with white space: remove it");
+    }
+    boolean isAscii = bytes == text.length();
+    if (!isAscii && !Normalizer.isNormalized(text, Normalizer.Form.NFC)) {
+      throw Errors.invalid(
+          what + " isn't in Unicode's form NFC: convert it with java.text.Normalizer");
+    }
+    return text;
+  }
+}

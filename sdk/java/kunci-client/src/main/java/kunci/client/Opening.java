@@ -1,0 +1,157 @@
+package kunci.client;
+
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.ProtocolException;
+import java.nio.channels.SocketChannel;
+import java.util.List;
+import javax.net.ssl.SSLEngine;
+
+/**
+ * Makes one connection, from the lookup of its name to the server's welcome. It belongs to the
+ * loop.
+ */
+final class Opening implements Connection.Listener {
+  private static final long LOOKUP_WITHIN = 5 * Nanos.SECOND;
+
+  /** A server that only accepts doesn't count as one. */
+  private static final long WELCOME_WITHIN = 2_500 * Nanos.MILLI;
+
+  /**
+   * The first handshake of a JVM loads and interprets its cryptography, which is no server's fault.
+   */
+  private static final long HANDSHAKE_WITHIN = 5 * Nanos.SECOND;
+
+  private final Core core;
+  private final Link link;
+  private final Loop.Timer limit;
+  private String missing;
+  private Dial dial;
+  private Connection connection;
+  private Secret shown;
+  private boolean isReadingToken;
+  private boolean isOver;
+
+  /** What takes blocking calls to find. The engine is null without TLS. */
+  private record Prepared(List<InetSocketAddress> addresses, SSLEngine engine) {}
+
+  Opening(Core core, Link link) {
+    this.core = core;
+    this.link = link;
+    limit = core.loop.timer(() -> broke(missing));
+  }
+
+  void begin() {
+    expect("no address for its name", LOOKUP_WITHIN);
+    core.offload(
+        () ->
+            new Prepared(
+                Dial.lookUp(link.endpoint),
+                core.tls == null ? null : core.tls.engineFor(link.endpoint)),
+        this::dial,
+        error -> broke(Errors.words(error)));
+  }
+
+  void cancel() {
+    isOver = true;
+    limit.cancel();
+    if (dial != null) {
+      dial.cancel();
+    }
+    if (connection != null) {
+      connection.close();
+    }
+  }
+
+  @Override
+  public void received(AnswerLine line) throws ProtocolException {
+    if (line.answer() instanceof Answer.Welcome welcome) {
+      core.links.view.welcomed(welcome);
+      handOver();
+    } else if (line.answer().isUnauthenticated() && !isReadingToken) {
+      isReadingToken = true;
+      Secret refused = shown;
+      core.offload(
+          () -> core.accessToken.hasReplaced(refused),
+          this::tokenRead,
+          error -> broke(Errors.words(error)));
+    } else {
+      throw new ProtocolException(
+          line.answer() instanceof Answer.Refused refused
+              ? refused.words()
+              : "another answer than a welcome");
+    }
+  }
+
+  @Override
+  public void mayWrite() {
+    connection.flush();
+  }
+
+  @Override
+  public void broke(String why) {
+    if (!isOver) {
+      cancel();
+      link.notOpened(why);
+    }
+  }
+
+  private void dial(Prepared prepared) {
+    if (!isOver) {
+      expect("no connection", Dial.CONNECT_WITHIN);
+      dial =
+          new Dial(
+              core.loop,
+              prepared.addresses,
+              channel -> connected(channel, prepared.engine),
+              this::broke);
+      dial.tryNext();
+    }
+  }
+
+  private void connected(SocketChannel channel, SSLEngine engine) {
+    try {
+      Transport transport =
+          engine == null ? new Transport.Plain(channel) : new TlsTransport(channel, engine);
+      connection = new Connection(core.loop, channel, transport, this);
+    } catch (IOException e) {
+      Loop.closeQuietly(channel);
+      broke(Errors.words(e));
+      return;
+    }
+    expect("connected, and no welcome", WELCOME_WITHIN + (engine == null ? 0 : HANDSHAKE_WITHIN));
+    sayHello();
+  }
+
+  private void sayHello() {
+    shown = core.accessToken.current();
+    connection.append(new Request.Hello(shown), Conversation.OWN_TAG);
+    connection.flush();
+  }
+
+  private void tokenRead(boolean isReplaced) {
+    isReadingToken = false;
+    if (isOver) {
+      return;
+    }
+    if (isReplaced && connection.hasRoom()) {
+      sayHello();
+    } else {
+      // The node refuses each request of a client that it doesn't know, and so tells callers why.
+      handOver();
+    }
+  }
+
+  private void handOver() {
+    isOver = true;
+    limit.cancel();
+    Conversation conversation = new Conversation(core, link, connection, shown);
+    connection.listen(conversation);
+    link.opened(conversation);
+  }
+
+  private void expect(String otherwise, long within) {
+    missing = otherwise + " within " + Nanos.text(within);
+    limit.ringAfter(within);
+  }
+}

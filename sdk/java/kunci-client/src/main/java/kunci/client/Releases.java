@@ -1,0 +1,59 @@
+package kunci.client;
+
+import java.util.concurrent.CompletableFuture;
+
+/** Releases leases, and cancels requests that may have been granted. It runs on the loop. */
+final class Releases {
+  private Releases() {}
+
+  static void release(Core core, Request.Release request, CompletableFuture<Void> done) {
+    warnAtFailure(core, request.resource(), done);
+    send(core, request, done);
+  }
+
+  /** Cancels a request that nobody waits for, and releases its grant if that came first. */
+  static void takeBack(Core core, Request.Acquire request) {
+    CompletableFuture<Void> done = core.track(new CompletableFuture<>());
+    warnAtFailure(core, request.resource(), done);
+    Insisting.ask(
+        core,
+        new Request.Cancel(request.resource(), request.requestId(), request.owner()),
+        done,
+        decided -> {
+          if (decided.answer() instanceof Answer.Granted grant) {
+            send(core, new Request.Release(request.resource(), grant.leaseId()), done);
+          } else {
+            done.complete(null);
+          }
+        });
+  }
+
+  private static void send(Core core, Request.Release request, CompletableFuture<Void> done) {
+    Insisting.ask(
+        core,
+        request,
+        done,
+        decided -> {
+          Answer answer = decided.answer();
+          if (answer instanceof Answer.Released) {
+            done.complete(null);
+          } else {
+            done.completeExceptionally(
+                answer
+                    .ending()
+                    .<KunciException>map(how -> new LockLostException(request.resource(), how))
+                    .orElseGet(() -> Errors.of(answer)));
+          }
+        });
+  }
+
+  private static void warnAtFailure(Core core, String resource, CompletableFuture<Void> done) {
+    done.whenComplete(
+        (none, error) -> {
+          if (error != null && !(error instanceof LockLostException)) {
+            core.workers.warn(
+                "a lease of " + resource + " may last until it expires: " + error.getMessage());
+          }
+        });
+  }
+}

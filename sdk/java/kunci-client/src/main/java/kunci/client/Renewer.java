@@ -1,0 +1,153 @@
+package kunci.client;
+
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableSet;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.TreeSet;
+import java.util.function.Consumer;
+import java.util.function.ToLongFunction;
+
+/**
+ * Decides when to renew which lease, and knows the state of each.
+ *
+ * <p>It reads no clock and sends nothing: callers pass the time in, and get the renewals and
+ * changes back. {@code docs/renewer.txt} has its rules.
+ */
+final class Renewer {
+  /** The most renewals under way at once. A connection carries 4,096 requests. */
+  static final int ON_THEIR_WAY_MAX = 1_024;
+
+  /** Renewals that are due within this time are sent together. */
+  private static final long TOGETHER_MAX = 250 * Nanos.MILLI;
+
+  private static final Comparator<Lease> BY_DEADLINE = by(lease -> lease.facts.deadline());
+
+  private final Map<Long, Lease> leases = new HashMap<>();
+  private final NavigableSet<Lease> renewals = new TreeSet<>(by(lease -> lease.renewAt));
+  private final NavigableSet<Lease> turns = new TreeSet<>(by(Lease::turnsAt));
+  private int onTheirWay;
+
+  record Change(long key, Facts facts) {}
+
+  /**
+   * The leases to renew, in order, each to be answered with {@link #told}; and those with new
+   * facts.
+   */
+  record Due(List<Long> renew, List<Change> changed) {}
+
+  Facts keep(long key, Timing timing, Renewal.Renewed grant, int jitter) {
+    Lease lease = new Lease(key, timing, grant, jitter);
+    put(lease);
+    return lease.facts;
+  }
+
+  void forget(long key) {
+    take(key);
+  }
+
+  /** When to ask {@link #due} again. */
+  OptionalLong wakeAt() {
+    if (turns.isEmpty()) {
+      return OptionalLong.empty();
+    }
+    long turn = turns.first().turnsAt();
+    return OptionalLong.of(mayRenew() ? Math.min(turn, renewals.first().renewAt) : turn);
+  }
+
+  Due due(long now) {
+    Due due = new Due(new ArrayList<>(), new ArrayList<>());
+    while (!turns.isEmpty() && turns.first().turnsAt() <= now) {
+      change(turns.first().key, lease -> lease.timePassed(now)).ifPresent(due.changed::add);
+    }
+    for (Lease ready : near(now)) {
+      change(ready.key, lease -> lease.isOnItsWay = true);
+      due.renew.add(ready.key);
+    }
+    return due;
+  }
+
+  Optional<Change> told(long key, Renewal renewal, long now) {
+    return change(
+        key,
+        lease -> {
+          if (lease.isOnItsWay) {
+            lease.told(renewal, now);
+          }
+        });
+  }
+
+  /**
+   * Notes an answer to a try that counted as failed, or a server's report that a lease has ended.
+   */
+  Optional<Change> toldLate(long key, Renewal renewal, long now) {
+    return change(key, lease -> lease.answered(renewal, now));
+  }
+
+  /** Counts every lease as lost, because none is renewed any more. */
+  List<Change> giveUp() {
+    return List.copyOf(leases.keySet()).stream()
+        .map(key -> new Change(key, take(key).facts.lostBy(Loss.CLIENT_GONE)))
+        .toList();
+  }
+
+  private boolean mayRenew() {
+    return !renewals.isEmpty() && onTheirWay < ON_THEIR_WAY_MAX;
+  }
+
+  /** The leases whose renewal is due now or soon, with the one that would be lost next first. */
+  private List<Lease> near(long now) {
+    if (!mayRenew() || renewals.first().renewAt > now) {
+      return List.of();
+    }
+    return renewals.stream()
+        .takeWhile(lease -> lease.renewAt - now <= TOGETHER_MAX)
+        .filter(lease -> lease.renewAt - now <= lease.timing.renewEvery() / 20)
+        .sorted(BY_DEADLINE)
+        .limit(ON_THEIR_WAY_MAX - onTheirWay)
+        .toList();
+  }
+
+  /** A lease changes only while it is outside the sets, because they are ordered by its fields. */
+  private Optional<Change> change(long key, Consumer<Lease> event) {
+    Lease lease = take(key);
+    if (lease == null) {
+      return Optional.empty();
+    }
+    Facts before = lease.facts;
+    event.accept(lease);
+    if (lease.facts.lost() == null) {
+      put(lease);
+    }
+    return lease.facts.equals(before)
+        ? Optional.empty()
+        : Optional.of(new Change(key, lease.facts));
+  }
+
+  private Lease take(long key) {
+    Lease lease = leases.remove(key);
+    if (lease != null) {
+      renewals.remove(lease);
+      turns.remove(lease);
+      onTheirWay -= lease.isOnItsWay ? 1 : 0;
+    }
+    return lease;
+  }
+
+  private void put(Lease lease) {
+    leases.put(lease.key, lease);
+    if (lease.awaitsRenewal()) {
+      renewals.add(lease);
+    }
+    turns.add(lease);
+    onTheirWay += lease.isOnItsWay ? 1 : 0;
+  }
+
+  private static Comparator<Lease> by(ToLongFunction<Lease> time) {
+    return Comparator.comparingLong(time).thenComparingLong(lease -> lease.key);
+  }
+}

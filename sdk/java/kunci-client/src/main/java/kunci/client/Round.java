@@ -1,0 +1,203 @@
+package kunci.client;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Consumer;
+
+/**
+ * The tries of one request: each on the best connection that wasn't tried, and where its redirects
+ * lead. It runs on the loop.
+ *
+ * <p>The listener gets one outcome for each try. Until the round is cancelled, it also gets the
+ * decisions of slow tries that it has heard of as failed.
+ */
+final class Round {
+  /** The pause between two tries when the server names no time. */
+  static final long PAUSE = 200 * Nanos.MILLI;
+
+  /** The members elect the successor of a leader whose process has ended in about this time. */
+  private static final long SUCCEEDED_AFTER = 50 * Nanos.MILLI;
+
+  private static final int REDIRECTS_MAX = 3;
+
+  private final Core core;
+  private final Request request;
+  private final long answerWithin;
+  private final Consumer<Outcome> listener;
+  private final List<Link> tried = new ArrayList<>();
+  private final List<Try> awaited = new ArrayList<>();
+  private final Loop.Timer timeout;
+  private final Loop.Timer pause;
+
+  /** The try whose outcome the listener waits for, or null. */
+  private Try current;
+
+  /** A late refusal, which counts if the next try has no answer; or null. */
+  private Outcome.Decided lateRefusal;
+
+  private long triedAt;
+  private boolean wasCutShort;
+
+  Round(Core core, Request request, long answerWithin, Consumer<Outcome> listener) {
+    this.core = core;
+    this.request = request;
+    this.answerWithin = answerWithin;
+    this.listener = listener;
+    timeout = core.loop.timer(() -> current.timedOut());
+    pause = core.loop.timer(this::tryNext);
+  }
+
+  void tryNext() {
+    triedAt = Loop.now();
+    core.links
+        .pick(tried)
+        .ifPresentOrElse(link -> send(link, 0), () -> end(new Outcome.NoneLeft()));
+  }
+
+  /** Pauses, and then tries again with every connection to choose from. */
+  void beginAnewAfter(long delay) {
+    tried.clear();
+    pause.ringAfter(delay);
+  }
+
+  /** Stops for good. A request that wasn't written yet won't be. */
+  void cancel() {
+    timeout.cancel();
+    pause.cancel();
+    for (Try unanswered : awaited) {
+      wasCutShort |= !unanswered.link.withdraw(unanswered);
+    }
+    awaited.clear();
+    current = null;
+  }
+
+  /** Whether the round was cancelled while a request that was written had no answer. */
+  boolean wasCutShort() {
+    return wasCutShort;
+  }
+
+  boolean awaitsAnswer() {
+    return !awaited.isEmpty();
+  }
+
+  /** When the last try began, in the loop's time. */
+  long triedAt() {
+    return triedAt;
+  }
+
+  private void send(Link link, int redirects) {
+    tried.add(link);
+    current = new Try(link, redirects);
+    awaited.add(current);
+    timeout.ringAfter(answerWithin);
+    link.send(current);
+  }
+
+  private void end(Outcome outcome) {
+    boolean hasNoAnswer = outcome instanceof Outcome.Failed || outcome instanceof Outcome.NoneLeft;
+    Outcome counted = hasNoAnswer && lateRefusal != null ? lateRefusal : outcome;
+    timeout.cancel();
+    current = null;
+    lateRefusal = null;
+    listener.accept(counted);
+  }
+
+  private final class Try implements Call {
+    final Link link;
+    private final int redirects;
+    private final long sentAt = core.clock.now();
+    private final long beganAt = Loop.now();
+
+    Try(Link link, int redirects) {
+      this.link = link;
+      this.redirects = redirects;
+    }
+
+    @Override
+    public Request request() {
+      return request;
+    }
+
+    @Override
+    public boolean isWanted() {
+      return awaited.contains(this);
+    }
+
+    @Override
+    public void answered(Answer answer) {
+      if (!awaited.remove(this)) {
+        return;
+      }
+      if (answer instanceof Answer.Moved moved) {
+        redirected(moved.leader());
+      } else {
+        Outcome.Passing.of(answer).ifPresentOrElse(this::refused, () -> decided(answer));
+      }
+    }
+
+    @Override
+    public void failed(Certainty certainty, String why) {
+      if (awaited.remove(this) && this == current) {
+        core.links.view.leadsNoMore(link.endpoint);
+        boolean isLeaderGone = redirects > 0 && certainty == Certainty.NOT_APPLIED;
+        end(
+            isLeaderGone
+                ? Outcome.Passing.noLeader("redirected, and " + why, SUCCEEDED_AFTER)
+                : new Outcome.Failed(certainty, why));
+      }
+    }
+
+    @Override
+    public void isLate(String why) {
+      if (this == current) {
+        core.links.view.isLate(link.endpoint);
+        end(new Outcome.Failed(Certainty.UNKNOWN, why));
+      }
+    }
+
+    void timedOut() {
+      link.doubt(beganAt);
+      isLate("no answer from " + link.endpoint + " within " + Nanos.text(answerWithin));
+    }
+
+    private void redirected(String address) {
+      Optional<Endpoint> leader = Endpoint.parse(address);
+      leader.ifPresent(core.links.view::leads);
+      if (this == current) {
+        leader
+            .filter(any -> redirects < REDIRECTS_MAX)
+            .flatMap(endpoint -> core.links.follow(endpoint, tried))
+            .ifPresentOrElse(
+                next -> send(next, redirects + 1),
+                () ->
+                    end(
+                        Outcome.Passing.noLeader(
+                            "redirects lead to no leader, the last to " + address, PAUSE)));
+      }
+    }
+
+    private void refused(Outcome.Passing passing) {
+      if (this == current) {
+        if (passing.isNoLeader()) {
+          core.links.view.leadsNoMore(link.endpoint);
+        }
+        end(passing);
+      }
+    }
+
+    private void decided(Answer answer) {
+      core.links.view.leads(link.endpoint);
+      var decided = new Outcome.Decided(answer, sentAt);
+      boolean endsLease = request instanceof Request.Renew && answer.ending().isPresent();
+      if (this == current) {
+        end(decided);
+      } else if (answer instanceof Answer.Refused && !endsLease) {
+        // A newer try may succeed, because a lock that was held may be free by now.
+        lateRefusal = decided;
+      } else {
+        listener.accept(decided);
+      }
+    }
+  }
+}

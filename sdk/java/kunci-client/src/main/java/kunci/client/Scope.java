@@ -1,0 +1,97 @@
+package kunci.client;
+
+import java.io.InterruptedIOException;
+import java.net.SocketTimeoutException;
+import java.nio.channels.ClosedByInterruptException;
+import java.util.Objects;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.stream.Stream;
+
+/**
+ * Runs a body under a lock on the calling thread, interrupts it at a loss, and releases the lock.
+ * The interrupt never reaches the thread after the body.
+ */
+final class Scope {
+  /** Causes may form a circle. */
+  private static final int CAUSES_MAX = 16;
+
+  private final HeldLock lock;
+  private final Thread thread = Thread.currentThread();
+  private final ReentrantLock guard = new ReentrantLock();
+  private boolean isOver;
+  private boolean hasInterrupted;
+  private KunciException stoppedWith;
+
+  Scope(HeldLock lock) {
+    this.lock = lock;
+  }
+
+  <E extends Exception> void run(LockedTask<E> body) throws E, InterruptedException {
+    this.<Void, E>call(
+        held -> {
+          body.run(held);
+          return null;
+        });
+  }
+
+  <T, E extends Exception> T call(LockedFunction<T, E> body) throws E, InterruptedException {
+    try (lock) {
+      lock.onLost(loss -> stop(new LockLostException(lock.resource(), loss)));
+      try {
+        lock.holding.checkNotLost();
+        return body.call(lock);
+      } catch (Exception e) {
+        if (leave(e) && comesFromInterrupt(e)) {
+          stoppedWith.addSuppressed(e);
+          throw Futures.fromHere(stoppedWith);
+        }
+        throw e;
+      } finally {
+        leave(null);
+      }
+    }
+  }
+
+  /**
+   * Interrupts the body once, from any thread. A body that ends by this leaves with {@code reason}.
+   */
+  void stop(KunciException reason) {
+    guard.lock();
+    try {
+      // An interrupt that is pending belongs to somebody else, and stops the body as well.
+      if (!isOver && !hasInterrupted && !thread.isInterrupted()) {
+        hasInterrupted = true;
+        stoppedWith = reason;
+        thread.interrupt();
+      }
+    } finally {
+      guard.unlock();
+    }
+  }
+
+  /** Takes this scope's interrupt back, and tells whether there was one. */
+  private boolean leave(Exception thrown) {
+    guard.lock();
+    try {
+      // An InterruptedException has used the interrupt up, so a status that is set is a later one.
+      if (!isOver && hasInterrupted && !(thrown instanceof InterruptedException)) {
+        Thread.interrupted();
+      }
+      isOver = true;
+      return hasInterrupted;
+    } finally {
+      guard.unlock();
+    }
+  }
+
+  private static boolean comesFromInterrupt(Throwable thrown) {
+    return Stream.iterate(thrown, Objects::nonNull, Throwable::getCause)
+        .limit(CAUSES_MAX)
+        .anyMatch(
+            e ->
+                e instanceof InterruptedException
+                    || e instanceof ClosedByInterruptException
+                    || (e instanceof InterruptedIOException
+                        && !(e instanceof SocketTimeoutException)));
+  }
+}

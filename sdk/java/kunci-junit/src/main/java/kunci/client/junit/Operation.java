@@ -1,0 +1,15 @@
+package kunci.client.junit;
+
+/** A kind of request about a lock. */
+public enum Operation {
+  /** An acquire, with or without a wait. */
+  ACQUIRE,
+  /** A renewal. */
+  RENEW,
+  /** A release. */
+  RELEASE,
+  /** The cancel of an acquire. */
+  CANCEL,
+  /** A question for the status. */
+  STATUS
+}

@@ -1,0 +1,2 @@
+/** Locks for ShedLock's scheduled tasks. */
+package kunci.client.shedlock;
