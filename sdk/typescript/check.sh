@@ -28,4 +28,5 @@ exec node "$(dirname "$0")/project/conformance/player.js" "$@"
 END
 chmod +x "$out/player"
 
-node --test --test-timeout=300000 --test-concurrency=4 --test-reporter=spec "$out"/build/test/*.test.js
+# Several tests provoke warnings, and check them.
+node --no-warnings --test --test-timeout=300000 --test-concurrency=3 --test-reporter=spec "$out"/build/test/*.test.js

@@ -1,6 +1,6 @@
 // The errors of the library. Each answers two questions: did it happen, and may I try again?
 
-import type { Loss } from "./lease/state.js";
+import type { Ending, Loss } from "./lease/state.js";
 
 /**
  * What went wrong.
@@ -122,7 +122,7 @@ export function timedOut(): KunciError {
   return new KunciError(message, { kind: "timed_out", certainty: "not_applied", retry: "anytime" });
 }
 
-export function leaseEnded(how: Loss): KunciError {
+export function leaseEnded(how: Ending): KunciError {
   const message = `the lease ended before it could be handed out: ${LOSS_IN_WORDS[how]}`;
   return new KunciError(message, { kind: "lease_ended", certainty: "not_applied", retry: "anytime" });
 }

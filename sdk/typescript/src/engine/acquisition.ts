@@ -71,8 +71,8 @@ export class Acquisition {
     let lease: KeptLease | undefined;
     try {
       const { outcome, sentAt } = await this.#decide(round, patience, wait);
+      if (outcome.type !== "refused" || outcome.certainty === "unknown") patience.certainty = "unknown";
       if (outcome.type === "refused") return errorOf(outcome);
-      patience.certainty = "unknown";
       if (outcome.type !== "granted") throw wrongAnswer();
       const granted = { sentAt, remainingMs: outcome.remainingMs, isFinal: false };
       const term = this.#isExact(granted) ? granted : await this.#renewAtOnce(outcome);
@@ -80,10 +80,9 @@ export class Acquisition {
       lease = keeper.keep(this.#spec, outcome, term);
       return lease;
     } finally {
-      // Even after a refusal, an earlier try without an answer may still reach a server.
-      const mayBeGranted = round.isUnderWay || patience.certainty === "unknown";
       round.end();
-      if (!lease && mayBeGranted) this.#context.takeBack(request);
+      // Even after a refusal, an earlier try without an answer may still reach a server.
+      if (!lease && patience.certainty === "unknown") this.#context.takeBack(request);
     }
   }
 
@@ -96,7 +95,11 @@ export class Acquisition {
     let mayBeCut = true;
     for (;;) {
       const triedAt = steadyNow();
-      const attempt = await round.attempt(this.#cancellation);
+      const attempt = await round.attempt(this.#cancellation).catch((reason: unknown) => {
+        // The caller has gone during a try.
+        patience.certainty = "unknown";
+        throw reason;
+      });
       if (attempt.type === "decided") return attempt;
       const now = steadyNow();
       const mayHaveArrived = attempt.type === "passing" || (attempt.type === "failed" && attempt.mayBeSent);
@@ -131,9 +134,8 @@ export class Acquisition {
       for (let failures = 0; ; round.beginAnew()) {
         const renewal = renewalOf(await round.attempt(this.#cancellation), links.count);
         if (renewal.type === "ended") return leaseEnded(renewal.how);
-        if (renewal.type === "renewed") {
-          return links.clock.now() < deadlineOf(renewal, timing) ? renewal : leaseEnded("deadline");
-        }
+        // After a pause of the process, even this answer may be too old.
+        if (renewal.type === "renewed" && links.clock.now() < deadlineOf(renewal, timing)) return renewal;
         if (steadyNow() >= giveUpAt) {
           const message = "the lock was granted, and no server has answered since";
           throw new KunciError(message, { kind: "unreachable", certainty: "unknown", retry: "anytime" });

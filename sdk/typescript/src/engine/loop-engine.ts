@@ -99,6 +99,7 @@ export class LoopEngine implements Engine, AcquireContext {
     try {
       const outcome = await this.#insist({ op: "C", resource, owner, requestId });
       if (outcome.type === "granted") await this.#release({ resource, leaseId: outcome.leaseId });
+      else if (outcome.type === "refused" && !endingOf(outcome)) throw errorOf(outcome);
     } catch (error) {
       if (this.#isStopped || error instanceof LockLostError) return;
       warn(`a request for ${resource} wasn't cancelled, and its grant would have to expire: ${messageOf(error)}`);

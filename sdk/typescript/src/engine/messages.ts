@@ -25,6 +25,7 @@ export type ToWorker =
 export type FromWorker =
   | { readonly type: "resolved"; readonly id: number; readonly value: unknown }
   | { readonly type: "rejected"; readonly id: number; readonly error: PackedError }
+  | { readonly type: "warning"; readonly text: string }
   /** The leases with new facts. The worker sends the next such message only after this one was `seen`. */
   | { readonly type: "changed"; readonly keys: number[] };
 

@@ -2,7 +2,7 @@
 
 import { Worker } from "node:worker_threads";
 import type { Cancellation } from "../cancellation.js";
-import { closed, messageOf } from "../errors.js";
+import { closed, messageOf, warn } from "../errors.js";
 import type { LeaseFacts } from "../lease/state.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
@@ -124,12 +124,14 @@ export class WorkerEngine implements Engine {
     if (message.type === "changed") {
       this.#post({ type: "seen" });
       this.#changed(message.keys);
-      return;
+    } else if (message.type === "warning") {
+      warn(message.text);
+    } else {
+      const reply = this.#replies.get(message.id);
+      this.#replies.delete(message.id);
+      if (message.type === "resolved") reply?.resolve(message.value);
+      else reply?.reject(unpackError(message.error));
     }
-    const reply = this.#replies.get(message.id);
-    this.#replies.delete(message.id);
-    if (message.type === "resolved") reply?.resolve(message.value);
-    else reply?.reject(unpackError(message.error));
   }
 
   #changed(keys: Iterable<number>): void {

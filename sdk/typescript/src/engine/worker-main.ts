@@ -24,6 +24,9 @@ const changedKeys = new Set<number>();
 let areChangesSeen = true;
 let engine: LoopEngine | undefined;
 
+// The program listens for warnings on the main thread, which prints them too.
+process.removeAllListeners("warning").on("warning", ({ message }) => post({ type: "warning", text: message }));
+
 parentPort?.on("message", (message: ToWorker) => {
   switch (message.type) {
     case "order":

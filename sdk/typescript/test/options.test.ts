@@ -1,0 +1,74 @@
+// What is refused before anything is sent, and what is never shown.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inspect } from "node:util";
+import { Client } from "../src/index.js";
+import { fakeNode, LEASE_ID } from "./support/fake-node.js";
+import { ENGINES } from "./support/helpers.js";
+
+const INVALID = { name: "KunciError", kind: "invalid", certainty: "not_applied", retry: "never" };
+
+test("options of a client that can't work are refused with the reason, and without their secrets", async () => {
+  const cases: [unknown, RegExp][] = [
+    ["10.0.0.1:7400", /no object/],
+    [{ endpoints: "http://me:secret@a:1" }, /speaks no HTTP/],
+    [{ endpoints: " , " }, /no address/],
+    ...["a", "a:0", "a:65536", "::1:7400", "[a]:1"].map((endpoints): [unknown, RegExp] => [{ endpoints }, /host:port/]),
+    [{ patienceMs: NaN }, /patienceMs is NaN/],
+    [{ renewOn: "thread" }, /expected loop or worker/],
+    [{ certificate: "a", key: "b" }, /over TLS only/],
+    [{ ca: "a", key: "b" }, /set both/],
+    [{ ca: "a", certificate: "b", key: "-----BEGIN secret" }, /key is no path/],
+    [{ ca: process.argv[1] }, /is no certificate/],
+    [{ accessToken: "secret\nP" }, /single word/],
+    [{ accessToken: "secret", accessTokenFile: "b" }, /use one of them/],
+    [{ accessTokenFile: "/dev/zero" }, /regular file/],
+    [{ accessTokenFile: "missing", renewOn: "worker" }, /read the access token in .*missing/],
+  ];
+  for (const [options, message] of cases) {
+    const connecting = Client.connect(options as never);
+    await assert.rejects(connecting, { ...INVALID, message });
+    assert.doesNotMatch(await connecting.then(String, String), /secret/);
+  }
+});
+
+test("names and times that can't work are refused before any request", async (t) => {
+  const node = await fakeNode(t);
+  const client = await node.client();
+  for (const name of ["", "é".repeat(129), "a\nP", " a", "a\u00a0", "e\u0301", "\ud800", undefined as never]) {
+    await assert.rejects(client.acquireAll(["a", name]), INVALID);
+    await assert.rejects(client.status(name), INVALID);
+  }
+  for (const option of ["ttlMs", "waitMs", "renewEveryMs", "lockDelayMs", "owner", "requestId"]) {
+    for (const value of [-1, NaN, 1e300, "", null])
+      await assert.rejects(client.acquire("r", { [option]: value }), INVALID);
+  }
+  await assert.rejects(client.acquireAll("orders"), INVALID);
+  await assert.rejects(client.with("r", {}, undefined as never), INVALID);
+  assert.deepEqual(node.heard("A"), []);
+});
+
+test("the options of a lock reach the server in whole milliseconds", async (t) => {
+  const node = await fakeNode(t);
+  const options = { ttlMs: 100_000 / 3, waitMs: 20_000.5, lockDelayMs: 500, owner: "me", requestId: "job-1" };
+  await using lock = await (await node.client()).acquire("r", options);
+  assert.match(node.heard("A")[0]?.line ?? "", /^A r 33.333 20 req=job-1 owner=me delay=0.5 #/);
+  assert.equal(lock.owner, "me");
+});
+
+for (const renewOn of ENGINES) {
+  test(`logs and JSON have neither the lease id nor the access token (${renewOn})`, async (t) => {
+    const client = await (await fakeNode(t)).client({ renewOn, accessToken: "secret" });
+    await using lock = await client.acquire("r");
+    const all = [client, lock, client.election("r")];
+    const shown = [
+      inspect(all),
+      inspect(all, { depth: null, showHidden: true, customInspect: false }),
+      JSON.stringify(all),
+    ];
+    assert.doesNotMatch(shown.join(), new RegExp(`secret|${LEASE_ID}`));
+    assert.match(inspect(lock), /token: 7,\s+state: 'held'/);
+    assert.equal(lock.leaseId, LEASE_ID);
+  });
+}
