@@ -3,6 +3,7 @@
 A short-lived thread passes them on, because a handler is the program's code and may block.
 """
 
+import atexit
 import logging
 import os
 import sys
@@ -14,6 +15,8 @@ logger.addHandler(logging.NullHandler())
 
 # While a handler blocks, older warnings than these are dropped.
 _BACKLOG_MAX = 1_024
+# How long an ending program waits for the last warnings.
+_EXIT_WITHIN = 1.0
 
 _backlog: deque[tuple[str, tuple[object, ...]]] = deque(maxlen=_BACKLOG_MAX)
 _writing = threading.Lock()
@@ -42,6 +45,12 @@ def _write() -> None:
     finally:
         _writing.release()
         _start_writer()
+
+
+@atexit.register
+def _finish_writing() -> None:
+    # The lock is kept, because a daemon thread that writes while the interpreter ends can abort it.
+    _writing.acquire(timeout=_EXIT_WITHIN)
 
 
 def _forget_parent() -> None:

@@ -126,6 +126,7 @@ class _AsyncHolding(Holding):
         except KunciError as failure:
             # Any other failure was logged, and doesn't undo the work.
             if isinstance(failure, LockLost) and error is None:
+                failure.certainty = Certainty.UNKNOWN
                 raise
         is_own = was_stopped and isinstance(error, asyncio.CancelledError)
         if is_own and (lost := first_loss(self._leases, Certainty.UNKNOWN)):

@@ -18,7 +18,6 @@ from .engine import Engine
 from .keeper import renew_once
 from .lease import Lease, first_loss
 from .refusals import PAUSE, astray, error_of, timed_out
-from .release import take_back
 from .tries import Tries
 
 _REQUEST_ID_BYTES = 16
@@ -76,10 +75,34 @@ async def campaign(wanted: Wanted, engine: Engine) -> list[Lease]:
 
 
 async def _acquire(wanted: Wanted, engine: Engine) -> Lease:
+    """Acquires one lock, as soon as the client may ask for it."""
+    if wanted.request_id and (earlier := engine.taking_back.get(wanted.request_id)):
+        # That chore would release the grant that this acquire gets.
+        await asyncio.wait([earlier])
+    if wanted.wait is Wait.TRY:
+        return await _ask(wanted, engine)
+    waited = 0
+    if engine.waits.locked() and isinstance(wanted.wait, int):
+        began_at = engine.clock()
+        try:
+            async with asyncio.timeout(wanted.wait / SECOND):
+                await engine.waits.acquire()
+        except TimeoutError:
+            raise timed_out() from None
+        waited = engine.clock() - began_at
+    else:
+        await engine.waits.acquire()
+    try:
+        return await _ask(wanted, engine, waited)
+    finally:
+        engine.waits.release()
+
+
+async def _ask(wanted: Wanted, engine: Engine, waited: int = 0) -> Lease:
     """Sends one request after another, until there is a lease or the wait is over."""
     began_at = asked_at = engine.clock()
     while True:
-        wait = _rest_of(wanted.wait, asked_at - began_at)
+        wait = _rest_of(wanted.wait, waited + asked_at - began_at)
         try:
             return await _request(wanted, wait, engine)
         except TimedOut:
@@ -125,9 +148,7 @@ async def _request(wanted: Wanted, wait: Wait | int, engine: Engine) -> Lease:
         # After a try without an answer even a refusal isn't certain: that try may still arrive.
         is_refused = isinstance(error, KunciError) and error.certainty is Certainty.NOT_APPLIED
         if not is_refused or patience.certainty is Certainty.UNKNOWN:
-            engine.start_chore(
-                take_back(engine.links, resource, request_id=request_id, owner=owner)
-            )
+            engine.take_back(wanted, request_id)
         raise
 
 

@@ -22,9 +22,11 @@ _DOUBTED_PONG_WITHIN = 0.1
 _UNANSWERED_MAX = 4_096
 # The tag of hellos and pings.
 _OWN_TAG = 0
+# The most bytes to read in one turn of the loop, so that a flood delays no other connection.
+_READ_BYTES = 16 * 1_024
 
 
-class Connection(asyncio.Protocol):
+class Connection(asyncio.BufferedProtocol):
     """Carries the calls in its link's queue. `changed` is set when a public attribute changes."""
 
     def __init__(self, token: AccessToken, on_ended: Callable[[wire.Ended], None]) -> None:
@@ -40,6 +42,7 @@ class Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._queue: OrderedDict[int, Call] | None = None
         self._unanswered: dict[int, Call] = {}
+        self._buffer = memoryview(bytearray(_READ_BYTES))
         self._unread = b""
         self._is_flush_due = self._is_full = self._is_doubted = self._is_retired = False
         self._heard_at = self._busy_since = self._loop.time()
@@ -117,8 +120,11 @@ class Connection(asyncio.Protocol):
         self._is_full = False
         self.flush_soon()
 
-    def data_received(self, data: bytes) -> None:
-        *lines, self._unread = (self._unread + data).split(b"\n")
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        *lines, self._unread = (self._unread + self._buffer[:nbytes]).split(b"\n")
         try:
             for line in lines:
                 if self.why_closed is None and (answer := wire.parse(line)):

@@ -11,15 +11,19 @@ from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from .._errors import KunciError
-from .._options import Settings
+from .._options import Settings, Wanted
 from .._state import OWN_LOSSES
 from .keeper import Keeper
 from .lease import Lease
 from .links import Links
 from .reactor import Reactor
-from .release import release
+from .release import cancel, release
 
 T = TypeVar("T")
+
+# The most acquires that wait at the servers at once. A connection carries 4,096 requests, and needs
+# room for the renewals and releases that end those waits.
+WAITS_MAX = 3_072
 
 
 class Engine:
@@ -28,6 +32,9 @@ class Engine:
         self.owner = settings.owner or _default_owner()
         self.clock, self.patience = settings.clock, settings.patience
         self.is_closed = False
+        self.waits = asyncio.Semaphore(WAITS_MAX)
+        # The cancellations under way, by request id.
+        self.taking_back: dict[str, asyncio.Task[None]] = {}
         self._requests: set[asyncio.Task[Any]] = set()
         self._chores: set[asyncio.Task[Any]] = set()
         self._closers: list[Callable[[], None]] = []
@@ -36,17 +43,14 @@ class Engine:
         self.keeper = Keeper(self)
         self.links = Links(settings, self.reactor, self.keeper.on_ended)
 
-    def start_request(self, request: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def start_request(
+        self, request: Coroutine[Any, Any, T], on_done: Callable[[asyncio.Task[T]], None]
+    ) -> asyncio.Task[T]:
         """Starts work that `close` cancels."""
         task = self.reactor.loop.create_task(request)
         self._requests.add(task)
-        task.add_done_callback(self._forget)
-        return task
-
-    def start_chore(self, chore: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """Starts work that `close` waits for."""
-        task = self.reactor.start_chore(chore)
-        self._chores.add(task)
+        # This comes first, because it may start a chore that `close` has to wait for.
+        task.add_done_callback(on_done)
         task.add_done_callback(self._forget)
         return task
 
@@ -60,14 +64,29 @@ class Engine:
             lease.end()
             # The cancelled renewals withdraw their calls before the release's task begins.
             self.keeper.forget(lease)
+            if lease.is_repeatable:
+                self.keeper.renounce(lease.resource, lease)
             loss = lease.loss()
             # After the client's own deadline, a release spares others the wait for the server's.
             if self._stopping is None and (loss is None or loss in OWN_LOSSES):
-                task = self.start_chore(release(self.links, lease.resource, lease))
+                task = self._start_chore(release(self.links, lease.resource, lease))
                 if loss is None:
                     releases.append(task)
         self.settle()
         return releases
+
+    def take_back(self, wanted: Wanted, request_id: str) -> None:
+        """Starts to cancel a request, and to release its grant if there is one."""
+
+        async def chore() -> None:
+            resource, owner = wanted.resource, wanted.owner or self.owner
+            if grant := await cancel(self.links, resource, request_id=request_id, owner=owner):
+                if wanted.request_id:
+                    self.keeper.renounce(resource, grant)
+                await release(self.links, resource, grant)
+
+        task = self.taking_back[request_id] = self._start_chore(chore())
+        task.add_done_callback(lambda _: self.taking_back.pop(request_id, None))
 
     def close(self, on_settled: Callable[[], None] | None = None) -> None:
         """Ends the requests, and calls back when the chores are done."""
@@ -87,6 +106,13 @@ class Engine:
             self._stopping = self.reactor.loop.create_task(self._stop())
         elif self._stopping is None or self._stopping.done():
             self._tell_closers()
+
+    def _start_chore(self, chore: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """Starts work that `close` waits for."""
+        task = self.reactor.start_chore(chore)
+        self._chores.add(task)
+        task.add_done_callback(self._forget)
+        return task
 
     def _forget(self, task: asyncio.Task[Any]) -> None:
         self._requests.discard(task)

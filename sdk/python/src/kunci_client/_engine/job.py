@@ -103,6 +103,7 @@ class RequestJob(Job[T]):
         super().__init__(engine)
         self._request, self._undo = request, undo
         self._task: asyncio.Task[T] | None = None
+        self._is_abandoned = self._has_value = False
 
     def result_unawaited(self) -> T:
         if threading.current_thread() is self._engine.reactor.thread:
@@ -114,26 +115,32 @@ class RequestJob(Job[T]):
             self._error = Closed()
             self._wake()
         else:
-            self._task = self._engine.start_request(self._request(self._engine))
-            self._task.add_done_callback(self._finish)
+            self._task = self._engine.start_request(self._request(self._engine), self._finish)
 
     def _finish(self, task: asyncio.Task[T]) -> None:
+        # The caller's thread must not free the task: that runs code which swallows an interrupt.
+        self._task = None
         if task.cancelled():
             self._error = Closed(Certainty.UNKNOWN)
         elif error := task.exception():
             # The engine's frames tell a caller nothing, and their variables hold lease ids.
             self._error = error.with_traceback(None) if isinstance(error, KunciError) else error
-            self._task = None
         else:
-            self._value = task.result()
+            self._value, self._has_value = task.result(), True
+            self._undo_if_abandoned()
         self._wake()
 
     def _abandon(self) -> None:
-        task, self._task = self._task, None
-        if task is None or task.cancel():
+        if self._is_abandoned:
             return
-        if self._undo is not None and not task.cancelled() and task.exception() is None:
-            self._undo(task.result())
+        self._is_abandoned = True
+        if self._task is not None:
+            self._task.cancel()
+        self._undo_if_abandoned()
+
+    def _undo_if_abandoned(self) -> None:
+        if self._is_abandoned and self._has_value and self._undo is not None:
+            self._undo(self._value)
 
 
 class ReleaseJob(Job[None]):

@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 import random
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 _TICK = 0.25
 # The most reports of ended leases that are remembered. The next renewal shows the others.
 _EARLY_ENDS_MAX = 1_024
+# The most lease ids that `renounce` remembers.
+_RENOUNCED_MAX = 4_096
 
 
 class Keeper:
@@ -40,12 +42,15 @@ class Keeper:
         self._renewals: dict[int, set[asyncio.Task[None]]] = {}
         # The report of an end may be read together with its grant, before the lease is kept.
         self._early_ends: OrderedDict[tuple[str, int], tuple[int, Loss]] = OrderedDict()
+        self._renounced: deque[str] = deque(maxlen=_RENOUNCED_MAX)
         self._timer: asyncio.TimerHandle | None = None
         # The module's generator belongs to the program, which may have seeded it.
         self._random = random.Random()
 
     def keep(self, wanted: Wanted, grant: wire.Granted, term: Term) -> Lease | Loss:
         """Begins to renew a lease, or returns how it has ended since `term` began."""
+        if wanted.request_id and grant.lease_id in self._renounced:
+            return Loss.RELEASED
         name = (wanted.resource, grant.token)
         if early := self._early_ends.pop(name, None):
             heard_at, loss = early
@@ -62,6 +67,7 @@ class Keeper:
             lease_id=grant.lease_id,
             timing=wanted.timing,
             facts=self._renewer.keep(key, wanted.timing, term, jitter),
+            is_repeatable=wanted.request_id is not None,
         )
         self._by_grant.setdefault(name, []).append(lease)
         self._set_timer()
@@ -83,6 +89,16 @@ class Keeper:
 
     def lose(self, lease: Lease, loss: Loss) -> None:
         self._publish(lease, self._renewer.ended(lease.key, loss))
+
+    def renounce(self, resource: str, grant: Lease | wire.Granted) -> None:
+        """Ends a grant for each acquire that shares it, now or later, before its release is sent.
+
+        That release may take effect at any time, and no server reports a release.
+        """
+        self._renounced.append(grant.lease_id)
+        for lease in self._by_grant.get((resource, grant.token), []).copy():
+            if lease.lease_id == grant.lease_id:
+                self.lose(lease, Loss.RELEASED)
 
     def on_ended(self, ended: wire.Ended) -> None:
         """Notes a server's report that a lease has ended."""

@@ -38,6 +38,8 @@ class Lease:
     lease_id: str
     timing: Timing
     facts: Facts
+    # The caller chose the request id, so another acquire can get the same grant.
+    is_repeatable: bool
     # The engine sets this when the release begins.
     is_given_back: bool = False
     # The engine calls these after each change. They are the library's own, and never block.

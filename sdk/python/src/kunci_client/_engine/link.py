@@ -19,6 +19,7 @@ from .view import ClusterView
 
 # How long TLS and the welcome may take. A server that only accepts doesn't count as one.
 _WELCOME_WITHIN = 2.5
+_LIMIT_STEPS = 10
 # A broken link is tried again this often: in the background, and when a call needs it.
 _RETRY_EVERY = 3.0
 _RETRY_AT_ONCE_EVERY = 0.1
@@ -142,6 +143,16 @@ class Link:
 
     async def _open(self) -> Connection:
         """Returns a connection whose hello was answered, or raises `ConnectionError`."""
+        shown = self._settings.access_token.current
+        try:
+            return await self._open_once()
+        except ConnectionError:
+            if self._settings.access_token.current == shown:
+                raise
+        # The token was replaced while there was no connection, and the server is still there.
+        return await self._open_once()
+
+    async def _open_once(self) -> Connection:
         connection = Connection(self._settings.access_token, self._view.on_ended)
         self._connections = [each for each in self._connections if each.why_closed is None]
         self._connections.append(connection)
@@ -179,8 +190,22 @@ class Link:
 
 @asynccontextmanager
 async def _within(limit: float, missing: str) -> AsyncIterator[None]:
+    """Limits a block. It counts in steps, so that a pause of this process costs only one."""
+    loop, timeout = asyncio.get_running_loop(), asyncio.timeout(None)
+    timer: asyncio.Handle
+
+    def step(left: int) -> None:
+        nonlocal timer
+        if left:
+            timer = loop.call_later(limit / _LIMIT_STEPS, step, left - 1)
+        else:
+            timeout.reschedule(loop.time())
+
+    timer = loop.call_soon(step, _LIMIT_STEPS)
     try:
-        async with asyncio.timeout(limit):
+        async with timeout:
             yield
     except TimeoutError:
         raise ConnectionError(f"{missing} within {limit:g} s") from None
+    finally:
+        timer.cancel()

@@ -10,6 +10,7 @@ import selectors
 import socket
 import sys
 import threading
+import time
 import traceback
 from collections import deque
 from collections.abc import Callable, Coroutine
@@ -27,6 +28,9 @@ _Events: TypeAlias = list[tuple[selectors.SelectorKey, int]]
 _EXIT_WITHIN = 5.0
 # A fork doesn't wait longer for `running`, so that a stuck finalizer can't stop the program.
 _PAUSE_WITHIN = 5.0
+# While the loop has work, it polls no more often than this. Each poll gives the interpreter's lock
+# away, and a thread that computes keeps that for 5 ms.
+_POLL_EVERY = 0.001
 
 # The thread holds this lock except while it waits for events. A fork takes it, so the child
 # inherits no half-made socket, and no lock of OpenSSL that the thread held.
@@ -55,6 +59,7 @@ class Reactor:
         self._inbox: deque[Callable[[], object]] = deque()
         self._outbox: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
         self._is_waiting = False
+        self._polled_at = 0.0
         self._selector = _Selector(self._select)
         self.loop = asyncio.SelectorEventLoop(self._selector)
         self.loop.set_debug(False)
@@ -101,13 +106,14 @@ class Reactor:
         """Waits for the chores, also those of orders that were just posted. Any other thread."""
 
         async def finish() -> None:
-            while self._chores:
+            if self._chores:
                 await asyncio.wait(self._chores)
 
         def begin() -> None:
             if self.is_stopped:
                 done.set()
             else:
+                # The loop must not stop before it has answered.
                 self._users.add(done)
                 self.loop.create_task(finish()).add_done_callback(lambda _: done.set())
 
@@ -130,6 +136,8 @@ class Reactor:
             self._wake_callers()
 
     def _select(self, select: Callable[[float | None], _Events], timeout: float | None) -> _Events:
+        if timeout == 0 and time.monotonic() - self._polled_at < _POLL_EVERY:
+            return []
         self._wake_callers()
         # `post` appends and then reads the flag; this sets the flag and then reads the inbox. So
         # one of the two sees the other.
@@ -140,6 +148,7 @@ class Reactor:
         finally:
             self._is_waiting = False
             running.acquire()
+        self._polled_at = time.monotonic()
         self._take_orders()
         return events
 

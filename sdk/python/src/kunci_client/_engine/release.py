@@ -23,12 +23,13 @@ async def release(links: Links, resource: str, lease: Lease | wire.Granted) -> K
         return error.with_traceback(None)
 
 
-async def take_back(links: Links, resource: str, *, request_id: str, owner: str) -> None:
-    """Cancels a request, and releases its grant if there is one, within 5 s each."""
+async def cancel(
+    links: Links, resource: str, *, request_id: str, owner: str
+) -> wire.Granted | None:
+    """Cancels a request within 5 s, and returns its grant if that came first."""
     try:
         outcome = await insist(links, wire.cancel(resource, request_id=request_id, owner=owner))
     except KunciError as error:
         warn("a request for %r wasn't cancelled, so any grant runs out: %s", resource, str(error))
-        return
-    if isinstance(outcome, wire.Granted) and outcome.is_usable():
-        await release(links, resource, outcome)
+        return None
+    return outcome if isinstance(outcome, wire.Granted) and outcome.is_usable() else None

@@ -12,7 +12,7 @@ from typing import Self, TypeVar
 
 from .._engine.job import SIGNALS_EVERY, Job
 from .._engine.lease import Lease, watching
-from .._errors import KunciError, LockLost
+from .._errors import Certainty, KunciError, LockLost
 from .._held import BaseFlag, Holding, OneLock, SeveralLocks
 from .._log import warn
 from .._options import Duration, seconds
@@ -99,6 +99,7 @@ class _BlockingHolding(Holding):
         except KunciError as failure:
             # Any other failure was logged, and doesn't undo the work.
             if error is None and isinstance(failure, LockLost):
+                failure.certainty = Certainty.UNKNOWN
                 raise
 
 
