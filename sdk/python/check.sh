@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# Checks the Python library, and leaves its wheel, its reference and its players in target/sdk/python.
+# It needs Python 3.11 or later (PYTHON, or python3) and the program kunci (KUNCI_BIN).
+set -euo pipefail
+
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+repo=$(cd "$here/../.." && pwd)
+out=$repo/target/sdk/python
+KUNCI_BIN=$(realpath "${KUNCI_BIN:-$repo/target/debug/kunci}")
+export KUNCI_BIN RUFF_CACHE_DIR=$out/cache/ruff MYPY_CACHE_DIR=$out/cache/mypy PIP_DISABLE_PIP_VERSION_CHECK=1
+unset PYTHONPATH
+cd "$here"
+
+tools=$out/tools/bin
+[[ -x $tools/pip ]] || "${PYTHON:-python3}" -m venv "$out/tools"
+install_tools() { "$tools/pip" install --quiet --no-deps --no-compile --requirement requirements-dev.txt; }
+install_tools || { sleep 5 && install_tools; } || { sleep 20 && install_tools; }
+
+"$tools/ruff" format --check
+"$tools/ruff" check
+"$tools/mypy"
+
+rm -rf "$out"/{dist,docs,project}
+"$tools/pip" wheel --quiet --no-index --no-build-isolation --wheel-dir "$out/dist" .
+"$tools/pip" install --quiet --no-index --force-reinstall "$out"/dist/*.whl
+"$tools/python" -m venv --without-pip "$out/project"
+"$tools/pip" --python "$out/project/bin/python" install --quiet --no-index "$out"/dist/*.whl
+
+# The README's examples run in the project, which has nothing but the wheel. -B keeps the tree clean.
+KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -B -m pytest --quiet -p no:cacheprovider
+"$tools/python" reference.py "$out/docs"
+
+for player in player player-asyncio; do
+    printf '#!/usr/bin/env bash\nexec %q -B -E %q\n' "$out/project/bin/python" "$here/conformance/${player/-/_}.py" >"$out/$player"
+    chmod +x "$out/$player"
+done

@@ -1,0 +1,196 @@
+"""Servers that break the protocol, names that don't resolve, and TLS that doesn't fit."""
+
+import asyncio
+import socket
+import socketserver
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from conftest import TlsNode
+from kunci_client import (
+    AsyncClient,
+    Certainty,
+    Client,
+    LeaseEnded,
+    Refused,
+    Unavailable,
+    Unreachable,
+)
+from kunci_client.testing import TestServer
+from support import HOUR, LONG, on_loop
+
+LEASE = "G1GPxVcMJ92LkGzjRBtnGQ"
+GRANT = f"A A r token=7 lease={LEASE} ttl_ms=30000 TAG\n"
+USUAL = {
+    "H": "W H version=2 cluster=c TAG\n",
+    "P": "P P TAG\n",
+    "A": GRANT,
+    "N": "N N r ttl_ms=30000 TAG\n",
+    "R": "R R r TAG\n",
+    "C": "C C r TAG\n",
+}
+
+
+@contextmanager
+def server(**answers: str | Callable[[socket.socket], object]) -> Iterator[str]:
+    """Serves until its clients have gone. The names of `answers` are the letters of requests."""
+
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self) -> None:
+            with suppress(OSError):
+                for line in self.rfile:
+                    op, *_, tag = line.decode().split()
+                    answer = answers.get(op) or USUAL[op]
+                    if callable(answer):
+                        answer(self.connection)
+                        return
+                    self.wfile.write(answer.replace("TAG", tag).encode("latin-1"))
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as listener:
+        threading.Thread(target=listener.serve_forever, args=(0.01,)).start()
+        try:
+            yield f"127.0.0.1:{listener.server_address[1]}"
+        finally:
+            listener.shutdown()
+
+
+def endless_line(connection: socket.socket) -> None:
+    while True:
+        connection.sendall(b"A" * 1_024)
+
+
+@pytest.mark.parametrize(
+    ("hello", "why"),
+    [
+        (endless_line, "the end of the line"),
+        ("HTTP/1.1 400 Bad Request\r\n", "is a kunci server's"),
+        ("\xff\x00\n", "can't be read"),
+        ("P P TAG\n", "another answer than a welcome"),
+        ("W H version=2 TAG\n", "no cluster yet"),
+        ("E ? code=overloaded applied=no\n", "overloaded"),
+        (lambda _: None, "closed by the server"),
+    ],
+)
+def test_a_server_without_a_welcome_is_unreachable(hello: str, why: str) -> None:
+    with server(H=hello) as address, pytest.raises(Unreachable, match=why), Client(address):
+        pass
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        endless_line,
+        "R R r TAG\n",
+        GRANT.replace("A r", "A another"),
+        GRANT.replace("token=7", "token=0"),
+        GRANT.replace("token=7", f"token={2**53}"),
+        GRANT.replace("token=7", "token=seven"),
+        GRANT.replace(LEASE, f"{LEASE}%0AQ"),
+    ],
+)
+def test_a_wrong_answer_is_no_lock_and_its_outcome_is_unknown(answer: str) -> None:
+    with (
+        server(A=answer) as address,
+        Client(address, patience=0) as client,
+        pytest.raises((Refused, Unreachable)) as caught,
+    ):
+        client.try_acquire("r")
+    assert caught.value.certainty is Certainty.UNKNOWN
+    assert LEASE not in str(caught.value)
+
+
+def test_lines_that_answer_nothing_are_passed_over() -> None:
+    noise = "X A r TAG\nR R r #999\nP P\nL ? key=r token=6 reason=forced\n"
+    with (
+        server(H="X ?\n" + USUAL["H"], A=noise + GRANT + GRANT) as address,
+        Client(address) as client,
+        client.lock("r") as lock,
+    ):
+        assert lock.token == 7
+
+
+def test_an_end_that_arrives_together_with_its_grant_is_not_missed() -> None:
+    with (
+        server(A=GRANT + "L ? key=r token=7 reason=forced\n") as address,
+        Client(address, clock=lambda: 0) as client,
+        pytest.raises(LeaseEnded, match="operator"),
+    ):
+        client.try_acquire("r")
+
+
+def test_a_final_renewal_is_pushed() -> None:
+    with (
+        server(N="N N r ttl_ms=30000 final=true TAG\n") as address,
+        Client(address) as client,
+        client.lock("r", renew_every=0.05) as lock,
+    ):
+        assert lock.final.wait(LONG)
+
+
+def test_a_redirect_to_no_address_is_a_missing_leader() -> None:
+    with (
+        server(A="M A r leader=nonsense TAG\n") as address,
+        Client(address, patience=0) as client,
+        pytest.raises(Unavailable, match="no_leader"),
+    ):
+        client.try_acquire("r")
+
+
+@on_loop
+async def test_a_server_that_never_reads_holds_up_nobody(kunci: TestServer) -> None:
+    over = threading.Event()
+    with server(Q=lambda _: over.wait(LONG)) as address:
+        async with AsyncClient(address) as client, kunci.async_client().lock("r", ttl=HOUR):
+            calls = [client.status("%" * 256) for _ in range(500)]
+            results = await asyncio.gather(*calls, return_exceptions=True)
+        over.set()
+    assert {type(result) for result in results} == {Unreachable}
+
+
+def test_a_dead_address_of_a_name_and_a_hanging_look_up_are_passed_over(
+    kunci: TestServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    over = threading.Event()
+    with monkeypatch.context() as patch, socket.socket() as dead:
+        dead.bind(("127.0.0.1", 0))
+        addresses = [dead.getsockname(), ("127.0.0.1", int(kunci.endpoint.split(":")[1]))]
+
+        def look_up(host: str, *_: object, **__: object) -> list[Any]:
+            if host == "hangs":
+                over.wait()
+            return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", address) for address in addresses]
+
+        patch.setattr(socket, "getaddrinfo", look_up)
+        client = Client("hangs:1,node:1")
+        try:
+            assert client.status("r").holder is None
+        finally:
+            client.close()
+            over.set()
+
+
+def test_a_token_that_was_replaced_before_the_first_use_costs_no_request(tmp_path: Path) -> None:
+    file = tmp_path / "token"
+    file.write_text("old")
+    with TestServer(access=True) as kunci:
+        client = kunci.client(access_token_file=file)
+        file.write_text(f"{kunci.access_token}\n")
+        client.acquire("r").release()
+
+
+def test_a_certificate_for_another_name_is_refused(tls_node: TlsNode) -> None:
+    client = Client(
+        tls_node.endpoint.replace("127.0.0.1", "localhost"), ca=tls_node.folder / "ca.pem"
+    )
+    with pytest.raises(Unreachable, match="an address that the certificate names"), client:
+        pass
+
+
+def test_a_client_without_tls_is_told_the_option(tls_node: TlsNode) -> None:
+    with pytest.raises(Unreachable, match="the option `ca`"), Client(tls_node.endpoint):
+        pass

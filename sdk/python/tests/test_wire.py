@@ -1,0 +1,139 @@
+"""Plays docs/wire.txt."""
+
+import re
+
+import pytest
+
+from kunci_client import Retry
+from kunci_client import _wire as wire
+from kunci_client._engine.refusals import ending, error_of, passing, unless_taken
+from kunci_client._options import Wait
+from support import DOCS
+
+TEXT = (DOCS / "wire.txt").read_text(encoding="utf-8")
+LINES = [line for line in TEXT.split("\n") if line and not line.startswith("#")]
+
+
+@pytest.mark.parametrize(("given", "then"), list(zip(LINES[::2], LINES[1::2], strict=True)))
+def test_a_line_has_its_meaning(given: str, then: str) -> None:
+    match given.split(" ", 1) + then.split(" ", 1):
+        case ["write", record, "gives", line]:
+            fields = read_record(record)
+            assert request(fields).line(int(fields["tag"])) == f"{line}\n".encode()
+        case ["read", line, "means", record]:
+            raw = re.sub(rb"\\x(..)", lambda found: bytes([int(found[1], 16)]), line.encode())
+            expected, found = read_record(record), meaning(raw)
+            assert {name: as_text(found[name]) for name in expected} == expected
+        case _:
+            pytest.fail("unknown step")
+
+
+def test_a_line_may_have_4096_bytes_and_no_more() -> None:
+    longest = b"P P at=9.0 x=".ljust(4_096, b"x")
+    assert meaning(longest + b"\r")["type"] == "pong"
+    assert meaning(longest + b"x")["type"] == "bad"
+
+
+def read_record(record: str) -> dict[str, str]:
+    return dict(part.split("=", 1) for part in f"type={record}".split(" | "))
+
+
+def as_text(value: object) -> str:
+    return value if isinstance(value, str) else str(value).lower()
+
+
+def request(fields: dict[str, str]) -> wire.Request:
+    match fields:
+        case {"type": "acquire", "wait": wait}:
+            return wire.acquire(
+                fields["resource"],
+                ttl_ms=int(fields["ttl_ms"]),
+                wait_ms={"try": Wait.TRY, "forever": Wait.NO_LIMIT}.get(wait) or int(wait),
+                request_id=fields["request_id"],
+                owner=fields["owner"],
+                delay_ms=int(fields["lock_delay_ms"]),
+            )
+        case {"type": "renew"}:
+            return wire.renew(fields["resource"], fields["lease_id"])
+        case {"type": "release"}:
+            return wire.release(fields["resource"], fields["lease_id"])
+        case {"type": "cancel", "request_id": request_id, "owner": owner}:
+            return wire.cancel(fields["resource"], request_id=request_id, owner=owner)
+        case {"type": "status"}:
+            return wire.status(fields["resource"])
+        case {"type": "hello", "access_token": token}:
+            return wire.hello(None if token == "none" else token)
+        case {"type": "ping"}:
+            return wire.PING
+    pytest.fail("unknown request")
+
+
+def meaning(line: bytes) -> dict[str, object]:
+    try:
+        answer = wire.parse(line)
+    except wire.BadAnswer:
+        return {"type": "bad"}
+    return {"tag": answer.tag, **record_of(answer.outcome)} if answer else {"type": "ignored"}
+
+
+def record_of(outcome: wire.Outcome) -> dict[str, object]:
+    match outcome:
+        case wire.Granted(token, lease_id, ms, is_repeated):
+            assert outcome.is_usable()
+            names = {"token": token, "lease_id": lease_id}
+            return {"type": "granted", **names, "remaining_ms": ms, "repeated": is_repeated}
+        case wire.Renewed(ms, is_final):
+            return {"type": "renewed", "remaining_ms": ms, "final": is_final}
+        case wire.Released(is_repeated):
+            return {"type": "released", "already": is_repeated}
+        case wire.Cancelled():
+            return {"type": "cancelled"}
+        case wire.Listed():
+            return {
+                "type": "status",
+                "held": outcome.is_held,
+                "holder": outcome.holder,
+                "token": outcome.token,
+                "remaining_ms": outcome.ttl_ms,
+                "held_ms": outcome.held_ms,
+                "lock_delay_ms": outcome.delay_ms,
+                "queue": outcome.queue,
+            }
+        case wire.Moved(address):
+            return {"type": "moved", "leader": address}
+        case wire.Welcome(version, cluster, leader):
+            return {"type": "welcome", "version": version, "cluster": cluster, "leader": leader}
+        case wire.Pong():
+            return {"type": "pong"}
+        case wire.Ended():
+            return {"type": "ended", "token": outcome.token, "ending": ending(outcome)}
+        case wire.Refusal():
+            return record_of_refusal(outcome)
+
+
+def record_of_refusal(refusal: wire.Refusal) -> dict[str, object]:
+    if passes := passing(refusal):
+        return {
+            "type": "passing",
+            "code": refusal.code,
+            "certainty": "unknown" if refusal.may_be_applied else "not_applied",
+            "pause_ms": round(passes.pause * 1_000),
+        }
+    error = error_of(refusal)
+    # The kinds `held` and `lock_delay` are the `None` of `try_acquire`.
+    kind = error.code
+    try:
+        with unless_taken():
+            raise error
+    except type(error):
+        kind = error.kind
+    return {
+        **(record_of(refusal.status) if refusal.status else {}),
+        "type": "error",
+        "kind": kind,
+        "code": error.code,
+        "certainty": error.certainty,
+        "retry": round(error.retry_after * 1_000) if error.retry is Retry.AFTER else error.retry,
+        "detail": refusal.detail,
+        "ending": getattr(error, "reason", None),
+    }
