@@ -16,7 +16,9 @@ import (
 // Do returns body's own error unchanged. It returns [ErrLost] if the lock was lost and body returned
 // nil, or an error that is [context.Canceled] because of the loss. A release that fails doesn't
 // change the result.
-func (c *Client) Do(ctx context.Context, resource string, body func(context.Context, *Lock) error, opts ...Option) error {
+func (c *Client) Do(
+	ctx context.Context, resource string, body func(context.Context, *Lock) error, opts ...Option,
+) error {
 	lock, err := c.Acquire(ctx, resource, opts...)
 	if err != nil {
 		return err

@@ -79,7 +79,9 @@ func TestFreezeStopsBothClocksUntilUnfreeze(t *testing.T) {
 	equal(t, lock.Remaining(), here)
 	equal(t, status(t, client, "r").Remaining, there)
 	server.Unfreeze()
-	eventually(t, "time passes", func() bool { return lock.Remaining() < here && status(t, client, "r").Remaining < there })
+	eventually(t, "time passes", func() bool {
+		return lock.Remaining() < here && status(t, client, "r").Remaining < there
+	})
 	equal(t, lock.Check(), nil)
 }
 
@@ -97,7 +99,8 @@ func TestLoseReturnsWhenTheBodyKnows(t *testing.T) {
 func TestSomebodyElseHoldsAResourceUntilItsRelease(t *testing.T) {
 	server, client := fixture(t)
 	server.Freeze()
-	want := kunci.Status{Held: true, Holder: "rival", Token: server.HoldAs("r", "rival", time.Minute), Remaining: time.Minute}
+	token := server.HoldAs("r", "rival", time.Minute)
+	want := kunci.Status{Held: true, Holder: "rival", Token: token, Remaining: time.Minute}
 	equal(t, is(t, errOf(client.TryAcquire(background, "r")), kunci.ErrHeld).Status, want)
 	server.Release("r")
 	equal(t, status(t, client, "r").Held, false)

@@ -19,7 +19,8 @@ func TestAnAddressThatHangsIsOvertakenAndItsLateConnectionClosed(t *testing.T) {
 	defer cancel()
 	living, _ := net.Pipe()
 	late, _ := net.Pipe()
-	got, err := dialFirst(ctx, []string{"hangs", "refuses", "lives"}, func(ctx context.Context, _, address string) (net.Conn, error) {
+	addresses := []string{"hangs", "refuses", "lives"}
+	got, err := dialFirst(ctx, addresses, func(ctx context.Context, _, address string) (net.Conn, error) {
 		switch address {
 		case "hangs":
 			<-ctx.Done()
