@@ -13,9 +13,11 @@ rm -rf "$out"
 mkdir -p "$out"/{dist,project}
 npm ci --prefer-offline --ignore-scripts || { sleep 5 && npm ci --ignore-scripts; }
 biome ci --error-on-warnings
+typedoc &
+docs=$!
 tsc
-typedoc
 npm pack --loglevel=warn --pack-destination "$out/dist"
+wait "$docs"
 
 # The project has the package alone. Its examples find vitest and Node's types in the folder above it.
 ln -s "$sdk/node_modules" "$out/node_modules"

@@ -8,7 +8,7 @@ import type { Ending, Loss } from "./lease/state.js";
  * - `invalid`: a name, a time, an address or a file can't be used, or the cluster's policy forbids a value.
  * - `held`, `lock_delay`: the resource isn't free. `tryAcquire` returns `null` in place of these.
  * - `timed_out`: the wait was over before the resource was free.
- * - `cancelled`: the request was cancelled on the server.
+ * - `cancelled`: the request, or an earlier one with its id, was cancelled.
  * - `lease_ended`: the lease ended before the caller got the lock.
  * - `uncertain`: the lock is still held, but its renewals don't get through.
  * - `lost`: the lock isn't held any more. The error is a {@link LockLostError}.
@@ -122,13 +122,18 @@ export function timedOut(): KunciError {
   return new KunciError(message, { kind: "timed_out", certainty: "not_applied", retry: "anytime" });
 }
 
+export function beingTakenBack(): KunciError {
+  const message = "an earlier call with this request id is being cancelled; ask with a new request id";
+  return new KunciError(message, { kind: "cancelled", certainty: "not_applied", retry: "anytime" });
+}
+
 export function leaseEnded(how: Ending): KunciError {
   const message = `the lease ended before it could be handed out: ${LOSS_IN_WORDS[how]}`;
   return new KunciError(message, { kind: "lease_ended", certainty: "not_applied", retry: "anytime" });
 }
 
 export function uncertain(resource: string, remainingMs: number): KunciError {
-  const message = `renewals of the lock on ${resource} don't get through, and it lasts for another ${remainingMs} ms: start no new work`;
+  const message = `no renewal of the lock on ${resource} gets through, with ${remainingMs} ms left: start no new work`;
   return new KunciError(message, { kind: "uncertain", certainty: "not_applied", retry: "anytime", resource });
 }
 

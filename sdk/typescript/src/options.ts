@@ -79,7 +79,8 @@ export interface LeaseOptions {
 export interface TryOptions extends LeaseOptions, Abortable {
   /**
    * The id by which the cluster knows the request: 1 to 128 bytes. A process that starts again with the same
-   * owner and id gets the same grant, or its place in the queue. The default is 128 random bits.
+   * owner and id gets the same grant, or its place in the queue. Use one id for one lock at a time: calls that
+   * share it share the lease. A call that was aborted has used its id up. The default is 128 random bits.
    */
   readonly requestId?: string | undefined;
 }

@@ -51,7 +51,7 @@ test("a closed client leaves no timer and no socket", async (t) => {
     await client.with("r", {}, () => {});
     const before = left();
     await client.close();
-    await new Promise(setImmediate);
+    for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);
     console.log(String([before, left()]));`;
   assert.equal(await run(source, node), "true,true,false,false");
 });

@@ -9,7 +9,7 @@ import { type Decided, Round } from "../links/round.js";
 import { steadyNow } from "../timers.js";
 import type { Grant } from "../wire/answer.js";
 import { errorOf, PAUSE_MS } from "../wire/refusal.js";
-import type { AcquireRequest, Wait } from "../wire/request.js";
+import type { Wait } from "../wire/request.js";
 import type { KeptLease, LockSpec, Settings } from "./engine.js";
 import { type Keeper, renewalOf } from "./keeper.js";
 import { Patience } from "./patience.js";
@@ -27,7 +27,7 @@ export interface AcquireContext {
   readonly links: Links;
   readonly keeper: Keeper;
   /** Cancels a request in the background, and releases its grant if there is one. */
-  takeBack(request: AcquireRequest): void;
+  takeBack(spec: LockSpec, requestId: string): void;
 }
 
 export class Acquisition {
@@ -77,12 +77,13 @@ export class Acquisition {
       const granted = { sentAt, remainingMs: outcome.remainingMs, isFinal: false };
       const term = this.#isExact(granted) ? granted : await this.#renewAtOnce(outcome);
       if (term instanceof KunciError) return term;
+      if (this.#spec.requestId !== undefined && keeper.hasGivenUp(outcome.leaseId)) return leaseEnded("released");
       lease = keeper.keep(this.#spec, outcome, term);
       return lease;
     } finally {
       round.end();
       // Even after a refusal, an earlier try without an answer may still reach a server.
-      if (!lease && patience.certainty === "unknown") this.#context.takeBack(request);
+      if (!lease && patience.certainty === "unknown") this.#context.takeBack(this.#spec, requestId);
     }
   }
 

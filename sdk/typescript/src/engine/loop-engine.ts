@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers";
 import { Cancellation } from "../cancellation.js";
 import type { Clock } from "../clock.js";
-import { closed, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
+import { beingTakenBack, closed, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
 import { Links } from "../links/links.js";
 import { Round } from "../links/round.js";
 import type { Status } from "../status.js";
@@ -11,7 +11,7 @@ import { Tasks } from "../tasks.js";
 import { keepAlive, TimeLimit } from "../timers.js";
 import type { LeaseEnded, Outcome } from "../wire/answer.js";
 import { endingOf, errorOf, PAUSE_MS } from "../wire/refusal.js";
-import type { AcquireRequest, LockRequest } from "../wire/request.js";
+import type { LockRequest } from "../wire/request.js";
 import { type AcquireContext, Acquisition } from "./acquisition.js";
 import type { Engine, KeptLease, LeaseNames, LockSpec, Settings } from "./engine.js";
 import { Keeper } from "./keeper.js";
@@ -28,6 +28,8 @@ export class LoopEngine implements Engine, AcquireContext {
   readonly keeper: Keeper;
   readonly #background = new Tasks();
   readonly #reports: LeaseEnded[] = [];
+  /** The owners and request ids that are being taken back. */
+  readonly #takingBack = new Set<string>();
   #isStopped = false;
 
   constructor(settings: Settings, clock: Clock) {
@@ -41,6 +43,7 @@ export class LoopEngine implements Engine, AcquireContext {
   }
 
   acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease> {
+    if (spec.requestId && this.#takingBack.has(nameOf(spec, spec.requestId))) return Promise.reject(beingTakenBack());
     return new Acquisition(this, spec, cancellation).run();
   }
 
@@ -55,8 +58,10 @@ export class LoopEngine implements Engine, AcquireContext {
     return this.#background.add(keepAlive(this.#release(names)));
   }
 
-  takeBack(request: AcquireRequest): void {
-    void this.#background.add(keepAlive(this.#takeBack(request)));
+  takeBack(spec: LockSpec, requestId: string): void {
+    const name = nameOf(spec, requestId);
+    this.#takingBack.add(name);
+    void this.#background.add(keepAlive(this.#takeBack(spec, requestId)).finally(() => this.#takingBack.delete(name)));
   }
 
   forget(key: number): void {
@@ -95,11 +100,14 @@ export class LoopEngine implements Engine, AcquireContext {
     throw how ? new LockLostError(resource, how, "not_applied") : errorOf(outcome);
   }
 
-  async #takeBack({ resource, owner, requestId }: AcquireRequest): Promise<void> {
+  async #takeBack({ resource, owner, requestId: chosenId }: LockSpec, requestId: string): Promise<void> {
     try {
       const outcome = await this.#insist({ op: "C", resource, owner, requestId });
-      if (outcome.type === "granted") await this.#release({ resource, leaseId: outcome.leaseId });
-      else if (outcome.type === "refused" && !endingOf(outcome)) throw errorOf(outcome);
+      if (outcome.type === "refused" && !endingOf(outcome)) throw errorOf(outcome);
+      if (outcome.type !== "granted") return;
+      const { leaseId } = outcome;
+      // No other call can have an id that the client has drawn.
+      if (chosenId === undefined || this.keeper.giveUp(leaseId)) await this.#release({ resource, leaseId });
     } catch (error) {
       if (this.#isStopped || error instanceof LockLostError) return;
       warn(`a request for ${resource} wasn't cancelled, and its grant would have to expire: ${messageOf(error)}`);
@@ -129,4 +137,9 @@ export class LoopEngine implements Engine, AcquireContext {
       round.end();
     }
   }
+}
+
+/** A request id belongs to its owner, and neither has a line break in it. */
+function nameOf({ owner }: LockSpec, requestId: string): string {
+  return `${owner}\n${requestId}`;
 }
