@@ -9,7 +9,7 @@ use crate::decide;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error};
 use crate::held::HeldLock;
-use crate::keeper::{KeeperCommand, LeaseNames, OpenRequest, Orders};
+use crate::keeper::{KeeperCommand, LeaseNames, OpenRequest, Orders, UnclaimedGrant};
 use crate::links::Round;
 use crate::random;
 use crate::renew;
@@ -20,9 +20,14 @@ use crate::timing::Timing;
 use crate::wire::PAUSE;
 use kunci_api::native::WaitFor;
 use kunci_api::{GrantBody, parse_lease_id};
-use kunci_process::sleep;
+use kunci_process::{sleep, timeout};
 use kunci_types::{FencingToken, LockDelay, Metadata, Owner, RequestId, ResourceName, Ttl};
 use std::time::Duration;
+use tokio::sync::SemaphorePermit;
+
+/// The most acquires of a client that wait at the server. A connection carries 4,096 unanswered requests, and the rest
+/// is for the renewals and releases that these acquires wait for.
+pub(crate) const WAITING_MAX: usize = 3_072;
 
 /// How long to wait when the resource isn't free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,6 +96,10 @@ struct GrantedRequest<'a> {
 pub(crate) async fn acquire(core: &Core, wanted: &LockSpec) -> Result<HeldLock, Error> {
     let acquiring = async {
         let mut asking = AcquireLoop::new(core, wanted);
+        if wanted.request_id.is_some() {
+            asking.unclaimed = UnclaimedGrant::Leave;
+        }
+        let _room = asking.room_to_wait().await?;
         loop {
             let GrantedRequest { open, grant, sent_at } = asking.next().await?;
             let handed_out = hand_out(core, wanted, &grant, sent_at).await?;
@@ -135,6 +144,7 @@ struct AcquireLoop<'a> {
     asked_at: Moment,
     /// Whether a request whose outcome isn't known is left for the caller to repeat.
     leaves_unknown: bool,
+    unclaimed: UnclaimedGrant,
     /// `None` for the policy's default.
     ttl: Option<Ttl>,
 }
@@ -143,7 +153,23 @@ impl<'a> AcquireLoop<'a> {
     fn new(core: &'a Core, wanted: &'a LockSpec) -> Self {
         let began_at = core.clock.now();
         let ttl = Some(Ttl::from_ms(as_ms(wanted.timing.ttl)));
-        Self { core, wanted, began_at, asked_at: began_at, leaves_unknown: false, ttl }
+        let unclaimed = UnclaimedGrant::Release;
+        Self { core, wanted, began_at, asked_at: began_at, leaves_unknown: false, unclaimed, ttl }
+    }
+
+    /// Waits until fewer than [`WAITING_MAX`] others wait. That time is part of the caller's wait.
+    async fn room_to_wait(&mut self) -> Result<Option<SemaphorePermit<'a>>, Error> {
+        let waiting = &self.core.waiting;
+        let room = match (self.wanted.wait, waiting.try_acquire()) {
+            (Wait::Try, _) => return Ok(None),
+            (_, Ok(room)) => return Ok(Some(room)),
+            (Wait::UpTo(wait), Err(_)) => {
+                timeout(wait, waiting.acquire()).await.map_err(|_| Error::timed_out())?
+            }
+            (Wait::NoLimit, Err(_)) => waiting.acquire().await,
+        };
+        self.asked_at = self.core.clock.now();
+        Ok(room.ok())
     }
 
     /// Returns the next grant.
@@ -159,9 +185,10 @@ impl<'a> AcquireLoop<'a> {
                 resource: self.wanted.resource.clone(),
                 owner: self.wanted.owner.clone(),
                 request_id: request_id.clone(),
+                unclaimed: self.unclaimed,
             };
             let open = Open { orders: &self.core.orders, request: Some(request) };
-            match decide::decided(self.core, &self.request(&request_id, wait)).await {
+            match decide::repeat(self.core, &self.request(&request_id, wait), self.unclaimed).await {
                 Ok((Decision::Granted(grant), sent_at)) => {
                     return Ok(GrantedRequest { open, grant, sent_at });
                 }

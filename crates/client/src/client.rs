@@ -3,6 +3,7 @@
 //! Owns: the parts of a client, and their options. Never: anything about one lock.
 
 use crate::access_secret::AccessSecret;
+use crate::acquire::WAITING_MAX;
 use crate::clock::{BootClock, Clock};
 use crate::connector::{Connector, NodeConnector, TcpConnector};
 use crate::decide;
@@ -29,7 +30,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -80,6 +81,8 @@ pub(crate) struct Core {
     pub(crate) closed: CancellationToken,
     /// Acquires that are under way.
     pub(crate) acquiring: TaskTracker,
+    /// Room for acquires that wait at the server.
+    pub(crate) waiting: Semaphore,
     keys: AtomicU64,
 }
 
@@ -343,6 +346,7 @@ impl ClientBuilder {
                 answer_within: self.answer_within,
                 closed: CancellationToken::new(),
                 acquiring: TaskTracker::new(),
+                waiting: Semaphore::new(WAITING_MAX),
                 keys: AtomicU64::new(0),
             }),
         })

@@ -7,7 +7,7 @@ use crate::client::Core;
 use crate::clock::Moment;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error};
-use crate::keeper::{KeeperCommand, OpenRequest};
+use crate::keeper::{KeeperCommand, OpenRequest, UnclaimedGrant};
 use crate::links::{AttemptOutcome, CallError, Round};
 use crate::patience::{Patience, WAITED_LONG};
 use crate::request::{AcquireOne, Request};
@@ -24,11 +24,16 @@ const WAITED_ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// Returns the decision, and when its request was sent.
 pub(crate) async fn decided(core: &Core, request: &Request) -> Result<(Decision, Moment), Error> {
-    let decided = repeat(core, request).await;
+    let decided = repeat(core, request, UnclaimedGrant::Release).await;
     if request.is_read() { decided.map_err(Error::not_applied) } else { decided }
 }
 
-async fn repeat(core: &Core, request: &Request) -> Result<(Decision, Moment), Error> {
+/// The same for an acquire, which is cancelled if it is refused after a try without an answer.
+pub(crate) async fn repeat(
+    core: &Core,
+    request: &Request,
+    unclaimed: UnclaimedGrant,
+) -> Result<(Decision, Moment), Error> {
     let links = core.links_for(request);
     let within = answer_within(request);
     let mut patience = Patience::new(core.patience);
@@ -43,7 +48,7 @@ async fn repeat(core: &Core, request: &Request) -> Result<(Decision, Moment), Er
             AttemptOutcome::Decided(decision, sent_at) => {
                 core.trouble.is_over();
                 if patience.certainty() == Certainty::Unknown {
-                    forestall(core, request, &decision);
+                    forestall(core, request, &decision, unclaimed);
                 }
                 return Ok((decision, sent_at));
             }
@@ -93,11 +98,11 @@ async fn repeat(core: &Core, request: &Request) -> Result<(Decision, Moment), Er
 
 /// Cancels an acquire that was refused while an earlier try of it may still reach a server, because nobody would wait
 /// for the grant.
-fn forestall(core: &Core, request: &Request, decision: &Decision) {
+fn forestall(core: &Core, request: &Request, decision: &Decision, unclaimed: UnclaimedGrant) {
     let (Request::Acquire(acquire), Decision::Refused(_)) = (request, decision) else { return };
     let AcquireOne { resource, owner, request_id, .. } = acquire.clone();
     // Without a keeper the connections end too, and so do the requests on them.
-    let _ = core.orders.send(KeeperCommand::TakeBack(OpenRequest { resource, owner, request_id }));
+    let _ = core.orders.send(KeeperCommand::TakeBack(OpenRequest { resource, owner, request_id, unclaimed }));
 }
 
 /// The time after which the request isn't repeated any more. A single slow try may have been a wait in the queue, but

@@ -33,7 +33,7 @@ pub(crate) enum KeeperCommand {
     Release { key: Key, lease: LeaseNames, reply: Option<oneshot::Sender<Result<(), Error>>> },
     /// Stop renewing a lease.
     Forget { key: Key },
-    /// Cancel a request whose caller has gone, and release its grant if there is one.
+    /// Cancel a request whose caller has gone.
     TakeBack(OpenRequest),
     /// Reply when all work in the background is done.
     Settle { reply: oneshot::Sender<()> },
@@ -52,6 +52,16 @@ pub(crate) struct OpenRequest {
     pub(crate) resource: ResourceName,
     pub(crate) owner: Owner,
     pub(crate) request_id: RequestId,
+    pub(crate) unclaimed: UnclaimedGrant,
+}
+
+/// What becomes of a grant that came before the cancel of its request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UnclaimedGrant {
+    /// It is released, so that others needn't wait for its TTL.
+    Release,
+    /// It is left to expire. The caller chose the request id, and may hold that very lease after repeating the request.
+    Leave,
 }
 
 #[derive(Debug)]

@@ -120,6 +120,9 @@ impl LockRequest {
     /// The request id, 1 to 128 bytes, in place of a random one. A request with the same id and owner gets the same
     /// grant or place in the queue, even from another process. So never use one id for two acquires, and keep it as
     /// secret as a lease id. With it, a wait without limit ends at the policy's longest wait.
+    ///
+    /// When such an acquire is dropped or its outcome is unknown, it leaves the queue as any other does. But a grant
+    /// that came first isn't released: a repeated request gets it, or it expires.
     pub fn request_id(mut self, request_id: impl Into<String>) -> Self {
         self.options.request_id = Some(request_id.into());
         self

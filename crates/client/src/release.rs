@@ -4,7 +4,7 @@
 
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error};
-use crate::keeper::{LeaseNames, OpenRequest};
+use crate::keeper::{LeaseNames, OpenRequest, UnclaimedGrant};
 use crate::links::{AttemptOutcome, Links, Round};
 use crate::patience::Patience;
 use crate::request::Request;
@@ -33,12 +33,13 @@ pub(crate) async fn release(links: &Links, lease: &LeaseNames) -> Result<(), Err
     }
 }
 
-/// Cancels a request, and releases its grant if there is one; for 5 s each at most.
+/// Cancels a request, and releases its grant unless that is to be left; for 5 s each at most.
 pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
-    let OpenRequest { resource, owner, request_id } = request.clone();
+    let OpenRequest { resource, owner, request_id, unclaimed } = request.clone();
     let cancelled = Cancelled { owner, request_id };
     let cancel = Request::Cancel { resource: resource.clone(), cancelled };
     let released = match insist(links, &cancel).await {
+        Ok(Decision::Granted(_)) if unclaimed == UnclaimedGrant::Leave => Ok(()),
         Ok(Decision::Granted(grant)) => match parse_lease_id(&grant.lease_id) {
             Ok(lease_id) => release(links, &LeaseNames { resource: resource.clone(), lease_id }).await,
             Err(_) => Err(Error::astray()),

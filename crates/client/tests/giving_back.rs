@@ -317,3 +317,34 @@ fn a_lock_may_outlive_its_runtime() {
     watching.block_on(client.close());
     drop(client);
 }
+
+/// The answer to the first call's cancel is the grant that the second call holds by then.
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_acquire_does_not_release_the_lock_of_its_repetition() {
+    let fake = Fake::one();
+    let request = fake.client().await.lock("r").request_id("job-7");
+    fake.next(Op::Acquire, RequestFault::AnswerSwallowed);
+    fake.next(Op::Cancel, RequestFault::Slow(s(1) / 2));
+    assert!(timeout(s(1) / 2, request.clone().acquire()).await.is_err());
+
+    let lock = request.acquire().await.unwrap();
+    sleep(s(5)).await;
+
+    assert_eq!((lock.check(), fake.count(Op::Cancel)), (Ok(()), 1));
+    assert_eq!(fake.holder("r").as_deref(), Some("me"));
+}
+
+/// A connection carries 4,096 unanswered requests.
+#[tokio::test(start_paused = true)]
+async fn waiters_leave_room_for_the_renewals_and_the_release_that_they_wait_for() {
+    let fake = Fake::three();
+    let client = fake.client().await;
+    let lock = client.lock("r").ttl(s(3)).acquire().await.unwrap();
+    let _waiters: Vec<_> = (0..4_200).map(|_| tokio::spawn(client.lock("r").acquire())).collect();
+    sleep(s(4)).await;
+    assert_eq!(lock.check(), Ok(()));
+
+    let one_more = timeout(s(2), client.lock("r").wait(s(1)).acquire()).await.unwrap();
+    assert_eq!(one_more.unwrap_err().kind(), &ErrorKind::TimedOut);
+    lock.release().await.unwrap();
+}
