@@ -6,6 +6,8 @@
 
 mod access_tokens;
 mod alerts;
+mod client_fixture;
+mod client_readme;
 mod data;
 mod dev;
 mod exec;

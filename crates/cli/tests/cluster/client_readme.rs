@@ -1,0 +1,122 @@
+//! The examples of the Rust client's README: they stand here word for word, and run against real nodes.
+
+use crate::node::{Node, free_port};
+use crate::support::done;
+use kunci_client::testing::{self, TestServerError};
+use kunci_client::{Client, Ending, ErrorKind, HeldLock, Loss, Retry};
+use std::error::Error;
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::sleep;
+
+#[test]
+fn every_example_of_the_readme_is_in_this_file() {
+    let blocks = include_str!("../../../client/README.md").split("```rust\n").skip(1);
+    let examples: Vec<_> = blocks.map(|block| block.split_once("```").unwrap().0).collect();
+    assert_eq!(examples.len(), 6);
+    for example in examples {
+        assert!(include_str!("client_readme.rs").contains(example), "no test runs this:\n{example}");
+    }
+}
+
+async fn first_lock(addresses: &[&str]) -> Result<(), Box<dyn Error>> {
+    let client = Client::connect(addresses.iter().copied()).await?;
+    let request = client.lock("orders/42").ttl(Duration::from_secs(30)).wait(Duration::from_secs(10));
+    request.with(async |lock| write_order(lock.token().get()).await).await?;
+    client.close().await;
+    Ok(())
+}
+
+async fn worker(lock: &HeldLock) -> Loss {
+    let work = async {
+        loop {
+            if lock.check().is_ok() {
+                write_order(lock.token().get()).await;
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::select! {
+        loss = lock.lost() => loss,
+        never = work => never,
+    }
+}
+
+async fn if_free(client: &Client) -> Result<Option<HeldLock>, kunci_client::Error> {
+    loop {
+        match client.lock("orders/42").try_acquire().await {
+            Ok(lock) => return Ok(Some(lock)),
+            Err(error) => match (error.kind(), error.retry()) {
+                (ErrorKind::Held { .. }, _) => return Ok(None),
+                (_, Retry::After(pause)) => sleep(pause).await,
+                _ => return Err(error),
+            },
+        }
+    }
+}
+
+async fn connect(address: &str, secrets: &Path) -> Result<Client, kunci_client::Error> {
+    let options = Client::builder().ca(secrets.join("ca.pem")).access_token_file(secrets.join("my.token"));
+    options.connect([address]).await
+}
+
+async fn lead(client: &Client) -> Result<(), kunci_client::Error> {
+    let election = client.election("election/scheduler").ttl(Duration::from_secs(15));
+    election.run(async |lock| write_order(lock.token().get()).await).await
+}
+
+#[tokio::test]
+async fn my_worker_stops_when_it_loses_its_lock() -> Result<(), Box<dyn Error>> {
+    let server = TestServer::start().await?; // kunci_client::testing::TestServer
+    let client = server.client().await?;
+    let lock = client.lock("orders/42").acquire().await?;
+    let (stopped_by, lost) = tokio::join!(worker(&lock), server.lose(&lock));
+    lost?;
+    assert_eq!(stopped_by, Loss::Ended(Ending::Expired));
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_examples_take_their_locks_and_give_them_back() {
+    let server = TestServer::start().await.unwrap();
+    let client = server.client().await.unwrap();
+    first_lock(&[server.endpoint()]).await.unwrap();
+    lead(&client).await.unwrap();
+    assert_eq!(client.election("election/scheduler").leader().await.unwrap(), None);
+    let lock = if_free(&client).await.unwrap();
+    assert!(lock.is_some());
+    assert!(if_free(&client).await.unwrap().is_none());
+}
+
+#[tokio::test]
+async fn the_example_with_tls_and_an_access_token_is_let_in() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path().display();
+    done(&format!("cert ca --folder {at}"));
+    done(&format!("cert node 1 --host 127.0.0.1 --folder {at}"));
+    let flags = format!(
+        "--wait-for-cluster --peer 127.0.0.1:{} --tls-cert {at}/node-1.pem --tls-key {at}/node-1.key",
+        free_port()
+    );
+    let node = Node::spawn(&folder.path().join("data"), free_port(), &flags.split(' ').collect::<Vec<_>>());
+    let address = node.http().to_string();
+    done(&format!(
+        "cluster init --endpoints {address} --ca {at}/ca.pem --admin-token-file {at}/my.token --patience 30s"
+    ));
+
+    let client = connect(&address, folder.path()).await.unwrap();
+
+    assert!(if_free(&client).await.unwrap().is_some());
+}
+
+/// Stands for the reader's own work.
+async fn write_order(_token: u64) {}
+
+/// Starts the program of this build, which is neither in `KUNCI_BIN` nor on the `PATH`.
+struct TestServer;
+
+impl TestServer {
+    async fn start() -> Result<testing::TestServer, TestServerError> {
+        crate::client_fixture::builder().start().await
+    }
+}
