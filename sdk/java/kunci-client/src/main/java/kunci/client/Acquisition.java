@@ -2,6 +2,7 @@ package kunci.client;
 
 import java.util.Objects;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -22,6 +23,9 @@ final class Acquisition {
   /** The request that a server may know and that no lock stands for, or null. */
   private Request.Acquire open;
 
+  /** Completes when the client has stopped cancelling or holding the last request. */
+  private CompletableFuture<Void> settled = CompletableFuture.completedFuture(null);
+
   private int failedRenewals;
 
   Acquisition(Core core, Choices.Wanted wanted, Wait wait, CompletableFuture<HeldLock> result) {
@@ -38,8 +42,18 @@ final class Acquisition {
   }
 
   void begin() {
+    // Two calls with one id get one lease, and the release for the first would end the second's
+    // lock without a word.
+    if (wanted.requestId() != null && !core.requestIdsInUse.add(wanted.requestId())) {
+      throw Errors.requestIdInUse();
+    }
     ask(wait);
-    core.trackAcquire(result, this::cleanUp);
+    core.trackAcquire(
+        result,
+        () -> {
+          cleanUp();
+          freeRequestId();
+        });
   }
 
   private void ask(Wait left) {
@@ -65,7 +79,7 @@ final class Acquisition {
     KunciException error = Errors.of(decided.answer());
     // A try without an answer may still reach a server, and nobody would wait for its grant.
     if (ofEarlierTries == Certainty.UNKNOWN || error.certainty() == Certainty.UNKNOWN) {
-      Releases.takeBack(core, open);
+      settled = Releases.takeBack(core, open);
     }
     requestEnded(error);
   }
@@ -109,7 +123,10 @@ final class Acquisition {
     round.cancel();
     open = null;
     HeldLock lock = core.keeper.keep(wanted, grant, time);
-    if (!result.complete(lock)) {
+    settled = lock.holding.settled;
+    if (result.complete(lock)) {
+      freeRequestId();
+    } else {
       lock.discard();
     }
   }
@@ -143,8 +160,17 @@ final class Acquisition {
     pause.cancel();
     round.cancel();
     if (open != null) {
-      Releases.takeBack(core, open);
+      settled = Releases.takeBack(core, open);
       open = null;
+    }
+  }
+
+  private void freeRequestId() {
+    // The listener must not refer to this acquire, or a dropped lock would never become garbage.
+    Set<String> inUse = core.requestIdsInUse;
+    String requestId = wanted.requestId();
+    if (requestId != null) {
+      settled.whenComplete((none, error) -> inUse.remove(requestId));
     }
   }
 }

@@ -26,6 +26,9 @@ final class Holding {
   /** Completes with the remaining time, or empty when the lock ends first. */
   final CompletableFuture<Optional<Duration>> finalRenewal = new CompletableFuture<>();
 
+  /** Completes, on the loop, when the client will send nothing more that ends the lease. */
+  final CompletableFuture<Void> settled = new CompletableFuture<>();
+
   /** When the holder's own limit ends the lock. Only the keeper sets it. */
   volatile long endsAt = Long.MAX_VALUE;
 

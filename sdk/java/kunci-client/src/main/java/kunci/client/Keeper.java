@@ -69,6 +69,7 @@ final class Keeper {
 
   void release(Holding holding, CompletableFuture<Void> done) {
     forget(holding);
+    Futures.forward(done, holding.settled);
     Releases.release(core, new Request.Release(holding.resource, holding.leaseId), done);
   }
 
@@ -230,6 +231,9 @@ final class Keeper {
     } else {
       core.workers.warn("the lock on " + holding.resource + " is lost: " + loss.words);
       forget(holding);
+      if (loss.isServersWord()) {
+        holding.settled.complete(null);
+      }
     }
   }
 

@@ -23,7 +23,9 @@ public final class LockRequest extends LockOptions<LockRequest> {
 
   /**
    * Sets the request id, 1 to 128 bytes, so that another process with the same owner can repeat
-   * this request and get the same grant. Draw it at random, and use it for one acquire.
+   * this request and get the same grant. Draw it at random, and use it for one acquire. While this
+   * client waits, holds or cancels under the id, it refuses another acquire with {@link
+   * ErrorKind#CANCELLED}.
    */
   public LockRequest requestId(String requestId) {
     return with(choices.withRequestId(Objects.requireNonNull(requestId, "requestId")));
@@ -71,6 +73,9 @@ public final class LockRequest extends LockOptions<LockRequest> {
    * Waits for the lock, runs the body on this thread, and releases the lock. <b>The thread is
    * interrupted when the lock is lost</b> meanwhile; that interrupt doesn't outlast this call. Work
    * that must not be interrupted uses {@link #acquire} with try-with-resources.
+   *
+   * <p>A thread has one interrupt status, so an interrupt from elsewhere at the moment of a loss
+   * can be taken for that loss.
    *
    * @return what the body returned, also when no server confirmed the release
    * @throws E the body's own error, with a loss among its suppressed exceptions

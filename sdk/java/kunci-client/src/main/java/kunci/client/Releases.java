@@ -12,7 +12,7 @@ final class Releases {
   }
 
   /** Cancels a request that nobody waits for, and releases its grant if that came first. */
-  static void takeBack(Core core, Request.Acquire request) {
+  static CompletableFuture<Void> takeBack(Core core, Request.Acquire request) {
     CompletableFuture<Void> done = core.track(new CompletableFuture<>());
     warnAtFailure(core, request.resource(), done);
     Insisting.ask(
@@ -26,6 +26,7 @@ final class Releases {
             done.complete(null);
           }
         });
+    return done;
   }
 
   private static void send(Core core, Request.Release request, CompletableFuture<Void> done) {

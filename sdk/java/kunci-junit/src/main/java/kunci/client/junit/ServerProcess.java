@@ -57,7 +57,7 @@ final class ServerProcess implements AutoCloseable {
     }
   }
 
-  static <T> T await(CompletableFuture<T> event, String what) {
+  private static <T> T await(CompletableFuture<T> event, String what) {
     try {
       return event.orTimeout(LIMIT_MS, TimeUnit.MILLISECONDS).join();
     } catch (CompletionException e) {

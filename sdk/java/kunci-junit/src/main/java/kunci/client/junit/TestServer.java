@@ -7,10 +7,13 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import kunci.client.Client;
 import kunci.client.HeldLock;
+import kunci.client.KunciException;
+import kunci.client.LockLostException;
 import kunci.client.LockState;
 import kunci.client.Loss;
 import kunci.client.TestClock;
@@ -112,9 +115,16 @@ public final class TestServer implements AutoCloseable {
     }
     lose(lock.resource(), how);
     // A release by the holder in the meantime cancels the future, and ends the wait as well.
-    ServerProcess.await(
-        lock.lost().exceptionally(released -> Loss.RELEASED),
-        "wait until the holder knows of its loss");
+    lock.lost().exceptionally(released -> how).completeOnTimeout(how, 1, TimeUnit.SECONDS).join();
+    try {
+      // The server's report is missed when the lease's connection is gone. Then a renewal tells.
+      lock.keepBetween(lock.remaining().plusMillis(1), BEYOND_EVERY_LEASE);
+    } catch (LockLostException known) {
+      return;
+    } catch (KunciException e) {
+      throw new IllegalStateException("the holder can't learn of its loss: " + e.getMessage(), e);
+    }
+    throw new IllegalStateException(lock + " is still held: expected a lock of this server");
   }
 
   /** Lets the lease on a resource expire now. */

@@ -72,11 +72,14 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
             .lock(prefix + times.getName())
             .ttl(Collections.min(List.of(ttl, longest)))
             .tryAcquire();
+    Optional<SimpleLock> taken = Optional.empty();
     try {
-      return lock.flatMap(held -> bounded(held, times));
-    } catch (KunciException e) {
-      lock.ifPresent(HeldLock::releaseAsync);
-      throw e;
+      taken = lock.flatMap(held -> bounded(held, times));
+      return taken;
+    } finally {
+      if (taken.isEmpty()) {
+        lock.ifPresent(HeldLock::releaseAsync);
+      }
     }
   }
 
@@ -86,7 +89,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
           until(times.getLockAtLeastUntil(), times.getLockAtLeastFor()), times.getLockAtMostFor());
       return Optional.of(new TaskLock(held, times));
     } catch (LockLostException e) {
-      held.releaseAsync();
+
       return Optional.empty();
     }
   }
