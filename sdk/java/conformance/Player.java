@@ -1,0 +1,230 @@
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.io.PrintStream;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import kunci.client.Client;
+import kunci.client.Election;
+import kunci.client.ErrorKind;
+import kunci.client.HeldLock;
+import kunci.client.Holder;
+import kunci.client.KunciException;
+import kunci.client.LockRequest;
+import kunci.client.TestClock;
+
+/** The player of {@code docs/conformance.md}. It uses only the library's public interface. */
+final class Player {
+  static final PrintStream OUT = new PrintStream(System.out, true, UTF_8);
+  static final ExecutorService THREADS = Executors.newCachedThreadPool();
+
+  private final TestClock clock = new TestClock();
+  private final Map<String, HeldLock> locks = new ConcurrentHashMap<>();
+  private final Map<String, CompletableFuture<HeldLock>> acquires = new HashMap<>();
+  private final Map<String, Future<String>> endings = new HashMap<>();
+  private final Map<String, Election> elections = new HashMap<>();
+  private final Set<String> led = ConcurrentHashMap.newKeySet();
+  private Client client;
+
+  private interface Step {
+    void run() throws Exception;
+  }
+
+  public static void main(String[] arguments) {
+    Player player = new Player();
+    // Commands run on another thread, so that the end of the input is seen during a command too.
+    Executor commands = Executors.newSingleThreadExecutor();
+    new BufferedReader(new InputStreamReader(System.in, UTF_8))
+        .lines()
+        .forEach(line -> commands.execute(() -> OUT.println(player.answer(line))));
+    Runtime.getRuntime().halt(0);
+  }
+
+  private String answer(String line) {
+    try {
+      return play(Command.parse(line));
+    } catch (Exception thrown) {
+      if (!((thrown instanceof ExecutionException ? thrown.getCause() : thrown)
+          instanceof KunciException e)) {
+        thrown.printStackTrace();
+        return "player_failed " + thrown;
+      }
+      String kind = e.kind() == ErrorKind.REFUSED ? e.code().orElseThrow() : word(e.kind());
+      return "%s certainty=%s retry=%s %s"
+          .formatted(kind, word(e.certainty()), word(e.retry()), e.getMessage());
+    }
+  }
+
+  private String play(Command command) throws Exception {
+    String key = command.find("key").orElse("");
+    return switch (command.verb()) {
+      case "connect" -> connect(command);
+      case "acquire" -> keep(request(command).acquire());
+      case "try" -> request(command).tryAcquire().map(this::keep).orElse("refused");
+      case "all" ->
+          after(
+              () ->
+                  command
+                      .withTimes(client.locks(command.list("keys")))
+                      .acquire()
+                      .forEach(this::keep),
+              "held");
+      case "begin" -> begin(key, request(command).acquireAsync());
+      case "works" -> after(() -> endings.put(key, THREADS.submit(() -> work(command))), "begun");
+      case "ends" -> endings.remove(key).get();
+      case "abandon" -> abandon(acquires.remove(key));
+      case "release" -> after(locks.get(key)::release, "released");
+      case "drop" -> drop(locks.remove(key));
+      case "state" -> word(locks.get(key).state());
+      case "token" -> Long.toString(locks.get(key).token());
+      case "final" -> locks.get(key).isFinal() ? "final" : "renewable";
+      case "loses" ->
+          locks
+              .get(key)
+              .lost()
+              .thenApply(Player::word)
+              .exceptionally(cancelled -> "released")
+              .completeOnTimeout("held", command.number("time"), TimeUnit.MILLISECONDS)
+              .get();
+      case "leaps" -> after(() -> clock.leap(command.time("time")), "leapt");
+      case "crowd" -> crowd(client.lock(key), command.number("count"));
+      case "campaigns" -> campaign(key, client.election(key, command.time("ttl")));
+      case "role" -> led.contains(key) ? "leader" : "candidate";
+      case "resigns" -> resign(key);
+      case "leader" ->
+          client.election(key, Duration.ofSeconds(30)).leader().map(Holder::owner).orElse("nobody");
+      case "closes" -> after(client::close, "closed");
+      case "soak" -> after(() -> Soak.run(command), "done");
+      default -> throw new IllegalArgumentException("unknown verb " + command.verb());
+    };
+  }
+
+  private String connect(Command command) {
+    Client.Builder builder = Client.builder().owner(command.text("owner")).clock(clock);
+    command.find("ca").map(Path::of).ifPresent(builder::ca);
+    command
+        .find("cert")
+        .ifPresent(file -> builder.certificate(Path.of(file), Path.of(command.text("cert_key"))));
+    command.find("token_file").map(Path::of).ifPresent(builder::accessTokenFile);
+    client = builder.connect(command.text("endpoints"));
+    return "connected";
+  }
+
+  private LockRequest request(Command command) {
+    LockRequest request = command.withTimes(client.lock(command.text("key")));
+    return command.find("id").map(request::requestId).orElse(request);
+  }
+
+  private String keep(HeldLock lock) {
+    locks.put(lock.resource(), lock);
+    return "held";
+  }
+
+  private String begin(String key, CompletableFuture<HeldLock> acquire) {
+    acquires.put(key, acquire);
+    endings.put(key, acquire.thenApply(this::keep));
+    return "begun";
+  }
+
+  private static String abandon(CompletableFuture<HeldLock> acquire) {
+    if (!acquire.cancel(true)) {
+      acquire.thenAccept(HeldLock::releaseAsync);
+    }
+    return "abandoned";
+  }
+
+  private static String drop(HeldLock lock) {
+    try (lock) {
+      return "dropped";
+    }
+  }
+
+  private String work(Command command) throws InterruptedException {
+    AtomicBoolean isEntered = new AtomicBoolean();
+    try {
+      return request(command)
+          .call(
+              lock -> {
+                isEntered.set(true);
+                keep(lock);
+                Thread.sleep(command.number("time"));
+                if (command.find("fails").isPresent()) {
+                  throw new IOException("the body's own error");
+                }
+                return "finished";
+              });
+    } catch (IOException e) {
+      return "own_error";
+    } catch (KunciException e) {
+      if (isEntered.get() && e.kind() != ErrorKind.LOST) {
+        throw e;
+      }
+      return isEntered.get() ? "stopped" : "not_entered";
+    }
+  }
+
+  private static String crowd(LockRequest request, int count) throws Exception {
+    Queue<String> notes = new ConcurrentLinkedQueue<>();
+    Callable<Boolean> member =
+        () ->
+            request.call(
+                lock -> {
+                  notes.add(Long.toString(lock.token()));
+                  Thread.sleep(2);
+                  return notes.add(Long.toString(lock.token()));
+                });
+    for (Future<Boolean> done : THREADS.invokeAll(Collections.nCopies(count, member))) {
+      done.get();
+    }
+    return String.join(",", notes);
+  }
+
+  private String campaign(String key, Election election) {
+    elections.put(key, election);
+    endings.put(key, THREADS.submit(() -> after(() -> election.run(this::lead), "resigned")));
+    return "begun";
+  }
+
+  private void lead(HeldLock lock) throws InterruptedException {
+    keep(lock);
+    led.add(lock.resource());
+    try {
+      Thread.sleep(Long.MAX_VALUE);
+    } finally {
+      led.remove(lock.resource());
+    }
+  }
+
+  private String resign(String key) throws Exception {
+    elections.remove(key).close();
+    return endings.remove(key).get();
+  }
+
+  private static String after(Step step, String answer) throws Exception {
+    step.run();
+    return answer;
+  }
+
+  private static String word(Enum<?> constant) {
+    return constant.name().toLowerCase(Locale.ROOT);
+  }
+}

@@ -1,0 +1,181 @@
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.jar.JarFile;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import kunci.client.Client;
+import kunci.client.Loss;
+import kunci.client.junit.KunciExtension;
+import kunci.client.junit.TestServer;
+import kunci.client.shedlock.KunciLockProvider;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Whole programs, each in a JVM of its own with the installed jars. */
+@ExtendWith(KunciExtension.class)
+class ProgramsTest {
+  private static final Path JDK = Path.of(System.getProperty("java.home"));
+
+  private final TestServer kunci;
+  private Process program;
+  @TempDir Path folder;
+
+  ProgramsTest(TestServer kunci) {
+    this.kunci = kunci;
+  }
+
+  @AfterEach
+  void endProgram() {
+    if (program != null) {
+      program.destroyForcibly();
+    }
+  }
+
+  @Test
+  void theCarefulWorkerFinishesAndReleases() throws Exception {
+    Path ledger = folder.resolve("ledger");
+    start(JDK, "CarefulWorker", "one", ledger.toString(), "2");
+    assertEnds(0);
+    assertEquals(2, Files.readAllLines(ledger).size());
+    assertFalse(kunci.client().status("orders/42").isHeld());
+  }
+
+  @Test
+  void theCarefulWorkerStopsWhenItsLockIsLost() throws Exception {
+    start(JDK, "CarefulWorker", "one", folder.resolve("ledger").toString(), "100000");
+    assertTrue(program.inputReader().readLine().startsWith("one works under token"));
+    kunci.lose("orders/42", Loss.FORCED);
+    assertEnds(3);
+    assertTrue(
+        program.inputReader().lines().anyMatch(line -> line.endsWith("an operator ended it")));
+  }
+
+  @Test
+  void aProgramEndsWithoutClosingItsClientAndLockAtLeastForOutlivesIt() throws Exception {
+    kunci.freeze();
+    start(JDK, ScheduledJob.class.getName());
+    assertEnds(0);
+    Client client = kunci.client();
+    kunci.advance(Duration.ofMinutes(9));
+    assertTrue(client.status("shedlock/job").isHeld());
+    kunci.advance(Duration.ofSeconds(61));
+    assertFalse(client.status("shedlock/job").isHeld());
+  }
+
+  @Test
+  void virtualThreadsOnOneCarrierTakeTurns() throws Exception {
+    Optional<Path> jdk;
+    try (Stream<Path> neighbours = Files.list(JDK.getParent())) {
+      jdk = neighbours.filter(ProgramsTest::hasVirtualThreads).findFirst();
+    }
+    assumeTrue(jdk.isPresent(), "no JDK 21 or later is installed beside this one");
+    start(
+        jdk.get(),
+        "-Djdk.virtualThreadScheduler.parallelism=1",
+        "-Djdk.virtualThreadScheduler.maxPoolSize=1",
+        VirtualThreads.class.getName());
+    assertEnds(0);
+    assertEquals("100", program.inputReader().readLine());
+  }
+
+  @Test
+  void theJarHasBothLicences() throws Exception {
+    try (var jar =
+        new JarFile(
+            new File(Client.class.getProtectionDomain().getCodeSource().getLocation().toURI()))) {
+      assertNotNull(jar.getEntry("META-INF/LICENSE-MIT"));
+      assertNotNull(jar.getEntry("META-INF/LICENSE-APACHE"));
+    }
+  }
+
+  private void start(Path jdk, String... arguments) throws IOException {
+    var builder =
+        new ProcessBuilder(
+            jdk.resolve("bin/java").toString(),
+            "-XX:TieredStopAtLevel=1",
+            "-XX:+UseSerialGC",
+            "-XX:-UsePerfData",
+            "-cp",
+            System.getProperty("java.class.path"));
+    builder.command().addAll(List.of(arguments));
+    builder.environment().put("KUNCI_ENDPOINTS", kunci.endpoint());
+    program = builder.redirectError(folder.resolve("errors").toFile()).start();
+  }
+
+  private void assertEnds(int code) throws Exception {
+    assertTrue(program.waitFor(90, TimeUnit.SECONDS), "the program doesn't end");
+    assertEquals(code, program.exitValue(), Files.readString(folder.resolve("errors")));
+  }
+
+  private static boolean hasVirtualThreads(Path jdk) {
+    try {
+      Matcher version =
+          Pattern.compile("JAVA_VERSION=\"(\\d+)")
+              .matcher(Files.readString(jdk.resolve("release")));
+      return version.find() && Integer.parseInt(version.group(1)) >= 21;
+    } catch (IOException noJdk) {
+      return false;
+    }
+  }
+
+  static final class ScheduledJob {
+    public static void main(String[] arguments) {
+      var provider = new KunciLockProvider(Client.connect(System.getenv("KUNCI_ENDPOINTS")));
+      provider
+          .lock(
+              new LockConfiguration(
+                  Instant.now(), "job", Duration.ofMinutes(30), Duration.ofMinutes(10)))
+          .orElseThrow();
+    }
+  }
+
+  /** A waiter that kept the one carrier would stop the holder, which sleeps under the lock. */
+  static final class VirtualThreads {
+    private static int count;
+
+    public static void main(String[] arguments) throws Exception {
+      var threads =
+          (ExecutorService)
+              Executors.class.getMethod("newVirtualThreadPerTaskExecutor").invoke(null);
+      try (Client client = Client.connect(System.getenv("KUNCI_ENDPOINTS"))) {
+        Callable<Integer> increment =
+            () ->
+                client
+                    .lock("counter")
+                    .call(
+                        lock -> {
+                          int seen = count;
+                          Thread.sleep(1);
+                          count = seen + 1;
+                          return count;
+                        });
+        for (Future<Integer> done : threads.invokeAll(Collections.nCopies(100, increment))) {
+          done.get();
+        }
+      }
+      System.out.println(count);
+    }
+  }
+}

@@ -1,0 +1,78 @@
+package kunci.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+
+/** What is refused before anything is sent. */
+class OptionsTest {
+  private static final String NOBODY = "127.0.0.1:1";
+
+  @Test
+  void endpointsAreHostsWithPorts() {
+    assertEquals(
+        "[a.b:1, [::1]:7400]", Endpoint.parseAll("a.b:1, [::1]:7400,", "a.b:1").toString());
+    for (String bad : List.of("", "host", "host:0", "host:65536", "::1:7400", "a b:1")) {
+      invalid(() -> Client.connect(bad));
+    }
+    assertTrue(invalid(() -> Client.connect("http://host:7400")).contains("native protocol"));
+  }
+
+  @Test
+  void badNamesAndTimesAreRefused() {
+    try (Client client = Client.builder().build(NOBODY)) {
+      for (String bad :
+          List.of("", " a", "a\u00a0", "a\nP", "e\u0301", "\ud83d", "é".repeat(129))) {
+        invalid(client.lock(bad)::acquire);
+      }
+      invalid(client.locks(List.of("a", "b "))::acquire);
+      invalid(client.lock("r").lockDelay(Duration.ofSeconds(-1))::acquire);
+      invalid(client.lock("r").waitUpTo(Duration.ZERO)::acquire);
+      invalid(client.lock("r").renewEvery(Duration.ofSeconds(Long.MAX_VALUE))::acquire);
+    }
+  }
+
+  @Test
+  void severalLocksAreOrderedByBytesAsInTheOtherLibraries() throws Exception {
+    try (FakeNode node = new FakeNode(FakeNode::usual);
+        Client client = Client.connect(node.endpoint());
+        HeldLocks locks = client.locks(List.of("🔒", "\uff21", "z", "z")).acquire()) {
+      List<String> names = new ArrayList<>();
+      locks.forEach(lock -> names.add(lock.resource()));
+      assertEquals(List.of("z", "\uff21", "🔒"), names);
+      assertFalse(locks.toString().contains(FakeNode.LEASE));
+    }
+  }
+
+  @Test
+  void aBadAccessTokenIsNotShown() {
+    assertFalse(
+        invalid(() -> Client.builder().accessToken("hunter2 x").build(NOBODY)).contains("hunter2"));
+  }
+
+  @Test
+  void aCertificateNeedsAnAuthority() {
+    invalid(() -> Client.builder().certificate(Path.of("a"), Path.of("b")).build(NOBODY));
+  }
+
+  @Test
+  void anErrorHasTheStackOfItsCaller() {
+    var error = assertThrows(KunciException.class, () -> Client.connect(NOBODY));
+    assertTrue(Arrays.toString(error.getStackTrace()).contains("OptionsTest"));
+  }
+
+  static String invalid(Executable call) {
+    KunciException error = assertThrows(KunciException.class, call);
+    assertEquals(ErrorKind.INVALID, error.kind());
+    return error.getMessage();
+  }
+}

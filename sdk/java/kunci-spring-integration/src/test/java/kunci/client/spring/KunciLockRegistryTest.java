@@ -1,0 +1,174 @@
+package kunci.client.spring;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
+import java.util.function.BooleanSupplier;
+import kunci.client.Client;
+import kunci.client.LockLostException;
+import kunci.client.junit.KunciExtension;
+import kunci.client.junit.TestServer;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.springframework.integration.leader.Context;
+import org.springframework.integration.leader.DefaultCandidate;
+import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
+
+/**
+ * The contract of {@link Lock}, and Spring's own users of a registry. The time limit of a test ends
+ * every wait.
+ */
+@ExtendWith(KunciExtension.class)
+class KunciLockRegistryTest {
+  private final ExecutorService other = Executors.newSingleThreadExecutor();
+  private final TestServer kunci;
+  private final Client client;
+  private final KunciLockRegistry registry;
+  private final KunciLock lock;
+
+  KunciLockRegistryTest(TestServer kunci) {
+    this.kunci = kunci;
+    client = kunci.client();
+    registry = new KunciLockRegistry(client, "app/");
+    lock = registry.obtain("r");
+  }
+
+  @AfterEach
+  void noKeyIsRememberedAfterItsUse() throws InterruptedException {
+    other.shutdownNow();
+    eventually(() -> registry.turns.size() == 0);
+  }
+
+  @Test
+  void aThreadLocksAgainUnderOneTokenAndTheLastUnlockReleases() throws Exception {
+    lock.lock();
+    long token = registry.executeLocked("r", () -> registry.obtain("r").held().token());
+    assertEquals(token, client.status("app/r").holder().orElseThrow().token());
+    lock.unlock();
+    assertFalse(client.status("app/r").isHeld());
+  }
+
+  @Test
+  void anotherThreadNeitherLocksNorUnlocks() throws Exception {
+    assertTrue(lock.tryLock());
+    assertFalse(other.submit(() -> lock.tryLock(10, TimeUnit.MILLISECONDS)).get());
+    other.submit(() -> assertThrows(IllegalMonitorStateException.class, lock::unlock)).get();
+    lock.unlock();
+  }
+
+  @Test
+  void aTimedTryOfAnyLengthGetsAFreeLock() throws Exception {
+    for (long days : new long[] {Long.MIN_VALUE, 0, Long.MAX_VALUE}) {
+      assertTrue(lock.tryLock(days, TimeUnit.DAYS));
+      lock.unlock();
+    }
+  }
+
+  @Test
+  void aTimedTryGivesUpOnAnotherProcessAndLeavesTheQueue() throws Exception {
+    kunci.hold("app/r");
+    for (long millis : new long[] {0, 50, 1_100}) {
+      assertFalse(lock.tryLock(millis, TimeUnit.MILLISECONDS));
+    }
+    awaitWaiters(0);
+  }
+
+  @Test
+  void anInterruptEndsTheInterruptibleWaits() throws Exception {
+    kunci.hold("app/r");
+    List<Callable<Boolean>> waits =
+        List.of(
+            () -> lock.tryLock(1, TimeUnit.DAYS),
+            () -> {
+              lock.lockInterruptibly();
+              return true;
+            });
+    for (Callable<Boolean> wait : waits) {
+      Future<Boolean> waiter = other.submit(wait);
+      awaitWaiters(1);
+      waiter.cancel(true);
+      awaitWaiters(0);
+    }
+  }
+
+  @Test
+  void aPlainLockWaitsThroughAnInterruptAndKeepsIt() throws Exception {
+    kunci.hold("app/r");
+    Future<Boolean> waiter =
+        other.submit(
+            () -> {
+              lock.lock();
+              lock.unlock();
+              return Thread.interrupted();
+            });
+    awaitWaiters(1);
+    other.shutdownNow();
+    kunci.release("app/r");
+    assertTrue(waiter.get());
+  }
+
+  @Test
+  void aLostLockIsNotEnteredAgainUntilItIsUnlocked() {
+    lock.lock();
+    kunci.lose(lock.held());
+    assertThrows(LockLostException.class, lock::tryLock);
+    assertThrows(LockLostException.class, lock::unlock);
+    assertTrue(lock.tryLock());
+    lock.unlock();
+  }
+
+  @Test
+  void springsLeaderIsRevokedAtALossAndLeadsAgainAfterItsSuccessor() throws Exception {
+    BlockingQueue<String> events = new LinkedBlockingQueue<>();
+    var initiator =
+        new LockRegistryLeaderInitiator(
+            registry,
+            new DefaultCandidate("one", "r") {
+              @Override
+              public void onGranted(Context context) {
+                events.add("granted");
+              }
+
+              @Override
+              public void onRevoked(Context context) {
+                events.add("revoked");
+              }
+            });
+    initiator.start();
+    try {
+      assertEquals("granted", events.take());
+      var successor = kunci.client().lock("app/r").acquireAsync();
+      awaitWaiters(1);
+      kunci.lose("app/r");
+      assertEquals("revoked", events.take());
+      assertFalse(initiator.getContext().isLeader());
+      successor.get().release();
+      assertEquals("granted", events.take());
+    } finally {
+      initiator.stop();
+    }
+    eventually(() -> !client.status("app/r").isHeld());
+  }
+
+  private void awaitWaiters(int count) throws InterruptedException {
+    eventually(() -> client.status("app/r").queueLength() == count);
+  }
+
+  private static void eventually(BooleanSupplier condition) throws InterruptedException {
+    while (!condition.getAsBoolean()) {
+      Thread.sleep(10);
+    }
+  }
+}
