@@ -228,6 +228,37 @@ async fn the_server_ends_when_it_is_closed_or_dropped() {
     assert!(is_closed(stream).await);
 }
 
+/// C63 over HTTP: a dropped acquire leaves neither a waiter nor a lease behind, also when the grant comes at the same
+/// time.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_acquire_over_http_that_is_dropped_leaves_nothing_behind() {
+    let server = builder().start().await.unwrap();
+    // Nothing ends by time alone, so only the client can clean up.
+    server.freeze().await.unwrap();
+    let client = Client::connect([format!("http://{}", server.endpoint())]).await.unwrap();
+    let acquire = || client.lock("r").ttl(TTL).acquire();
+    let status = async || client.status("r").await.unwrap();
+    for after_ms in 1..40 {
+        let held = timeout(WITHIN, acquire()).await.unwrap().unwrap();
+        let releasing = async {
+            sleep(Duration::from_millis(20)).await;
+            held.release().await.unwrap();
+        };
+        drop(tokio::join!(releasing, timeout(Duration::from_millis(after_ms), acquire())));
+        until("nobody holds or waits", async || {
+            matches!(status().await, Status::Free { queue_length: 0, .. })
+        })
+        .await;
+    }
+
+    let _held = timeout(WITHIN, acquire()).await.unwrap().unwrap();
+    let waiting = tokio::spawn(acquire());
+    until("it waits", async || matches!(status().await, Status::Held { queue_length: 1, .. })).await;
+    waiting.abort();
+    until("it has left the queue", async || matches!(status().await, Status::Held { queue_length: 0, .. }))
+        .await;
+}
+
 #[tokio::test]
 async fn a_thread_can_campaign_at_the_servers_endpoint() {
     let server = builder().start().await.unwrap();
