@@ -11,9 +11,6 @@ use crate::status::Status;
 use crate::wire::PAUSE;
 use kunci_process::sleep;
 use kunci_types::FencingToken;
-use std::future::poll_fn;
-use std::pin::pin;
-use std::task::Poll;
 use std::time::Duration;
 
 /// An election among all clients that name the same resource. Candidates lead in the order of its queue, each under
@@ -90,24 +87,11 @@ impl Election {
     pub async fn run<T>(&self, mut body: impl AsyncFnMut(&HeldLock) -> T) -> Result<T, Error> {
         loop {
             let lock = self.campaign().await?;
-            let Some(value) = until_lost(&lock, body(&lock)).await else { continue };
+            let Ok(value) = lock.until_lost(body(&lock)).await else { continue };
             if let Err(error) = lock.release().await {
                 tracing::debug!(%error, "after the work of a leader");
             }
             return Ok(value);
         }
     }
-}
-
-/// The result of `work`, or `None` when the lock is lost first.
-async fn until_lost<T>(lock: &HeldLock, work: impl Future<Output = T>) -> Option<T> {
-    let (mut work, mut lost) = (pin!(work), pin!(lock.lost()));
-    poll_fn(|context| {
-        // After a pause of the process the work may wake before the keeper has pushed the loss, so the clock is read too.
-        if lock.loss().is_some() || lost.as_mut().poll(context).is_ready() {
-            return Poll::Ready(None);
-        }
-        work.as_mut().poll(context).map(Some)
-    })
-    .await
 }

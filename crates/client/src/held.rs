@@ -10,7 +10,10 @@ use crate::shared::Shared;
 use crate::state::{LeaseFacts, Loss, State};
 use kunci_types::{FencingToken, LeaseId, Owner, ResourceName};
 use std::fmt;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -195,6 +198,17 @@ impl HeldLock {
                 None => released.await.unwrap_or_else(|_| Err(Error::closed(Certainty::Unknown))),
             }
         }
+    }
+
+    /// Runs `work`, and never resumes it after the lock is lost.
+    pub(crate) async fn until_lost<T>(&self, work: impl Future<Output = T>) -> Result<T, Loss> {
+        let (mut work, mut lost) = (pin!(work), pin!(self.lost()));
+        // After a pause of the process the work may wake before the keeper has pushed the loss, so the clock is read too.
+        poll_fn(|context| match (lost.as_mut().poll(context), self.loss()) {
+            (Poll::Ready(loss), _) | (_, Some(loss)) => Poll::Ready(Err(loss)),
+            (Poll::Pending, None) => work.as_mut().poll(context).map(Ok),
+        })
+        .await
     }
 
     pub(crate) fn loss(&self) -> Option<Loss> {

@@ -15,7 +15,7 @@ use crate::timing::Timing;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use kunci_types::{FencingToken, LeaseId, Owner, RequestId, ResourceName};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -23,6 +23,9 @@ use tokio_util::sync::CancellationToken;
 /// The most leases whose end is waited for over HTTP, since each needs a connection. The next renewal reports the end
 /// of other leases.
 const ENDS_HEARD_MAX: usize = 64;
+
+/// The most remembered ends of leases that weren't kept. The next renewal reports an end that was forgotten.
+const EARLY_ENDS_MAX: usize = 256;
 
 /// The keeper's orders. They may come from any thread, or from a destructor.
 #[derive(Debug)]
@@ -104,6 +107,8 @@ struct Keeper {
     late: FuturesUnordered<BoxFuture<'static, Option<(Key, Renewal, Round)>>>,
     /// Over HTTP, a call has to wait for the end of a lease.
     ends: FuturesUnordered<BoxFuture<'static, Option<(Key, Ending)>>>,
+    /// The end of a lease can be reported before the order to keep it comes. These are such reports, with their times.
+    early_ends: VecDeque<(LeaseEnded, Moment)>,
     /// Releases and cancellations.
     others: FuturesUnordered<BoxFuture<'static, ()>>,
     settling: Vec<oneshot::Sender<()>>,
@@ -119,6 +124,7 @@ impl Keeper {
             renewals: FuturesUnordered::new(),
             late: FuturesUnordered::new(),
             ends: FuturesUnordered::new(),
+            early_ends: VecDeque::new(),
             others: FuturesUnordered::new(),
             settling: Vec::new(),
         }
@@ -190,6 +196,12 @@ impl Keeper {
         }
         let kept = ManagedLease { lease, token, timing: granted.timing, shared, forgotten };
         self.kept.insert(key, kept);
+        // A report from before the request is about another lease: a rebuilt cluster may use a token again.
+        let is_it =
+            |(ended, at): &&(LeaseEnded, Moment)| ended.token == token.get() && *at >= granted.sent_at;
+        if let Some((ended, _)) = self.early_ends.iter().find(is_it).copied() {
+            self.ended_so(key, ended.how);
+        }
     }
 
     fn forget(&mut self, key: Key) {
@@ -247,6 +259,9 @@ impl Keeper {
         let is_it = |(_, kept): &(&Key, &ManagedLease)| kept.token.get() == ended.token;
         if let Some(key) = self.kept.iter().find(is_it).map(|(key, _)| *key) {
             self.ended_so(key, ended.how);
+        } else {
+            self.early_ends.push_front((ended, self.clock.now()));
+            self.early_ends.truncate(EARLY_ENDS_MAX);
         }
     }
 

@@ -178,11 +178,8 @@ impl LockRequest {
     /// was stopped.
     pub async fn with<T>(self, body: impl AsyncFnOnce(&HeldLock) -> T) -> Result<T, Error> {
         let lock = self.acquire().await?;
-        let value = tokio::select! {
-            biased;
-            value = body(&lock) => value,
-            loss = lock.lost() => return Err(Error::lost(loss, Certainty::Unknown)),
-        };
+        let value =
+            lock.until_lost(body(&lock)).await.map_err(|loss| Error::lost(loss, Certainty::Unknown))?;
         if let Err(error) = lock.release().await {
             tracing::debug!(%error, "after the work under a lock");
         }

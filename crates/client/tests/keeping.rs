@@ -11,7 +11,7 @@ use fake::{A, B, C, Fake, NodeCondition, RequestFault};
 use futures::future::BoxFuture;
 use kunci_api::native::Op;
 use kunci_client::unstable::{Alarm, Clock, Moment, RuntimeClock};
-use kunci_client::{Client, Ending, HeldLock, InDoubt, Loss, State, Status};
+use kunci_client::{Client, Ending, ErrorKind, HeldLock, InDoubt, Loss, State, Status};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -368,4 +368,22 @@ async fn after_a_suspend_the_lock_is_known_to_be_lost_at_once() {
     let woken_at = Instant::now();
     assert_eq!(lock.lost().await, Loss::Deadline);
     assert!(woken_at.elapsed() < Duration::from_millis(2), "and the loss is pushed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_end_that_is_reported_before_the_lock_is_handed_out_needs_no_renewal_to_be_known() {
+    let fake = Fake::one();
+    fake.next(Op::Acquire, RequestFault::ForcedAtOnce);
+    let lock = hold(&fake.client().await, s(30)).await;
+    assert_eq!((lock.lost().await, fake.count(Op::Renew)), (Loss::Ended(Ending::Forced), 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_body_is_not_resumed_after_the_loss() {
+    let fake = Fake::one();
+    let worked = fake.client().await.lock("r").with(async |lock| {
+        fake.end("r", "forced");
+        lock.lost().await;
+    });
+    assert_eq!(worked.await.unwrap_err().kind(), &ErrorKind::Lost(Loss::Ended(Ending::Forced)));
 }

@@ -60,6 +60,8 @@ pub(crate) enum RequestFault {
     Refused(&'static str),
     /// The answer takes this long.
     Slow(Duration),
+    /// Granted; the report that an operator has ended the lease overtakes the answer.
+    ForcedAtOnce,
 }
 
 /// A request that reached a node.

@@ -2,7 +2,7 @@
 
 use super::table::{Reply, Table};
 use super::{Fake, NodeCondition, ReceivedRequest, RequestFault};
-use kunci_api::native::{Answer, At, Line, Outcome, Request, Welcome};
+use kunci_api::native::{Answer, At, Ended, Line, Outcome, Request, Welcome};
 use kunci_api::{Code, Problem};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, split};
 use tokio::sync::mpsc;
@@ -123,6 +123,19 @@ fn apply(fake: &Fake, request: Request, mut reply: Reply, fate: Option<RequestFa
             return false;
         }
         Some(RequestFault::AnswerSwallowed) => Table::handle(&fake.0, request, Reply::to_nobody()),
+        Some(RequestFault::ForcedAtOnce) => {
+            let (held_back, mut told) = mpsc::unbounded_channel();
+            let answers = std::mem::replace(&mut reply.answers, held_back);
+            let key = request.subject().key.unwrap().to_string();
+            Table::handle(&fake.0, request, reply);
+            let answer = told.try_recv().unwrap();
+            let Outcome::Granted(grant) = &answer.outcome else { panic!("{key} wasn't free") };
+            fake.end(&key, "forced");
+            let outcome =
+                Outcome::Ended(Ended { key, token: grant.fencing_token, reason: "forced".to_owned() });
+            answers.send(Answer { subject: None, outcome, at: answer.at, tag: None }).unwrap();
+            answers.send(answer).unwrap();
+        }
         Some(RequestFault::Slow(by)) => {
             let (late, mut told) = mpsc::unbounded_channel();
             let in_time = std::mem::replace(&mut reply.answers, late);
