@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Pages for those who work on kunci: they name flags and variables of cargo, and of tests.
-const OF_DEVELOPERS: [&str; 3] = ["developing.md", "testing.md", "benchmarks.md"];
-/// Names on the pages that don't belong to the program: a variable of the build, errors of scripts in Redis, an
-/// example's flag.
-const OF_OTHERS: [&str; 5] =
-    ["KUNCI_BLESS", "KUNCI_BROKEN", "KUNCI_INVALID", "KUNCI_REJECTED", "--without-lock"];
+const OF_DEVELOPERS: [&str; 4] = ["developing.md", "testing.md", "benchmarks.md", "conformance.md"];
+/// Names on the pages that don't belong to the program: variables of the build and of fixtures, errors of scripts in
+/// Redis, an example's flag.
+const OF_OTHERS: [&str; 6] =
+    ["KUNCI_BIN", "KUNCI_BLESS", "KUNCI_BROKEN", "KUNCI_INVALID", "KUNCI_REJECTED", "--without-lock"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -136,4 +136,15 @@ fn events_have_the_same_kinds_on_both_pages() {
     let told: BTreeSet<_> =
         table.flat_map(|line| line.split(" | ").next().unwrap().split('`').skip(1).step_by(2)).collect();
     assert_eq!(counted, told);
+}
+
+/// Each library's own check runs the examples of its README.
+#[test]
+fn the_test_server_page_shows_the_tests_of_the_readmes() {
+    let page = std::fs::read_to_string(root().join("docs/test-server.md")).unwrap();
+    for library in ["sdk/python", "sdk/typescript", "sdk/go", "sdk/java", "crates/client"] {
+        let readme = std::fs::read_to_string(root().join(library).join("README.md")).unwrap();
+        let test = readme.split_once("\n## Testing\n").unwrap().1.split("```").nth(1).unwrap();
+        assert!(page.contains(test), "docs/test-server.md lacks this test of {library}:\n{test}");
+    }
 }
