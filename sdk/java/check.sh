@@ -8,7 +8,7 @@ out=$(cd ../.. && pwd)/target/sdk/java
 repository=$out/repository
 client=$repository/kunci/kunci-client/0.1.0/kunci-client-0.1.0.jar
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData)
-rm -rf "$out"/{build,dist,docs,installed,player,player-classes} "$repository/kunci"
+rm -rf "$out"/{build,dist,docs,installed,player*} "$repository/kunci"
 mkdir -p "$out"
 
 # Only a failed download is tried again, never a failed test.
@@ -40,6 +40,4 @@ libraries=$(find "$repository"/{org/{junit,apiguardian,jspecify,springframework}
 javadoc "${quick[@]/#/-J}" -quiet -Xdoclint:all,-missing -Werror -encoding UTF-8 -notimestamp -windowtitle kunci \
     -cp "$libraries" -sourcepath "$(printf '%s\n' kunci-*/src/main/java | paste -sd: -)" -subpackages kunci -d "$out/docs"
 
-javac "${quick[@]/#/-J}" -Xlint:all -Werror -encoding UTF-8 -cp "$client" -d "$out/player-classes" conformance/*.java
-printf '#!/usr/bin/env bash\nexec java %s -cp %q Player\n' "${quick[*]}" "$client:$out/player-classes" >"$out/player"
-chmod +x "$out/player"
+conformance/build.sh "$client" "$out"
