@@ -216,16 +216,21 @@ async def test_a_coroutine_that_is_closed_releases_its_lock(kunci: TestServer) -
     until(lambda: holder(kunci) is None)
 
 
+@pytest.mark.parametrize("is_answered", [False, True])
 @on_loop
-async def test_a_grant_that_is_being_taken_back_is_not_handed_out(kunci: TestServer) -> None:
-    client = kunci.async_client()
-    kunci.drop_answers("acquire")
-    kunci.refuse_answers("cancel")
-    task = await begin(client.acquire("r", request_id="mine"))
-    until(lambda: holder(kunci))
-    await cancel(task)
-    with pytest.raises(LeaseEnded):
-        await client.acquire("r", request_id="mine")
+async def test_an_abandoned_grant_under_an_own_request_id_is_left_for_its_repeat(
+    kunci: TestServer, is_answered: bool
+) -> None:
+    if not is_answered:
+        kunci.drop_answers("acquire")
+    async with kunci.async_client() as client:
+        task = await begin(client.acquire("r", request_id="mine", ttl=HOUR))
+        until(lambda: holder(kunci))
+        if is_answered:
+            until(lambda: client._core.engine and client._core.engine.keeper.leases)
+        await cancel(task)
+    async with kunci.async_client().lock("r", request_id="mine", ttl=HOUR):
+        assert "release" not in [entry.op for entry in kunci.journal()]
 
 
 @on_loop

@@ -36,11 +36,11 @@ class Core:
 
     def acquire(self, locks: list[Wanted]) -> Job[list[Lease]]:
         engine = self._open_engine()
-        return RequestJob(engine, partial(acquire_all, locks), engine.give_back)
+        return RequestJob(engine, partial(acquire_all, locks), engine.discard)
 
     def campaign(self, wanted: Wanted) -> Job[list[Lease]]:
         engine = self._open_engine()
-        return RequestJob(engine, partial(campaign, wanted), engine.give_back)
+        return RequestJob(engine, partial(campaign, wanted), engine.discard)
 
     def status(self, resource: str) -> Job[Status]:
         return RequestJob(self._open_engine(), partial(status, check_resource(resource)))

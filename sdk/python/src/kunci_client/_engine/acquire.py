@@ -76,9 +76,6 @@ async def campaign(wanted: Wanted, engine: Engine) -> list[Lease]:
 
 async def _acquire(wanted: Wanted, engine: Engine) -> Lease:
     """Acquires one lock, as soon as the client may ask for it."""
-    if wanted.request_id and (earlier := engine.taking_back.get(wanted.request_id)):
-        # That chore would release the grant that this acquire gets.
-        await asyncio.wait([earlier])
     if wanted.wait is Wait.TRY:
         return await _ask(wanted, engine)
     waited = 0

@@ -33,8 +33,6 @@ class Engine:
         self.clock, self.patience = settings.clock, settings.patience
         self.is_closed = False
         self.waits = asyncio.Semaphore(WAITS_MAX)
-        # The cancellations under way, by request id.
-        self.taking_back: dict[str, asyncio.Task[None]] = {}
         self._requests: set[asyncio.Task[Any]] = set()
         self._chores: set[asyncio.Task[Any]] = set()
         self._closers: list[Callable[[], None]] = []
@@ -65,7 +63,7 @@ class Engine:
             # The cancelled renewals withdraw their calls before the release's task begins.
             self.keeper.forget(lease)
             if lease.is_repeatable:
-                self.keeper.renounce(lease.resource, lease)
+                self.keeper.renounce(lease)
             loss = lease.loss()
             # After the client's own deadline, a release spares others the wait for the server's.
             if self._stopping is None and (loss is None or loss in OWN_LOSSES):
@@ -76,17 +74,28 @@ class Engine:
         return releases
 
     def take_back(self, wanted: Wanted, request_id: str) -> None:
-        """Starts to cancel a request, and to release its grant if there is one."""
+        """Starts to cancel a request, and to release its grant if there is one.
+
+        A grant under the caller's own request id is left: a repeat, even in another process, may
+        hold it by now, and no server would tell that holder of the release.
+        """
 
         async def chore() -> None:
             resource, owner = wanted.resource, wanted.owner or self.owner
-            if grant := await cancel(self.links, resource, request_id=request_id, owner=owner):
-                if wanted.request_id:
-                    self.keeper.renounce(resource, grant)
+            grant = await cancel(self.links, resource, request_id=request_id, owner=owner)
+            if grant and wanted.request_id is None:
                 await release(self.links, resource, grant)
 
-        task = self.taking_back[request_id] = self._start_chore(chore())
-        task.add_done_callback(lambda _: self.taking_back.pop(request_id, None))
+        self._start_chore(chore())
+
+    def discard(self, leases: list[Lease]) -> None:
+        """Gives up leases that never reached their caller, by the rule of `take_back`."""
+        for lease in leases:
+            if lease.is_repeatable:
+                lease.is_given_back = True
+                lease.end()
+                self.keeper.forget(lease)
+        self.give_back(leases)
 
     def close(self, on_settled: Callable[[], None] | None = None) -> None:
         """Ends the requests, and calls back when the chores are done."""

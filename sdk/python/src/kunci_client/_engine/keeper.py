@@ -90,14 +90,14 @@ class Keeper:
     def lose(self, lease: Lease, loss: Loss) -> None:
         self._publish(lease, self._renewer.ended(lease.key, loss))
 
-    def renounce(self, resource: str, grant: Lease | wire.Granted) -> None:
+    def renounce(self, released: Lease) -> None:
         """Ends a grant for each acquire that shares it, now or later, before its release is sent.
 
         That release may take effect at any time, and no server reports a release.
         """
-        self._renounced.append(grant.lease_id)
-        for lease in self._by_grant.get((resource, grant.token), []).copy():
-            if lease.lease_id == grant.lease_id:
+        self._renounced.append(released.lease_id)
+        for lease in self._by_grant.get((released.resource, released.token), []).copy():
+            if lease.lease_id == released.lease_id:
                 self.lose(lease, Loss.RELEASED)
 
     def on_ended(self, ended: wire.Ended) -> None:

@@ -83,8 +83,8 @@ class Client:
                 white space at its ends.
             wait: The longest wait, at least 1 ms. `None` sets no limit.
             request_id: 1 to 128 bytes. With the same id and owner, a restarted program gets the
-                same grant. An id that this client has cancelled or released gives no lock again.
-                By default each acquire has 128 fresh random bits.
+                same grant. So a grant that this call doesn't return isn't released: a repeat gets
+                it, or it expires. By default each acquire has 128 fresh random bits.
             stop: An event with which another thread ends the wait. It is read every 50 ms.
             **options: See `LockOptions`.
 
