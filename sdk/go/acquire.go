@@ -20,7 +20,7 @@ import (
 // The context bounds the wait, not the lock. The caller has to call [Lock.Release].
 //
 // The usual errors are [ErrTimedOut], [ErrCancelled], [ErrUnreachable], [ErrUnavailable] and
-// [ErrInvalid]. No error leaves a lock or a place in the queue behind.
+// [ErrInvalid]. No error leaves a lock or a place in the queue behind, except as [RequestID] says.
 func (c *Client) Acquire(ctx context.Context, resource string, opts ...Option) (*Lock, error) {
 	p, err := c.plan(resource, opts)
 	if err != nil {
@@ -72,18 +72,13 @@ func (p *plan) goesOnAfter(err *Error) bool {
 
 // request acquires under one request id, and takes it back if it may outlive an error.
 func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
-	if p.RequestID == "" {
+	drawn := p.RequestID == ""
+	if drawn {
 		var bits [16]byte
 		if _, err := rand.Read(bits[:]); err != nil {
 			return nil, invalid(fmt.Errorf("draw a request id: %w", err))
 		}
 		p.RequestID = hex.EncodeToString(bits[:])
-	} else if _, found := c.takingBack.Load(p.cancel()); found {
-		// This call could be handed the very lease that is about to be released.
-		return nil, &Error{
-			Kind: ErrCancelled, Certainty: NotApplied, Retry: RetryAnytime,
-			detail: "the request with this id has failed, and is being cancelled: ask with a new request id",
-		}
 	}
 	tries := newPatience(c.patience)
 	reply, err := c.decide(ctx, p.Request, &tries)
@@ -92,7 +87,8 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	}
 	// Even after a refusal, an earlier try without an answer may still reach a node.
 	if err != nil && (err.Certainty == Unknown || tries.certainty == Unknown) {
-		c.takeBack(p.cancel())
+		// Under the caller's id, a repeat of the request may hold the grant by now, even in another process.
+		c.takeBack(p.cancel(), drawn)
 	}
 	return lock, err
 }

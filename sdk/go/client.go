@@ -5,7 +5,6 @@ package kunci
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"time"
 
 	"kunci.example/kunci-client/internal/links"
@@ -22,8 +21,6 @@ type Client struct {
 	pool     *links.Pool
 	keeper   *keeper
 	life     *lifetime
-
-	takingBack sync.Map // the set of cancels under way, each a wire.Request
 }
 
 // Connect returns a client as soon as one node has answered. The context bounds only this call. The

@@ -84,12 +84,15 @@ func TestCancelsThatRaceWithGrantsLeaveNothingBehind(t *testing.T) {
 	eventually(t, "the resource is free", func() bool { return status(t, client, "r") == kunci.Status{} })
 }
 
-func TestARequestIDThatIsBeingTakenBackGivesNoLock(t *testing.T) {
+func TestAGrantUnderTheRequestIDOfTheCallerIsLeftForItsRepeat(t *testing.T) {
 	t.Parallel()
-	node, client := scripted(t, script{"A": "N A KEY ttl_ms=5 TAG\n", "C": noAnswer})
-	is(t, errOf(client.Acquire(background, "r", kunci.RequestID("x"))), kunci.ErrRefused)
-	node.follow(script{"C": noAnswer})
-	is(t, errOf(client.Acquire(background, "r", kunci.RequestID("x"))), kunci.ErrCancelled)
+	node, client := scripted(t, script{"A": "N A KEY ttl_ms=5 TAG\n", "C": lateGrant})
+	is(t, errOf(client.Acquire(background, "r", kunci.RequestID("x"), long)), kunci.ErrRefused)
+	node.follow(script{"C": lateGrant})
+	acquire(t, client, "r", kunci.RequestID("x"))
+	client.Close() // waits for the cancel
+	says(t, node.got("C"), "C r x ")
+	equal(t, len(node.got("R")), 0)
 }
 
 func TestALockHasTheValuesOfItsAcquireAndOutlivesIt(t *testing.T) {
