@@ -2,7 +2,6 @@ package kunci.client;
 
 import java.util.Objects;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -23,9 +22,6 @@ final class Acquisition {
   /** The request that a server may know and that no lock stands for, or null. */
   private Request.Acquire open;
 
-  /** Completes when the client has stopped cancelling or holding the last request. */
-  private CompletableFuture<Void> settled = CompletableFuture.completedFuture(null);
-
   private int failedRenewals;
 
   Acquisition(Core core, Choices.Wanted wanted, Wait wait, CompletableFuture<HeldLock> result) {
@@ -42,18 +38,8 @@ final class Acquisition {
   }
 
   void begin() {
-    // Two calls with one id get one lease, and the release for the first would end the second's
-    // lock without a word.
-    if (wanted.requestId() != null && !core.requestIdsInUse.add(wanted.requestId())) {
-      throw Errors.requestIdInUse();
-    }
     ask(wait);
-    core.trackAcquire(
-        result,
-        () -> {
-          cleanUp();
-          freeRequestId();
-        });
+    core.trackAcquire(result, this::cleanUp);
   }
 
   private void ask(Wait left) {
@@ -79,7 +65,7 @@ final class Acquisition {
     KunciException error = Errors.of(decided.answer());
     // A try without an answer may still reach a server, and nobody would wait for its grant.
     if (ofEarlierTries == Certainty.UNKNOWN || error.certainty() == Certainty.UNKNOWN) {
-      settled = Releases.takeBack(core, open);
+      Releases.takeBack(core, wanted, open);
     }
     requestEnded(error);
   }
@@ -123,10 +109,7 @@ final class Acquisition {
     round.cancel();
     open = null;
     HeldLock lock = core.keeper.keep(wanted, grant, time);
-    settled = lock.holding.settled;
-    if (result.complete(lock)) {
-      freeRequestId();
-    } else {
+    if (!result.complete(lock)) {
       lock.discard();
     }
   }
@@ -160,17 +143,8 @@ final class Acquisition {
     pause.cancel();
     round.cancel();
     if (open != null) {
-      settled = Releases.takeBack(core, open);
+      Releases.takeBack(core, wanted, open);
       open = null;
-    }
-  }
-
-  private void freeRequestId() {
-    // The listener must not refer to this acquire, or a dropped lock would never become garbage.
-    Set<String> inUse = core.requestIdsInUse;
-    String requestId = wanted.requestId();
-    if (requestId != null) {
-      settled.whenComplete((none, error) -> inUse.remove(requestId));
     }
   }
 }

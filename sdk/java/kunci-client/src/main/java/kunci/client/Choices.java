@@ -14,7 +14,12 @@ record Choices(
       new Choices(Duration.ofSeconds(30), null, null, Duration.ZERO, null, null);
 
   /** A lock to acquire, checked. Without a request id, each request gets a fresh one. */
-  record Wanted(String resource, String owner, String requestId, Timing timing, long lockDelay) {}
+  record Wanted(String resource, String owner, String requestId, Timing timing, long lockDelay) {
+    /** Whether another call, even of another process, may hold the same grant. */
+    boolean mayBeRepeated() {
+      return requestId != null;
+    }
+  }
 
   Choices withTtl(Duration value) {
     return new Choices(value, waitUpTo, owner, lockDelay, renewEvery, requestId);

@@ -30,9 +30,6 @@ final class Core {
   final Links links;
   final Keeper keeper;
 
-  /** The request ids of callers whose grant this client may still release. */
-  final Set<String> requestIdsInUse = new HashSet<>();
-
   /** The results that a close waits for. */
   private final Set<CompletableFuture<?>> underWay = ConcurrentHashMap.newKeySet();
 

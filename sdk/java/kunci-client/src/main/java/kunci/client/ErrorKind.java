@@ -6,7 +6,7 @@ public enum ErrorKind {
   INVALID,
   /** The wait was over before the resource was free. */
   TIMED_OUT,
-  /** The request was cancelled on the server, or this client still uses its request id. */
+  /** The request was cancelled on the server. */
   CANCELLED,
   /** The lease ended before the caller got the lock. */
   LEASE_ENDED,

@@ -32,14 +32,6 @@ final class Errors {
         "the lease ended before it could be handed out: " + how.words);
   }
 
-  static KunciException requestIdInUse() {
-    return new KunciException(
-        ErrorKind.CANCELLED,
-        Certainty.NOT_APPLIED,
-        Retry.ANYTIME,
-        "this client still waits, holds or cancels under the request id: use a new one");
-  }
-
   static KunciException lostTouch() {
     return new KunciException(
         ErrorKind.UNREACHABLE,

@@ -197,9 +197,16 @@ public final class HeldLock implements AutoCloseable {
     return isGivenBack.get();
   }
 
-  /** Releases a lock that no caller waits for. */
+  /**
+   * Ends a lock that reached no caller. A lease that a repeat may hold is only no longer renewed.
+   */
   void discard() {
-    giveBack();
+    if (holding.mayBeRepeated) {
+      holding.giveUp();
+      core.loop.offer(() -> core.keeper.forget(holding));
+    } else {
+      giveBack();
+    }
   }
 
   /** Starts the release once, from any thread. */

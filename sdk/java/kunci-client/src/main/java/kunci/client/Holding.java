@@ -19,15 +19,13 @@ final class Holding {
   final long token;
   final Secret leaseId;
   final Timing timing;
+  final boolean mayBeRepeated;
 
   /** Completes with the loss, or empty at a release. */
   final CompletableFuture<Optional<Loss>> lost = new CompletableFuture<>();
 
   /** Completes with the remaining time, or empty when the lock ends first. */
   final CompletableFuture<Optional<Duration>> finalRenewal = new CompletableFuture<>();
-
-  /** Completes, on the loop, when the client will send nothing more that ends the lease. */
-  final CompletableFuture<Void> settled = new CompletableFuture<>();
 
   /** When the holder's own limit ends the lock. Only the keeper sets it. */
   volatile long endsAt = Long.MAX_VALUE;
@@ -42,6 +40,7 @@ final class Holding {
     this.resource = wanted.resource();
     this.owner = wanted.owner();
     this.timing = wanted.timing();
+    this.mayBeRepeated = wanted.mayBeRepeated();
     this.token = grant.token();
     this.leaseId = grant.leaseId();
     this.clock = clock;

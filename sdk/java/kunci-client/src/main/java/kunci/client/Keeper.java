@@ -69,7 +69,6 @@ final class Keeper {
 
   void release(Holding holding, CompletableFuture<Void> done) {
     forget(holding);
-    Futures.forward(done, holding.settled);
     Releases.release(core, new Request.Release(holding.resource, holding.leaseId), done);
   }
 
@@ -231,13 +230,11 @@ final class Keeper {
     } else {
       core.workers.warn("the lock on " + holding.resource + " is lost: " + loss.words);
       forget(holding);
-      if (loss.isServersWord()) {
-        holding.settled.complete(null);
-      }
     }
   }
 
-  private void forget(Holding holding) {
+  /** Stops renewing a lease. */
+  void forget(Holding holding) {
     Kept lock = kept.remove(holding.key);
     if (lock != null) {
       renewer.forget(holding.key);

@@ -7,7 +7,8 @@ import java.util.function.Supplier;
 
 /**
  * A request for one lock. No error, interrupt or cancellation leaves a lock behind: the client
- * cancels the request on the server, and releases a grant that came first.
+ * cancels the request on the server, and releases a grant that came first, unless the caller chose
+ * the {@link #requestId}.
  *
  * <p>Locks aren't reentrant: a second request for the same resource waits like any other.
  */
@@ -23,9 +24,10 @@ public final class LockRequest extends LockOptions<LockRequest> {
 
   /**
    * Sets the request id, 1 to 128 bytes, so that another process with the same owner can repeat
-   * this request and get the same grant. Draw it at random, and use it for one acquire. While this
-   * client waits, holds or cancels under the id, it refuses another acquire with {@link
-   * ErrorKind#CANCELLED}.
+   * this request and get the same grant. Draw it at random, and use it for one acquire.
+   *
+   * <p>When such an acquire is given up or fails, the client cancels its wait but releases no
+   * grant, because a repeat may hold that already. The grant is left for a repeat, or expires.
    */
   public LockRequest requestId(String requestId) {
     return with(choices.withRequestId(Objects.requireNonNull(requestId, "requestId")));

@@ -11,8 +11,11 @@ final class Releases {
     send(core, request, done);
   }
 
-  /** Cancels a request that nobody waits for, and releases its grant if that came first. */
-  static CompletableFuture<Void> takeBack(Core core, Request.Acquire request) {
+  /**
+   * Cancels a request that nobody waits for, and releases its grant if that came first and nobody
+   * can repeat the request.
+   */
+  static void takeBack(Core core, Choices.Wanted wanted, Request.Acquire request) {
     CompletableFuture<Void> done = core.track(new CompletableFuture<>());
     warnAtFailure(core, request.resource(), done);
     Insisting.ask(
@@ -20,13 +23,12 @@ final class Releases {
         new Request.Cancel(request.resource(), request.requestId(), request.owner()),
         done,
         decided -> {
-          if (decided.answer() instanceof Answer.Granted grant) {
+          if (decided.answer() instanceof Answer.Granted grant && !wanted.mayBeRepeated()) {
             send(core, new Request.Release(request.resource(), grant.leaseId()), done);
           } else {
             done.complete(null);
           }
         });
-    return done;
   }
 
   private static void send(Core core, Request.Release request, CompletableFuture<Void> done) {

@@ -18,7 +18,6 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -133,36 +132,12 @@ class LifetimeTest {
   }
 
   @Test
-  void aRequestIdIsRefusedUntilItsLockIsReleased() throws Exception {
-    LockRequest request = client.lock("r").requestId("x");
-    HeldLock lock = request.acquire();
-    assertEquals(ErrorKind.CANCELLED, assertThrows(KunciException.class, request::acquire).kind());
-    lock.release();
-    request.acquire().release();
-  }
-
-  @Test
-  void aRequestIdIsRefusedWhileItsGrantIsTakenBack() throws Exception {
-    AtomicBoolean answers = new AtomicBoolean();
-    try (FakeNode slow =
-            new FakeNode(
-                line -> answers.get() || line.matches("[HP].*") ? FakeNode.usual(line) : null);
-        Client caller = Client.connect(slow.endpoint())) {
-      LockRequest request = caller.lock("r").requestId("x");
-      var first = request.acquireAsync();
-      eventually(() -> slow.count("A") > 0);
-      first.cancel(true);
-      assertEquals(
-          ErrorKind.CANCELLED, assertThrows(KunciException.class, request::acquire).kind());
-      answers.set(true);
-      eventually(
-          () ->
-              request
-                  .acquireAsync()
-                  .thenAccept(HeldLock::release)
-                  .handle((none, error) -> error == null)
-                  .join());
-    }
+  void aLockThatCrossesItsCancelIsLeftForTheRepeatOfItsRequestId() throws Exception {
+    client.lock("chosen").requestId("x").acquire().discard();
+    client.lock("fresh").acquire().discard();
+    client.close();
+    assertEquals(0, node.count("R chosen"));
+    assertTrue(node.count("R fresh") > 0);
   }
 
   @Test
