@@ -76,7 +76,7 @@ export class Client implements AsyncDisposable {
    * The option `signal` stops the wait, and has no effect on a lock that was handed out.
    *
    * @throws {@link KunciError} when the wait is over, no server can decide, or an option is invalid. No error
-   * leaves a lock behind.
+   * leaves a lock behind, except under a chosen {@link TryOptions.requestId}.
    */
   async acquire(resource: string, options: AcquireOptions = {}): Promise<HeldLock> {
     return new HeldLock(await this.#acquire(specOf(resource, options, this.owner), options), "program");

@@ -44,7 +44,9 @@ export class Core {
     try {
       cancellation.throwIfCancelled();
     } catch (reason) {
-      void this.engine.release(lease.names);
+      // The grant under a chosen request id is left for a repeat, which may hold it already.
+      if (spec.requestId === undefined) void this.engine.release(lease.names);
+      else this.engine.forget(lease.names.key);
       throw reason;
     }
     this.#heldCount++;

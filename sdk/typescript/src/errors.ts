@@ -122,11 +122,6 @@ export function timedOut(): KunciError {
   return new KunciError(message, { kind: "timed_out", certainty: "not_applied", retry: "anytime" });
 }
 
-export function beingTakenBack(): KunciError {
-  const message = "an earlier call with this request id is being cancelled; ask with a new request id";
-  return new KunciError(message, { kind: "cancelled", certainty: "not_applied", retry: "anytime" });
-}
-
 export function leaseEnded(how: Ending): KunciError {
   const message = `the lease ended before it could be handed out: ${LOSS_IN_WORDS[how]}`;
   return new KunciError(message, { kind: "lease_ended", certainty: "not_applied", retry: "anytime" });

@@ -53,7 +53,7 @@ export interface ClientOptions {
 
 /** The option of every call that waits. */
 export interface Abortable {
-  /** Stops the call, which then rejects with the signal's reason and leaves no request or lock behind. */
+  /** Stops the call, which then rejects with the signal's reason and takes its request back. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -79,8 +79,10 @@ export interface LeaseOptions {
 export interface TryOptions extends LeaseOptions, Abortable {
   /**
    * The id by which the cluster knows the request: 1 to 128 bytes. A process that starts again with the same
-   * owner and id gets the same grant, or its place in the queue. Use one id for one lock at a time: calls that
-   * share it share the lease. A call that was aborted has used its id up. The default is 128 random bits.
+   * owner and id gets the same grant, or its place in the queue. The default is 128 random bits.
+   *
+   * After an abort or an error, the client cancels such a request but never releases its grant, because a repeat
+   * may hold it already. Without a repeat, that lease expires.
    */
   readonly requestId?: string | undefined;
 }

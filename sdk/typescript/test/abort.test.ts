@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client } from "../src/index.js";
 import { TestServer } from "../src/testing.js";
-import { fakeNode, GRANT, type Heard, type Script } from "./support/fake-node.js";
+import { fakeNode, GRANT, type Script } from "./support/fake-node.js";
 import { ENGINES, until, untilFree, untilQueue } from "./support/helpers.js";
 
 const reason = new Error("the caller has gone");
@@ -96,30 +96,19 @@ for (const renewOn of ENGINES) {
   });
 }
 
-const grant = ({ answer }: Heard) => answer("A", GRANT);
-
-test("a caller's request id gives no lock while it is taken back, nor by a grant that crosses the release", async (t) => {
-  const controller = new AbortController();
-  const script: Script = { A: () => controller.abort(reason), C: grant };
-  const client = await (await fakeNode(t, script)).client();
-  await assert.rejects(client.acquire("r", { requestId: "x", signal: controller.signal }), isReason);
-  script.A = grant;
-  await assert.rejects(client.acquire("r", { requestId: "x" }), { kind: "cancelled" });
-  await Client.coreOf(client).engine.settled();
-  await assert.rejects(client.acquire("r", { requestId: "x" }), { kind: "lease_ended" });
-});
-
-test("an abort doesn't release the lock of another call with the same request id", async (t) => {
-  const controller = new AbortController();
-  const script: Script = { C: grant };
-  const node = await fakeNode(t, script);
-  const client = await node.client();
-  await using _lock = await client.acquire("r", { requestId: "x" });
-  script.A = () => controller.abort(reason);
-  await assert.rejects(client.acquire("r", { requestId: "x", signal: controller.signal }), isReason);
-  await client.close();
-  assert.deepEqual(node.heard("R"), []);
-});
+for (const renewOn of ENGINES) {
+  for (const [point, scriptOf] of Object.entries(POINTS)) {
+    test(`an abort ${point} leaves the grant of a chosen request id for its repeat (${renewOn})`, async (t) => {
+      const controller = new AbortController();
+      const script = scriptOf(() => controller.abort(reason));
+      const node = await fakeNode(t, { ...script, C: ({ answer }) => answer("A", GRANT) });
+      const client = await node.client({ renewOn });
+      await assert.rejects(client.acquire("r", { requestId: "x", signal: controller.signal }), isReason);
+      await client.close();
+      assert.deepEqual(node.heard("R"), []);
+    });
+  }
+}
 
 test("calls share one listener on a signal, and leave none", async (t) => {
   const node = await fakeNode(t, { Q: ({ answer }) => answer("E", "code=forbidden applied=no") });

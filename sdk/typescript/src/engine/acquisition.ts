@@ -26,7 +26,7 @@ export interface AcquireContext {
   readonly settings: Settings;
   readonly links: Links;
   readonly keeper: Keeper;
-  /** Cancels a request in the background, and releases its grant if there is one. */
+  /** Cancels a request in the background, and releases its grant unless the caller chose the id. */
   takeBack(spec: LockSpec, requestId: string): void;
 }
 
@@ -77,7 +77,6 @@ export class Acquisition {
       const granted = { sentAt, remainingMs: outcome.remainingMs, isFinal: false };
       const term = this.#isExact(granted) ? granted : await this.#renewAtOnce(outcome);
       if (term instanceof KunciError) return term;
-      if (this.#spec.requestId !== undefined && keeper.hasGivenUp(outcome.leaseId)) return leaseEnded("released");
       lease = keeper.keep(this.#spec, outcome, term);
       return lease;
     } finally {

@@ -15,8 +15,6 @@ import type { KeptLease, LockSpec } from "./engine.js";
 
 /** Timers stand still during a suspend, so the clock is read this often while a lock is held. */
 const TICK_MS = 250;
-/** How many leases that were given up are remembered. Only a grant that crosses their release needs that. */
-const GIVEN_UP_MAX = 1_024;
 
 interface Kept extends KeptLease {
   facts: LeaseFacts;
@@ -30,7 +28,6 @@ export class Keeper {
   readonly #links: Links;
   readonly #renewer = new Renewer();
   readonly #kept = new Map<number, Kept>();
-  readonly #givenUp: string[] = [];
   #lastKey = 0;
   #timer: NodeJS.Timeout | undefined;
   #ringsAt = Infinity;
@@ -47,20 +44,6 @@ export class Keeper {
     this.#kept.set(key, kept);
     this.#setTimer();
     return kept;
-  }
-
-  /**
-   * Two calls with one request id get the same lease, and one of them may take it back while the other hands it
-   * out. The first of them wins: this returns `false` for a lease that is kept, and otherwise gives it up.
-   */
-  giveUp(leaseId: string): boolean {
-    for (const { names } of this.#kept.values()) if (names.leaseId === leaseId) return false;
-    if (this.#givenUp.push(leaseId) > GIVEN_UP_MAX) this.#givenUp.shift();
-    return true;
-  }
-
-  hasGivenUp(leaseId: string): boolean {
-    return this.#givenUp.includes(leaseId);
   }
 
   /** No renewal of the lease is sent after this. */

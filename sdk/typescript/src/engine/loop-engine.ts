@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers";
 import { Cancellation } from "../cancellation.js";
 import type { Clock } from "../clock.js";
-import { beingTakenBack, closed, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
+import { closed, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
 import { Links } from "../links/links.js";
 import { Round } from "../links/round.js";
 import type { Status } from "../status.js";
@@ -28,8 +28,6 @@ export class LoopEngine implements Engine, AcquireContext {
   readonly keeper: Keeper;
   readonly #background = new Tasks();
   readonly #reports: LeaseEnded[] = [];
-  /** The owners and request ids that are being taken back. */
-  readonly #takingBack = new Set<string>();
   #isStopped = false;
 
   constructor(settings: Settings, clock: Clock) {
@@ -43,7 +41,6 @@ export class LoopEngine implements Engine, AcquireContext {
   }
 
   acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease> {
-    if (spec.requestId && this.#takingBack.has(nameOf(spec, spec.requestId))) return Promise.reject(beingTakenBack());
     return new Acquisition(this, spec, cancellation).run();
   }
 
@@ -59,9 +56,7 @@ export class LoopEngine implements Engine, AcquireContext {
   }
 
   takeBack(spec: LockSpec, requestId: string): void {
-    const name = nameOf(spec, requestId);
-    this.#takingBack.add(name);
-    void this.#background.add(keepAlive(this.#takeBack(spec, requestId)).finally(() => this.#takingBack.delete(name)));
+    void this.#background.add(keepAlive(this.#takeBack(spec, requestId)));
   }
 
   forget(key: number): void {
@@ -104,10 +99,9 @@ export class LoopEngine implements Engine, AcquireContext {
     try {
       const outcome = await this.#insist({ op: "C", resource, owner, requestId });
       if (outcome.type === "refused" && !endingOf(outcome)) throw errorOf(outcome);
-      if (outcome.type !== "granted") return;
-      const { leaseId } = outcome;
-      // No other call can have an id that the client has drawn.
-      if (chosenId === undefined || this.keeper.giveUp(leaseId)) await this.#release({ resource, leaseId });
+      // A repeat of a chosen id, even by another process, may hold this grant already.
+      if (outcome.type !== "granted" || chosenId !== undefined) return;
+      await this.#release({ resource, leaseId: outcome.leaseId });
     } catch (error) {
       if (this.#isStopped || error instanceof LockLostError) return;
       warn(`a request for ${resource} wasn't cancelled, and its grant would have to expire: ${messageOf(error)}`);
@@ -137,9 +131,4 @@ export class LoopEngine implements Engine, AcquireContext {
       round.end();
     }
   }
-}
-
-/** A request id belongs to its owner, and neither has a line break in it. */
-function nameOf({ owner }: LockSpec, requestId: string): string {
-  return `${owner}\n${requestId}`;
 }
