@@ -2,6 +2,8 @@
 # Checks and packs the Go library, and builds its conformance player against the installed module.
 # It needs Go and a C compiler (for the race detector), downloads nothing, and writes to target/sdk/go.
 set -euo pipefail
+# The tests run in several folders, so a relative path has to be resolved first.
+[[ ${KUNCI_BIN:-} != [!/]*/* ]] || KUNCI_BIN=$PWD/$KUNCI_BIN
 cd "$(dirname "${BASH_SOURCE[0]}")"
 here=$PWD
 repo=$(cd ../.. && pwd)
@@ -14,6 +16,8 @@ export KUNCI_BIN=${KUNCI_BIN:-$repo/target/debug/kunci}
 export GOFLAGS='-race -modcacherw -buildvcs=false' GORACE='halt_on_error=1 atexit_sleep_ms=0'
 # The module cache is new each time, because Go never fetches a version twice.
 export GOMODCACHE=$out/modules GOPROXY=off GONOPROXY=none GOWORK=off GOTOOLCHAIN=local
+# The build cache would also remember which files that version had at an earlier run.
+export GODEBUG=goindex=0
 rm -rf "$out"/{dist,docs,modules,project}
 mkdir -p "$out"/{docs,project}
 

@@ -111,18 +111,24 @@ func TestFaultsHitTheChosenAnswersAndAreInTheJournal(t *testing.T) {
 	server.RefuseAnswers(kuncitest.Next{Op: kuncitest.Acquire, Resource: "q", Count: 2}, "forbidden")
 	server.DelayAnswers(kuncitest.Next{Op: kuncitest.Status}, 10*time.Millisecond)
 	server.DropAnswers(kuncitest.Next{Op: kuncitest.Release})
-	equal(t, acquire(t, client, "r").Release(), nil)
-	status(t, client, "r")
+	lock := acquire(t, client, "r")
 	for range 2 {
 		equal(t, is(t, errOf(client.Acquire(background, "q")), kunci.ErrRefused).Code, "forbidden")
 	}
-	var faults []string
-	for _, e := range server.Journal().Entries {
-		if e.Fault != "" {
-			faults = append(faults, fmt.Sprintf("%s %s %s %.1s%.1s", e.Fault, e.Op, e.Resource, e.Request, e.Answer))
+	// These come last. After a missing answer the client may replace a connection and repeat its
+	// requests, which would use up the refusals.
+	status(t, client, "r")
+	equal(t, lock.Release(), nil)
+	const want = "[refuse acquire q AE delay status r QQ drop release r RR]"
+	eventually(t, "the journal has "+want, func() bool {
+		var faults []string
+		for _, e := range server.Journal().Entries {
+			if e.Fault != "" {
+				faults = append(faults, fmt.Sprintf("%s %s %s %.1s%.1s", e.Fault, e.Op, e.Resource, e.Request, e.Answer))
+			}
 		}
-	}
-	equal(t, fmt.Sprint(slices.Compact(faults)), "[drop release r RR delay status r QQ refuse acquire q AE]")
+		return fmt.Sprint(slices.Compact(faults)) == want
+	})
 }
 
 func TestAWaiterAsksAgainWhenItsLinkIsCut(t *testing.T) {
