@@ -80,17 +80,26 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 		}
 		p.RequestID = hex.EncodeToString(bits[:])
 	}
+	leave, err := c.roomToWait(ctx, &p)
+	if err != nil {
+		return nil, err
+	}
 	tries := newPatience(c.patience)
 	reply, err := c.decide(ctx, p.Request, &tries)
 	if err == nil {
 		lock, err = c.handOut(ctx, p, reply)
 	}
 	// Even after a refusal, an earlier try without an answer may still reach a node.
-	if err != nil && (err.Certainty == Unknown || tries.certainty == Unknown) {
+	if err == nil || err.Certainty == NotApplied && tries.certainty == NotApplied {
+		leave()
+		return lock, err
+	}
+	c.life.background(func() {
+		defer leave()
 		// Under the caller's id, a repeat of the request may hold the grant by now, even in another process.
 		c.takeBack(p.cancel(), drawn)
-	}
-	return lock, err
+	})
+	return nil, err
 }
 
 func (p *plan) cancel() wire.Request {

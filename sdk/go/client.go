@@ -11,7 +11,7 @@ import (
 )
 
 // A Client talks to one cluster. It is safe for concurrent use, and one is enough for a process: all
-// goroutines share its connections. Up to 3,072 acquires wait on one connection; further ones wait in
+// goroutines share its connections. Up to 3,072 acquires wait at the cluster; further ones wait in
 // the client for a place there.
 type Client struct {
 	owner    string
@@ -21,6 +21,7 @@ type Client struct {
 	pool     *links.Pool
 	keeper   *keeper
 	life     *lifetime
+	waiting  chan struct{} // has an element for each acquire that may wait at the cluster
 }
 
 // Connect returns a client as soon as one node has answered. The context bounds only this call. The
@@ -37,6 +38,7 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 		return nil, interrupted(ctx, NotApplied)
 	}
 	c := &Client{owner: config.Owner, patience: config.Patience, clock: config.Clock, logger: config.Logger}
+	c.waiting = make(chan struct{}, waitingMax)
 	c.keeper = newKeeper(c)
 	connections.Ended = c.keeper.ended
 	c.pool = links.NewPool(connections)

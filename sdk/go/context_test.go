@@ -95,6 +95,32 @@ func TestAGrantUnderTheRequestIDOfTheCallerIsLeftForItsRepeat(t *testing.T) {
 	equal(t, len(node.got("R")), 0)
 }
 
+func TestAWaiterWithoutRoomSendsNothingAndKeepsItsLimits(t *testing.T) {
+	server, client := fixture(t)
+	client.SetWaitingMax(1)
+	lock := acquire(t, client, "r")
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	first := async(func() error { return errOf(client.Acquire(ctx, "r")) })
+	awaitWaiters(t, client, "r", 1)
+
+	short, stop := context.WithTimeout(background, 10*time.Millisecond)
+	defer stop()
+	for _, err := range []error{
+		errOf(client.Acquire(short, "unsent")), errOf(client.Acquire(background, "unsent", kunci.Wait(time.Millisecond))),
+	} {
+		equal(t, is(t, err, kunci.ErrTimedOut).Certainty, kunci.NotApplied)
+	}
+	server.Hold("unsent") // fails unless the resource is free
+	equal(t, errOf(client.TryAcquire(background, "tried")), nil)
+
+	next := async(func() error { return errOf(client.Acquire(background, "r")) })
+	cancel()
+	is(t, receive(t, first), context.Canceled)
+	equal(t, lock.Release(), nil)
+	equal(t, receive(t, next), nil)
+}
+
 func TestALockHasTheValuesOfItsAcquireAndOutlivesIt(t *testing.T) {
 	t.Parallel()
 	type key struct{}

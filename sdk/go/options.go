@@ -50,8 +50,8 @@ func RenewEvery(d time.Duration) Option { return func(o *options) { o.renewEvery
 // RequestID sets the id of an acquire of one lock: 1 to 128 bytes. A process that stored the id can
 // ask again after a restart, with the same owner and options, and gets the same lease. Draw it at
 // random for each acquire, as the client does by default, and keep it as secret as a lease id. Don't
-// use an id again after a release, or in two calls at once: they would share one lease, and either
-// may end it. With an id, a wait without limit ends at the policy's longest wait.
+// use an id again after a release or a loss, or in two calls at once: they would share one lease, and
+// either may end it. With an id, a wait without limit ends at the policy's longest wait.
 //
 // When such an acquire is cancelled or its outcome is unknown, it leaves the queue as any other does.
 // But a grant that came first isn't released: a repeated request gets it, or it expires.

@@ -65,14 +65,12 @@ func (c *Client) release(request wire.Request) (await func() *Error) {
 	}
 }
 
-// takeBack cancels a request in the background. With releaseGrant it releases a grant that came first.
+// takeBack cancels a request. With releaseGrant it releases a grant that came first.
 func (c *Client) takeBack(cancel wire.Request, releaseGrant bool) {
-	c.life.background(func() {
-		reply, err := c.insist(context.Background(), cancel)()
-		if err != nil {
-			c.warn("a request wasn't cancelled; what it may have been granted runs out", cancel.Key, err)
-		} else if releaseGrant && reply.IsUsableGrant() {
-			c.release(wire.Request{Op: wire.Release, Key: cancel.Key, LeaseID: reply.LeaseID})()
-		}
-	})
+	reply, err := c.insist(context.Background(), cancel)()
+	if err != nil {
+		c.warn("a request wasn't cancelled; what it may have been granted runs out", cancel.Key, err)
+	} else if releaseGrant && reply.IsUsableGrant() {
+		c.release(wire.Request{Op: wire.Release, Key: cancel.Key, LeaseID: reply.LeaseID})()
+	}
 }

@@ -3,7 +3,6 @@
 package links
 
 import (
-	"container/list"
 	"context"
 	"errors"
 	"fmt"
@@ -16,8 +15,6 @@ const (
 	// unansweredMax is one below the number of requests at which a node stops reading, so that it
 	// still reads a ping.
 	unansweredMax = 4095
-	// waitingMax is how much of that may be taken by acquires that wait.
-	waitingMax = 3072
 	// writeBytesMax ends a write after the line that reaches it.
 	writeBytesMax = 64 << 10
 	// ownTag marks hellos and pings.
@@ -110,12 +107,8 @@ func (c *conn) appendQueued(lines []byte) []byte {
 		c.pingDue = false
 		lines = (&wire.Request{Op: wire.Ping}).Append(lines, ownTag)
 	}
-	lines = c.appendCalls(lines, &c.link.prompt, unansweredMax)
-	return c.appendCalls(lines, &c.link.waiting, waitingMax)
-}
-
-func (c *conn) appendCalls(lines []byte, queue *list.List, limit int) []byte {
-	for queue.Len() > 0 && len(c.unanswered) < limit && len(lines) < writeBytesMax {
+	queue := &c.link.queue
+	for queue.Len() > 0 && len(c.unanswered) < unansweredMax && len(lines) < writeBytesMax {
 		call := queue.Front().Value.(*call)
 		// So no renewal follows the release of its lease, even before its goroutine has noticed.
 		if err := call.round.ctx.Err(); err != nil {
@@ -134,7 +127,7 @@ func (c *conn) appendCalls(lines []byte, queue *list.List, limit int) []byte {
 
 // forget frees the place of a call. The caller holds the mutex.
 func (c *conn) forget(tag uint64) {
-	if len(c.unanswered) >= waitingMax {
+	if len(c.unanswered) >= unansweredMax {
 		c.writable.raise()
 	}
 	delete(c.unanswered, tag)

@@ -35,19 +35,20 @@ func expect(t *testing.T, lines *bufio.Scanner, prefix string) {
 	}
 }
 
-func TestWaitersLeaveRoomForARelease(t *testing.T) {
+func TestAFullConnectionSendsItsNextRequestAfterAnAnswer(t *testing.T) {
 	p, node := piped(t)
 	lines := bufio.NewScanner(node)
 	for range unansweredMax {
-		p.Start(p.ctx, wire.Request{Op: wire.Acquire, Key: "r"}, 0)
+		p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "r"}, 0)
 	}
-	for range waitingMax {
-		expect(t, lines, "A r")
+	unsent := p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "unsent"}, 0)
+	p.Start(p.ctx, wire.Request{Op: wire.Query, Key: "next"}, 0)
+	for range unansweredMax {
+		expect(t, lines, "Q r")
 	}
-	p.Start(p.ctx, wire.Request{Op: wire.Release, Key: "r"}, 0)
-	expect(t, lines, "R r")
-	fmt.Fprintf(node, "R R r #%d\nT A r #1\n", waitingMax+1)
-	expect(t, lines, "A r")
+	unsent.Close()
+	fmt.Fprintln(node, "Q Q r held=false queue=0 #1")
+	expect(t, lines, "Q next")
 }
 
 func TestABlockedWriteBlocksNoCallerAndWhatIsGivenUpIsNeverSent(t *testing.T) {

@@ -37,10 +37,7 @@ type link struct {
 	conn      *conn     // takes the calls; nil between two connections
 	err       error     // the last failure
 	notBefore time.Time // until then a call fails with err, and causes no try
-
-	// The calls that aren't sent yet. Acquires that may wait have a queue of their own, so that no
-	// number of them delays a renewal, a release or a cancel.
-	prompt, waiting list.List
+	queue     list.List // the calls that aren't sent yet
 }
 
 // enqueue has the call sent as soon as there is a connection with room. The caller holds the mutex.
@@ -54,14 +51,7 @@ func (l *link) enqueue(c *call) {
 	default:
 		l.wanted.raise()
 	}
-	c.queued = l.queueOf(c).PushBack(c)
-}
-
-func (l *link) queueOf(c *call) *list.List {
-	if c.round.request.MayWait() {
-		return &l.waiting
-	}
-	return &l.prompt
+	c.queued = l.queue.PushBack(c)
 }
 
 func (l *link) run() {
@@ -136,10 +126,8 @@ func (l *link) failed(err error, triedAt time.Time) {
 		l.wanted.raise()
 		return
 	}
-	for _, queue := range []*list.List{&l.prompt, &l.waiting} {
-		for queue.Len() > 0 {
-			queue.Front().Value.(*call).finish(nil, err)
-		}
+	for l.queue.Len() > 0 {
+		l.queue.Front().Value.(*call).finish(nil, err)
 	}
 }
 
@@ -156,7 +144,7 @@ func (l *link) rest() bool {
 		case <-l.wanted:
 		}
 		l.pool.mu.Lock()
-		if over = over || l.prompt.Len()+l.waiting.Len() > 0; over {
+		if over = over || l.queue.Len() > 0; over {
 			l.health = connecting
 		}
 		l.pool.mu.Unlock()

@@ -68,7 +68,7 @@ type call struct {
 // withdraw takes the call from its queue or its connection. The caller holds the mutex.
 func (c *call) withdraw() {
 	if c.queued != nil {
-		c.link.queueOf(c).Remove(c.queued)
+		c.link.queue.Remove(c.queued)
 		c.queued = nil
 	} else if c.conn != nil {
 		c.conn.forget(c.tag)

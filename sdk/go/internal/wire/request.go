@@ -51,9 +51,6 @@ type Request struct {
 	AccessToken      string        // Hello
 }
 
-// MayWait reports whether the request may wait in the queue of its resource.
-func (r *Request) MayWait() bool { return r.Op == Acquire && !r.Try }
-
 // Append appends the request's line, with its end.
 func (r *Request) Append(b []byte, tag uint64) []byte {
 	b = append(b, byte(r.Op))

@@ -1,0 +1,45 @@
+// The bound on the acquires that wait at the cluster.
+
+package kunci
+
+import (
+	"context"
+	"time"
+)
+
+// waitingMax is the most acquires of a client that wait at the cluster. A node stops reading a
+// connection with 4,096 open requests, and the rest is for renewals, releases and cancels.
+const waitingMax = 3072
+
+// roomToWait returns when fewer than waitingMax others wait, and shortens the plan's wait by the time
+// that this took. Unless it fails, the caller calls leave when the request has ended at the cluster.
+func (c *Client) roomToWait(ctx context.Context, p *plan) (leave func(), _ *Error) {
+	if p.Try {
+		return func() {}, nil
+	}
+	leave = func() { <-c.waiting }
+	select {
+	case c.waiting <- struct{}{}:
+		return leave, nil
+	default:
+	}
+	var over <-chan time.Time
+	if p.Wait > 0 {
+		timer := time.NewTimer(p.Wait)
+		defer timer.Stop()
+		over = timer.C
+	}
+	began := c.clock.Now()
+	select {
+	case <-ctx.Done():
+		return nil, interrupted(ctx, NotApplied)
+	case <-over:
+		return nil, timedOut()
+	case c.waiting <- struct{}{}:
+	}
+	if !p.spend(c.clock.Now() - began) {
+		leave()
+		return nil, timedOut()
+	}
+	return leave, nil
+}
