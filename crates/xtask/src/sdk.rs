@@ -20,6 +20,9 @@ const PLAYERS: [&str; 5] = [
     "target/sdk/java/player",
 ];
 
+/// TypeScript with `renewOn: "worker"`. It stays out of the soak, where each of its clients would start a JavaScript engine.
+const WORKER_PLAYER: &str = "target/sdk/typescript/player worker";
+
 /// A check that hangs must not take CI's whole time.
 const SECONDS_MAX: &str = "600";
 
@@ -61,7 +64,7 @@ pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<(
     let rust = repo.target().join("debug/rust-player");
     let rust = rust.strip_prefix(repo.root()).unwrap_or(&rust).to_string_lossy();
     let players = [&[&*rust], &PLAYERS[..]].concat();
-    harness(repo, &[&PLAY[..], &players].concat())?;
+    harness(repo, &[&PLAY[..], &players, &[WORKER_PLAYER]].concat())?;
     harness(repo, &[&["soak"], &players[..]].concat())
 }
 
