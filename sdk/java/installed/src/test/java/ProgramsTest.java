@@ -1,11 +1,16 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import java.io.File;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -14,15 +19,18 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.jar.JarFile;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import kunci.client.Client;
+import kunci.client.LockLostException;
 import kunci.client.Loss;
 import kunci.client.junit.KunciExtension;
 import kunci.client.junit.TestServer;
@@ -86,18 +94,21 @@ class ProgramsTest {
 
   @Test
   void virtualThreadsOnOneCarrierTakeTurns() throws Exception {
-    Optional<Path> jdk;
-    try (Stream<Path> neighbours = Files.list(JDK.getParent())) {
-      jdk = neighbours.filter(ProgramsTest::hasVirtualThreads).findFirst();
-    }
-    assumeTrue(jdk.isPresent(), "no JDK 21 or later is installed beside this one");
     start(
-        jdk.get(),
+        newerJdk(),
         "-Djdk.virtualThreadScheduler.parallelism=1",
         "-Djdk.virtualThreadScheduler.maxPoolSize=1",
         VirtualThreads.class.getName());
     assertEnds(0);
     assertEquals("100", program.inputReader().readLine());
+  }
+
+  @Test
+  void aVirtualThreadThatWaitsAtASocketLeavesWithTheLoss() throws Exception {
+    start(newerJdk(), VirtualListener.class.getName());
+    assertEquals("listening", program.inputReader().readLine());
+    kunci.lose("listener");
+    assertEnds(0);
   }
 
   @Test
@@ -129,6 +140,15 @@ class ProgramsTest {
     assertEquals(code, program.exitValue(), Files.readString(folder.resolve("errors")));
   }
 
+  private static Path newerJdk() throws IOException {
+    Optional<Path> jdk;
+    try (Stream<Path> neighbours = Files.list(JDK.getParent())) {
+      jdk = neighbours.filter(ProgramsTest::hasVirtualThreads).findFirst();
+    }
+    assumeTrue(jdk.isPresent(), "no JDK 21 or later is installed beside this one");
+    return jdk.get();
+  }
+
   private static boolean hasVirtualThreads(Path jdk) {
     try {
       Matcher version =
@@ -148,6 +168,23 @@ class ProgramsTest {
               new LockConfiguration(
                   Instant.now(), "job", Duration.ofMinutes(30), Duration.ofMinutes(10)))
           .orElseThrow();
+    }
+  }
+
+  static final class VirtualListener {
+    public static void main(String[] arguments) throws Exception {
+      Client client = Client.connect(System.getenv("KUNCI_ENDPOINTS"));
+      var work = new FutureTask<>(() -> client.lock("listener").call(lock -> listen()));
+      Thread.class.getMethod("startVirtualThread", Runnable.class).invoke(null, work);
+      assertInstanceOf(
+          LockLostException.class, assertThrows(ExecutionException.class, work::get).getCause());
+    }
+
+    private static Socket listen() throws IOException {
+      try (var listener = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+        System.out.println("listening");
+        return listener.accept();
+      }
     }
   }
 

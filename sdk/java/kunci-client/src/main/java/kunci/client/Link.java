@@ -22,7 +22,7 @@ final class Link {
    * Acquires may wait for hours, so they leave places for the renewals and releases that they wait
    * for.
    */
-  private static final int UNANSWERED_FOR_ACQUIRE_MAX = UNANSWERED_MAX - Renewer.ON_THEIR_WAY_MAX;
+  private static final int UNANSWERED_FOR_WAITER_MAX = UNANSWERED_MAX - Renewer.ON_THEIR_WAY_MAX;
 
   /** The best comes first. */
   enum Health {
@@ -33,7 +33,7 @@ final class Link {
 
   final Endpoint endpoint;
   private final Core core;
-  private final Set<Call> acquires = new LinkedHashSet<>();
+  private final Set<Call> waiters = new LinkedHashSet<>();
   private final Set<Call> others = new LinkedHashSet<>();
   private final Runnable flush = this::flush;
   private final Loop.Timer retry;
@@ -89,8 +89,7 @@ final class Link {
 
   /** The next call for a connection with so many unanswered ones, or null. */
   Call next(int unanswered) {
-    Set<Call> queue =
-        others.isEmpty() && unanswered < UNANSWERED_FOR_ACQUIRE_MAX ? acquires : others;
+    Set<Call> queue = others.isEmpty() && unanswered < UNANSWERED_FOR_WAITER_MAX ? waiters : others;
     if (queue.isEmpty() || unanswered >= UNANSWERED_MAX) {
       return null;
     }
@@ -161,7 +160,7 @@ final class Link {
   private void flush() {
     if (conversation != null) {
       conversation.flush();
-    } else if (opening == null && !(acquires.isEmpty() && others.isEmpty())) {
+    } else if (opening == null && !(waiters.isEmpty() && others.isEmpty())) {
       if (Loop.now() >= notBefore) {
         connect();
       } else {
@@ -171,13 +170,15 @@ final class Link {
   }
 
   private void failQueued() {
-    List<Call> queued = Stream.concat(others.stream(), acquires.stream()).toList();
+    List<Call> queued = Stream.concat(others.stream(), waiters.stream()).toList();
     others.clear();
-    acquires.clear();
+    waiters.clear();
     queued.forEach(call -> call.failed(Certainty.NOT_APPLIED, lastFailure));
   }
 
   private Set<Call> queueOf(Call call) {
-    return call.request() instanceof Request.Acquire ? acquires : others;
+    boolean mayWait =
+        call.request() instanceof Request.Acquire acquire && !(acquire.queue() instanceof Wait.Try);
+    return mayWait ? waiters : others;
   }
 }

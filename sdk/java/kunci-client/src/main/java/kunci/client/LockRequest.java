@@ -24,7 +24,8 @@ public final class LockRequest extends LockOptions<LockRequest> {
 
   /**
    * Sets the request id, 1 to 128 bytes, so that another process with the same owner can repeat
-   * this request and get the same grant. Draw it at random, and use it for one acquire.
+   * this request and get the same grant. Draw it at random, use it for one acquire, and keep it as
+   * secret as a lease id. With it, a wait without limit ends at the policy's longest wait.
    *
    * <p>When such an acquire is given up or fails, the client cancels its wait but releases no
    * grant, because a repeat may hold that already. The grant is left for a repeat, or expires.

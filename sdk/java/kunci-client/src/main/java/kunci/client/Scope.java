@@ -1,6 +1,7 @@
 package kunci.client;
 
 import java.io.InterruptedIOException;
+import java.net.SocketException;
 import java.net.SocketTimeoutException;
 import java.nio.channels.ClosedByInterruptException;
 import java.util.Objects;
@@ -15,12 +16,17 @@ final class Scope {
   /** Causes may form a circle. */
   private static final int CAUSES_MAX = 16;
 
+  private static final ThreadLocal<Scope> INNERMOST = new ThreadLocal<>();
+
   private final HeldLock lock;
   private final Thread thread = Thread.currentThread();
   private final ReentrantLock guard = new ReentrantLock();
   private boolean isOver;
   private boolean hasInterrupted;
   private KunciException stoppedWith;
+
+  /** The scope in whose body this one runs, or null. */
+  private Scope enclosing;
 
   Scope(HeldLock lock) {
     this.lock = lock;
@@ -37,6 +43,8 @@ final class Scope {
   <T, E extends Exception> T call(LockedFunction<T, E> body) throws E, InterruptedException {
     try (lock) {
       lock.onLost(loss -> stop(new LockLostException(lock.resource(), loss)));
+      enclosing = INNERMOST.get();
+      INNERMOST.set(this);
       try {
         lock.holding.checkNotLost();
         return body.call(lock);
@@ -47,7 +55,13 @@ final class Scope {
         }
         throw e;
       } finally {
-        leave(null);
+        INNERMOST.set(enclosing);
+        if (leave(null)) {
+          // A thread has one interrupt status, so this scope may have used up theirs with its own.
+          for (Scope outer = enclosing; outer != null; outer = outer.enclosing) {
+            outer.interruptIfStopped();
+          }
+        }
       }
     }
   }
@@ -58,10 +72,21 @@ final class Scope {
   void stop(KunciException reason) {
     guard.lock();
     try {
-      // An interrupt that is pending belongs to somebody else, and stops the body as well.
-      if (!isOver && !hasInterrupted && !thread.isInterrupted()) {
-        hasInterrupted = true;
+      if (!isOver && !hasInterrupted) {
         stoppedWith = reason;
+        interruptIfStopped();
+      }
+    } finally {
+      guard.unlock();
+    }
+  }
+
+  private void interruptIfStopped() {
+    guard.lock();
+    try {
+      // An interrupt that is pending belongs to somebody else, and stops the body as well.
+      if (stoppedWith != null && !thread.isInterrupted()) {
+        hasInterrupted = true;
         thread.interrupt();
       }
     } finally {
@@ -91,6 +116,9 @@ final class Scope {
             e ->
                 e instanceof InterruptedException
                     || e instanceof ClosedByInterruptException
+                    // A socket of a virtual thread has no exception class for an interrupt.
+                    || (e instanceof SocketException
+                        && "Closed by interrupt".equals(e.getMessage()))
                     || (e instanceof InterruptedIOException
                         && !(e instanceof SocketTimeoutException)));
   }

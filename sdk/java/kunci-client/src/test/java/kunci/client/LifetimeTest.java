@@ -75,7 +75,7 @@ class LifetimeTest {
   }
 
   @Test
-  void moreWaitersThanTheConnectionsCarryLeaveRoomForARelease() throws Exception {
+  void moreWaitersThanTheConnectionsCarryLeaveRoomForAReleaseAndATry() throws Exception {
     HeldLock lock = client.lock("r").ttl(Duration.ofHours(1)).acquire();
     for (int i = 0; i < 2 * 4_096; i++) {
       client.lock("busy").acquireAsync();
@@ -84,6 +84,7 @@ class LifetimeTest {
     // The loop has taken all acquires when it runs this, so the 5 s of the release are its own.
     lock.core.submit(done -> done.complete(null)).get();
     lock.release();
+    client.lock("r").tryAcquire().orElseThrow().release();
   }
 
   @Test
@@ -116,6 +117,22 @@ class LifetimeTest {
       lock.holding.publish(new Facts(Nanos.FOREVER, Nanos.FOREVER, false, false, null));
       assertEquals(Optional.of(Loss.DEADLINE), lock.loss());
     }
+  }
+
+  @Test
+  void anInnerScopeDoesNotSwallowTheInterruptOfTheOuterOne() throws Exception {
+    Scope outer = new Scope(client.lock("outer").acquire());
+    Scope inner = new Scope(client.lock("inner").acquire());
+    outer.run(
+        first -> {
+          inner.run(
+              second -> {
+                inner.stop(Errors.timedOut());
+                outer.stop(Errors.timedOut());
+              });
+          assertTrue(Thread.currentThread().isInterrupted());
+        });
+    assertFalse(Thread.interrupted());
   }
 
   @Test
