@@ -36,14 +36,23 @@ impl ScenarioJudge<'_> {
             ["certificate", "changes"] => operator.rotate_certificate().await?,
             ["caller", "removed"] => drop(operator.run("access caller remove worker").await?),
             ["rebuilt"] => self.nodes.rebuild().await?,
-            ["quorum", "back"] => {
-                self.nodes.start_missing().await?;
-                self.nodes.operator.leader().await?;
+            ["quorum", "back"] => self.start_missing().await?,
+            ["nodes", "restart"] => {
+                for index in 0..NODES {
+                    self.nodes.kill(index).await?;
+                }
+                self.start_missing().await?;
             }
             ["leader" | "quorum", _] => self.leader_step(&step.words).await?,
             _ => self.network_step(&step.words)?,
         }
         Ok(String::new())
+    }
+
+    /// Starts the nodes that are dead, and returns when the cluster serves.
+    async fn start_missing(&mut self) -> anyhow::Result<()> {
+        self.nodes.start_missing().await?;
+        self.nodes.operator.leader().await.map(drop)
     }
 
     async fn look(&self, words: &[&str]) -> anyhow::Result<String> {
