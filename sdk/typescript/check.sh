@@ -11,7 +11,7 @@ export KUNCI_BIN PATH=$sdk/node_modules/.bin:$PATH
 cd "$sdk"
 rm -rf "$out"
 mkdir -p "$out"/{dist,project}
-npm ci --prefer-offline --ignore-scripts || { sleep 5 && npm ci --ignore-scripts; }
+npm ci --include=dev --prefer-offline --ignore-scripts || { sleep 5 && npm ci --include=dev --ignore-scripts; }
 biome ci --error-on-warnings
 typedoc &
 docs=$!

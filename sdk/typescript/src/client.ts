@@ -145,7 +145,7 @@ export class Client implements AsyncDisposable {
    * @throws {@link KunciError} of the kind `invalid` for the name or an option.
    */
   election(resource: string, options: LeaseOptions = {}): Election {
-    const spec = specOf(resource, { ...options, waitMs: Infinity, requestId: undefined }, this.owner);
+    const spec = { ...specOf(resource, options, this.owner), wait: Infinity, requestId: undefined };
     return new Election(this.#core, spec);
   }
 
@@ -174,7 +174,7 @@ export class Client implements AsyncDisposable {
   #specsOf(resources: Iterable<string>, options: AcquireOptions): LockSpec[] {
     // A string is iterable too, and would lock each of its characters.
     if (typeof resources === "string") throw invalid("the resources are one string: expected an array of names");
-    return [...new Set([...resources])].map((name) => specOf(name, { ...options, requestId: undefined }, this.owner));
+    return [...new Set([...resources])].map((name) => ({ ...specOf(name, options, this.owner), requestId: undefined }));
   }
 }
 

@@ -10,14 +10,22 @@ import type { Holding } from "./holding.js";
 
 /** Several held locks, in the order of their names. */
 export class HeldLocks implements AsyncDisposable, Iterable<HeldLock> {
-  /** Aborts with a {@link LockLostError} when the first of the locks is lost or released. */
-  readonly signal: AbortSignal;
+  readonly #holdings: readonly Holding[];
+  readonly #signal: AbortSignal;
   readonly #locks: readonly HeldLock[];
 
   /** @internal */
   constructor(holdings: readonly Holding[]) {
     this.#locks = holdings.map((holding) => new HeldLock(holding, "program"));
-    this.signal = firstEndOf(holdings);
+    this.#holdings = holdings;
+    this.#signal = firstEndOf(holdings);
+  }
+
+  /** Aborts with a {@link LockLostError} when the first of the locks is lost or released. */
+  get signal(): AbortSignal {
+    // After a pause, the program may run before the timer that would push the loss.
+    for (const holding of this.#holdings) holding.read();
+    return this.#signal;
   }
 
   /** Yields each lock. */

@@ -79,7 +79,9 @@ export interface LeaseOptions {
 export interface TryOptions extends LeaseOptions, Abortable {
   /**
    * The id by which the cluster knows the request: 1 to 128 bytes. A process that starts again with the same
-   * owner and id gets the same grant, or its place in the queue. The default is 128 random bits.
+   * owner and id gets the same grant, or its place in the queue. So keep the id as secret as a lease id, and
+   * take a new one after a release or a loss: a release that is still under way would end the repeat's lease. The
+   * default is 128 random bits.
    *
    * After an abort or an error, the client cancels such a request but never releases its grant, because a repeat
    * may hold it already. Without a repeat, that lease expires.
@@ -121,6 +123,10 @@ export function settingsOf(options: ClientOptions): Settings {
 
 /** @internal */
 export function specOf(resource: string, options: AcquireOptions, clientOwner: string): LockSpec {
+  // Other libraries take a TTL or a signal in this place, and here it would have no effect.
+  if (typeof options !== "object" || options === null || options instanceof AbortSignal) {
+    throw invalid("the options of the lock are a single value: expected an object, such as { ttlMs, signal }");
+  }
   const { ttlMs = TTL_MS_DEFAULT, waitMs = Infinity, lockDelayMs = 0, renewEveryMs, owner, requestId } = options;
   if (waitMs < 1) throw invalid(`waitMs is ${waitMs}: expected at least 1; use tryAcquire to not wait at all`);
   return {

@@ -1,6 +1,7 @@
 // Servers that are broken or hostile, and connections under pressure.
 
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
@@ -11,6 +12,7 @@ import { AccessToken } from "../src/links/access-token.js";
 import { Call } from "../src/links/call.js";
 import { Connection } from "../src/links/connection.js";
 import { familiesInTurn, firstToAnswer } from "../src/links/dial.js";
+import { checkIdentity } from "../src/links/tls.js";
 import { TestClock } from "../src/testing.js";
 import { certificates } from "./support/certificates.js";
 import { fakeNode, GRANT, type Heard, LEASE_ID } from "./support/fake-node.js";
@@ -130,6 +132,16 @@ test("no number of waiting acquires keeps a renewal from being sent", () => {
   assert.deepEqual([5_000 - pressed.acquires.size, renewals.size], [3_071, 0]);
 });
 
+test("no number of waiting acquires keeps a try from being sent", async (t) => {
+  const node = await fakeNode(t, { A: ({ line, answer }) => line.startsWith("A free ") && answer("A", GRANT) });
+  // With a second address, the node has one connection to fill.
+  const options = { endpoints: [node.endpoint, "127.0.0.1:1"], patienceMs: 30_000, throughOutagesMs: 30_000 };
+  const client = await node.client(options);
+  for (let count = 0; count < 3_100; count++) client.acquire("busy").catch(() => {});
+  await until(() => node.heard("A").length >= 3_071);
+  assert.equal((await client.tryAcquire("free"))?.token, 7);
+});
+
 test("the addresses of a name are tried in turn, past a dead one", async (t) => {
   assert.deepEqual(familiesInTurn(["::1", "::2", "::3", "127.0.0.1"]), ["::1", "127.0.0.1", "::2", "::3"]);
   const port = Number((await fakeNode(t)).endpoint.split(":")[1]);
@@ -150,6 +162,12 @@ test("no access token goes to a node with another name or an older TLS, whatever
     await assert.rejects(node.client({ ca, accessToken: "secret" }), { kind: "unreachable" });
     assert.deepEqual(node.heard("H"), []);
   }
+});
+
+test("a certificate is compared with an IPv6 address without its zone", (t) => {
+  const certificate = new X509Certificate(certificates(t, "fe80::1").node.cert);
+  assert.equal(checkIdentity(certificate, "fe80::1%eth0"), undefined);
+  assert.match(String(checkIdentity(certificate, "fe80::2%eth0")), /isn't for this address/);
 });
 
 test("TLS names its protocol, and outlasts a file that is half written", async (t) => {

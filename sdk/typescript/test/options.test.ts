@@ -49,6 +49,15 @@ test("names and times that can't work are refused before any request", async (t)
   assert.deepEqual(node.heard("A"), []);
 });
 
+test("a TTL or a signal in place of the options of a lock is refused", async (t) => {
+  const client = await (await fakeNode(t)).client();
+  for (const options of [600_000, new AbortController().signal, null] as never[]) {
+    await assert.rejects(client.acquire("r", options), INVALID);
+    await assert.rejects(client.acquireAll(["r"], options), INVALID);
+    assert.throws(() => client.election("r", options), INVALID);
+  }
+});
+
 test("the options of a lock reach the server in whole milliseconds", async (t) => {
   const node = await fakeNode(t);
   const options = { ttlMs: 100_000 / 3, waitMs: 20_000.5, lockDelayMs: 500, owner: "me", requestId: "job-1" };

@@ -122,6 +122,13 @@ test("several locks report the first loss, and release the others all the same",
   assert.equal((await client.status("a")).held, false);
 });
 
+test("after a pause, asking several locks for their signal finds the loss", async (t) => {
+  const clock = new TestClock();
+  const locks = await (await (await fakeNode(t)).client({ clock })).acquireAll(["a", "b"]);
+  clock.leap(30_000);
+  assert.throws(() => locks.signal.throwIfAborted(), { name: "LockLostError", reason: "deadline" });
+});
+
 test("an election goes on after its own loss, and not after that of another lock", async (t) => {
   const { server, client } = await start(t);
   const election = client.election("r");

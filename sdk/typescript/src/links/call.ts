@@ -22,6 +22,11 @@ export class Call {
     this.#listener = listener;
   }
 
+  /** Whether the server may keep the request in a queue. */
+  get mayWait(): boolean {
+    return this.request.op === "A" && this.request.wait !== "try";
+  }
+
   late(why: string): void {
     if (this.#isLate) return;
     this.#isLate = true;

@@ -26,7 +26,7 @@ const LATE_ANSWER_WITHIN_MS = 60_000;
 /** A node stops reading at 4,096 unanswered requests, and has to read a ping. */
 const UNANSWERED_MAX = 4_095;
 /** Acquires may wait for hours, so they leave room for the renewals and releases that they wait for. */
-const UNANSWERED_FOR_ACQUIRES_MAX = UNANSWERED_MAX - RENEWALS_UNDER_WAY_MAX;
+const UNANSWERED_FOR_WAITS_MAX = UNANSWERED_MAX - RENEWALS_UNDER_WAY_MAX;
 /** The most characters in one write. The next write waits until the socket has taken them. */
 const WRITE_LENGTH_MAX = 64 * 1024;
 /** The tag of hellos and pings. */
@@ -99,7 +99,7 @@ export class Connection {
     let text = "";
     for (const queue of queues) {
       for (const call of queue) {
-        const max = call.request.op === "A" ? UNANSWERED_FOR_ACQUIRES_MAX : UNANSWERED_MAX;
+        const max = call.mayWait ? UNANSWERED_FOR_WAITS_MAX : UNANSWERED_MAX;
         if (this.#unanswered.size >= max || text.length >= WRITE_LENGTH_MAX) break;
         const tag = ++this.#lastTag;
         queue.delete(call);

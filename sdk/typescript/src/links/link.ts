@@ -37,8 +37,9 @@ export class Link {
   /** The reason for the last failure. */
   why = "";
   readonly #context: LinkContext;
-  /** Acquires have a queue of their own, so that no number of them delays a renewal. */
-  readonly #acquires = new Set<Call>();
+  /** Acquires have their own queues, so that none of them delays a renewal, and none that waits delays a try. */
+  readonly #waits = new Set<Call>();
+  readonly #tries = new Set<Call>();
   readonly #others = new Set<Call>();
   /** The current connection, the one that is being opened, and the retired ones. */
   readonly #connections = new Set<Connection>();
@@ -62,7 +63,8 @@ export class Link {
 
   /** Sends a call, which is late after `withinMs`. The caller hears nothing before this has returned. */
   send(call: Call, withinMs: number): void {
-    const queue = call.request.op === "A" ? this.#acquires : this.#others;
+    const acquires = call.mayWait ? this.#waits : this.#tries;
+    const queue = call.request.op === "A" ? acquires : this.#others;
     queue.add(call);
     call.remove = () => queue.delete(call);
     if (withinMs < Infinity) {
@@ -97,17 +99,18 @@ export class Link {
   }
 
   get #hasCalls(): boolean {
-    return this.#acquires.size + this.#others.size > 0;
+    return this.#waits.size + this.#tries.size + this.#others.size > 0;
   }
 
   #flush(): void {
-    if (this.#current) this.#current.send(this.#others, this.#acquires);
+    if (this.#current) this.#current.send(this.#others, this.#tries, this.#waits);
     else if (this.#opening || steadyNow() >= this.#notBefore) void this.#open();
     else this.#failCalls();
   }
 
   #failCalls(): void {
-    for (const call of [...this.#others, ...this.#acquires]) call.finish({ type: "not_sent", why: this.why });
+    const calls = [...this.#others, ...this.#tries, ...this.#waits];
+    for (const call of calls) call.finish({ type: "not_sent", why: this.why });
   }
 
   async #open(): Promise<void> {

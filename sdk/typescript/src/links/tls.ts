@@ -74,9 +74,11 @@ function readCertificates(what: string, path: string): Buffer {
 }
 
 /** Only alternative names count. Node's own check would accept a common name too. */
-function checkIdentity(certificate: X509Certificate, host: string): Error | undefined {
+export function checkIdentity(certificate: X509Certificate, host: string): Error | undefined {
   const rules = { subject: "never", partialWildcards: false } as const;
-  if (isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host.replace(/\.$/, ""), rules)) return undefined;
+  // Certificates have no final dot and no IPv6 zone. `checkIP` throws for a zone, which would end the process.
+  const bare = host.replace(/%.*|\.$/, "");
+  if (isIP(bare) ? certificate.checkIP(bare) : certificate.checkHost(bare, rules)) return undefined;
   const names = certificate.subjectAltName ?? "no name";
   return new Error(`its certificate isn't for this address, but for ${names}; use such an address`);
 }

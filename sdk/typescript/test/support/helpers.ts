@@ -13,7 +13,8 @@ import type { Client } from "../../src/index.js";
 
 /** The tests run from `target/sdk/typescript/build/test`. */
 export const OUT = fileURLToPath(new URL("../../..", import.meta.url));
-export const REPO = join(OUT, "../../..");
+/** `check.sh` starts the tests in `sdk/typescript`. Their own path is no guide, because `target` may be a link. */
+export const REPO = join(process.cwd(), "../..");
 /** The project into which `check.sh` has installed the package. */
 export const PROJECT = join(OUT, "project");
 export const KUNCI = process.env.KUNCI_BIN ?? "kunci";
