@@ -162,7 +162,8 @@ class ProgramsTest {
 
   static final class ScheduledJob {
     public static void main(String[] arguments) {
-      var provider = new KunciLockProvider(Client.connect(System.getenv("KUNCI_ENDPOINTS")));
+      Client client = Client.connect(System.getenv("KUNCI_ENDPOINTS"));
+      var provider = new KunciLockProvider(client, "shedlock/", Duration.ofSeconds(10));
       provider
           .lock(
               new LockConfiguration(

@@ -20,10 +20,9 @@ import net.javacrumbs.shedlock.core.SimpleLock;
 /**
  * Keeps ShedLock's locks in kunci. No clocks of different machines are compared.
  *
- * <p><b>lockAtMostFor.</b> The lease is renewed while the task runs, and released when this time is
- * over, even if the task hangs. When the process ends, the lock is free after the lease's TTL of 10
- * s, or after {@code lockAtMostFor} and a second if that is sooner, but not before {@code
- * lockAtLeastFor}.
+ * <p><b>lockAtMostFor.</b> The lease's TTL is this time, and 1 h at most. The lease is renewed
+ * while the task runs, and released when this time is over, even if the task hangs. When the
+ * process ends, the lease expires at most a second later than that.
  *
  * <p><b>lockAtLeastFor.</b> The lease is extended to this time before the task starts, so it holds
  * even if the process ends. A time beyond the policy's longest TTL (1 h by default) needs the
@@ -31,7 +30,7 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  *
  * <p>No lock outlasts the policy's limit on the total hold (24 h by default). ShedLock can't stop a
  * task, so a task that is cut off from the cluster for longer than the TTL goes on without its
- * lock; the client logs that. A TTL as long as {@code lockAtMostFor} prevents it.
+ * lock; the client logs that. An extension doesn't change the TTL.
  */
 public final class KunciLockProvider implements ExtensibleLockProvider {
   /** The shortest TTL that any policy allows. */
@@ -39,11 +38,11 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
 
   private final Client client;
   private final String prefix;
-  private final Duration ttl;
+  private final Duration ttlMax;
 
-  /** Keeps each lock at the resource {@code shedlock/<name>}, with a TTL of 10 s. */
+  /** Keeps each lock at the resource {@code shedlock/<name>}, with a TTL of up to 1 h. */
   public KunciLockProvider(Client client) {
-    this(client, "shedlock/", Duration.ofSeconds(10));
+    this(client, "shedlock/", Duration.ofHours(1));
   }
 
   /**
@@ -51,12 +50,12 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
    *
    * @param client the client, which the caller closes
    * @param prefix what comes before the name of a lock in its resource
-   * @param ttl how long a lock outlives its process or its connections, within the cluster's policy
+   * @param ttlMax the longest TTL, within the cluster's policy
    */
-  public KunciLockProvider(Client client, String prefix, Duration ttl) {
+  public KunciLockProvider(Client client, String prefix, Duration ttlMax) {
     this.client = Objects.requireNonNull(client, "client");
     this.prefix = Objects.requireNonNull(prefix, "prefix");
-    this.ttl = Objects.requireNonNull(ttl, "ttl");
+    this.ttlMax = Objects.requireNonNull(ttlMax, "ttlMax");
   }
 
   /**
@@ -70,7 +69,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
     Optional<HeldLock> lock =
         client
             .lock(prefix + times.getName())
-            .ttl(Collections.min(List.of(ttl, longest)))
+            .ttl(Collections.min(List.of(ttlMax, longest)))
             .tryAcquire();
     Optional<SimpleLock> taken = Optional.empty();
     try {
@@ -89,7 +88,6 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
           until(times.getLockAtLeastUntil(), times.getLockAtLeastFor()), times.getLockAtMostFor());
       return Optional.of(new TaskLock(held, times));
     } catch (LockLostException e) {
-
       return Optional.empty();
     }
   }

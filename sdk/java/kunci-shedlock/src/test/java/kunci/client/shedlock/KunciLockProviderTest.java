@@ -42,14 +42,14 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
   KunciLockProviderTest(TestServer kunci) {
     this.kunci = kunci;
     client = kunci.client();
-    provider = new KunciLockProvider(client);
+    provider = new KunciLockProvider(client, "shedlock/", ofSeconds(10));
     kunci.freeze();
     ClockProvider.setClock(Clock.fixed(Instant.EPOCH, ZoneOffset.UTC));
   }
 
   @Override
   protected ExtensibleLockProvider getLockProvider() {
-    return provider;
+    return new KunciLockProvider(client);
   }
 
   @Override
@@ -106,6 +106,12 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
     kunci.unfreeze();
     ClockProvider.setClock(Clock.systemUTC());
     new FuzzTester(provider, ofMillis(1), ofMinutes(5), 20).doFuzzTest();
+  }
+
+  @Test
+  void byDefaultATaskThatIsCutOffHasItsLockUntilLockAtMostFor() {
+    getLockProvider().lock(lockConfig("job", ofMinutes(9), ZERO)).orElseThrow();
+    assertEquals(9, lease().toMinutes());
   }
 
   @Test
