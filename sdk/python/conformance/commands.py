@@ -5,6 +5,7 @@ import random
 import sys
 import threading
 import time
+import warnings
 from collections.abc import Callable
 from typing import Any, NoReturn
 from urllib.parse import unquote
@@ -19,6 +20,9 @@ _CLIENT_OPTIONS = {
     "token_file": "access_token_file",
 }
 _saying = threading.Lock()
+
+# The verb `drop` does this on purpose.
+warnings.filterwarnings("ignore", "the lock on .* was dropped")
 
 
 class OwnError(Exception):

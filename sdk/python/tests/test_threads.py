@@ -63,7 +63,7 @@ def test_a_release_inside_the_block_is_no_loss(kunci: TestServer) -> None:
 def test_a_dropped_lock_warns_and_is_released(kunci: TestServer) -> None:
     lock = kunci.client().acquire("r", ttl=HOUR)
     lock.on_lost(print)
-    with pytest.warns(ResourceWarning, match="'r' was dropped"):
+    with pytest.warns(RuntimeWarning, match="'r' was dropped"):
         del lock
     until(lambda: holder(kunci) is None)
 
@@ -196,6 +196,20 @@ def test_a_lock_that_one_thread_saw_lost_stays_lost(kunci: TestServer) -> None:
 def test_a_finalizer_on_the_thread_of_the_library_may_release(kunci: TestServer) -> None:
     lock = kunci.client().acquire("r", ttl=HOUR)
     lock._leases[0].engine.reactor.post(lock.release)
+    until(lambda: holder(kunci) is None)
+
+
+def test_a_finalizer_may_release_while_its_thread_starts_another_client(
+    kunci: TestServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lock = kunci.client().acquire("r", ttl=HOUR)
+
+    def host_name() -> str:
+        # The garbage collector or a signal may run such code at any point.
+        lock.release()
+        return "host"
+
+    monkeypatch.setattr("socket.gethostname", host_name)
     until(lambda: holder(kunci) is None)
 
 

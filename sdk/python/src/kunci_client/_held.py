@@ -1,5 +1,6 @@
 """What the held locks of both interfaces share: everything that doesn't wait."""
 
+import sys
 import warnings
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
@@ -150,9 +151,10 @@ class OneLock(Holding):
             return
         was_held = self._leases[0].ending() is None
         self._release_in_background()
-        if was_held:
-            message = f"the lock on {self.resource!r} was dropped: use `with`, or release it"
-            warnings.warn(message, ResourceWarning, stacklevel=2)
+        if was_held and not sys.is_finalizing():
+            # Python hides a `ResourceWarning`, and the program may be working without its lock.
+            message = f"the lock on {self.resource!r} was dropped, and so released: use `with`"
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
 
     def _is_subject_of(self, error: LockInDoubt) -> bool:
         return (error.resource, error.token) == (self.resource, self.token)

@@ -137,7 +137,7 @@ class AsyncHeldLock(_AsyncHolding, OneLock):
     """A lock that is renewed until it is released or lost, also while the event loop is blocked.
 
     As an asynchronous context manager it acts as `AsyncClient.lock` does. A lock that is dropped
-    without a release is released in the background, with a `ResourceWarning`.
+    without a release is released in the background, with a `RuntimeWarning`.
     """
 
 

@@ -41,8 +41,7 @@ class Job(ABC, Generic[T]):
         self._wake = done.release
         try:
             _raise_if_set(stop, Certainty.NOT_APPLIED)
-            # The garbage collector may run a program's finalizer on the library's own thread.
-            if not reactor.post(self._start) or threading.get_ident() == reactor.thread.ident:
+            if not reactor.post(self._start) or reactor.needs_this_thread():
                 return self.result_unawaited()
             while not done.acquire(timeout=SIGNALS_EVERY if stop is None else _STOP_EVERY):
                 _raise_if_set(stop, Certainty.UNKNOWN)
@@ -106,7 +105,7 @@ class RequestJob(Job[T]):
         self._is_abandoned = self._has_value = False
 
     def result_unawaited(self) -> T:
-        if threading.current_thread() is self._engine.reactor.thread:
+        if self._engine.reactor.needs_this_thread():
             raise RuntimeError("a finalizer may release locks and close clients, but ask nothing")
         raise Closed
 

@@ -77,6 +77,14 @@ class Reactor:
         """Says whether the thread belongs to a parent of this process. Any thread."""
         return self._pid != os.getpid()
 
+    def needs_this_thread(self) -> bool:
+        """Says whether a wait for the reactor would never end. Any thread.
+
+        A program's finalizer may run on the library's own thread, or on one that holds `running`.
+        """
+        is_owned: bool = running._is_owned()  # type: ignore[attr-defined]  # As `Condition` asks.
+        return is_owned or threading.current_thread() is self.thread
+
     def post(self, order: Callable[[], object]) -> bool:
         """Has the thread call `order`. Returns `False` if the thread may never do so.
 

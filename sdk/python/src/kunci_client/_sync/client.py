@@ -84,7 +84,9 @@ class Client:
             wait: The longest wait, at least 1 ms. `None` sets no limit.
             request_id: 1 to 128 bytes. With the same id and owner, a restarted program gets the
                 same grant. So a grant that this call doesn't return isn't released: a repeat gets
-                it, or it expires. By default each acquire has 128 fresh random bits.
+                it, or it expires. Never use one id for two acquires, and keep it as secret as a
+                lease id. With it, a wait without limit ends at the policy's longest wait. By
+                default each acquire has 128 fresh random bits.
             stop: An event with which another thread ends the wait. It is read every 50 ms.
             **options: See `LockOptions`.
 
@@ -101,7 +103,7 @@ class Client:
     ) -> HeldLock | None:
         """Takes a lock if it is free and nobody waits for it, and otherwise returns `None`.
 
-        The arguments and the errors are those of `acquire`.
+        Keep the result: a dropped lock is released. Arguments and errors are those of `acquire`.
         """
         job = self._core.acquire([want(resource, Wait.TRY, options, request_id)])
         with unless_taken():

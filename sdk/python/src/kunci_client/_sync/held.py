@@ -107,7 +107,7 @@ class HeldLock(_BlockingHolding, OneLock):
     """A lock that is renewed until it is released or lost. Any thread may use it.
 
     As a context manager it ends as `Client.lock` does. A lock that is dropped without a release
-    is released in the background, with a `ResourceWarning`.
+    is released in the background, with a `RuntimeWarning`.
     """
 
 
