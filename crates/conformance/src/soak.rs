@@ -61,6 +61,7 @@ async fn soak(
         processes.push(SoakProcess { command, player, proxy });
     }
 
+    let began_ns = monotonic_ns()?;
     cause_faults(&mut nodes, &processes).await?;
     let calm_since_ns = monotonic_ns()?;
     let mut beliefs = Vec::new();
@@ -79,6 +80,7 @@ async fn soak(
         let own = || beliefs.iter().filter(|belief| belief.player == player);
         let (all, late) = (own().count(), own().filter(|belief| calm.contains(&belief.from_ns)).count());
         println!("{player}: {clients} clients held {all} locks, {late} of them after the last fault");
+        println!("  in each 5 s: {:?}", in_each_period(own(), began_ns));
         ensure!(all >= clients / 2 && late > 0, "{player} held too few locks to show anything");
     }
     // The players still run, so a lease that one of them has forgotten would be renewed for ever.
@@ -98,25 +100,32 @@ async fn cause_faults(nodes: &mut NodeProcesses, processes: &[SoakProcess<'_>]) 
     let began_at = Instant::now();
     let at = async |second, fault: &str| {
         sleep_until(began_at + Duration::from_secs(second)).await;
-        println!("{second:4} s  {fault}");
+        println!("{:5.1} s  {fault}", began_at.elapsed().as_secs_f64());
     };
-    at(12, "the network of half of the clients is silent").await;
+    at(10, "the network of half of the clients is silent").await;
     firsts.iter().for_each(|process| process.proxy.change(|faults| faults.is_silent = true));
-    at(16, "it is back").await;
+    at(14, "it is back").await;
     firsts.iter().for_each(|process| process.proxy.change(|faults| faults.is_silent = false));
-    at(21, "the other half is stopped").await;
+    at(18, "the other half is stopped").await;
     seconds.iter().try_for_each(|process| process.player.signal(Signal::STOP))?;
-    at(25, "it continues").await;
+    at(22, "it continues").await;
     seconds.iter().try_for_each(|process| process.player.signal(Signal::CONT))?;
-    at(29, "the leader is killed").await;
+    at(26, "the leader is killed").await;
     nodes.kill(nodes.operator.leader().await?).await?;
-    at(33, "it starts again").await;
+    at(30, "it starts again").await;
     nodes.start_missing().await?;
-    at(40, "the leader is stopped").await;
+    at(35, "the leader is stopped").await;
     let leader = nodes.operator.leader().await?;
     nodes.signal(leader, Signal::STOP)?;
-    at(46, "it continues").await;
+    at(40, "it continues").await;
     nodes.signal(leader, Signal::CONT)
+}
+
+/// How many beliefs began in each five seconds of the soak.
+fn in_each_period<'a>(beliefs: impl Iterator<Item = &'a HolderBelief<'a>>, began_ns: u64) -> Vec<usize> {
+    let periods: Vec<u64> =
+        beliefs.map(|belief| belief.from_ns.saturating_sub(began_ns) / 5_000_000_000).collect();
+    (0..=LASTS.as_secs() / 5).map(|period| periods.iter().filter(|own| **own == period).count()).collect()
 }
 
 fn monotonic_ns() -> anyhow::Result<u64> {
