@@ -106,8 +106,10 @@ impl Replica {
         &self,
         command: &Command,
     ) -> Option<Result<oneshot::Receiver<Result<LogAnswer<Reply>, Refusal>>, Refusal>> {
-        let at = self.parts.machine.answered(Clone::clone);
-        let alone = crate::planted::with(|planted| planted.answers_alone(&at.value, command))??;
+        let (alone, at) = crate::planted::with(|planted| {
+            let at = self.parts.machine.answered(Clone::clone);
+            Some((planted.answers_alone(&at.value, command)?, at))
+        })??;
         let (reply, receiver) = oneshot::channel();
         if let Some(said) = alone.reply {
             // Nobody has dropped the receiver yet.
