@@ -211,6 +211,7 @@ fn a_refusal_has_its_own_result_where_there_is_one_and_is_read_as_http_has_it() 
         (Op::Renew, Code::LeaseEnded, Some("expired"), "E N k code=expired "),
         (Op::Release, Code::NotHolder, Some("unknown_lease"), "E R k code=unknown_lease "),
         (Op::Acquire, Code::LeaseEnded, Some("expired"), "E A k code=lease_ended "),
+        (Op::Renew, Code::LeaseEnded, Some("novel"), "E N k code=lease_ended "),
         (Op::Renew, Code::NoLeader, None, "E N k code=no_leader "),
     ] {
         let problem = Problem { reason: reason.map(str::to_owned), ..Problem::new(code, "why") };

@@ -20,10 +20,9 @@ const FIELDS: [(&str, &str); 4] = [
 
 /// The code and the reason that a line has for this refusal.
 pub(super) fn code_and_reason(op: Option<Op>, problem: &Problem) -> (&str, Option<&str>) {
-    let is_of_a_lease = matches!(op, Some(Op::Renew | Op::Release))
-        && matches!(problem.code, Code::LeaseEnded | Code::NotHolder);
+    let is_of_a_lease = matches!(op, Some(Op::Renew | Op::Release));
     match problem.reason.as_deref() {
-        Some(reason) if is_of_a_lease => (reason, None),
+        Some(reason) if is_of_a_lease && code_of_reason(reason) == Some(problem.code) => (reason, None),
         reason => (problem.code.as_str(), reason),
     }
 }
@@ -34,10 +33,14 @@ pub(super) fn of_code(word: String, detail: String) -> Problem {
     if let Some(code) = Code::read(&word) {
         return Problem::new(code, detail);
     }
-    // A refused renewal or release has its reason in place of the code.
-    let ended = LeaseEnd::parse(&word).map(|_| Code::LeaseEnded);
-    let code = ended.or_else(|| ProofFault::parse(&word).map(|_| Code::NotHolder));
-    Problem { reason: Some(word), ..Problem::new(code.unwrap_or(Code::OutcomeUnknown), detail) }
+    let code = code_of_reason(&word).unwrap_or(Code::OutcomeUnknown);
+    Problem { reason: Some(word), ..Problem::new(code, detail) }
+}
+
+/// The code that this reason stands for: a refused renewal or release has its reason in place of the code.
+fn code_of_reason(reason: &str) -> Option<Code> {
+    let ended = LeaseEnd::parse(reason).map(|_| Code::LeaseEnded);
+    ended.or_else(|| ProofFault::parse(reason).map(|_| Code::NotHolder))
 }
 
 /// What HTTP adds to a refusal of this operation, and a line doesn't need.
