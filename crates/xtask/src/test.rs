@@ -41,7 +41,7 @@ impl Tally {
     /// Runs `cargo test` with these arguments, shows what it says, and adds up the closing lines.
     fn run(&mut self, repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
         let mut command = run::cargo_command(repo);
-        command.args(["test", "--locked"]).args(arguments);
+        command.args(["test", "--locked", "--no-fail-fast"]).args(arguments);
         let mut command = with_default_signals(&command);
         let mut child = command.spawn().with_context(|| format!("start {}", run::words(&command)))?;
         let stdout = child.stdout.take().context("read the output of cargo test: it has none")?;
