@@ -1,19 +1,23 @@
 //! What time does in one entry, and what is answered while it isn't done.
+#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use kunci_core::command::{
-    Acquire, Command, Entry, ForceRelease, Proof, Release, Renew, Renewal, RequestIdFrom,
+    Acquire, CloseResources, Command, Entry, ForceRelease, OpenResources, Proof, Release, Renew, Renewal,
+    RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::event::{EventKind, ResourceChange};
 use kunci_core::reply::{
-    AcquireRefusal, AcquireReply, AppliedEntry, ForceReleaseReply, HoldLimit, LeaseEnd, NotHolder,
-    ReleaseReply, RenewReply, Reply,
+    AcquireRefusal, AcquireReply, AppliedEntry, ForceReleaseReply, HoldLimit, LeaseEnd, NotHolder, Obstacle,
+    ReleaseReply, RenewReply, Reply, TransferReply,
 };
-use kunci_core::{DUE_PER_ENTRY_MAX, LockTable};
+use kunci_core::{DUE_PER_ENTRY_MAX, LockTable, Restore};
 use kunci_types::{
-    Attempt, Caller, ClusterTime, LeaseId, LockDelay, Owner, Reason, RequestId, ResourceName, Ttl, Wait,
+    Attempt, Caller, CloseFor, ClosureId, ClusterTime, LeaseId, LockDelay, LockMode, LockSet, Owner, Policy,
+    Reason, RequestId, ResourceName, ResourceScope, Ttl, Wait,
 };
 
 const TTL_MS: u64 = 10_000;
+const PATIENT: Wait = Wait::UpToMs(60_000);
 
 fn name(number: usize) -> ResourceName {
     ResourceName::from_log(&format!("r{number:05}"))
@@ -24,10 +28,10 @@ fn lease_id(number: usize) -> LeaseId {
 }
 
 /// By a client of its own for each number.
-fn acquire(number: usize, resource: ResourceName, wait: Wait) -> Command {
+fn acquire(number: usize, locks: impl Into<LockSet>, wait: Wait) -> Command {
     let owner = Owner::from_log(&format!("w{number}"));
     Command::Acquire(Acquire {
-        resource,
+        locks: locks.into(),
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::from_log("q"),
@@ -55,6 +59,59 @@ fn expired(applied: &AppliedEntry) -> usize {
     let is_expiry =
         |kind: &EventKind| matches!(kind, EventKind::Resource { change: ResourceChange::Expired { .. }, .. });
     applied.events.iter().filter(|event| is_expiry(&event.kind)).count()
+}
+
+/// The numbers of the waiters that an entry has granted.
+fn granted(applied: &AppliedEntry) -> Vec<usize> {
+    let grants =
+        applied.answers.iter().filter(|answer| matches!(answer.reply.value, AcquireReply::Granted(_)));
+    grants.map(|answer| usize::try_from(answer.attempt.get()).unwrap()).collect()
+}
+
+fn restored(table: &LockTable) -> LockTable {
+    let mut restore = Restore::default();
+    for chunk in table.snapshot().chunks() {
+        restore.chunk(&chunk).unwrap();
+    }
+    restore.finish().unwrap()
+}
+
+fn shared(number: usize) -> LockSet {
+    LockSet::one(name(number), LockMode::Shared)
+}
+
+fn close(prefix: &str, close_for: Option<CloseFor>) -> Command {
+    let (id, scope) = (ClosureId::from_log(prefix), ResourceScope::prefix(prefix).unwrap());
+    Command::Close(CloseResources { id, scope, reason: Reason::from_log("why"), close_for })
+}
+
+fn open(prefix: &str) -> Command {
+    let (id, scope) = (ClosureId::from_log(prefix), ResourceScope::prefix(prefix).unwrap());
+    Command::Open(OpenResources::Closure { id, scope })
+}
+
+fn holders_max(table: &LockTable, holders_per_resource_max: u64) -> Command {
+    let policy = Policy { holders_per_resource_max, ..Policy::default() };
+    Command::SetPolicy(SetPolicy { replaces: table.policy_revision(), policy })
+}
+
+/// So many resources, each waited for by the client of its number, since time 0 and after these commands.
+fn waited_for(count: usize, mut commands: Vec<Command>) -> LockTable {
+    let mut table = LockTable::new();
+    commands.extend((0..count).rev().map(|number| acquire(number, shared(number), PATIENT)));
+    at(&mut table, 0, commands);
+    assert_eq!(table.waiter_count(), count as u64);
+    table
+}
+
+/// The waiters that are granted by an entry with these commands, and by each that follows until time has caught up.
+fn granted_by_entry(table: &mut LockTable, ms: u64, commands: Vec<Command>) -> Vec<Vec<usize>> {
+    let mut entries = vec![granted(&at(table, ms, commands))];
+    while table.is_behind() {
+        assert!(entries.len() < 100, "time doesn't catch up");
+        entries.push(granted(&at(table, ms, Vec::new())));
+    }
+    entries
 }
 
 /// So many resources, each held since time 0 by the client of its number.
@@ -97,7 +154,8 @@ fn no_command_meets_a_lease_past_its_end() {
     // In the entry in which it is due, a renewal comes before time.
     let renewal = Renewal { resource: name(last), proof: proof(last), ttl: None };
     let renew = Command::Renew(Renew { leases: vec![renewal] });
-    let renewed = RenewReply::Renewed { remaining_ms: TTL_MS, hold_limit: HoldLimit::NotReached };
+    let renewed =
+        RenewReply::Renewed { remaining_ms: TTL_MS, hold_limit: HoldLimit::NotReached, queue_length: 0 };
     assert_eq!(reply(&mut table, TTL_MS, renew.clone()), Reply::Renew(vec![renewed]));
 
     let mut table = held(last + 1);
@@ -107,7 +165,7 @@ fn no_command_meets_a_lease_past_its_end() {
             other => panic!("{other:?}"),
         };
     let (forced, retried) = (token(&mut table, last - 2), token(&mut table, last - 3));
-    let release = Release { resource: name(last - 1), proof: proof(last - 1) };
+    let release = Release { resource: name(last - 1), proof: proof(last - 1), close_for: None };
     let force = ForceRelease { resource: name(last - 2), token: forced, reason: Reason::from_log("why") };
     let commands = vec![
         acquire(last + 1, name(last), Wait::Try),
@@ -140,13 +198,10 @@ fn a_resource_that_is_released_goes_to_nobody_whose_wait_is_over() {
     waits.push(acquire(patient, name(0), Wait::UpToMs(9_000)));
     at(&mut table, 0, waits);
     table.set_due_max(1);
-    let release = Release { resource: name(0), proof: Proof::LeaseId(lease_id(0)) };
+    let release = Release { resource: name(0), proof: Proof::LeaseId(lease_id(0)), close_for: None };
     let applied = at(&mut table, 5_000, vec![Command::Release(release)]);
     assert_eq!(applied.answers.len(), over + 1);
-    let granted =
-        applied.answers.iter().filter(|answer| matches!(answer.reply.value, AcquireReply::Granted(_)));
-    let granted: Vec<u64> = granted.map(|answer| answer.attempt.get()).collect();
-    assert_eq!(granted, [patient as u64]);
+    assert_eq!(granted(&applied), [patient]);
 }
 
 #[test]
@@ -163,7 +218,8 @@ fn waiters_that_stayed_away_are_detached_over_several_entries() {
     let mut attached = Vec::new();
     for _ in 0..3 {
         at(&mut table, 2_001, Vec::new());
-        let count = |number| table.queue(&name(number)).iter().filter(|waiter| waiter.attached).count();
+        let count =
+            |number| table.view().queue(&name(number)).iter().filter(|waiter| waiter.attached).count();
         attached.push((0..20).map(count).sum::<usize>());
     }
     assert_eq!(attached, [10_000 - DUE_PER_ENTRY_MAX, 10_000 - 2 * DUE_PER_ENTRY_MAX, 1]);
@@ -179,7 +235,10 @@ fn every_lease_gets_its_grace_from_a_takeover_however_many_there_are() {
     assert!(table.is_behind());
     // The last one is asked for before its turn has come.
     let last = reply(&mut table, TTL_MS, acquire(count, name(count - 1), Wait::Try));
-    let Reply::Acquire(AcquireReply::Refused(AcquireRefusal::Held(held_by))) = last else {
+    let Reply::Acquire(AcquireReply::Refused(AcquireRefusal::Blocked {
+        by: Obstacle::Held(held_by), ..
+    })) = last
+    else {
         panic!("{last:?}")
     };
     assert_eq!(held_by.remaining_ms, TTL_MS - 1);
@@ -189,4 +248,122 @@ fn every_lease_gets_its_grace_from_a_takeover_however_many_there_are() {
     assert!(!table.is_behind());
     assert_eq!(expired(&at(&mut table, 2 * TTL_MS - 2, Vec::new())), 0);
     assert_eq!(expired(&at(&mut table, 2 * TTL_MS - 1, Vec::new())), DUE_PER_ENTRY_MAX);
+}
+
+#[test]
+fn an_open_grants_over_several_entries_in_order_and_goes_on_after_a_restart() {
+    let count = 2 * DUE_PER_ENTRY_MAX + 10;
+    let mut table = waited_for(count, vec![close("r", None)]);
+    let mut entries = vec![granted(&at(&mut table, 1, vec![open("r")]))];
+    entries.extend(granted_by_entry(&mut restored(&table), 1, Vec::new()));
+    assert!(entries.iter().all(|grants| (1..=DUE_PER_ENTRY_MAX).contains(&grants.len())));
+    assert!(entries.concat().into_iter().eq(0..count));
+}
+
+#[test]
+fn the_end_of_a_closure_and_room_for_more_holders_grant_over_several_entries() {
+    let timed = waited_for(20, vec![close("r", Some(CloseFor::from_ms(1)))]);
+    let mut holders = vec![holders_max(&LockTable::new(), 1)];
+    holders.extend((0..20).map(|number| acquire(100 + number, shared(number), Wait::Try)));
+    let full = waited_for(20, holders);
+    for (commands, mut table) in [(Vec::new(), timed), (vec![holders_max(&full, 2)], full)] {
+        table.set_due_max(4);
+        let entries = granted_by_entry(&mut table, 1, commands);
+        assert!(entries.iter().all(|grants| grants.len() <= 4), "{entries:?}");
+        assert!(entries.concat().into_iter().eq(0..20), "{entries:?}");
+    }
+}
+
+/// One queue is handed on whole, but its grants count: an entry doesn't grant a full queue of each of many resources.
+#[test]
+fn the_readers_that_time_grants_count_as_its_work() {
+    let mut closed = LockTable::new();
+    at(&mut closed, 0, vec![close("r", None)]);
+    for (mut table, commands) in [(closed, vec![open("r")]), (held(10), Vec::new())] {
+        at(&mut table, 0, (100..200).map(|number| acquire(number, shared(number % 10), PATIENT)).collect());
+        table.set_due_max(10);
+        let entries = granted_by_entry(&mut table, TTL_MS, commands);
+        assert!(entries.iter().all(|grants| grants.len() <= 20), "{entries:?}");
+        assert_eq!(entries.concat().len(), 100);
+    }
+}
+
+#[test]
+fn the_waits_that_a_hand_off_ends_count_as_the_work_of_time() {
+    let mut table = LockTable::new();
+    // At each resource a reader holds, a writer waits, and ten readers wait behind it.
+    let locks = |number| if number / 10 == 1 { name(number % 10).into() } else { shared(number % 10) };
+    at(&mut table, 0, (0..120).map(|number| acquire(number, locks(number), Wait::UpToMs(1))).collect());
+    table.set_due_max(10);
+    assert_eq!(at(&mut table, 1, Vec::new()).answers.len(), 11);
+}
+
+#[test]
+fn a_second_open_forgets_no_queue_of_the_first() {
+    for prefixes in [["r0000", "r0001"], ["r0001", "r0000"]] {
+        let mut table = waited_for(20, prefixes.map(|prefix| close(prefix, None)).to_vec());
+        table.set_due_max(3);
+        granted_by_entry(&mut table, 1, prefixes.map(open).to_vec());
+        assert_eq!(table.held_count(), 20);
+    }
+}
+
+#[test]
+fn nobody_passes_a_waiter_that_an_open_has_not_reached() {
+    let mut table = waited_for(20, vec![close("r", None)]);
+    table.set_due_max(1);
+    let entries = granted_by_entry(&mut table, 1, vec![open("r"), acquire(100, name(19), PATIENT)]);
+    assert_eq!(entries.concat().len(), 20);
+    assert_eq!(table.view().queue(&name(19))[0].owner.as_str(), "w100");
+}
+
+/// Ten readers of one resource since time 0, in a table whose time does one thing in each entry.
+fn read_by_ten() -> LockTable {
+    let mut table = LockTable::new();
+    at(&mut table, 0, (0..10).map(|number| acquire(number, shared(0), Wait::Try)).collect());
+    table.set_due_max(1);
+    table
+}
+
+#[test]
+fn a_writer_follows_the_last_of_the_readers_that_end_together() {
+    let mut table = read_by_ten();
+    at(&mut table, 0, vec![acquire(100, name(0), PATIENT)]);
+    let entries = granted_by_entry(&mut table, TTL_MS, Vec::new());
+    assert_eq!(entries.iter().position(|grants| *grants == [100]), Some(9));
+}
+
+#[test]
+fn no_command_meets_one_of_several_holders_past_its_end() {
+    let owner = Owner::from_log("next");
+    let transfer = Transfer {
+        resource: name(0),
+        lease_id: lease_id(9),
+        request_id: RequestId::from_log("t"),
+        to_caller: Caller::Unproven(owner.clone()),
+        to_owner: owner,
+        ttl: None,
+        new_lease_id: lease_id(100),
+    };
+    let refused = Reply::Transfer(TransferReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired)));
+    assert_eq!(reply(&mut read_by_ten(), TTL_MS, Command::Transfer(transfer)), refused);
+    // None of them is in the way, and a new reader doesn't join their run.
+    let several = LockSet::several(vec![ResourceName::from_log("a"), name(0)]).unwrap();
+    for locks in [name(0).into(), shared(0), several] {
+        let found = reply(&mut read_by_ten(), TTL_MS, acquire(100, locks, Wait::Try));
+        assert!(
+            matches!(found, Reply::Acquire(AcquireReply::Granted(grant)) if grant.fence_epoch == grant.token),
+            "{found:?}"
+        );
+    }
+}
+
+#[test]
+fn each_of_several_holders_gets_its_grace_before_a_command_meets_it() {
+    let mut table = read_by_ten();
+    at(&mut table, TTL_MS, vec![Command::TakeOver, acquire(100, name(0), Wait::Try)]);
+    granted_by_entry(&mut table, TTL_MS, Vec::new());
+    let left: Vec<u64> =
+        table.view().holders(&name(0), 100).iter().map(|holder| holder.remaining_ms).collect();
+    assert_eq!(left, [TTL_MS; 10]);
 }

@@ -2,7 +2,8 @@
 
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, Command, Entry, Proof, Release, Renew, Renewal, RequestIdFrom};
-use kunci_core::reply::{AppliedEntry, LeaseEnd, Span, SpanOf, WaitEnd};
+use kunci_core::event::{EventKind, Span, SpanOf};
+use kunci_core::reply::{AppliedEntry, LeaseEnd, WaitEnd};
 use kunci_types::{
     Attempt, Caller, ClusterTime, LeaseId, LockDelay, Owner, RequestId, ResourceName, Ttl, Wait,
 };
@@ -28,7 +29,7 @@ impl Locks {
         let mut lease_id = [0; 16];
         lease_id[..8].copy_from_slice(&self.acquired.to_be_bytes());
         let acquire = Acquire {
-            resource: ResourceName::from_log(resource),
+            locks: ResourceName::from_log(resource).into(),
             caller: Caller::Unproven(owner.clone()),
             owner,
             request_id: RequestId::from_log("q"),
@@ -50,6 +51,14 @@ impl Locks {
     }
 }
 
+fn spans(applied: &AppliedEntry) -> Vec<Span> {
+    let spans = applied.events.iter().filter_map(|event| match event.kind {
+        EventKind::Resource { span, .. } => span,
+        _ => None,
+    });
+    spans.collect()
+}
+
 fn proof(number: u64) -> Proof {
     let mut lease_id = [0; 16];
     lease_id[..8].copy_from_slice(&number.to_be_bytes());
@@ -59,17 +68,17 @@ fn proof(number: u64) -> Proof {
 #[test]
 fn an_entry_says_how_long_what_it_ends_has_lasted() {
     let mut locks = Locks::new();
-    assert_eq!(locks.acquire(1_000, "r").spans, []);
-    assert_eq!(locks.acquire(2_000, "r").spans, []);
-    assert_eq!(locks.acquire(3_000, "r").spans, []);
-    let release = Release { resource: ResourceName::from_log("r"), proof: proof(1) };
+    assert_eq!(spans(&locks.acquire(1_000, "r")), []);
+    assert_eq!(spans(&locks.acquire(2_000, "r")), []);
+    assert_eq!(spans(&locks.acquire(3_000, "r")), []);
+    let release = Release { resource: ResourceName::from_log("r"), proof: proof(1), close_for: None };
     let released = locks.at(4_500, Command::Release(release));
     let span = |ms, of| Span { ms, of };
     let held = span(3_500, SpanOf::Lease(LeaseEnd::Released));
-    assert_eq!(released.spans, [held, span(2_500, SpanOf::Wait(WaitEnd::Granted))]);
+    assert_eq!(spans(&released), [held, span(2_500, SpanOf::Wait(WaitEnd::Granted))]);
     let later = locks.acquire(20_000, "other");
     let waited = span(17_000, SpanOf::Wait(WaitEnd::TimedOut));
-    assert_eq!(later.spans, [waited, span(15_500, SpanOf::Lease(LeaseEnd::Expired))]);
+    assert_eq!(spans(&later), [waited, span(15_500, SpanOf::Lease(LeaseEnd::Expired))]);
 }
 
 #[test]
@@ -94,7 +103,7 @@ fn the_hottest_are_those_with_the_longest_queues_whatever_is_asked_for() {
     assert_eq!(locks.table.contended_count(), u64::try_from(expected.len()).unwrap());
     for limit in [0, 1, 2, 3, 7, 8, 100] {
         let hottest: Vec<_> =
-            locks.table.hot(limit).iter().map(|listed| listed.resource.to_string()).collect();
+            locks.table.view().hot(limit).iter().map(|listed| listed.resource.to_string()).collect();
         let wanted: Vec<_> = expected.iter().take(limit).map(|(_, number)| format!("r{number}")).collect();
         assert_eq!(hottest, wanted, "{limit}");
     }

@@ -2,7 +2,6 @@
 
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, Command, Entry, RequestIdFrom};
-use kunci_core::view::ResourceStatus;
 use kunci_types::{
     Attempt, Caller, ClusterTime, LeaseId, LockDelay, Owner, RequestId, ResourceName, Ttl, Wait,
 };
@@ -10,7 +9,7 @@ use kunci_types::{
 fn acquire(owner: &str, number: u8) -> Command {
     let owner = Owner::from_log(owner);
     Command::Acquire(Acquire {
-        resource: ResourceName::from_log("r"),
+        locks: ResourceName::from_log("r").into(),
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::from_log("q"),
@@ -32,7 +31,7 @@ fn time_goes_on_between_two_entries() {
     table.apply(&Entry::new(ClusterTime::from_ms(100), vec![acquire("a", 1), acquire("b", 2)]));
     let seen = |ms: u64| {
         let view = table.seen_at(ClusterTime::from_ms(ms));
-        let ResourceStatus::Held(held) = view.status(&resource) else { return None };
+        let held = view.status(&resource).holder?;
         let waiter = view.queue(&resource).pop()?;
         assert_eq!(view.list("", None, 10)[0].status, view.hot(10)[0].status);
         assert_eq!(view.expiring(10)[0].status, view.hot(10)[0].status);

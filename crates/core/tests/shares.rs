@@ -39,7 +39,7 @@ impl World {
         let reply = self.apply(from, |number| {
             let owner = Owner::parse(&format!("o{number}")).unwrap();
             Command::Acquire(Acquire {
-                resource: named(resource.unwrap_or(&format!("n{number}/x"))),
+                locks: named(resource.unwrap_or(&format!("n{number}/x"))).into(),
                 caller: Caller::Unproven(owner.clone()),
                 owner,
                 request_id: RequestId::parse("1").unwrap(),

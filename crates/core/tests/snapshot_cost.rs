@@ -8,7 +8,7 @@ use kunci_core::reply::{AcquireReply, Reply};
 use kunci_types::{Attempt, Caller, ClusterTime, LeaseId, LockDelay, Owner, RequestId, ResourceName, Wait};
 use rustix::time::{ClockId, clock_gettime};
 use std::alloc::{GlobalAlloc, Layout, System};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::cell::Cell;
 use std::time::Duration;
 
 const HELD: u64 = 100_000;
@@ -16,7 +16,10 @@ const ENTRIES: u64 = 2_000;
 
 struct Counting;
 
-static ALLOCATED_BYTES: AtomicUsize = AtomicUsize::new(0);
+thread_local! {
+    /// Each test has a thread of its own. The count wraps around on a thread that frees what another has allocated.
+    static ALLOCATED_BYTES: Cell<usize> = const { Cell::new(0) };
+}
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
@@ -24,13 +27,13 @@ static ALLOCATOR: Counting = Counting;
 // SAFETY: every call is passed on to the system's allocator as it came.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        ALLOCATED_BYTES.fetch_add(layout.size(), Ordering::Relaxed);
+        ALLOCATED_BYTES.set(ALLOCATED_BYTES.get().wrapping_add(layout.size()));
         // SAFETY: the caller keeps the contract of `alloc`, which is the same.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        ALLOCATED_BYTES.fetch_sub(layout.size(), Ordering::Relaxed);
+        ALLOCATED_BYTES.set(ALLOCATED_BYTES.get().wrapping_sub(layout.size()));
         // SAFETY: the caller keeps the contract of `dealloc`, which is the same.
         unsafe { System.dealloc(pointer, layout) }
     }
@@ -42,7 +45,7 @@ fn acquire(number: u64) -> Command {
     lease_id[..8].copy_from_slice(&number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes());
     lease_id[8..].copy_from_slice(&number.to_be_bytes());
     Command::Acquire(Acquire {
-        resource: ResourceName::from_log(&format!("orders/{}/{number}", number % 97)),
+        locks: ResourceName::from_log(&format!("orders/{}/{number}", number % 97)).into(),
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::from_log(&format!("{:032x}", u128::from(number) * 0x9e37_79b9_7f4a_7c15)),
@@ -58,7 +61,11 @@ fn acquire(number: u64) -> Command {
 
 fn release(number: u64) -> Command {
     let Command::Acquire(acquired) = acquire(number) else { unreachable!("that is what it makes") };
-    Command::Release(Release { resource: acquired.resource, proof: Proof::LeaseId(acquired.lease_id) })
+    Command::Release(Release {
+        resource: acquired.locks.first().clone(),
+        proof: Proof::LeaseId(acquired.lease_id),
+        close_for: None,
+    })
 }
 
 fn held(count: u64) -> LockTable {
@@ -120,41 +127,37 @@ fn a_snapshot_of_100_000_held_resources_never_holds_up_apply_for_5_ms() {
     table.check();
 }
 
-/// Taking a snapshot allocates no copy of anything, whatever the size: this doesn't depend on the machine's mood.
+/// Cases C14, C121: names that nobody uses any more cost nothing.
 #[test]
-#[ignore = "counts what the whole process allocates, so it must run alone: `-- --ignored --test-threads=1`"]
-fn a_snapshot_allocates_nothing_and_a_lock_costs_about_a_kilobyte() {
-    let before = ALLOCATED_BYTES.load(Ordering::Relaxed);
+fn a_snapshot_takes_no_memory_an_ended_request_100_bytes_and_a_forgotten_one_none() {
+    let before = ALLOCATED_BYTES.get();
+    let used = || ALLOCATED_BYTES.get().wrapping_sub(before) as u64;
     let mut table = held(HELD);
-    let after = ALLOCATED_BYTES.load(Ordering::Relaxed);
-    let count = usize::try_from(HELD).unwrap();
-    println!("a held resource with its request: {} bytes", (after - before) / count);
-
+    let while_held = used();
     let snapshot = table.snapshot();
-    assert_eq!(ALLOCATED_BYTES.load(Ordering::Relaxed), after, "a snapshot shares all");
+    assert_eq!(used(), while_held, "a snapshot shares all");
     drop(snapshot);
 
     for first in (0..HELD).step_by(500) {
         table.apply(&Entry::new(ClusterTime::START, (first..first + 500).map(release).collect()));
     }
-    let ended = ALLOCATED_BYTES.load(Ordering::Relaxed);
-    println!("a remembered request: {} bytes", (ended - before) / count);
-    table.apply(&Entry::new(ClusterTime::from_ms(200_000), Vec::new()));
-    let idle = ALLOCATED_BYTES.load(Ordering::Relaxed);
-    println!("with all forgotten: {} bytes in all", idle - before);
-    // Cases C14, C121: names that nobody uses any more cost nothing.
-    assert!(idle - before < 64 * 1024, "{} bytes are left", idle - before);
-}
-
-/// Case C114: how long one entry works that ends many leases at once, and the one that forgets them.
-#[test]
-#[ignore = "prints a figure for people; nothing depends on it"]
-fn many_leases_that_end_together() {
-    let mut table = held(HELD);
-    for at_ms in [30_000, 200_000] {
-        let began = worked();
-        let applied = table.apply(&Entry::new(ClusterTime::from_ms(at_ms), Vec::new()));
-        println!("{} events at {at_ms} ms: {:?}", applied.events.len(), worked() - began);
+    let at_first = used() / HELD;
+    // The retry window moves on, twice its length: old outcomes leave the indexes while new ones enter.
+    let window_ms = table.policy().retry_window_ms;
+    for number in HELD..3 * HELD {
+        table.apply(&Entry::new(
+            ClusterTime::from_ms(number * window_ms / HELD),
+            vec![acquire(number), release(number)],
+        ));
     }
-    assert_eq!(table.request_count(), 0);
+    assert_eq!(table.request_count(), HELD);
+    let later = used() / HELD;
+
+    while let Some(due) = table.next_deadline() {
+        table.apply(&Entry::new(due.plus_ms(window_ms), Vec::new()));
+    }
+    let idle = used();
+    println!("bytes of a held lock: {}, of an ended request: {at_first}, later {later}", while_held / HELD);
+    assert!(at_first.max(later) <= 100);
+    assert!(idle < 64 * 1024, "{idle} bytes are left");
 }

@@ -8,7 +8,7 @@
 mod harness;
 
 use harness::names::Names;
-use harness::{parse, show};
+use harness::{parse, reading, show};
 use kunci_core::command::{Command, Entry};
 use kunci_core::{LockTable, Restore};
 use kunci_types::ClusterTime;
@@ -79,9 +79,10 @@ fn gathered(script: &str) -> Entry {
 #[test]
 fn tokens_are_equal_everywhere_when_fifty_leases_end_together() {
     let mut script = String::from("# C11\n");
+    // Asked for out of order, so that the order of names, queues and arrivals differ.
+    let scattered = |number: u32| format!("r{}", number * 37 % 53);
     for number in 1..=50 {
-        // Asked for out of order, so that the order of names, queues and arrivals differ.
-        let resource = format!("r{}", number * 37 % 53);
+        let resource = scattered(number);
         writeln!(script, "@0 acquire {resource} a/q{number} ttl=5s").unwrap();
         writeln!(script, "@0 acquire {resource} b/w{number} wait=1m").unwrap();
         writeln!(script, "@0 acquire {resource} c/x{number} wait=1m ttl=5s").unwrap();
@@ -89,13 +90,41 @@ fn tokens_are_equal_everywhere_when_fifty_leases_end_together() {
     let found = run(&format!("{script}@5s tick\n@35s tick\n"));
     assert_eq!(found.matches(" expired ").count(), 100);
     assert_eq!(found.matches("call w").count() + found.matches("call x").count(), 100);
-    // Equal deadlines end in order of name, whatever the order of arrival.
+    // Equal deadlines end in order of token, whatever the names.
     let order: Vec<&str> = found
         .lines()
         .filter(|line| line.starts_with("   event") && line.contains(" b: granted"))
         .map(|line| line.split(' ').nth(5).unwrap())
         .collect();
-    assert!(order.is_sorted(), "{order:?}");
+    assert_eq!(order, (1..=50).map(scattered).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_closure_too_many_is_refused_and_those_in_force_can_be_changed() {
+    let mut script = String::new();
+    for number in 1..=64 {
+        writeln!(script, "@0 close m{number} r{number} why").unwrap();
+    }
+    let found =
+        run(&format!("{script}@0 close more r why & close m1 r1 other & open m2 r2 & close more r why"));
+    let replies: Vec<&str> = found.lines().filter_map(|line| line.strip_prefix("   -> ")).skip(64).collect();
+    let wanted = [
+        "refused: closures at most 64 [0 r64]",
+        "closed m1 r1 other [1 r65]",
+        "opened [2 r66]",
+        "closed more r why [3 r67]",
+    ];
+    assert_eq!(replies, wanted);
+}
+
+/// The largest request there is goes through the log and through snapshots, while it waits, holds and keeps closed.
+#[test]
+fn sixteen_locks_are_one_request() {
+    let all = (10..26).map(|number| format!("r{number}")).collect::<Vec<_>>().join(",");
+    let asked = format!("@0 acquire {all} a/q & acquire {all} b/w wait=1m");
+    let found = run(&format!("{asked}\n@1s release r25 q.1 close=2s\n@2s tick\n? totals"));
+    assert!(found.contains("call w.1 -> granted token=49 lease=w.1 left=30000 ttl=30000 [0 r64]"), "{found}");
+    assert!(found.ends_with("held=16 waiters=0 requests=2 next=@32000\n"), "{found}");
 }
 
 fn transcripts() -> Vec<PathBuf> {
@@ -127,8 +156,8 @@ fn run(script: &str) -> String {
             let entry = parse::entry(entry, &table, &mut names);
             let found = apply(&mut table, &entry, &names);
             output.push_str(&found);
-        } else if let Some(reading) = line.strip_prefix("? ") {
-            output.push_str(&show::reading(&table, reading));
+        } else if let Some(question) = line.strip_prefix("? ") {
+            output.push_str(&reading::read(&table, question));
         } else {
             assert!(line.is_empty() || line.starts_with('#'), "not a line of a transcript: {line}");
         }
@@ -157,7 +186,7 @@ fn apply(table: &mut LockTable, entry: &Entry, names: &Names) -> String {
     let revisions: Vec<_> = applied.events.iter().map(|event| event.revision).collect();
     assert!(revisions.is_sorted_by(|a, b| a < b) && revisions.iter().all(|at| *at > revision_before));
     assert_eq!(applied.replies.len(), entry.commands.len(), "every command has one reply");
-    show::applied(&applied, names)
+    show::applied(entry, &applied, names)
 }
 
 fn restored(table: &LockTable) -> LockTable {

@@ -5,17 +5,33 @@
 mod twin_model;
 
 use kunci_core::command::{AccessChange, ChangeAccess, Command, Entry, Provenance};
+use kunci_core::event::{Event, EventKind};
 use kunci_core::reply::AppliedEntry;
-use kunci_core::view::ResourceStatus;
-use kunci_core::{LockTable, Restore};
+use kunci_core::view::ListedResource;
+use kunci_core::{LockTable, RequestKey, Restore};
 use kunci_types::{
-    AccessRight, AccessRule, AccessScope, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord,
-    CallerName, CallerRecord, ClusterTime, Origin, ResourceName, RoleName, WallTime,
+    AccessRight, AccessRule, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, Caller,
+    CallerName, CallerRecord, ClusterTime, LockMode, LockSet, ModeName, Origin, Permits, RequestId,
+    ResourceScope, RoleName, WallTime,
 };
 use proptest::prelude::*;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
 use std::net::SocketAddr;
-use twin_model::history::{Step, World, name, now, rarely, steps, times};
-use twin_model::{Call, Outcome, Twin};
+use twin_model::history::{Asked, History, Shown, Step, Time, Whose, histories, name, now, steps};
+use twin_model::paths::Path;
+use twin_model::world::World;
+use twin_model::{Outcome, Twin};
+
+/// The default source of randomness would take most of the time, since tests don't optimise it.
+fn config(cases: u32) -> ProptestConfig {
+    ProptestConfig {
+        cases,
+        failure_persistence: None,
+        rng_algorithm: RngAlgorithm::XorShift,
+        ..ProptestConfig::default()
+    }
+}
 
 fn restored(table: &LockTable) -> LockTable {
     let chunks: Vec<Vec<u8>> = table.snapshot().chunks().collect();
@@ -28,8 +44,76 @@ fn restored(table: &LockTable) -> LockTable {
     restored
 }
 
-/// Everything that both say about one entry, and about how things stand after it.
-fn agree(applied: &AppliedEntry, outcome: &Outcome, table: &LockTable, twin: &Twin) {
+fn entry(time: &Time, steps: Vec<Step>, world: &mut World, table: &LockTable, twin: &Twin) -> Entry {
+    let now = now(time, table);
+    let commands: Vec<Command> = steps.into_iter().map(|step| world.resolve(step, twin)).collect();
+    Entry {
+        provenance: provenance(now.as_ms() / 500 + twin.revision, commands.len()),
+        ..Entry::new(now, commands)
+    }
+}
+
+/// The twin knows nothing of access, so the authenticated callers may lock everything.
+fn beginning() -> (LockTable, Twin, World) {
+    let (mut table, mut twin) = (LockTable::new(), Twin::new());
+    let record = CallerRecord { roles: vec![RoleName::from_log("admin")], ..CallerRecord::default() };
+    let put = |name| AccessChange::PutCaller { caller: CallerName::from_log(name), record: record.clone() };
+    let callers = ChangeAccess { replaces: None, changes: vec![put("x"), put("y")] };
+    table.apply(&Entry::new(ClusterTime::START, vec![Command::ChangeAccess(callers)]));
+    twin.revision += 1;
+    (table, twin, World::default())
+}
+
+/// Plays a history to both, which must agree all along.
+fn live(history: History) -> Twin {
+    let (mut table, mut twin, mut world) = beginning();
+    for (time, steps, restart) in history {
+        if restart {
+            table = restored(&table);
+        }
+        let entry = entry(&time, steps, &mut world, &table, &twin);
+        assert_eq!(Entry::decode(&entry.encode()).as_ref(), Ok(&entry));
+
+        let outcome = twin.apply(&entry);
+        let applied = table.apply(&entry);
+
+        table.check();
+        agree(&applied, &outcome);
+        stand_alike(&table, &twin);
+    }
+    assert_eq!(restored(&table).digest(), table.digest());
+    twin
+}
+
+/// Plays a history to a table whose time does only `due_max` things in an entry. The twin is never behind, so it only
+/// helps to pick commands; the table is held against its invariants and a copy that is restored now and then.
+fn live_behind(history: History, due_max: usize) {
+    let (mut table, mut twin, mut world) = beginning();
+    table.set_due_max(due_max);
+    let mut copy = table.clone();
+    for (time, steps, restart) in history {
+        if restart || table.is_behind() {
+            copy = restored(&table);
+            copy.set_due_max(due_max);
+        }
+        let entry = entry(&time, steps, &mut world, &table, &twin);
+        twin.apply(&entry);
+        assert_eq!(table.apply(&entry), copy.apply(&entry));
+        assert_eq!(table.digest(), copy.digest());
+        table.check();
+    }
+    // Left alone, everything comes to its end.
+    for _ in 0..10_000 {
+        let Some(next) = table.next_deadline() else { break };
+        table.apply(&Entry::new(next, Vec::new()));
+    }
+    table.check();
+    assert_eq!((table.next_deadline(), table.request_count()), (None, 0));
+    assert_eq!(table.view().list("", None, 1), []);
+}
+
+/// Everything that both say about one entry.
+fn agree(applied: &AppliedEntry, outcome: &Outcome) {
     let replies: Vec<_> =
         applied.replies.iter().map(|reply| (reply.value.clone(), reply.revision.get())).collect();
     assert_eq!(replies, outcome.replies);
@@ -39,82 +123,90 @@ fn agree(applied: &AppliedEntry, outcome: &Outcome, table: &LockTable, twin: &Tw
         .map(|answer| (answer.attempt, answer.reply.value.clone(), answer.reply.revision.get()))
         .collect();
     assert_eq!(answers, outcome.answers);
-    assert_eq!(applied.events, outcome.events);
+    assert_eq!(comparable(&applied.events), comparable(&outcome.events));
+    assert!(
+        applied.events.is_sorted_by_key(|event| event.place)
+            && applied.events.iter().all(|event| event.place < applied.steps)
+    );
     let places: Vec<u32> = applied.answers.iter().map(|answer| answer.reply.place).collect();
     assert!(places.is_sorted() && places.iter().all(|place| *place < applied.steps));
     let mut places: Vec<u32> = applied.replies.iter().map(|reply| reply.place).collect();
     places.sort_unstable();
     assert!(places.is_sorted_by(|a, b| a < b) && places.iter().all(|place| *place < applied.steps));
-
-    assert_eq!(table.revision().get(), twin.revision);
-    assert_eq!(table.held_count(), twin.leases.len() as u64);
-    assert_eq!(table.request_count(), twin.records.len() as u64);
-    for resource in (0..3).map(name) {
-        agree_on(&resource, table, twin);
-    }
 }
 
-fn agree_on(resource: &ResourceName, table: &LockTable, twin: &Twin) {
-    match (table.status(resource), twin.lease(resource), twin.closed_until(resource)) {
-        (ResourceStatus::Held(view), Some(lease), None) => {
-            assert_eq!(view.owner, lease.terms.owner);
-            assert_eq!(view.token.get(), lease.token);
-            assert_eq!(view.remaining_ms, lease.until - twin.now);
-            assert_eq!(view.held_ms, twin.now - lease.since);
-            assert_eq!(view.ttl_ms, lease.terms.ttl);
+/// Without the places, which the twin doesn't count, and with only the caller in the key of a request: each has its own
+/// way to make one for a transfer.
+fn comparable(events: &[Event]) -> Vec<Event> {
+    let mut events = events.to_vec();
+    for event in &mut events {
+        event.place = 0;
+        if let EventKind::Resource { requester, .. } = &mut event.kind {
+            let caller =
+                Caller::Proven(CallerName::from_log(requester.request.proven_caller().unwrap_or("-")));
+            requester.request = RequestKey::new(&caller, &RequestId::from_log("-"));
         }
-        (ResourceStatus::Closed { remaining_ms, .. }, None, Some(until)) => {
-            assert_eq!(remaining_ms, until - twin.now);
-        }
-        (ResourceStatus::Free { .. }, None, None) => {}
-        (status, ..) => panic!("{resource} is {status:?}, and the twin says otherwise"),
     }
-    let queue: Vec<_> = table
-        .queue(resource)
-        .into_iter()
-        .map(|view| (view.owner, view.waited_ms, view.wait_remaining_ms, view.attached))
+    events
+}
+
+/// Everything that can be read of both.
+fn stand_alike(table: &LockTable, twin: &Twin) {
+    let view = table.view();
+    let (mut listed, mut holders, mut waiters) = (Vec::new(), Vec::new(), 0);
+    for resource in (0..3).map(name) {
+        let status = twin.status(&resource);
+        assert_eq!(view.status(&resource), status);
+        assert_eq!(view.holders(&resource, 1_000), twin.holders(&resource));
+        assert_eq!(view.queue(&resource), twin.queue(&resource));
+        holders.extend(twin.holders(&resource));
+        waiters += status.queue_length;
+        if status.holder.is_some() || status.lock_delay_ms.is_some() || status.queue_length > 0 {
+            listed.push(ListedResource { resource, status });
+        }
+    }
+    assert_eq!(view.list("", None, 10), listed);
+    assert_eq!(view.closures(), twin.closure_views().collect::<Vec<_>>());
+    assert_eq!((table.held_count(), table.waiter_count()), (holders.len() as u64, waiters));
+    for mode in [ModeName::Exclusive, ModeName::Shared, ModeName::Permits] {
+        let count = holders.iter().filter(|holder| holder.mode.name() == mode).count();
+        assert_eq!(table.held_count_of(mode), count as u64);
+    }
+    assert_eq!(table.revision().get(), twin.revision);
+    assert_eq!(table.request_count(), twin.records.len() as u64);
+}
+
+/// The same histories in every run, so that luck has no part in it.
+#[test]
+fn the_histories_take_every_rare_turn() {
+    let mut runner =
+        TestRunner::new_with_rng(config(1_500), TestRng::deterministic_rng(RngAlgorithm::XorShift));
+    let histories = histories();
+    let reached: Vec<Path> = (0..runner.config().cases)
+        .flat_map(|_| live(histories.new_tree(&mut runner).unwrap().current()).reached.take())
         .collect();
-    let twins: Vec<_> = twin
-        .waiters(resource)
-        .into_iter()
-        .map(|(_, waiting)| {
-            let attached = matches!(waiting.call, Call::Open { .. });
-            (waiting.terms.owner, twin.now - waiting.since, waiting.until - twin.now, attached)
-        })
-        .collect();
-    assert_eq!(queue, twins);
+    let counts: Vec<_> =
+        Path::ALL.iter().map(|path| (path, reached.iter().filter(|one| *one == path).count())).collect();
+    println!("histories that take each turn: {counts:?}");
+    assert!(counts.iter().all(|(_, count)| *count > 0), "a turn is never taken: make its steps more likely");
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(config(500))]
+
+    #[test]
+    fn a_table_whose_time_is_behind_stays_whole(history in histories(), due_max in 1..4_usize) {
+        live_behind(history, due_max);
+    }
+}
+
+proptest! {
+    #![proptest_config(config(2_000))]
 
     /// Defends S1 to S3, S5 to S7 over random histories.
     #[test]
-    fn the_table_and_its_naive_twin_agree(
-        history in prop::collection::vec(
-            (times(), prop::collection::vec(steps(), 0..4), rarely(20)), 1..80
-        )
-    ) {
-        let (mut table, mut twin, mut world) = (LockTable::new(), Twin::new(), World::new());
-        for (time, steps, restart) in history {
-            if restart {
-                table = restored(&table);
-            }
-            let now = now(&time, &table);
-            let commands: Vec<Command> = steps.into_iter().map(|step| world.resolve(step, &twin)).collect();
-            let provenance = provenance(now.as_ms(), commands.len());
-            let entry = Entry { provenance, ..Entry::new(now, commands) };
-            let read_back = Entry::decode(&entry.encode());
-            prop_assert_eq!(read_back.as_ref(), Ok(&entry));
-
-            let outcome = twin.apply(&entry);
-            let applied = table.apply(&entry);
-
-            table.check();
-            agree(&applied, &outcome, &table, &twin);
-            world.tokens = twin.granted(world.tokens);
-        }
-        prop_assert_eq!(restored(&table).digest(), table.digest());
+    fn the_table_and_its_naive_twin_agree(history in histories()) {
+        live(history);
     }
 
     /// An entry's bytes are canonical, and bytes that are none are refused in words, never by a panic.
@@ -125,7 +217,7 @@ proptest! {
         cut in prop::option::of(any::<prop::sample::Index>()),
         seed in 0..64_u64,
     ) {
-        let (twin, mut world) = (Twin::new(), World::new());
+        let (twin, mut world) = (Twin::new(), World::default());
         let commands: Vec<Command> = steps.into_iter().map(|step| world.resolve(step, &twin)).collect();
         let provenance = provenance(seed, commands.len());
         let mut bytes = Entry { provenance, ..Entry::new(ClusterTime::from_ms(7), commands) }.encode();
@@ -143,7 +235,7 @@ proptest! {
 
     /// Bytes of any kind.
     #[test]
-    fn arbitrary_bytes_are_never_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), kind in 0..5_u8) {
+    fn arbitrary_bytes_are_never_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), kind in 0..9_u8) {
         prop_assert!(!matches!(Entry::decode(&bytes), Ok(entry) if entry.encode() != bytes));
         let mut restore = begun();
         let mut chunk = vec![kind];
@@ -195,26 +287,49 @@ fn begun() -> Restore {
 
 /// A table that holds something of every kind.
 fn populated() -> LockTable {
-    let (mut table, mut world) = (LockTable::new(), World::new());
-    let steps = [(0, 0), (1, 60_000), (2, 60_000), (4, 60_000)].map(|(request, wait)| Step::Acquire {
-        request,
-        resource: request % 2,
-        ttl: Some(5_000),
-        wait,
-        delay: 2_000,
-        meta: true,
-        server: request == 4,
-    });
-    let more = [
-        Step::Detach { request: 2, back: 0, told: true },
-        Step::Cancel { request: 7, resource: 0 },
-        Step::Force { resource: 1, token: 0 },
+    let (mut table, mut twin, mut world) = beginning();
+    let acquire = |locks: &LockSet| {
+        let asked = Asked {
+            locks: locks.clone(),
+            ttl: Some(5_000),
+            wait: 60_000,
+            delay: 2_000,
+            meta: true,
+            server: false,
+            change: 0,
+        };
+        Step::Acquire(Whose::Next, asked)
+    };
+    let permit = LockSet::one(name(0), LockMode::Permits(Permits::new(1, 4).unwrap()));
+    let several = LockSet::several(vec![name(1), name(2)]).unwrap();
+    let newest = Shown::default();
+    let steps = [
+        acquire(&permit),
+        Step::Force(newest),
+        acquire(&permit),
+        Step::Release(newest, Some(9_000)),
+        acquire(&permit),
+        acquire(&several),
+        Step::Transfer { shown: newest, to: 2, ttl: None },
+        acquire(&several),
+        acquire(&LockSet::one(name(1), LockMode::Shared)),
+        Step::Detach { whose: Whose::Waiter(0), back: 0, told: true },
+        Step::Cancel { whose: Whose::Next, resource: 0 },
+        Step::Close { which: 4, ms: Some(1_000) },
+        Step::Close { which: 2, ms: None },
+        Step::TakeOver,
     ];
-    let twin = Twin::new();
-    let commands = steps.into_iter().chain(more).map(|step| world.resolve(step, &twin));
-    let commands = commands.chain([Command::ChangeAccess(access())]).collect();
-    table.apply(&Entry::new(ClusterTime::from_ms(10), commands));
-    assert_eq!(table.access().callers().count(), 1);
+    for step in steps {
+        let entry = entry(&Time::Plus(1), vec![step], &mut world, &table, &twin);
+        twin.apply(&entry);
+        table.apply(&entry);
+    }
+    table.apply(&Entry::new(table.now(), vec![Command::ChangeAccess(access())]));
+    assert_eq!(
+        (table.held_count(), table.waiter_count(), table.view().status(&name(0)).permits_used),
+        (3, 3, 3)
+    );
+    assert_eq!(table.access().callers().count(), 3);
     table
 }
 
@@ -223,7 +338,7 @@ fn access() -> ChangeAccess {
     let (role, caller) = (RoleName::from_log("r"), CallerName::from_log("c"));
     let rule = AccessRule {
         rights: [AccessRight::Lock].into_iter().collect(),
-        scope: AccessScope::prefix("a/").unwrap(),
+        scope: ResourceScope::prefix("a/").unwrap(),
     };
     let record = CallerRecord { roles: vec![role.clone()], ..CallerRecord::default() };
     let token = AccessTokenRecord {
@@ -254,39 +369,6 @@ fn an_unfinished_snapshot_is_refused() {
     let mut restore = Restore::default();
     restore.chunk(&chunks[0]).unwrap();
     assert!(restore.chunk(&chunks[0]).is_err(), "a second beginning");
-}
-
-/// The marks that the audit log reads are of the events that begin or end something, and name the client.
-#[test]
-fn every_grant_and_end_is_marked_with_where_its_client_is() {
-    let mut table = populated();
-    let from = SocketAddr::from(([10, 0, 0, 9], 9)).into();
-    let (mut world, twin) = (World::new(), Twin::new());
-    let step = Step::Acquire {
-        request: 8,
-        resource: 2,
-        ttl: Some(5_000),
-        wait: 0,
-        delay: 0,
-        meta: false,
-        server: false,
-    };
-    let provenance = Provenance::new(None, vec![Origin::at(Some(from))]);
-    let entry =
-        Entry { provenance, ..Entry::new(ClusterTime::from_ms(11), vec![world.resolve(step, &twin)]) };
-    let granted = table.apply(&entry);
-    assert_eq!((granted.marks.len(), granted.marks[0].address), (1, Some(from)));
-    let mut restored = restored(&table);
-    let later = Entry::new(ClusterTime::from_ms(100_000), Vec::new());
-    let ended = restored.apply(&later);
-    assert_eq!(ended, table.apply(&later));
-    assert!(
-        ended
-            .marks
-            .iter()
-            .any(|mark| mark.address == Some(from) && mark.lease_id == granted.marks[0].lease_id)
-    );
-    assert!(ended.marks.iter().is_sorted_by_key(|mark| (mark.place, mark.event)));
 }
 
 /// Another release's formats and commands are refused by name, never skipped (case C132).

@@ -7,8 +7,8 @@ use kunci_core::LockTable;
 use kunci_core::access::{AccessNeed, AccessVerdict};
 use kunci_core::command::{AccessChange, ChangeAccess};
 use kunci_types::{
-    AccessMode, AccessRight, AccessRule, AccessScope, AccessTokenHash, AccessTokenId, AccessTokenKind,
-    AccessTokenRecord, CallerLimits, CallerName, CallerRecord, ClusterTime, Credentials, Identity, Revision,
+    AccessMode, AccessRight, AccessRule, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord,
+    CallerLimits, CallerName, CallerRecord, ClusterTime, Credentials, Identity, ResourceScope, Revision,
     RoleName, ShownToken,
 };
 
@@ -79,10 +79,11 @@ fn rule(text: &str) -> AccessRule {
     AccessRule { rights, scope: self::scope(scope) }
 }
 
-fn scope(text: &str) -> AccessScope {
+/// `orders/*` for a prefix, `orders/7` for a resource.
+pub(crate) fn scope(text: &str) -> ResourceScope {
     match text.strip_suffix('*') {
-        Some(prefix) => AccessScope::prefix(prefix).unwrap(),
-        None => AccessScope::Resource(resource(text)),
+        Some(prefix) => ResourceScope::prefix(prefix).unwrap(),
+        None => ResourceScope::Resource(resource(text)),
     }
 }
 

@@ -3,4 +3,5 @@
 pub(crate) mod access;
 pub(crate) mod names;
 pub(crate) mod parse;
+pub(crate) mod reading;
 pub(crate) mod show;

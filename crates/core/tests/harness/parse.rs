@@ -1,17 +1,18 @@
 //! A line of a transcript as an entry.
 //!
 //! `@<time> <command> & <command>…`; `a/q1` is request `q1` of owner `a`, `a@svc/q1` the same asked for by the
-//! authenticated caller `svc`; `a#3` is owner and token as proof.
+//! authenticated caller `svc`; `a#3` is owner and token as proof; `x,y` are several resources.
 
+use super::access::scope;
 use super::names::Names;
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, Command, Departure, Detach, Entry, ForceRelease, Proof, RaiseFeatureLevel,
-    RaiseRevision, Release, Renew, Renewal, RequestIdFrom, SetPolicy,
+    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, Entry, ForceRelease, OpenResources,
+    Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
 };
 use kunci_core::{LockTable, RequestKey};
 use kunci_types::{
-    Caller, CallerName, ClusterTime, FencingToken, LockDelay, Metadata, Owner, Policy, Reason, RequestId,
-    ResourceName, Revision, Ttl, Wait,
+    Caller, CallerName, CloseFor, ClosureId, ClusterTime, FencingToken, LockDelay, LockMode, LockSet,
+    Metadata, Owner, Permits, Policy, Reason, RequestId, ResourceName, Revision, Ttl, Wait,
 };
 
 /// Reads `<time> <command> & <command>…`.
@@ -30,9 +31,22 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
         "renew" => Command::Renew(Renew {
             leases: words.split(|word| *word == "+").map(|words| renewal(words, names)).collect(),
         }),
-        "release" => {
-            Command::Release(Release { resource: resource(words[0]), proof: proof(words[1], names) })
-        }
+        "release" => Command::Release(Release {
+            resource: resource(words[0]),
+            proof: proof(words[1], names),
+            close_for: close_for(words, "close"),
+        }),
+        "transfer" => Command::Transfer(transfer(words, names)),
+        "close" => Command::Close(CloseResources {
+            id: closure_id(words[0]),
+            scope: scope(words[1]),
+            reason: Reason::parse(words[2]).expect("a reason"),
+            close_for: close_for(words, "for"),
+        }),
+        "open" => Command::Open(match words {
+            [id, closed] => OpenResources::Closure { id: closure_id(id), scope: scope(closed) },
+            _ => OpenResources::Resource(resource(words[0])),
+        }),
         "cancel" => {
             let (caller, _, request_id) = request(words[1]);
             Command::Cancel(Cancel { resource: resource(words[0]), caller, request_id })
@@ -74,8 +88,13 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
 fn acquire(words: &[&str], names: &mut Names) -> Acquire {
     let (caller, owner, request_id) = request(words[1]);
     let call = call(words, &request_id);
+    let mode = match option(words, "permits") {
+        Some(text) => LockMode::Permits(Permits::parse(text).expect("permits")),
+        None if words.contains(&"shared") => LockMode::Shared,
+        None => LockMode::Exclusive,
+    };
     Acquire {
-        resource: resource(words[0]),
+        locks: LockSet::new(words[0].split(',').map(resource).collect(), mode).expect("locks"),
         caller,
         owner,
         request_id_from: if words.contains(&"server-id") {
@@ -89,6 +108,20 @@ fn acquire(words: &[&str], names: &mut Names) -> Acquire {
         metadata: option(words, "meta").map(|text| Metadata::parse(text).expect("metadata")),
         lease_id: names.lease_id(&call),
         attempt: names.attempt(&call),
+        request_id,
+    }
+}
+
+/// `<resource> <lease> <recipient>/<request id>`.
+fn transfer(words: &[&str], names: &mut Names) -> Transfer {
+    let (to_caller, to_owner, request_id) = request(words[2]);
+    Transfer {
+        resource: resource(words[0]),
+        lease_id: names.lease_id(words[1]),
+        to_caller,
+        to_owner,
+        ttl: option(words, "ttl").map(|text| Ttl::from_ms(duration_ms(text))),
+        new_lease_id: names.lease_id(&call(words, &request_id)),
         request_id,
     }
 }
@@ -140,6 +173,8 @@ fn policy(words: &[&str], current: &Policy) -> Policy {
             "total_hold" => policy.total_hold_ms_max = number,
             "wait_max" => policy.wait_ms_max = number,
             "delay_max" => policy.lock_delay_ms_max = number,
+            "close_max" => policy.close_ms_max = number,
+            "holders" => policy.holders_per_resource_max = number,
             "window" => policy.retry_window_ms = number,
             "outcomes" => policy.outcomes_max = number,
             "waiters_per_resource" => policy.waiters_per_resource_max = number,
@@ -181,6 +216,14 @@ pub(crate) fn duration_ms(text: &str) -> u64 {
 /// A resource name.
 pub(crate) fn resource(text: &str) -> ResourceName {
     ResourceName::parse(text).expect("a resource name")
+}
+
+fn close_for(words: &[&str], name: &str) -> Option<CloseFor> {
+    option(words, name).map(|text| CloseFor::from_ms(duration_ms(text)))
+}
+
+fn closure_id(text: &str) -> ClosureId {
+    ClosureId::parse(text).expect("a closure id")
 }
 
 fn owner(text: &str) -> Owner {

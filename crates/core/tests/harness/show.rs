@@ -1,22 +1,27 @@
-//! Answers, events and readings as lines of a transcript.
+//! Answers and events as lines of a transcript.
+//!
+//! What goes without saying is left out: the exclusive mode, a single holder, an epoch that is the lease's own token, and
+//! a token that is the revision of its event.
 
 use super::names::Names;
-use super::parse::resource;
-use kunci_core::LockTable;
+use kunci_core::command::{Command, Entry};
 use kunci_core::event::{Event, EventKind, ResourceChange};
 use kunci_core::reply::{
-    AbandonReply, AcquireRefusal, AcquireReply, AppliedEntry, CancelReply, ChangeAccessReply, DetachReply,
-    ForceReleaseReply, Grant, HeldBy, HoldLimit, LeaseEnd, NotHolder, OverLimit, Placed, RaiseRevisionReply,
-    ReleaseReply, RenewReply, Repeated, Reply, SetPolicyReply,
+    AbandonReply, AcquireRefusal, AcquireReply, AppliedEntry, CancelReply, ChangeAccessReply, CloseReply,
+    DetachReply, ForceReleaseReply, Grant, HeldBy, HoldLimit, LeaseEnd, NotHolder, Obstacle, OpenReply,
+    OverLimit, Placed, RaiseRevisionReply, ReleaseReply, RenewReply, Repeated, Reply, SetPolicyReply,
+    TransferReply,
 };
-use kunci_core::view::{ListedResource, ResourceStatus};
-use std::fmt::Write;
+use kunci_core::view::ClosureView;
+use kunci_types::{FencingToken, LockMode, ResourceScope, Revision};
+use std::fmt::{Display, Write};
 
 /// Everything that an entry brought about: replies, answers to waiting calls, events.
-pub(crate) fn applied(applied: &AppliedEntry, names: &Names) -> String {
+pub(crate) fn applied(entry: &Entry, applied: &AppliedEntry, names: &Names) -> String {
     let mut output = String::new();
-    for Placed { value, place, revision } in &applied.replies {
-        writeln!(output, "   -> {} [{place} r{revision}]", reply(value, names)).unwrap();
+    for (command, Placed { value, place, revision }) in entry.commands.iter().zip(&applied.replies) {
+        let (reply, at) = (reply(value, names), in_the_way(command, value));
+        writeln!(output, "   -> {reply}{at} [{place} r{revision}]").unwrap();
     }
     for answer in &applied.answers {
         let Placed { value, place, revision } = &answer.reply;
@@ -29,12 +34,46 @@ pub(crate) fn applied(applied: &AppliedEntry, names: &Names) -> String {
     output
 }
 
+/// The resource that a refusal names, unless the command is for that one alone.
+fn in_the_way(command: &Command, reply: &Reply) -> String {
+    let (named, refusal) = match (command, reply) {
+        (Command::Acquire(acquire), Reply::Acquire(AcquireReply::Refused(why))) => {
+            (acquire.locks.resources(), why)
+        }
+        (Command::Transfer(transfer), Reply::Transfer(TransferReply::Refused(why))) => {
+            (std::slice::from_ref(&transfer.resource), why)
+        }
+        _ => return String::new(),
+    };
+    match refusal {
+        AcquireRefusal::Blocked { resource, .. } if named != std::slice::from_ref(resource) => {
+            format!(" at {resource}")
+        }
+        _ => String::new(),
+    }
+}
+
 fn reply(reply: &Reply, names: &Names) -> String {
     match reply {
         Reply::Acquire(reply) => acquire(reply, names),
         Reply::Renew(replies) => replies.iter().map(|reply| renew(*reply)).collect::<Vec<_>>().join(" + "),
         Reply::Release(ReleaseReply::Released(repeated)) => format!("released{}", again(*repeated)),
         Reply::Release(ReleaseReply::NotHolder(why)) => format!("refused: {}", not_holder(*why)),
+        Reply::Release(ReleaseReply::OutOfPolicy(out_of_policy)) => format!("refused: {out_of_policy}"),
+        Reply::Transfer(reply) => match reply {
+            TransferReply::Granted(grant) => show_grant(grant, names),
+            TransferReply::NotHolder(why) => format!("refused: {}", not_holder(*why)),
+            TransferReply::Forbidden(resource) => format!("refused: the recipient may not lock {resource}"),
+            TransferReply::Refused(why) => format!("refused: {}", refusal(why)),
+        },
+        Reply::Close(reply) => match reply {
+            CloseReply::Closed(view) => format!("closed {}", closure(view)),
+            CloseReply::IdTaken => "refused: id taken".to_owned(),
+            CloseReply::TooMany { max } => format!("refused: closures at most {max}"),
+            CloseReply::OutOfPolicy(out_of_policy) => format!("refused: {out_of_policy}"),
+        },
+        Reply::Open(OpenReply::Opened) => "opened".to_owned(),
+        Reply::Open(OpenReply::NotClosed) => "not closed".to_owned(),
         Reply::Cancel(reply) => cancel(reply, names),
         Reply::Detach(reply) => match reply {
             DetachReply::Detached { position } => format!("detached position={position}"),
@@ -51,7 +90,7 @@ fn reply(reply: &Reply, names: &Names) -> String {
         },
         Reply::TakeOver => "taken over".to_owned(),
         Reply::SetPolicy(reply) => match reply {
-            SetPolicyReply::Changed => "changed".to_owned(),
+            SetPolicyReply::Changed { .. } => "changed".to_owned(),
             SetPolicyReply::OtherRevision { current } => format!("refused: current revision is {current}"),
             SetPolicyReply::Invalid(invalid) => format!("refused: {invalid}"),
         },
@@ -72,30 +111,38 @@ fn acquire(reply: &AcquireReply, names: &Names) -> String {
     match reply {
         AcquireReply::Granted(grant) => show_grant(grant, names),
         AcquireReply::Queued => "queued".to_owned(),
-        AcquireReply::Refused(refusal) => match refusal {
-            AcquireRefusal::Held(by) => format!("refused: {}", held(by)),
-            AcquireRefusal::LockDelay { remaining_ms } => format!("refused: lock-delay left={remaining_ms}"),
-            AcquireRefusal::TimedOut(repeated) => format!("refused: timed out{}", again(*repeated)),
-            AcquireRefusal::Cancelled(repeated) => format!("refused: cancelled{}", again(*repeated)),
-            AcquireRefusal::Superseded => "refused: superseded".to_owned(),
-            AcquireRefusal::LeaseEnded { how, token } => {
-                format!("refused: lease {} token={token}", end(*how))
-            }
-            AcquireRefusal::RequestIdReused => "refused: request id reused".to_owned(),
-            AcquireRefusal::OutOfPolicy(out_of_policy) => format!("refused: {out_of_policy}"),
-            AcquireRefusal::OverLimit(limit) => format!("refused: {}", over_limit(*limit)),
+        AcquireReply::Refused(why) => format!("refused: {}", refusal(why)),
+    }
+}
+
+fn refusal(refusal: &AcquireRefusal) -> String {
+    match refusal {
+        AcquireRefusal::Blocked { by, .. } => match by {
+            Obstacle::Closed(view) => format!("under {}", closure(view)),
+            Obstacle::Held(by) => held(by),
+            Obstacle::LockDelay { remaining_ms } => format!("lock-delay left={remaining_ms}"),
+            Obstacle::WaitersAhead { queue_length } => format!("waiters ahead queue={queue_length}"),
         },
+        AcquireRefusal::OtherMode { in_force } => format!("other mode, {in_force}"),
+        AcquireRefusal::TimedOut(repeated) => format!("timed out{}", again(*repeated)),
+        AcquireRefusal::Cancelled(repeated) => format!("cancelled{}", again(*repeated)),
+        AcquireRefusal::Superseded => "superseded".to_owned(),
+        AcquireRefusal::LeaseEnded { how, token } => format!("lease {} token={token}", end(*how)),
+        AcquireRefusal::RequestIdReused => "request id reused".to_owned(),
+        AcquireRefusal::OutOfPolicy(out_of_policy) => out_of_policy.to_string(),
+        AcquireRefusal::OverLimit(limit) => over_limit(*limit),
     }
 }
 
 fn renew(reply: RenewReply) -> String {
     match reply {
-        RenewReply::Renewed { remaining_ms, hold_limit } => {
+        RenewReply::Renewed { remaining_ms, hold_limit, queue_length } => {
             let last = match hold_limit {
                 HoldLimit::NotReached => "",
                 HoldLimit::Reached => " final",
             };
-            format!("renewed left={remaining_ms}{last}")
+            let queue = field("queue", (queue_length > 0).then_some(queue_length));
+            format!("renewed left={remaining_ms}{last}{queue}")
         }
         RenewReply::NotHolder(why) => format!("refused: {}", not_holder(why)),
         RenewReply::OutOfPolicy(out_of_policy) => format!("refused: {out_of_policy}"),
@@ -115,17 +162,21 @@ fn cancel(reply: &CancelReply, names: &Names) -> String {
 fn show_grant(grant: &Grant, names: &Names) -> String {
     assert!(grant.remaining_ms > 0, "no grant is over when it is answered (C01)");
     format!(
-        "granted token={} lease={} left={} ttl={}{}",
+        "granted token={} lease={} left={} ttl={}{}{}{}",
         grant.token,
         names.of_lease(&grant.lease_id),
         grant.remaining_ms,
         grant.ttl_ms,
+        show_mode(grant.mode),
+        epoch(grant.fence_epoch, grant.token),
         again(grant.repeated)
     )
 }
 
 fn held(by: &HeldBy) -> String {
-    format!("held by {} token={} left={} queue={}", by.holder, by.token, by.remaining_ms, by.queue_length)
+    let HeldBy { holder, token, mode, remaining_ms, holder_count, queue_length } = by;
+    let (mode, holders) = (show_mode(*mode), field("holders", (*holder_count != 1).then_some(holder_count)));
+    format!("held by {holder} token={token} left={remaining_ms} queue={queue_length}{mode}{holders}")
 }
 
 fn not_holder(why: NotHolder) -> &'static str {
@@ -142,6 +193,7 @@ fn end(how: LeaseEnd) -> &'static str {
         LeaseEnd::Expired => "expired",
         LeaseEnd::Forced => "forced",
         LeaseEnd::Abandoned => "abandoned",
+        LeaseEnd::Transferred => "transferred",
     }
 }
 
@@ -169,9 +221,12 @@ fn again(repeated: Repeated) -> &'static str {
 
 fn show_event(event: &Event) -> String {
     let about = match &event.kind {
-        EventKind::Resource { resource, owner, change } => {
-            format!("{resource} {owner}: {}", show_change(change))
+        EventKind::Resource { resource, owner, mode, change, .. } => {
+            format!("{resource} {owner}: {}{}", show_change(change, event.revision), show_mode(*mode))
         }
+        EventKind::Closed(view) => format!("closed {}", closure(view)),
+        EventKind::Opened { scope, id: Some(id) } => format!("opened {id} {}", show_scope(scope)),
+        EventKind::Opened { scope, id: None } => format!("opened {}", show_scope(scope)),
         EventKind::PolicyChanged => "policy changed".to_owned(),
         EventKind::AccessChanged => "access changed".to_owned(),
         EventKind::RevisionRaised => "revision raised".to_owned(),
@@ -179,11 +234,17 @@ fn show_event(event: &Event) -> String {
     format!("event {} {about}", event.revision)
 }
 
-fn show_change(change: &ResourceChange) -> String {
+fn show_change(change: &ResourceChange, revision: Revision) -> String {
     match change {
         ResourceChange::Queued => "queued".to_owned(),
-        ResourceChange::Granted { ttl_ms } => format!("granted ttl={ttl_ms}"),
-        ResourceChange::Released { token } => format!("released token={token}"),
+        ResourceChange::Granted { token, fence_epoch, ttl_ms } => {
+            let earlier = field("token", (*token != revision.token()).then_some(token));
+            format!("granted ttl={ttl_ms}{earlier}{}", epoch(*fence_epoch, *token))
+        }
+        ResourceChange::Released { token, closed_ms } => {
+            format!("released token={token}{}", field("closed", *closed_ms))
+        }
+        ResourceChange::Transferred { token, to } => format!("transferred token={token} to={to}"),
         ResourceChange::Expired { token } => format!("expired token={token}"),
         ResourceChange::Forced { token, reason } => format!("forced token={token} reason={reason}"),
         ResourceChange::Abandoned { token } => format!("abandoned token={token}"),
@@ -193,60 +254,30 @@ fn show_change(change: &ResourceChange) -> String {
     }
 }
 
-/// `? status <resource>`, `? queue <resource>`, `? list <prefix> <after> <limit>`, `? hot <limit>`, `? may <who> <right> <scope>`, `? totals`.
-pub(crate) fn reading(table: &LockTable, reading: &str) -> String {
-    let words: Vec<&str> = reading.split(' ').collect();
-    let mut output = String::new();
-    match words[..] {
-        ["status", name] => writeln!(output, "   {}", status(&table.status(&resource(name)))).unwrap(),
-        ["queue", name] => {
-            for view in table.queue(&resource(name)) {
-                let attached = if view.attached { "attached" } else { "detached" };
-                let (position, owner) = (view.position, view.owner);
-                let (waited, left) = (view.waited_ms, view.wait_remaining_ms);
-                writeln!(output, "   {position} {owner} waited={waited} left={left} {attached}").unwrap();
-            }
-        }
-        ["list", prefix, after, limit] => {
-            let after = Some(after).filter(|after| *after != "-");
-            let prefix = if prefix == "*" { "" } else { prefix };
-            list(&mut output, &table.list(prefix, after, limit.parse().unwrap()));
-        }
-        ["hot", limit] => list(&mut output, &table.hot(limit.parse().unwrap())),
-        ["may", who, right, about] => {
-            writeln!(output, "   {}", super::access::may(table, who, right, about)).unwrap();
-        }
-        ["totals"] => {
-            let (held, waiters, requests) = (table.held_count(), table.waiter_count(), table.request_count());
-            let next = table.next_deadline().map_or("never".to_owned(), |at| format!("{at:?}"));
-            writeln!(output, "   held={held} waiters={waiters} requests={requests} next={next}").unwrap();
-        }
-        _ => panic!("no such reading: {reading}"),
-    }
-    output
+/// ` <name>=<value>`, if there is a value.
+pub(crate) fn field(name: &str, value: Option<impl Display>) -> String {
+    value.map_or(String::new(), |value| format!(" {name}={value}"))
 }
 
-fn list(output: &mut String, listed: &[ListedResource]) {
-    for ListedResource { resource, status: found } in listed {
-        writeln!(output, "   {resource} {}", status(found)).unwrap();
-    }
+/// The mode, unless it is exclusive.
+pub(crate) fn show_mode(mode: LockMode) -> String {
+    if mode.is_exclusive() { String::new() } else { format!(" {mode}") }
 }
 
-fn status(status: &ResourceStatus) -> String {
-    match status {
-        ResourceStatus::Held(view) => format!(
-            "held by {} token={} left={} held={} ttl={} queue={} metadata={:?}",
-            view.owner,
-            view.token,
-            view.remaining_ms,
-            view.held_ms,
-            view.ttl_ms,
-            view.queue_length,
-            view.metadata
-        ),
-        ResourceStatus::Closed { remaining_ms, queue_length } => {
-            format!("closed left={remaining_ms} queue={queue_length}")
-        }
-        ResourceStatus::Free { queue_length } => format!("free queue={queue_length}"),
+/// The fence epoch, unless it is the lease's own token.
+pub(crate) fn epoch(fence_epoch: FencingToken, token: FencingToken) -> String {
+    field("epoch", (fence_epoch != token).then_some(fence_epoch))
+}
+
+/// `<id> <scope> <reason> [left=]`.
+pub(crate) fn closure(closure: &ClosureView) -> String {
+    let ClosureView { id, scope, reason, remaining_ms } = closure;
+    format!("{id} {} {reason}{}", show_scope(scope), field("left", *remaining_ms))
+}
+
+fn show_scope(scope: &ResourceScope) -> String {
+    match scope {
+        ResourceScope::Prefix(prefix) => format!("{prefix}*"),
+        ResourceScope::Resource(name) => name.to_string(),
     }
 }

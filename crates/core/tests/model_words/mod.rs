@@ -3,27 +3,43 @@
 use super::{Action, Bound, STEP_MS, TTL_MS, WAIT_MS, World};
 use kunci_core::RequestKey;
 use kunci_core::command::{
-    Abandon, Acquire, Cancel, Command, Departure, Detach, Entry, ForceRelease, Proof, Release, Renew,
-    Renewal, RequestIdFrom,
+    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, Entry, ForceRelease, OpenResources,
+    Proof, Release, Renew, Renewal, RequestIdFrom, Transfer,
 };
-use kunci_core::view::ResourceStatus;
-use kunci_types::{Attempt, Caller, LeaseId, LockDelay, Owner, Reason, RequestId, ResourceName, Ttl, Wait};
+use kunci_types::{
+    Attempt, Caller, CloseFor, ClosureId, FencingToken, LeaseId, LockDelay, LockSet, Owner, Reason,
+    RequestId, ResourceName, ResourceScope, Ttl, Wait,
+};
+use std::sync::LazyLock;
+
+/// How long a closure lasts, and how long after its grant a release keeps a resource closed.
+pub(crate) const CLOSE_MS: u64 = 2_000;
+/// In place of a call's number in the id of a lease that a transfer makes.
+const TRANSFERRED: u64 = 9;
 
 impl Bound {
     pub(crate) fn entry(&self, world: &mut World, action: Action) -> Entry {
         let now = world.table.now();
         let later = now.plus_ms(STEP_MS);
+        let close_for = Some(CloseFor::from_ms(CLOSE_MS));
         let (now, command) = match action {
             Action::Try(request) => (now, Some(self.acquire(world, request, Wait::Try))),
             Action::Wait(request) => (now, Some(self.acquire(world, request, Wait::UpToMs(WAIT_MS)))),
             Action::Renew(request) => (now, Some(self.renew(world, request))),
             Action::StepAndRenew(request) => (later, Some(self.renew(world, request))),
-            Action::Release(request) => {
-                let (resource, proof) = self.proof(world, request);
-                (now, Some(Command::Release(Release { resource, proof })))
+            Action::Release(request) => (now, Some(self.release(world, request, None))),
+            Action::ReleaseAndClose(request) => (now, Some(self.release(world, request, close_for))),
+            Action::Transfer(request) => (now, Some(self.transfer(world, request))),
+            Action::Close => {
+                let ((id, scope), reason) = (self.closure(), Reason::from_log("why"));
+                (now, Some(Command::Close(CloseResources { id, scope, reason, close_for })))
+            }
+            Action::Open => {
+                let (id, scope) = self.closure();
+                (now, Some(Command::Open(OpenResources::Closure { id, scope })))
             }
             Action::Cancel(request) => {
-                let resource = resource(self.resource_of[request]);
+                let resource = self.named(request);
                 let (caller, request_id) = (caller(request), request_id());
                 (now, Some(Command::Cancel(Cancel { resource, caller, request_id })))
             }
@@ -32,19 +48,15 @@ impl Bound {
                 (now, Some(Command::Detach(Detach { request, attempt, departure: Departure::Lost })))
             }
             Action::Abandon(request) => {
-                let call = world.memory.calls[request] - 1;
+                let call = world.memory.requests[request].calls - 1;
                 let (request, attempt) = (key(request), attempt(request, call));
                 (now, Some(Command::Abandon(Abandon { request, attempt })))
             }
-            Action::Force(at) => {
-                let resource = resource(at);
-                let ResourceStatus::Held(held) = world.table.status(&resource) else {
-                    // The memory says that it is held; a table that says otherwise breaks the first property.
-                    world.memory.expect(0, false);
-                    return Entry::new(now, Vec::new());
-                };
-                let reason = Reason::parse("why").unwrap();
-                (now, Some(Command::ForceRelease(ForceRelease { resource, token: held.token, reason })))
+            Action::Force(request) => {
+                let token =
+                    FencingToken::presented(world.memory.requests[request].lease.unwrap().token).unwrap();
+                let (resource, reason) = (self.named(request), Reason::from_log("why"));
+                (now, Some(Command::ForceRelease(ForceRelease { resource, token, reason })))
             }
             Action::TakeOver => (now, Some(Command::TakeOver)),
             Action::StepAndTakeOver => (later, Some(Command::TakeOver)),
@@ -54,10 +66,11 @@ impl Bound {
     }
 
     fn acquire(&self, world: &mut World, request: usize, wait: Wait) -> Command {
-        let call = world.memory.calls[request];
-        world.memory.calls[request] += 1;
+        let call = world.memory.requests[request].calls;
+        world.memory.requests[request].calls += 1;
+        let resources = self.asks[request].resources.iter().map(|at| resource(*at).clone()).collect();
         Command::Acquire(Acquire {
-            resource: resource(self.resource_of[request]),
+            locks: LockSet::new(resources, self.asks[request].mode).unwrap(),
             caller: caller(request),
             owner: owner(request),
             request_id: request_id(),
@@ -72,22 +85,53 @@ impl Bound {
     }
 
     fn renew(&self, world: &World, request: usize) -> Command {
-        let (resource, proof) = self.proof(world, request);
+        let (resource, proof) = (self.named(request), Proof::LeaseId(granted(world, request)));
         Command::Renew(Renew { leases: vec![Renewal { resource, proof, ttl: None }] })
     }
 
-    fn proof(&self, world: &World, request: usize) -> (ResourceName, Proof) {
-        let call = world.memory.granted[request].unwrap_or(0);
-        (resource(self.resource_of[request]), Proof::LeaseId(lease_id(request, call)))
+    fn release(&self, world: &World, request: usize, close_for: Option<CloseFor>) -> Command {
+        let (resource, proof) = (self.named(request), Proof::LeaseId(granted(world, request)));
+        Command::Release(Release { resource, proof, close_for })
     }
+
+    /// To the same owner, by which the memory knows a request.
+    fn transfer(&self, world: &World, request: usize) -> Command {
+        Command::Transfer(Transfer {
+            resource: self.named(request),
+            lease_id: granted(world, request),
+            request_id: request_id(),
+            to_caller: caller(request),
+            to_owner: owner(request),
+            ttl: None,
+            new_lease_id: lease_id(request, TRANSFERRED),
+        })
+    }
+
+    fn closure(&self) -> (ClosureId, ResourceScope) {
+        (ClosureId::from_log("m"), ResourceScope::Resource(resource(self.closes.unwrap()).clone()))
+    }
+
+    /// The resource by which a request is named: its last, since any will do.
+    fn named(&self, request: usize) -> ResourceName {
+        resource(*self.asks[request].resources.last().unwrap()).clone()
+    }
+}
+
+fn granted(world: &World, request: usize) -> LeaseId {
+    lease_id(request, world.memory.requests[request].granted.unwrap())
 }
 
 pub(crate) fn index(number: u64) -> usize {
     usize::try_from(number).unwrap()
 }
 
-pub(crate) fn resource(at: usize) -> ResourceName {
-    ResourceName::from_log(["r", "s"][at])
+pub(crate) fn resource(at: usize) -> &'static ResourceName {
+    static NAMES: LazyLock<[ResourceName; 3]> = LazyLock::new(|| ["r", "s", "t"].map(ResourceName::from_log));
+    &NAMES[at]
+}
+
+pub(crate) fn number_of(owner: &Owner) -> usize {
+    owner.as_str().parse().unwrap()
 }
 
 pub(crate) fn owner(request: usize) -> Owner {

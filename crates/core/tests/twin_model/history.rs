@@ -1,68 +1,66 @@
 //! Random histories: steps that are resolved into commands against what is known when they run.
 
-use super::Twin;
-use kunci_core::command::{
-    Abandon, Acquire, Cancel, Command, Departure, Detach, ForceRelease, Proof, RaiseFeatureLevel,
-    RaiseRevision, Release, Renew, Renewal, RequestIdFrom, SetPolicy,
-};
-use kunci_core::{LockTable, RequestKey};
-use kunci_types::{
-    Attempt, Caller, CallerName, ClusterTime, FencingToken, LeaseId, LockDelay, Metadata, Owner, Policy,
-    Reason, RequestId, ResourceName, Revision, Ttl, Wait,
-};
+use kunci_core::LockTable;
+use kunci_types::{ClusterTime, LockMode, LockSet, Permits, Policy, ResourceName};
 use proptest::prelude::*;
+
+/// Entries: when each is, its steps, and whether the table is restored from a snapshot before it.
+pub(crate) type History = Vec<(Time, Vec<Step>, bool)>;
 
 /// A command whose lease ids, tokens and calls are picked from those that are known when it runs.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
-    Acquire {
-        request: usize,
-        resource: usize,
-        ttl: Option<u64>,
-        wait: u64,
-        delay: u64,
-        meta: bool,
-        server: bool,
-    },
-    Renew {
-        picks: Vec<(Shown, Option<u64>)>,
-    },
-    Release(Shown),
-    Cancel {
-        request: usize,
-        resource: usize,
-    },
-    Detach {
-        request: usize,
-        back: u64,
-        told: bool,
-    },
-    Abandon {
-        request: usize,
-        back: u64,
-    },
-    Force {
-        resource: usize,
-        token: u64,
-    },
+    Acquire(Whose, Asked),
+    Renew(Vec<(Shown, Option<u64>)>),
+    Release(Shown, Option<u64>),
+    Cancel { whose: Whose, resource: usize },
+    Detach { whose: Whose, back: u64, told: bool },
+    Abandon { whose: Whose, back: u64 },
+    Force(Shown),
+    Transfer { shown: Shown, to: usize, ttl: Option<u64> },
+    TransferAgain { change: usize },
+    Close { which: usize, ms: Option<u64> },
+    Open { which: usize },
+    OpenResource(usize),
     TakeOver,
-    Policy {
-        preset: usize,
-        current: bool,
-    },
-    Raise {
-        by: u64,
-    },
+    Policy { preset: usize, stale: bool },
+    Raise { by: u64 },
     Level(u32),
 }
 
-/// What a caller shows: the lease at `pick` from the newest, as its id or as owner and token, on `resource` or on
-/// the lease's own.
+/// Which request a step is about.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Whose {
+    /// The first that hasn't called yet.
+    Next,
+    /// So many before the newest.
+    Recent(usize),
+    /// So many after the oldest waiter.
+    Waiter(usize),
+    /// That of the newest lease.
+    Holder,
+}
+
+/// The arguments of an acquire.
 #[derive(Clone, Debug)]
+pub(crate) struct Asked {
+    pub(crate) locks: LockSet,
+    pub(crate) ttl: Option<u64>,
+    pub(crate) wait: u64,
+    pub(crate) delay: u64,
+    pub(crate) meta: bool,
+    pub(crate) server: bool,
+    /// Which of them a retry takes in place of its first call's, if any.
+    pub(crate) change: u8,
+}
+
+/// What a caller shows: the lease at `pick` from the newest, as its id or as owner and token, mostly on a resource of its own.
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Shown {
-    pick: usize,
-    resource: Option<usize>,
-    form: u8,
+    pub(super) pick: usize,
+    pub(super) may_have_ended: bool,
+    pub(super) resource: usize,
+    pub(super) form: u8,
 }
 
 #[derive(Clone, Debug)]
@@ -74,207 +72,125 @@ pub(crate) enum Time {
 
 const RESOURCES: [&str; 3] = ["a/1", "a/2", "b"];
 
-/// Who asks, and as which owner; the last two share an authenticated caller.
-fn requests() -> Vec<(Caller, Owner, RequestId)> {
-    let owner = |text: &str| Owner::parse(text).unwrap();
-    let who = [
-        (Caller::Unproven(owner("x")), owner("x")),
-        (Caller::Unproven(owner("y")), owner("y")),
-        (Caller::Proven(CallerName::from_log("x")), owner("x")),
+pub(crate) fn histories() -> impl Strategy<Value = History> {
+    prop::collection::vec((times(), prop::collection::vec(steps(), 0..6), rarely(20)), 1..60)
+}
+
+/// One of these values; the more often it is among them, the more likely.
+fn among<T: Clone + std::fmt::Debug + 'static>(values: &[T]) -> impl Strategy<Value = T> + use<T> {
+    prop::sample::select(values.to_vec())
+}
+
+/// Readers mostly meet at one resource and permits at another, so that few are refused for their mode.
+fn locks() -> impl Strategy<Value = LockSet> {
+    let permits = |count, total| LockMode::Permits(Permits::new(count, total).unwrap());
+    let several = |numbers: Vec<usize>| LockSet::several(numbers.into_iter().map(name).collect()).unwrap();
+    let modes = among(&[LockMode::Shared, permits(1, 2), permits(1, 4)]);
+    prop_oneof![
+        4 => (0..3_usize).prop_map(|number| name(number).into()),
+        5 => Just(LockSet::one(name(0), LockMode::Shared)),
+        4 => among(&[1, 1, 2, 3]).prop_map(move |count| LockSet::one(name(1), permits(count, 4))),
+        1 => (0..3_usize, modes).prop_map(|(number, mode)| LockSet::one(name(number), mode)),
+        4 => among(&[vec![0, 1], vec![0, 2], vec![1, 2], vec![0, 1, 2]]).prop_map(several),
+    ]
+}
+
+fn asked() -> impl Strategy<Value = Asked> {
+    let ttl = prop_oneof![
+        24 => among(&[None, Some(1_000), Some(2_000), Some(5_000), Some(5_000)]),
+        1 => among(&[Some(0), Some(3_600_001), Some(u64::MAX)]),
     ];
-    let of = |(caller, owner): &(Caller, Owner)| {
-        ["1", "2", "3"].map(|id| (caller.clone(), owner.clone(), RequestId::parse(id).unwrap()))
-    };
-    who.iter().flat_map(of).collect()
+    let wait = prop_oneof![40 => among(&[0, 1_000, 5_000, 60_000]), 1 => Just(u64::MAX)];
+    let delay = prop_oneof![40 => among(&[0, 0, 2_000]), 1 => Just(60_001)];
+    (locks(), ttl, wait, delay, rarely(10), rarely(4), 0..16_u8).prop_map(
+        |(locks, ttl, wait, delay, meta, server, change)| Asked {
+            locks,
+            ttl,
+            wait,
+            delay,
+            meta,
+            server,
+            change,
+        },
+    )
+}
+
+fn whose() -> impl Strategy<Value = Whose> {
+    prop_oneof![
+        1 => Just(Whose::Next),
+        3 => (0..12_usize).prop_map(Whose::Recent),
+        6 => (0..3_usize).prop_map(Whose::Waiter),
+        2 => Just(Whose::Holder),
+    ]
+}
+
+fn shown() -> impl Strategy<Value = Shown> {
+    (0..4_usize, rarely(4), 0..24_usize, 0..6_u8).prop_map(|(pick, may_have_ended, resource, form)| Shown {
+        pick,
+        may_have_ended,
+        resource,
+        form,
+    })
 }
 
 pub(crate) fn steps() -> impl Strategy<Value = Step> {
-    let ttl = prop_oneof![
-        3 => Just(None), 8 => prop_oneof![Just(1_000), Just(2_000), Just(5_000)].prop_map(Some),
-        1 => prop_oneof![Just(0), Just(3_600_001), Just(u64::MAX)].prop_map(Some)
-    ];
-    let wait =
-        prop_oneof![6 => Just(0), 4 => Just(1_000), 6 => Just(5_000), 8 => Just(60_000), 1 => Just(u64::MAX)];
-    let delay = prop_oneof![6 => Just(0), 2 => Just(2_000), 1 => Just(60_001)];
-    let shown = || {
-        (0..4_usize, prop_oneof![9 => Just(None), 1 => (0..3_usize).prop_map(Some)], 0..5_u8)
-            .prop_map(|(pick, resource, form)| Shown { pick, resource, form })
-    };
-    let renewal_ttl =
-        prop_oneof![6 => Just(None), 2 => Just(Some(1_000)), 2 => Just(Some(10_000)), 1 => Just(Some(1))];
-    // Each request has a home, so that retries agree with their first call more often than not.
-    let resource = (0..9_usize, 0..12_usize).prop_map(|(request, roll)| match roll {
-        0 => (request, (request + 1) % 3),
-        1 => (request, (request + 2) % 3),
-        _ => (request, request % 2),
-    });
+    let ttl = || among(&[None, None, None, None, Some(1_000), Some(5_000), Some(10_000), Some(1)]);
+    let closing = prop::option::weighted(0.4, among(&[0, 1_000, 5_000, 10_000, 30_000, u64::MAX]));
+    let closure = among(&[None, Some(0), Some(1_000), Some(2_000), Some(5_000)]);
+    let back = || among(&[0, 0, 0, 1]);
     prop_oneof![
-        12 => (resource.clone(), ttl, wait, delay, rarely(10), rarely(4)).prop_map(
-            |((request, resource), ttl, wait, delay, meta, server)| {
-                Step::Acquire { request, resource, ttl, wait, delay, meta, server }
-            }
-        ),
-        4 => prop::collection::vec((shown(), renewal_ttl), 1..4).prop_map(|picks| Step::Renew { picks }),
-        5 => shown().prop_map(Step::Release),
-        2 => resource.prop_map(|(request, resource)| Step::Cancel { request, resource }),
-        4 => (0..9_usize, 0..2_u64, rarely(2))
-            .prop_map(|(request, back, told)| Step::Detach { request, back, told }),
-        2 => (0..9_usize, 0..2_u64).prop_map(|(request, back)| Step::Abandon { request, back }),
-        1 => (0..3_usize, 0..3_u64).prop_map(|(resource, token)| Step::Force { resource, token }),
+        28 => asked().prop_map(|asked| Step::Acquire(Whose::Next, asked)),
+        8 => (whose(), asked()).prop_map(|(whose, asked)| Step::Acquire(whose, asked)),
+        5 => prop::collection::vec((shown(), ttl()), 1..4).prop_map(Step::Renew),
+        12 => (shown(), closing).prop_map(|(shown, ms)| Step::Release(shown, ms)),
+        4 => (whose(), 0..24_usize).prop_map(|(whose, resource)| Step::Cancel { whose, resource }),
+        6 => (whose(), back(), rarely(2)).prop_map(|(whose, back, told)| Step::Detach { whose, back, told }),
+        3 => (whose(), back()).prop_map(|(whose, back)| Step::Abandon { whose, back }),
+        2 => shown().prop_map(Step::Force),
+        5 => (shown(), 0..4_usize, ttl()).prop_map(|(shown, to, ttl)| Step::Transfer { shown, to, ttl }),
+        3 => (0..10_usize).prop_map(|change| Step::TransferAgain { change }),
+        3 => (0..5_usize, closure).prop_map(|(which, ms)| Step::Close { which, ms }),
+        3 => (0..5_usize).prop_map(|which| Step::Open { which }),
+        2 => (0..24_usize).prop_map(Step::OpenResource),
         2 => Just(Step::TakeOver),
-        1 => (0..5_usize, rarely(2)).prop_map(|(preset, current)| Step::Policy { preset, current }),
+        4 => (0..9_usize, rarely(8)).prop_map(|(preset, stale)| Step::Policy { preset, stale }),
         1 => prop_oneof![0..50_u64, Just(1 << 53)].prop_map(|by| Step::Raise { by }),
         1 => (0..3_u32).prop_map(Step::Level),
     ]
 }
 
-pub(crate) fn times() -> impl Strategy<Value = Time> {
+fn times() -> impl Strategy<Value = Time> {
     prop_oneof![
-        6 => prop_oneof![Just(0), Just(1), Just(500), Just(1_000), Just(2_000), Just(10_000)]
-            .prop_map(Time::Plus),
-        1 => prop_oneof![Just(60_000), Just(130_000)].prop_map(Time::Plus),
-        4 => (0..2_u64).prop_map(|early| Time::NextDeadline { early }),
-        1 => (0..5_000_u64).prop_map(Time::Back),
+        20 => among(&[0, 0, 1, 500, 500, 1_000, 2_000]).prop_map(Time::Plus),
+        2 => among(&[10_000, 10_000, 60_000, 130_000]).prop_map(Time::Plus),
+        8 => (0..2_u64).prop_map(|early| Time::NextDeadline { early }),
+        2 => (0..5_000_u64).prop_map(Time::Back),
     ]
-}
-
-/// What the test knows of its own commands.
-pub(crate) struct World {
-    requests: Vec<(Caller, Owner, RequestId)>,
-    /// How many calls each request has made.
-    calls: Vec<u64>,
-    /// Each lease id that was drawn: where, whose, and its token once it was granted.
-    drawn: Vec<(LeaseId, usize, usize)>,
-    pub(crate) tokens: Vec<(LeaseId, FencingToken)>,
-}
-
-impl World {
-    pub(crate) fn new() -> Self {
-        Self { requests: requests(), calls: vec![0; 9], drawn: Vec::new(), tokens: Vec::new() }
-    }
-
-    fn attempt(&self, request: usize, back: u64) -> Attempt {
-        Attempt::new(request as u64 * 1_000_000 + self.calls[request].saturating_sub(back))
-    }
-
-    pub(crate) fn resolve(&mut self, step: Step, twin: &Twin) -> Command {
-        match step {
-            Step::Acquire { request, resource, ttl, wait, delay, meta, server } => {
-                self.calls[request] += 1;
-                let lease_id = LeaseId::from_bytes((self.drawn.len() as u128 + 1).to_be_bytes());
-                self.drawn.push((lease_id, resource, request));
-                let (caller, owner, request_id) = self.requests[request].clone();
-                Command::Acquire(Acquire {
-                    resource: name(resource),
-                    caller,
-                    owner,
-                    request_id,
-                    request_id_from: if server { RequestIdFrom::Server } else { RequestIdFrom::Client },
-                    ttl: ttl.map(Ttl::from_ms),
-                    wait: Wait::from_ms(wait),
-                    lock_delay: LockDelay::from_ms(delay),
-                    metadata: meta.then(|| Metadata::parse("m").unwrap()),
-                    lease_id,
-                    attempt: self.attempt(request, 0),
-                })
-            }
-            Step::Renew { picks } => Command::Renew(Renew {
-                leases: picks
-                    .into_iter()
-                    .map(|(shown, ttl)| {
-                        let (resource, proof) = self.show(&shown);
-                        Renewal { resource, proof, ttl: ttl.map(Ttl::from_ms) }
-                    })
-                    .collect(),
-            }),
-            Step::Release(shown) => {
-                let (resource, proof) = self.show(&shown);
-                Command::Release(Release { resource, proof })
-            }
-            Step::Cancel { request, resource } => {
-                let (caller, _, request_id) = self.requests[request].clone();
-                Command::Cancel(Cancel { resource: name(resource), caller, request_id })
-            }
-            Step::Detach { request, back, told } => Command::Detach(Detach {
-                request: self.key(request),
-                attempt: self.attempt(request, back),
-                departure: if told { Departure::Answered } else { Departure::Lost },
-            }),
-            Step::Abandon { request, back } => {
-                Command::Abandon(Abandon { request: self.key(request), attempt: self.attempt(request, back) })
-            }
-            Step::Force { resource, token } => {
-                let resource = name(resource);
-                let current = twin.lease(&resource).map_or(1, |lease| lease.token);
-                let token = FencingToken::presented(current.saturating_sub(token).max(1)).unwrap();
-                Command::ForceRelease(ForceRelease { resource, token, reason: Reason::parse("why").unwrap() })
-            }
-            Step::TakeOver => Command::TakeOver,
-            Step::Policy { preset, current } => {
-                let replaces = if current { twin.policy_revision } else { 0 };
-                Command::SetPolicy(SetPolicy {
-                    replaces: Revision::new(replaces).unwrap(),
-                    policy: policy(preset),
-                })
-            }
-            Step::Raise { by } => {
-                let floor = Revision::new((twin.revision + by).min(Revision::MAX.get())).unwrap();
-                Command::RaiseRevision(RaiseRevision { floor })
-            }
-            Step::Level(level) => Command::RaiseFeatureLevel(RaiseFeatureLevel { level }),
-        }
-    }
-
-    fn key(&self, request: usize) -> RequestKey {
-        let (caller, _, request_id) = &self.requests[request];
-        RequestKey::new(caller, request_id)
-    }
-
-    fn show(&self, shown: &Shown) -> (ResourceName, Proof) {
-        let newest = self.tokens.len().checked_sub(1 + shown.pick).and_then(|at| self.tokens.get(at));
-        let Some((lease_id, token)) = newest.copied() else {
-            let unknown = LeaseId::from_bytes([0xff; 16]);
-            return (name(shown.resource.unwrap_or(0)), Proof::LeaseId(unknown));
-        };
-        let (_, resource, request) = *self.drawn.iter().find(|(id, _, _)| *id == lease_id).unwrap();
-        let (caller, owner, _) = self.requests[request].clone();
-        let proof = match shown.form {
-            0 => Proof::OwnerToken { caller, owner, token },
-            1 => {
-                let (caller, owner, _) = self.requests[(request + 3) % 9].clone();
-                Proof::OwnerToken { caller, owner, token }
-            }
-            _ => Proof::LeaseId(lease_id),
-        };
-        (name(shown.resource.unwrap_or(resource)), proof)
-    }
 }
 
 pub(crate) fn name(number: usize) -> ResourceName {
     ResourceName::parse(RESOURCES[number]).unwrap()
 }
 
-fn policy(preset: usize) -> Policy {
+pub(super) fn policy(preset: usize) -> Policy {
     let default = Policy::default();
     let small = Policy { ttl_ms_max: 5_000, ttl_ms_default: 4_000, ..default.clone() };
     match preset {
         0 => default,
-        1 => Policy { total_hold_ms_max: 7_000, retry_window_ms: 10_000, ..small },
+        1 => Policy { total_hold_ms_max: 7_000, retry_window_ms: 10_000, close_ms_max: 5_000, ..small },
         2 => Policy {
             waiters_per_resource_max: 2,
             waiters_per_namespace_max: 3,
-            waiters_max: 3,
-            waiters_per_caller_max: 1,
+            waiters_max: 6,
+            waiters_per_caller_max: 2,
             ..default
         },
-        3 => Policy {
-            leases_per_namespace_max: 1,
-            leases_max: 2,
-            outcomes_max: 6,
-            leases_per_caller_max: 1,
-            ..default
-        },
-        _ => Policy { owner_token_proof: false, ttl_ms_min: 0, ..default },
+        3 => Policy { leases_per_namespace_max: 1, leases_max: 2, leases_per_caller_max: 1, ..default },
+        4 => Policy { leases_max: 5, outcomes_max: 24, leases_per_caller_max: 2, ..default },
+        5 => Policy { holders_per_resource_max: 1, ..default },
+        6 => Policy { holders_per_resource_max: 2, ..default },
+        7 => Policy { owner_token_proof: false, ..default },
+        _ => Policy { ttl_ms_min: 0, ..default },
     }
 }
 

@@ -2,37 +2,52 @@
 //!
 //! Never: shares a line with the one that it is compared with, beyond the words that both speak.
 
+mod closures;
 mod commands;
+mod grants;
 pub(crate) mod history;
+mod leases;
+mod limits;
+pub(crate) mod paths;
+mod requests;
 mod time;
+mod views;
+pub(crate) mod world;
 
 use kunci_core::RequestKey;
-use kunci_core::command::{Acquire, Command, Entry};
-use kunci_core::event::{Event, EventKind, ResourceChange};
-use kunci_core::reply::{AcquireReply, Grant, LeaseEnd, Repeated, Reply};
+use kunci_core::command::{Command, Entry};
+use kunci_core::event::{Event, EventKind, Requester, ResourceChange, Span, SpanOf};
+use kunci_core::reply::{AcquireReply, LeaseEnd, Reply};
 use kunci_types::{
-    Attempt, ClientAddress, ClusterTime, LeaseId, LockDelay, Metadata, Owner, Policy, ResourceName, Revision,
-    Ttl,
+    Attempt, Caller, ClientAddress, ClosureId, ClusterTime, FencingToken, LeaseId, LockDelay, LockSet,
+    Metadata, Owner, Policy, Reason, ResourceName, ResourceScope, Revision, Ttl,
 };
+use paths::Path;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// All locks, queues and records.
+#[derive(Default)]
 pub(crate) struct Twin {
-    pub(crate) now: u64,
+    now: u64,
     pub(crate) revision: u64,
     term: u64,
     presence_until: Option<u64>,
-    pub(crate) policy: Policy,
-    pub(crate) policy_revision: u64,
+    policy: Policy,
+    policy_revision: u64,
     level: u32,
-    pub(crate) leases: Vec<Lease>,
-    /// Resources that a lock-delay keeps closed, and until when.
-    closed: Vec<(ResourceName, u64)>,
+    leases: Vec<Lease>,
+    delays: Vec<Delay>,
+    closures: BTreeMap<ClosureId, Closure>,
     pub(crate) records: Vec<Record>,
     answers: Vec<Told3>,
     events: Vec<Event>,
     /// Where the command comes from that is carried out.
-    from: From,
+    address: Option<ClientAddress>,
+    /// Every lease that there ever was, for the clients to pick from.
+    granted: Vec<Lease>,
+    pub(crate) reached: RefCell<BTreeSet<Path>>,
 }
 
 /// The network of a client: all of an IPv4 address, the first half of an IPv6 one.
@@ -56,45 +71,89 @@ pub(crate) struct Outcome {
 }
 
 #[derive(Clone)]
-pub(crate) struct Lease {
-    pub(crate) resource: ResourceName,
-    pub(crate) request: RequestKey,
-    pub(crate) terms: Terms,
-    pub(crate) token: u64,
-    pub(crate) since: u64,
-    pub(crate) until: u64,
+struct Lease {
+    terms: Terms,
+    token: u64,
+    epoch: u64,
+    since: u64,
+    until: u64,
     hold_until: u64,
     /// The call that it was meant for and the term, until the holder was heard of.
     unseen: Option<(Attempt, u64)>,
     graced: bool,
-    caller: kunci_types::Caller,
+}
+
+/// What an ended lease has left.
+struct Delay {
+    lease: Lease,
+    until: u64,
+    by_release: bool,
 }
 
 #[derive(Clone)]
-pub(crate) struct Terms {
-    pub(crate) owner: Owner,
-    pub(crate) ttl: u64,
+struct Closure {
+    scope: ResourceScope,
+    reason: Reason,
+    until: Option<u64>,
+}
+
+#[derive(Clone)]
+struct Terms {
+    request: RequestKey,
+    caller: Caller,
+    locks: LockSet,
+    owner: Owner,
+    ttl: u64,
     delay: u64,
-    pub(crate) id: LeaseId,
+    metadata: Option<Metadata>,
+    id: LeaseId,
     server_made: bool,
-    from: From,
+    address: Option<ClientAddress>,
+}
+
+impl Terms {
+    fn is_on(&self, resource: &ResourceName) -> bool {
+        self.locks.resources().contains(resource)
+    }
 }
 
 #[derive(Clone)]
 pub(crate) struct Record {
-    pub(crate) request: RequestKey,
-    caller: kunci_types::Caller,
-    pub(crate) resource: ResourceName,
+    request: RequestKey,
+    caller: Caller,
+    locks: LockSet,
     /// Of the first call.
     from: From,
-    /// `None` when the cancel came before the acquire.
-    arguments: Option<(Option<Ttl>, LockDelay, Option<Metadata>)>,
-    pub(crate) state: State,
+    arguments: Arguments,
+    state: State,
+}
+
+impl Record {
+    fn ended_at(&self) -> Option<u64> {
+        match self.state {
+            State::Waiting(_) | State::Granted => None,
+            State::Ended { at, .. } | State::TimedOut { at } | State::Cancelled { at } => Some(at),
+        }
+    }
+
+    /// By any of its resources; a request for several that has ended, by any at all.
+    fn is_named_by(&self, resource: &ResourceName) -> bool {
+        self.locks.resources().contains(resource) || (self.locks.is_several() && self.ended_at().is_some())
+    }
+}
+
+/// What a retry has to repeat.
+#[derive(Clone, PartialEq)]
+enum Arguments {
+    /// The cancel came before the acquire.
+    Unseen,
+    Acquire(Option<Ttl>, LockDelay, Option<Metadata>),
+    Transfer(Owner, Option<Ttl>),
 }
 
 #[derive(Clone)]
-pub(crate) enum State {
-    Waiting(Waiting),
+enum State {
+    Waiting(Box<Waiting>),
     Granted,
     Ended { at: u64, how: LeaseEnd, token: u64, id: LeaseId },
     TimedOut { at: u64 },
@@ -102,37 +161,23 @@ pub(crate) enum State {
 }
 
 #[derive(Clone)]
-pub(crate) struct Waiting {
-    pub(crate) terms: Terms,
-    pub(crate) place: u64,
-    pub(crate) since: u64,
-    pub(crate) until: u64,
-    pub(crate) call: Call,
+struct Waiting {
+    terms: Terms,
+    place: u64,
+    since: u64,
+    until: u64,
+    call: Call,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Call {
+enum Call {
     Open { attempt: Attempt, term: u64 },
     Away { until: u64 },
 }
 
 impl Twin {
     pub(crate) fn new() -> Self {
-        Self {
-            now: 0,
-            revision: 0,
-            term: 0,
-            presence_until: None,
-            policy: Policy::default(),
-            policy_revision: 0,
-            level: 1,
-            leases: Vec::new(),
-            closed: Vec::new(),
-            records: Vec::new(),
-            answers: Vec::new(),
-            events: Vec::new(),
-            from: None,
-        }
+        Self { level: 1, ..Self::default() }
     }
 
     pub(crate) fn apply(&mut self, entry: &Entry) -> Outcome {
@@ -143,7 +188,7 @@ impl Twin {
             let chosen = commands.filter(|(_, command)| before_time(command) == is_early);
             chosen
                 .map(|(at, command)| {
-                    twin.from = network(entry.provenance.origin(at).address);
+                    twin.address = entry.provenance.origin(at).address;
                     twin.command(command)
                 })
                 .collect()
@@ -160,129 +205,39 @@ impl Twin {
         }
     }
 
-    /// The waiters of a resource in order of place.
-    pub(crate) fn waiters(&self, resource: &ResourceName) -> Vec<(RequestKey, Waiting)> {
-        let mut waiters: Vec<_> = self
-            .waiting()
-            .filter(|(record, _)| record.resource == *resource)
-            .map(|(record, waiting)| (record.request.clone(), waiting.clone()))
-            .collect();
-        waiters.sort_by_key(|(_, waiting)| waiting.place);
-        waiters
+    fn record(&self, request: &RequestKey) -> Option<Record> {
+        self.records.iter().find(|record| record.request == *request).cloned()
     }
 
-    pub(crate) fn lease(&self, resource: &ResourceName) -> Option<&Lease> {
-        self.leases.iter().find(|lease| lease.resource == *resource)
-    }
-
-    pub(crate) fn closed_until(&self, resource: &ResourceName) -> Option<u64> {
-        self.closed.iter().find(|(name, _)| name == resource).map(|(_, until)| *until)
-    }
-
-    fn waiting(&self) -> impl Iterator<Item = (&Record, &Waiting)> {
-        self.records.iter().filter_map(|record| match &record.state {
-            State::Waiting(waiting) => Some((record, waiting)),
-            _ => None,
-        })
-    }
-
-    fn record(&mut self, request: &RequestKey) -> &mut Record {
+    fn record_mut(&mut self, request: &RequestKey) -> &mut Record {
         self.records.iter_mut().find(|record| record.request == *request).unwrap()
     }
 
-    fn is_free(&self, resource: &ResourceName) -> bool {
-        self.lease(resource).is_none() && self.closed_until(resource).is_none()
+    /// One event for each resource, with what has ended and since when it had lasted.
+    fn happened(&mut self, terms: &Terms, change: &ResourceChange, ended: Option<(u64, SpanOf)>) {
+        for resource in terms.locks.resources() {
+            self.happened_kind(EventKind::Resource {
+                resource: resource.clone(),
+                owner: terms.owner.clone(),
+                mode: terms.locks.mode(),
+                change: change.clone(),
+                span: ended.map(|(since, of)| Span { ms: self.now - since, of }),
+                requester: Requester {
+                    request: terms.request.clone(),
+                    lease_id: terms.id,
+                    address: terms.address,
+                },
+            });
+        }
     }
 
-    fn happened(&mut self, resource: &ResourceName, owner: &Owner, change: ResourceChange) -> u64 {
-        let (resource, owner) = (resource.clone(), owner.clone());
-        self.happened_kind(EventKind::Resource { resource, owner, change })
-    }
-
-    fn happened_kind(&mut self, kind: EventKind) -> u64 {
+    fn happened_kind(&mut self, kind: EventKind) {
         self.revision += 1;
         let revision = Revision::new(self.revision).unwrap();
-        self.events.push(Event { revision, at: ClusterTime::from_ms(self.now), kind });
-        self.revision
-    }
-
-    /// Grants a free resource to a request that has a record.
-    fn grant(&mut self, request: &RequestKey, terms: Terms, attempt: Attempt) -> Grant {
-        let record = self.record(request);
-        record.state = State::Granted;
-        let (resource, caller) = (record.resource.clone(), record.caller.clone());
-        assert!(self.is_free(&resource));
-        let token = self.happened(&resource, &terms.owner, ResourceChange::Granted { ttl_ms: terms.ttl });
-        let hold_until = self.now + self.policy.total_hold_ms_max;
-        let lease = Lease {
-            resource,
-            request: request.clone(),
-            token,
-            since: self.now,
-            until: hold_until.min(self.now + terms.ttl),
-            hold_until,
-            unseen: Some((attempt, self.term)),
-            graced: false,
-            caller,
-            terms,
-        };
-        let grant = self.show(&lease, Repeated::No);
-        self.leases.push(lease);
-        grant
-    }
-
-    fn show(&self, lease: &Lease, repeated: Repeated) -> Grant {
-        Grant {
-            lease_id: lease.terms.id,
-            token: Revision::new(lease.token).unwrap().token(),
-            remaining_ms: lease.until - self.now,
-            ttl_ms: lease.terms.ttl,
-            repeated,
-        }
-    }
-
-    /// Ends the lease of a resource, and closes it or hands it on.
-    fn end(&mut self, resource: &ResourceName, how: LeaseEnd, change: impl FnOnce(u64) -> ResourceChange) {
-        let at = self.leases.iter().position(|lease| lease.resource == *resource).unwrap();
-        let lease = self.leases.remove(at);
-        self.happened(resource, &lease.terms.owner, change(lease.token));
-        let (at, id, token) = (self.now, lease.terms.id, lease.token);
-        self.record(&lease.request).state = State::Ended { at, how, token, id };
-        let closes = matches!(how, LeaseEnd::Expired | LeaseEnd::Forced) && lease.terms.delay > 0;
-        if closes {
-            self.closed.push((resource.clone(), self.now + lease.terms.delay));
-        } else {
-            self.hand_on(resource);
-        }
-    }
-
-    fn hand_on(&mut self, resource: &ResourceName) {
-        let first = self.waiters(resource).into_iter().find_map(|(request, waiting)| match waiting.call {
-            Call::Open { attempt, .. } => Some((request, waiting.terms, attempt)),
-            Call::Away { .. } => None,
-        });
-        if let Some((request, terms, attempt)) = first {
-            let grant = self.grant(&request, terms, attempt);
-            self.answers.push((attempt, AcquireReply::Granted(grant), self.revision));
-        }
+        self.events.push(Event { revision, at: ClusterTime::from_ms(self.now), place: 0, kind });
     }
 }
 
-fn arguments(acquire: &Acquire) -> (Option<Ttl>, LockDelay, Option<Metadata>) {
-    (acquire.ttl, acquire.lock_delay, acquire.metadata.clone())
-}
-
-impl Twin {
-    /// The leases granted so far, with those that are current now and not yet among `known`.
-    pub(crate) fn granted(
-        &self,
-        mut known: Vec<(LeaseId, kunci_types::FencingToken)>,
-    ) -> Vec<(LeaseId, kunci_types::FencingToken)> {
-        for lease in &self.leases {
-            if !known.iter().any(|(id, _)| *id == lease.terms.id) {
-                known.push((lease.terms.id, Revision::new(lease.token).unwrap().token()));
-            }
-        }
-        known
-    }
+fn fence(token: u64) -> FencingToken {
+    Revision::new(token).unwrap().token()
 }

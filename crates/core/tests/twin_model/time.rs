@@ -1,122 +1,108 @@
 //! What time brings about in the naive table.
 
-use super::{Call, State, Twin, Waiting};
+use super::paths::Path;
+use super::{Call, State, Twin, Waiting, fence};
 use kunci_core::RequestKey;
-use kunci_core::event::ResourceChange;
-use kunci_core::reply::{AcquireRefusal, AcquireReply, LeaseEnd, Repeated};
-use kunci_types::{ResourceName, Revision};
-
-/// Why a wait ends without a grant.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Over {
-    TimedOut,
-    Cancelled,
-    Dropped,
-}
+use kunci_core::event::{ResourceChange, SpanOf};
+use kunci_core::reply::{AcquireRefusal, AcquireReply, Repeated, WaitEnd};
 
 impl Twin {
     pub(super) fn pass_time(&mut self) {
-        if self.presence_until.is_some_and(|until| until <= self.now) {
-            self.presence_until = None;
-            for request in self.by_due(u64::MAX) {
-                let stayed_away = match self.waiting_of(&request).call {
-                    Call::Open { term, .. } => term < self.term,
-                    Call::Away { .. } => false,
-                };
-                if stayed_away {
-                    self.detach_waiter(&request);
-                }
+        let now = self.now;
+        if self.presence_until.take_if(|until| *until <= now).is_some() {
+            let current = self.term;
+            let stayed_away =
+                |waiting: &Waiting| matches!(waiting.call, Call::Open { term, .. } if term < current);
+            // All of them first, so that none is granted for another's sake.
+            let mut left = Vec::new();
+            while let Some(waiting) = self.first_due(stayed_away) {
+                self.detach_waiter(&waiting.terms.request);
+                left.push(waiting.terms.locks);
+            }
+            for locks in left {
+                self.hand_on(locks.resources(), Path::AfterReturnPeriod);
             }
         }
-        for request in self.by_due(self.now) {
-            let timed_out = self.waiting_of(&request).until <= self.now;
-            self.wait_over(&request, if timed_out { Over::TimedOut } else { Over::Dropped });
+        while let Some(waiting) = self.first_due(|waiting| due(waiting) <= now) {
+            let how = if waiting.until <= now { WaitEnd::TimedOut } else { WaitEnd::Dropped };
+            self.wait_over(&waiting.terms.request, how);
         }
-        self.end_what_is_due();
-        let forget_at = |at: u64| at + self.policy.retry_window_ms;
-        self.records.retain(|record| match record.state {
-            State::Waiting(_) | State::Granted => true,
-            State::Ended { at, .. } | State::TimedOut { at } | State::Cancelled { at } => {
-                forget_at(at) > self.now
-            }
-        });
+        self.end_holdings();
+        self.end_closures();
+        self.records
+            .retain(|record| record.ended_at().is_none_or(|at| at + self.policy.retry_window_ms > now));
     }
 
-    /// Leases and lock-delays that end by now, first by time, then by name.
-    fn end_what_is_due(&mut self) {
+    /// Leases and delays that end by now, first by time, then by token.
+    fn end_holdings(&mut self) {
         loop {
-            let ends = self.leases.iter().map(|lease| (lease.until, lease.resource.clone()));
-            let opens = self.closed.iter().map(|(name, until)| (*until, name.clone()));
-            let Some((at, resource)) = ends.chain(opens).min() else { return };
-            if at > self.now {
-                return;
-            }
-            if self.lease(&resource).is_some() {
-                self.end(&resource, LeaseEnd::Expired, |token| ResourceChange::Expired {
-                    token: fence(token),
-                });
+            let ends = self.leases.iter().map(|lease| (lease.until, lease));
+            let opens = self.delays.iter().map(|delay| (delay.until, &delay.lease));
+            let first = ends
+                .chain(opens)
+                .filter(|(at, _)| *at <= self.now)
+                .min_by_key(|(at, lease)| (*at, lease.token));
+            let Some(lease) = first.map(|(_, lease)| lease.clone()) else { return };
+            if let Some(at) = self.delays.iter().position(|delay| delay.lease.token == lease.token) {
+                self.delays.remove(at);
+                self.hand_on(lease.terms.locks.resources(), Path::AfterDelay);
             } else {
-                self.closed.retain(|(name, _)| *name != resource);
-                self.hand_on(&resource);
+                self.end(&lease, &ResourceChange::Expired { token: fence(lease.token) });
             }
         }
     }
 
-    /// Requests whose wait must be looked at by `at`, first by when, then by place.
-    fn by_due(&self, at: u64) -> Vec<RequestKey> {
-        let due = |waiting: &Waiting| match waiting.call {
-            Call::Open { .. } => waiting.until,
-            Call::Away { until } => until.min(waiting.until),
-        };
-        let mut requests: Vec<_> = self
-            .waiting()
-            .map(|(record, waiting)| (due(waiting), waiting.place, record.request.clone()))
-            .filter(|(due, _, _)| *due <= at)
-            .collect();
-        requests.sort();
-        requests.into_iter().map(|(_, _, request)| request).collect()
+    fn end_closures(&mut self) {
+        let ends = self.closures.iter().filter_map(|(id, closure)| Some((closure.until?, id.clone())));
+        let mut ends: Vec<_> = ends.filter(|(at, _)| *at <= self.now).collect();
+        ends.sort();
+        for (_, id) in ends {
+            self.end_closure(id, Path::AfterClosureEnded);
+        }
     }
 
-    fn waiting_of(&mut self, request: &RequestKey) -> &mut Waiting {
-        match &mut self.record(request).state {
+    /// The one of these waiters that must be looked at first: by when, then by place.
+    fn first_due(&self, among: impl Fn(&Waiting) -> bool) -> Option<Waiting> {
+        self.waiting()
+            .filter(|waiting| among(waiting))
+            .min_by_key(|waiting| (due(waiting), waiting.place))
+            .cloned()
+    }
+
+    pub(super) fn waiting_of(&mut self, request: &RequestKey) -> &mut Waiting {
+        match &mut self.record_mut(request).state {
             State::Waiting(waiting) => waiting,
             _ => panic!("this request doesn't wait"),
         }
     }
 
-    pub(super) fn set_call(&mut self, request: &RequestKey, call: Call) {
-        self.waiting_of(request).call = call;
-    }
-
     pub(super) fn detach_waiter(&mut self, request: &RequestKey) {
-        let until = self.now + self.policy.waiter_grace_ms;
-        self.set_call(request, Call::Away { until });
+        self.waiting_of(request).call = Call::Away { until: self.now + self.policy.waiter_grace_ms };
         if self.waiting_of(request).terms.server_made {
-            self.wait_over(request, Over::Dropped);
+            self.leave(request, WaitEnd::Dropped);
         }
     }
 
-    pub(super) fn make_returnable(&mut self, request: &RequestKey) {
-        self.waiting_of(request).terms.server_made = false;
+    pub(super) fn wait_over(&mut self, request: &RequestKey, how: WaitEnd) {
+        let locks = self.waiting_of(request).terms.locks.clone();
+        self.leave(request, how);
+        self.hand_on(locks.resources(), Path::AfterWait);
     }
 
-    pub(super) fn wait_over(&mut self, request: &RequestKey, over: Over) {
-        let at = self.now;
-        let waiting = self.waiting_of(request).clone();
-        let resource: ResourceName = self.record(request).resource.clone();
-        let (change, state, refusal) = match over {
-            Over::TimedOut => {
+    /// Takes a waiter out of its queues without a grant.
+    pub(super) fn leave(&mut self, request: &RequestKey, how: WaitEnd) {
+        let (at, waiting) = (self.now, self.waiting_of(request).clone());
+        let cancelled = AcquireRefusal::Cancelled(Repeated::No);
+        let (change, state, refusal) = match how {
+            WaitEnd::TimedOut => {
                 (ResourceChange::TimedOut, State::TimedOut { at }, AcquireRefusal::TimedOut(Repeated::No))
             }
-            Over::Cancelled => {
-                (ResourceChange::Cancelled, State::Cancelled { at }, AcquireRefusal::Cancelled(Repeated::No))
-            }
-            Over::Dropped => {
-                (ResourceChange::Dropped, State::Cancelled { at }, AcquireRefusal::Cancelled(Repeated::No))
-            }
+            WaitEnd::Cancelled => (ResourceChange::Cancelled, State::Cancelled { at }, cancelled),
+            WaitEnd::Dropped => (ResourceChange::Dropped, State::Cancelled { at }, cancelled),
+            WaitEnd::Granted => panic!("a grant is no way to leave"),
         };
-        self.happened(&resource, &waiting.terms.owner, change);
-        self.record(request).state = state;
+        self.happened(&waiting.terms, &change, Some((waiting.since, SpanOf::Wait(how))));
+        self.record_mut(request).state = state;
         match waiting.call {
             Call::Open { attempt, .. } => {
                 self.answers.push((attempt, AcquireReply::Refused(refusal), self.revision));
@@ -130,6 +116,9 @@ impl Twin {
     }
 }
 
-pub(super) fn fence(token: u64) -> kunci_types::FencingToken {
-    Revision::new(token).unwrap().token()
+fn due(waiting: &Waiting) -> u64 {
+    match waiting.call {
+        Call::Open { .. } => waiting.until,
+        Call::Away { until } => until.min(waiting.until),
+    }
 }
