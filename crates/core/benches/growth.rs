@@ -3,7 +3,7 @@
 //!
 //! Owns: one function for each kind, by whose name the profile counts. Prints `ready` once the table is filled and
 //! waits for a line, so that filling isn't counted. Called by hand it does the same, and shows nothing.
-#![expect(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "a tool for measuring")]
+#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a tool for measuring")]
 
 mod filled;
 
@@ -54,14 +54,14 @@ counted!(
 #[inline(never)]
 fn counted_status(table: &LockTable, numbers: &[u64]) {
     for number in numbers {
-        black_box(table.status(&name(*number)));
+        black_box(table.view().status(&name(*number)));
     }
 }
 
 #[inline(never)]
 fn counted_list(table: &LockTable, numbers: &[u64]) {
     for number in numbers {
-        black_box(table.list("orders/", Some(name(*number).as_str()), LISTED));
+        black_box(table.view().list("orders/", Some(name(*number).as_str()), LISTED));
     }
 }
 

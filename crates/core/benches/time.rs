@@ -3,7 +3,7 @@
 //! Owns: a table whose size stays the same while it is measured: outside of the measured time, acquired resources are
 //! released and ended requests forgotten. A clone of a full table would measure something else: it shares its
 //! structure, and copies what is changed.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a tool for measuring")]
+#![expect(clippy::unwrap_used, reason = "a tool for measuring")]
 
 mod filled;
 
@@ -15,6 +15,10 @@ use kunci_core::command::{Command, Entry};
 use kunci_types::{Policy, Wait};
 use std::hint::black_box;
 use std::time::Duration;
+
+/// The allocator of the program. Where records lie in memory decides much of the time on a large table.
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Resources that are held while something is measured.
 const SIZES: [u64; 3] = [100, 100_000, 1_000_000];
@@ -81,7 +85,17 @@ impl Bench {
     /// Forgets the ended requests.
     fn forget(&mut self) {
         self.now_ms += RETRY_WINDOW_MS + 1;
-        self.filled.table.apply(&at(self.now_ms, Vec::new()));
+        self.catch_up();
+    }
+
+    /// Applies entries until nothing is due: what one entry leaves would count for the next command.
+    fn catch_up(&mut self) -> Duration {
+        let (table, tick) = (&mut self.filled.table, [at(self.now_ms, Vec::new())]);
+        let mut time = timed(table, &tick);
+        while table.is_behind() {
+            time += timed(table, &tick);
+        }
+        time
     }
 
     /// The whole life of `count` locks, of which one step is timed.
@@ -112,7 +126,7 @@ impl Bench {
             let names: Vec<_> = held.iter().map(|number| name(*number)).collect();
             let began = WallTime.start();
             for name in &names {
-                black_box(self.filled.table.status(name));
+                black_box(self.filled.table.view().status(name));
             }
             return WallTime.end(began);
         }
@@ -136,7 +150,7 @@ impl Bench {
         time
     }
 
-    /// The entry at which 20,000 leases are over.
+    /// The entries that end 20,000 leases.
     fn expire(&mut self) -> Duration {
         let new = self.filled.unseen(self.lane, TOGETHER);
         self.lane += 1;
@@ -145,7 +159,7 @@ impl Bench {
             self.filled.table.apply(&at(self.now_ms, commands));
         }
         self.now_ms += SHORT.as_ms() + 1;
-        let time = timed(&mut self.filled.table, &[at(self.now_ms, Vec::new())]);
+        let time = self.catch_up();
         self.forget();
         time
     }

@@ -10,8 +10,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use immutable_chunkmap::map::MapM;
 use kunci_types::{
-    AccessMode, AccessRight, AccessRights, AccessRule, AccessScope, AccessTokenId, AccessTokenKind,
-    AccessTokenRecord, CallerName, CallerRecord, ClusterTime, Credentials, Identity, Revision, RoleName,
+    AccessMode, AccessRight, AccessRights, AccessRule, AccessTokenId, AccessTokenKind, AccessTokenRecord,
+    CallerName, CallerRecord, ClusterTime, Credentials, Identity, ResourceScope, Revision, RoleName,
     ShownToken,
 };
 
@@ -85,7 +85,7 @@ pub enum AccessNeed {
     /// A caller, whichever it is.
     AnyCaller,
     /// A rule that allows this.
-    Rule(AccessRight, AccessScope),
+    Rule(AccessRight, ResourceScope),
 }
 
 /// Whether a call may go on.
@@ -194,7 +194,7 @@ impl AccessState {
     /// The rules of a role; none when there is no such role.
     pub fn rules_of(&self, role: &RoleName) -> Option<Vec<AccessRule>> {
         match built_in(role) {
-            Some(rights) => Some([AccessRule { rights, scope: AccessScope::everything() }].into()),
+            Some(rights) => Some([AccessRule { rights, scope: ResourceScope::everything() }].into()),
             None => self.roles.get(role).map(|rules| rules.to_vec()),
         }
     }
@@ -204,12 +204,12 @@ impl AccessState {
         &self,
         caller: &CallerName,
         right: AccessRight,
-        scope: &AccessScope,
-    ) -> Option<(&RoleName, AccessScope)> {
+        scope: &ResourceScope,
+    ) -> Option<(&RoleName, ResourceScope)> {
         let record = self.caller(caller)?;
         record.roles.iter().find_map(|role| {
             if let Some(rights) = built_in(role) {
-                return rights.contains(right).then(|| (role, AccessScope::everything()));
+                return rights.contains(right).then(|| (role, ResourceScope::everything()));
             }
             let rules = self.roles.get(role)?;
             let rule = rules.iter().find(|rule| rule.allows(right, scope))?;
@@ -218,7 +218,7 @@ impl AccessState {
     }
 
     /// The scopes in which a caller has a right.
-    pub fn scopes_of(&self, caller: &CallerName, right: AccessRight) -> Vec<AccessScope> {
+    pub fn scopes_of(&self, caller: &CallerName, right: AccessRight) -> Vec<ResourceScope> {
         let roles = self.caller(caller).into_iter().flat_map(|record| &record.roles);
         let rules = roles.filter_map(|role| self.rules_of(role)).flatten();
         rules.filter(|rule| rule.rights.contains(right)).map(|rule| rule.scope).collect()

@@ -1,27 +1,73 @@
-//! The dispatch of commands; each command has a file of its own.
+//! The one function that changes the lock table.
+//!
+//! Owns: the order in which an entry takes effect. Never: what a command does; each has a file of its own.
 
 mod abandon;
 mod acquire;
 mod cancel;
 mod change_access;
+mod close;
 mod detach;
 mod force_release;
+mod open;
 mod raise_feature_level;
 mod raise_revision;
 mod release;
 mod renew;
 mod set_policy;
-pub(crate) mod take_over;
+mod take_over;
+mod transfer;
 
-use crate::command::Command;
+use crate::command::{Command, Entry};
 use crate::effects::Effects;
-use crate::reply::Reply;
+use crate::reply::{AppliedEntry, Placed, Reply};
 use crate::table::LockTable;
+use alloc::vec::Vec;
 use kunci_types::Origin;
 
 impl LockTable {
+    /// Applies one entry whole.
+    ///
+    /// In this order: renewals and the beginning of a term, so that a renewal is never beaten by the expiry that it
+    /// came to prevent; then the changes that are due by time, up to
+    /// [`DUE_PER_ENTRY_MAX`](crate::DUE_PER_ENTRY_MAX); then the other commands as they arrived.
+    pub fn apply(&mut self, entry: &Entry) -> AppliedEntry {
+        self.head.now = self.head.now.max(entry.now);
+        let mut effects = Effects::of(entry.commands.len(), self.due_max);
+        let mut replies: Vec<Option<Placed<Reply>>> = Vec::new();
+        replies.resize_with(entry.commands.len(), || None);
+        for ((at, command), reply) in entry.commands.iter().enumerate().zip(&mut replies) {
+            if comes_before_time(command) {
+                *reply = Some(self.step(&mut effects, command, entry.provenance.origin(at)));
+            }
+        }
+        self.apply_due(&mut effects);
+        let is_behind = self.is_behind();
+        for ((at, command), reply) in entry.commands.iter().enumerate().zip(&mut replies) {
+            if reply.is_none() {
+                if is_behind {
+                    self.catch_up_for(&mut effects, command);
+                }
+                *reply = Some(self.step(&mut effects, command, entry.provenance.origin(at)));
+            }
+        }
+        AppliedEntry {
+            replies: replies.into_iter().flatten().collect(),
+            answers: effects.answers,
+            events: effects.events,
+            steps: effects.steps,
+            late_renewals: effects.late_renewals,
+        }
+    }
+
+    fn step(&mut self, effects: &mut Effects, command: &Command, origin: &Origin) -> Placed<Reply> {
+        effects.step();
+        let reply = self.execute(effects, command, origin);
+        effects.placed(reply, self.head.revision)
+    }
+
     /// Executes one command, which came from `origin`, at the current instant.
-    pub(crate) fn execute(&mut self, effects: &mut Effects, command: &Command, origin: &Origin) -> Reply {
+    fn execute(&mut self, effects: &mut Effects, command: &Command, origin: &Origin) -> Reply {
         match command {
             Command::Acquire(acquire) => Reply::Acquire(self.acquire(effects, acquire, origin.address)),
             Command::Renew(renew) => Reply::Renew(self.renew(effects, renew)),
@@ -30,11 +76,33 @@ impl LockTable {
             Command::Detach(detach) => Reply::Detach(self.detach(effects, detach)),
             Command::Abandon(abandon) => Reply::Abandon(self.abandon(effects, abandon)),
             Command::ForceRelease(force) => Reply::ForceRelease(self.force_release(effects, force)),
+            Command::Transfer(transfer) => Reply::Transfer(self.transfer(effects, transfer, origin.address)),
+            Command::Close(close) => Reply::Close(self.close(effects, close)),
+            Command::Open(open) => Reply::Open(self.open(effects, open)),
             Command::TakeOver => self.take_over(),
             Command::SetPolicy(set) => Reply::SetPolicy(self.set_policy(effects, set)),
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise_revision(effects, raise)),
             Command::RaiseFeatureLevel(raise) => Reply::RaiseFeatureLevel(self.raise_feature_level(raise)),
             Command::ChangeAccess(change) => Reply::ChangeAccess(self.change_access(effects, change)),
         }
+    }
+}
+
+fn comes_before_time(command: &Command) -> bool {
+    match command {
+        Command::Renew(_) | Command::TakeOver => true,
+        Command::Acquire(_)
+        | Command::Release(_)
+        | Command::Cancel(_)
+        | Command::Detach(_)
+        | Command::Abandon(_)
+        | Command::ForceRelease(_)
+        | Command::Transfer(_)
+        | Command::Close(_)
+        | Command::Open(_)
+        | Command::SetPolicy(_)
+        | Command::RaiseRevision(_)
+        | Command::RaiseFeatureLevel(_)
+        | Command::ChangeAccess(_) => false,
     }
 }

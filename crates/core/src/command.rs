@@ -2,12 +2,12 @@
 //!
 //! Owns: the commands and the entry that carries them. Never: decides anything.
 
-use crate::request::RequestKey;
+use crate::request_key::RequestKey;
 use alloc::vec::Vec;
 use kunci_types::{
     AccessMode, AccessRule, AccessTokenId, AccessTokenRecord, Attempt, Caller, CallerName, CallerRecord,
-    ClusterTime, FencingToken, LeaseId, LockDelay, Metadata, Origin, Owner, Policy, Reason, RequestId,
-    ResourceName, Revision, RoleName, Ttl, Wait, WallTime,
+    CloseFor, ClosureId, ClusterTime, FencingToken, LeaseId, LockDelay, LockSet, Metadata, Origin, Owner,
+    Policy, Reason, RequestId, ResourceName, ResourceScope, Revision, RoleName, Ttl, Wait, WallTime,
 };
 
 /// One entry of the log: commands that take effect together, at one instant.
@@ -79,6 +79,12 @@ pub enum Command {
     Abandon(Abandon),
     /// End a lease because an operator forces it.
     ForceRelease(ForceRelease),
+    /// End a lease, and grant its resources to another owner.
+    Transfer(Transfer),
+    /// Stop new grants of a resource or a prefix.
+    Close(CloseResources),
+    /// Allow them again.
+    Open(OpenResources),
     /// A leader begins its term.
     TakeOver,
     /// Change the limits.
@@ -102,6 +108,9 @@ impl Command {
             | Self::Detach(_)
             | Self::Abandon(_)
             | Self::ForceRelease(_)
+            | Self::Transfer(_)
+            | Self::Close(_)
+            | Self::Open(_)
             | Self::TakeOver
             | Self::SetPolicy(_)
             | Self::RaiseRevision(_)
@@ -115,8 +124,8 @@ impl Command {
 /// waiter to its place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acquire {
-    /// What to lock.
-    pub resource: ResourceName,
+    /// What to lock, and in which mode.
+    pub locks: LockSet,
     /// Whose request id it is.
     pub caller: Caller,
     /// The owner that is shown as the holder.
@@ -174,7 +183,7 @@ pub struct Renew {
 /// One lease to renew.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Renewal {
-    /// The resource that the lease is on.
+    /// A resource that the lease is on.
     pub resource: ResourceName,
     /// The proof that the lease belongs to the caller.
     pub proof: Proof,
@@ -185,16 +194,65 @@ pub struct Renewal {
 /// End a lease because its holder releases it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {
-    /// The resource that the lease is on.
+    /// A resource that the lease is on.
     pub resource: ResourceName,
     /// The proof that the lease belongs to the caller.
     pub proof: Proof,
+    /// Keeps the lease's resources closed until so long after its grant.
+    pub close_for: Option<CloseFor>,
+}
+
+/// End a lease, and grant its resources to another owner, past the queue. The same lease id, recipient and request id
+/// again are the same request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transfer {
+    /// A resource that the lease is on.
+    pub resource: ResourceName,
+    /// The id of the lease that is to end.
+    pub lease_id: LeaseId,
+    /// Names the request, so that a retry gets the same grant.
+    pub request_id: RequestId,
+    /// The caller that the new lease belongs to and counts for.
+    pub to_caller: Caller,
+    /// The owner that is shown as the new holder.
+    pub to_owner: Owner,
+    /// How long the new lease lasts; as the old one when nothing is said.
+    pub ttl: Option<Ttl>,
+    /// The new lease's id; drawn by the proposer from the system's CSPRNG.
+    pub new_lease_id: LeaseId,
+}
+
+/// Stop new grants. Holders stay, and waiters keep their places. The same id and scope again replace reason and end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CloseResources {
+    /// The closure's name.
+    pub id: ClosureId,
+    /// What to close.
+    pub scope: ResourceScope,
+    /// Why; told to those who are refused.
+    pub reason: Reason,
+    /// For how long; until it is opened when nothing is said.
+    pub close_for: Option<CloseFor>,
+}
+
+/// Allow new grants again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OpenResources {
+    /// End a closure.
+    Closure {
+        /// Its name.
+        id: ClosureId,
+        /// Its scope, for which the caller's right was checked. A closure with another scope stays.
+        scope: ResourceScope,
+    },
+    /// Open a resource that releases have kept closed. A lock-delay goes on.
+    Resource(ResourceName),
 }
 
 /// Leave the queue, or make sure that a request that isn't here yet never enters it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cancel {
-    /// The resource that the request is for.
+    /// A resource that the request is for.
     pub resource: ResourceName,
     /// Whose request id it is.
     pub caller: Caller,

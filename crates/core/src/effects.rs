@@ -1,27 +1,30 @@
-//! The effects of one entry, gathered while it is applied.
+//! The effects of one entry, gathered while it is applied, and the revisions that its events get.
 
-use crate::event::{AuditMark, Event, EventKind, ResourceChange};
-use crate::reply::{AcquireReply, Placed, Span, SpanOf, WaiterAnswer};
-use crate::request::RequestKey;
+use crate::broken::broken;
+use crate::budget::DueBudget;
+use crate::event::{Event, EventKind, Requester, ResourceChange, Span};
+use crate::reply::{AcquireReply, Placed, WaiterAnswer};
+use crate::request::LeaseTerms;
+use crate::table::LockTable;
 use alloc::vec::Vec;
-use kunci_types::{Attempt, ClientAddress, ClusterTime, LeaseId, Owner, ResourceName, Revision};
+use kunci_types::{Attempt, Revision};
 
 /// Answers and events, and the step that they belong to.
-#[derive(Default)]
 pub(crate) struct Effects {
     pub(crate) answers: Vec<WaiterAnswer>,
     pub(crate) events: Vec<Event>,
-    pub(crate) marks: Vec<AuditMark>,
-    /// Steps taken so far; the current step's place is one less.
+    /// Steps taken so far.
     pub(crate) steps: u32,
-    pub(crate) spans: Vec<Span>,
     pub(crate) late_renewals: u32,
+    /// How many of the pending hand-offs the entry may still make.
+    pub(crate) hand_offs: DueBudget,
 }
 
 impl Effects {
     /// With capacity for the usual effects of `commands` commands.
-    pub(crate) fn of(commands: usize) -> Self {
-        Self { events: Vec::with_capacity(commands), marks: Vec::with_capacity(commands), ..Self::default() }
+    pub(crate) fn of(commands: usize, due_max: usize) -> Self {
+        let events = Vec::with_capacity(commands);
+        Self { answers: Vec::new(), events, steps: 0, late_renewals: 0, hand_offs: DueBudget::of(due_max) }
     }
 
     /// Begins the next step.
@@ -31,7 +34,7 @@ impl Effects {
 
     /// Puts a value at the current step.
     pub(crate) fn placed<T>(&self, value: T, revision: Revision) -> Placed<T> {
-        Placed { value, place: self.steps.saturating_sub(1), revision }
+        Placed { value, place: self.place(), revision }
     }
 
     pub(crate) fn answer(&mut self, attempt: Attempt, reply: AcquireReply, revision: Revision) {
@@ -39,34 +42,51 @@ impl Effects {
         self.answers.push(WaiterAnswer { attempt, reply });
     }
 
-    /// Adds the duration of a wait or lease that ends now.
-    pub(crate) fn add_span(&mut self, of: SpanOf, since: ClusterTime, now: ClusterTime) {
-        self.spans.push(Span { ms: now.ms_since(since), of });
+    /// The place of the current step.
+    pub(crate) fn place(&self) -> u32 {
+        self.steps.saturating_sub(1)
+    }
+}
+
+impl LockTable {
+    /// The revision that the next event will have.
+    pub(crate) fn next_revision(&self) -> Revision {
+        self.head
+            .revision
+            .next()
+            .unwrap_or_else(|| broken("I2: the revision reached 2^53 - 1: no token is left"))
     }
 
-    /// Adds the request of the newest event, for the audit log.
-    pub(crate) fn mark(
-        &mut self,
-        request: &RequestKey,
-        lease_id: Option<LeaseId>,
-        address: Option<ClientAddress>,
-    ) {
-        self.marks.push(AuditMark {
-            event: self.events.len().saturating_sub(1),
-            place: self.steps.saturating_sub(1),
-            request: request.clone(),
-            lease_id,
-            address,
-        });
+    /// Counts one event and adds it to the effects. Nothing else increases the revision, except a raised floor.
+    pub(crate) fn add_event(&mut self, effects: &mut Effects, kind: EventKind) -> Revision {
+        let revision = self.next_revision();
+        self.head.revision = revision;
+        effects.events.push(Event { revision, at: self.now(), place: effects.place(), kind });
+        revision
     }
 
-    pub(crate) fn add_resource_event(
+    /// Adds one event for each resource of a request.
+    pub(crate) fn add_events(
         &mut self,
-        at: (Revision, ClusterTime),
-        subject: (&ResourceName, &Owner),
-        change: ResourceChange,
+        effects: &mut Effects,
+        terms: &LeaseTerms,
+        change: &ResourceChange,
+        span: Option<Span>,
     ) {
-        let kind = EventKind::Resource { resource: subject.0.clone(), owner: subject.1.clone(), change };
-        self.events.push(Event { revision: at.0, at: at.1, kind });
+        for resource in terms.locks.resources() {
+            let kind = EventKind::Resource {
+                resource: resource.clone(),
+                owner: terms.owner.clone(),
+                mode: terms.locks.mode(),
+                change: change.clone(),
+                span,
+                requester: Requester {
+                    request: terms.request.clone(),
+                    lease_id: terms.lease_id,
+                    address: terms.address,
+                },
+            };
+            self.add_event(effects, kind);
+        }
     }
 }

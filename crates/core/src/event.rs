@@ -1,10 +1,12 @@
-//! Events of resources and their queues, for watchers and the audit log.
+//! Events of resources and their queues, for watchers, metrics and the audit log.
 //!
-//! Never: a lease id or a request id, but for the marks, which never leave the node.
+//! An event carries all that they need of it. Its [`Requester`] has secrets, and never leaves the node.
 
-use crate::request::RequestKey;
+use crate::closure::ClosureView;
+use crate::request_key::RequestKey;
 use kunci_types::{
-    ClientAddress, ClusterTime, EventName, FencingToken, LeaseId, Owner, Reason, ResourceName, Revision,
+    ClientAddress, ClosureId, ClusterTime, EventName, FencingToken, LeaseEnd, LeaseId, LockMode, Owner,
+    Reason, ResourceName, ResourceScope, Revision, WaitEnd,
 };
 
 /// One ownership or queue event; each has a revision of its own.
@@ -14,6 +16,8 @@ pub struct Event {
     pub revision: Revision,
     /// When it took effect.
     pub at: ClusterTime,
+    /// The step of its entry that caused it, as in [`Placed`](crate::reply::Placed).
+    pub place: u32,
     /// What happened.
     pub kind: EventKind,
 }
@@ -21,14 +25,29 @@ pub struct Event {
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EventKind {
-    /// Something happened to one resource.
+    /// Something happened to one resource. A request for several makes one such event for each, in order of name.
     Resource {
         /// The resource.
         resource: ResourceName,
         /// Whose request or lease it is about.
         owner: Owner,
+        /// The mode of that request or lease.
+        mode: LockMode,
         /// What happened to it.
         change: ResourceChange,
+        /// The wait or the lease that ended with it.
+        span: Option<Span>,
+        /// Where the request came from.
+        requester: Requester,
+    },
+    /// A closure was made or changed.
+    Closed(ClosureView),
+    /// Closed resources were opened.
+    Opened {
+        /// Which ones.
+        scope: ResourceScope,
+        /// The closure that ended; `None` for a resource that a release had kept closed.
+        id: Option<ClosureId>,
     },
     /// The limits changed.
     PolicyChanged,
@@ -49,10 +68,13 @@ impl EventKind {
                 ResourceChange::Expired { .. } => EventName::Expired,
                 ResourceChange::Forced { .. } => EventName::Forced,
                 ResourceChange::Abandoned { .. } => EventName::Abandoned,
+                ResourceChange::Transferred { .. } => EventName::Transferred,
                 ResourceChange::TimedOut => EventName::TimedOut,
                 ResourceChange::Cancelled => EventName::Cancelled,
                 ResourceChange::Dropped => EventName::Dropped,
             },
+            Self::Closed(_) => EventName::Closed,
+            Self::Opened { .. } => EventName::Opened,
             Self::PolicyChanged => EventName::PolicyChanged,
             Self::RevisionRaised => EventName::RevisionRaised,
             Self::AccessChanged => EventName::AccessChanged,
@@ -65,8 +87,12 @@ impl EventKind {
 pub enum ResourceChange {
     /// A request joined the queue.
     Queued,
-    /// A lease began; its token is the event's revision.
+    /// A lease began.
     Granted {
+        /// The lease's token: the revision of this event for its first resource.
+        token: FencingToken,
+        /// What the holder shows to a fence.
+        fence_epoch: FencingToken,
         /// How long the lease lasts, in ms.
         ttl_ms: u64,
     },
@@ -74,6 +100,8 @@ pub enum ResourceChange {
     Released {
         /// The lease's token.
         token: FencingToken,
+        /// How long the resource stays closed from now, in ms.
+        closed_ms: Option<u64>,
     },
     /// Time ended the lease.
     Expired {
@@ -92,6 +120,13 @@ pub enum ResourceChange {
         /// The lease's token.
         token: FencingToken,
     },
+    /// The holder passed the lease on; the grant of the new one follows.
+    Transferred {
+        /// The old lease's token.
+        token: FencingToken,
+        /// The new holder.
+        to: Owner,
+    },
     /// A wait was over.
     TimedOut,
     /// A waiter was cancelled.
@@ -100,17 +135,31 @@ pub enum ResourceChange {
     Dropped,
 }
 
-/// Further facts about an event, for the audit log. They stay in the node: the lease id is a secret.
+/// The duration of a wait or lease that has ended, in cluster time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Span {
+    /// In ms.
+    pub ms: u64,
+    /// What it was, and how it ended.
+    pub of: SpanOf,
+}
+
+/// A wait or a lease, and how it ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SpanOf {
+    /// A wait in a queue.
+    Wait(WaitEnd),
+    /// A lease.
+    Lease(LeaseEnd),
+}
+
+/// The request that an event is about, for the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AuditMark {
-    /// The index of the event among those of the entry.
-    pub event: usize,
-    /// The step of the entry that caused it.
-    pub place: u32,
-    /// The request that the event is about.
+pub struct Requester {
+    /// Its caller and request id.
     pub request: RequestKey,
-    /// The lease that began or ended.
-    pub lease_id: Option<LeaseId>,
+    /// The id that its lease has, had, or would have had.
+    pub lease_id: LeaseId,
     /// The address of the client in the request's newest call.
     pub address: Option<ClientAddress>,
 }

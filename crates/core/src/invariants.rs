@@ -1,19 +1,13 @@
-//! The invariants, numbered. After every command they are checked for the resource that it touched; the whole table is
-//! checked on demand.
+//! The invariants, numbered. After every command they are checked for the resources that it touched; the whole table is
+//! checked on demand. I4, I6, I7 and I8 hold by the construction of the books, and are checked all the same.
 //!
 //! Never: input from outside. That is validated; a broken invariant is a bug, and the replica stops.
 
-use crate::index::{Index, Queue};
-use crate::lease::{Holding, Lease};
-use crate::request::{RequestState, Waiter};
+use crate::books::Queue;
+use crate::holding::{Holding, Holdings};
+use crate::request::RequestRecord;
 use crate::table::LockTable;
 use kunci_types::ResourceName;
-
-/// Stops the replica: its state can't be trusted.
-#[expect(clippy::panic, reason = "a replica with a broken invariant must stop before it answers")]
-pub(crate) fn broken(what: &str) -> ! {
-    panic!("invariant broken: {what}; this is a bug in kunci: keep the data folder and report it")
-}
 
 impl LockTable {
     /// Checks everything, derived state included; O(n log n), for tests and restores.
@@ -23,84 +17,94 @@ impl LockTable {
     pub fn check(&self) {
         self.check_resources();
         // I8: the indexes equal those that a restore would derive.
+        assert!(self.books.is_consistent(), "I8: the index differs from what the state derives");
         assert!(
-            self.index == Index::derive(&self.state),
-            "I8: the index differs from what the state derives"
-        );
-        assert!(
-            self.state.access == self.state.access.derived_again(),
+            self.access == self.access.derived_again(),
             "I8: what is known of callers differs from what their records derive"
         );
     }
 
-    /// Checks every resource.
+    /// Checks every holding and every queue.
     pub(crate) fn check_resources(&self) {
-        let held = self.state.holdings.into_iter().map(|(resource, _)| resource);
-        for resource in held.chain(self.index.queues.keys()) {
-            self.check_resource(resource);
+        #[cfg(kunci_plants)]
+        if crate::planted::is_unseen() {
+            return;
         }
-    }
-
-    /// Checks a resource that a command or the passing of time has just changed.
-    pub(crate) fn check_touched(&self, resource: &ResourceName) {
-        // I4 (S7, L1): leases and lock-delays that are past their end were ended first.
-        let until = self.state.holdings.get(resource).map(|holding| holding.until());
-        assert!(until.is_none_or(|until| until > self.now()), "I4: {resource} is held past its end");
-        self.check_resource(resource);
-    }
-
-    /// Checks one resource, its lease and its queue's head; O(log n) whatever the queue's length.
-    fn check_resource(&self, resource: &ResourceName) {
-        let queue = self.index.queues.get(resource);
-        match self.state.holdings.get(resource).map(|holding| &**holding) {
-            Some(Holding::Held(lease)) => self.check_lease(resource, lease),
-            Some(Holding::Closed { until }) => {
-                // I4: every lease and lock-delay has a deadline in the index.
+        for (resource, holdings) in self.books.records().holdings.iter_from("") {
+            let epoch = holdings.fence_epoch();
+            for holding in holdings.iter() {
+                self.check_holding(resource, holdings, holding);
+                // I9 (S9): holders that hold together show one number to a fence.
                 assert!(
-                    self.index.holdings.contains(&(*until, resource.clone())),
-                    "I4: {resource} never reopens"
+                    holding.lease().is_none_or(|lease| Some(lease.fence_epoch) == epoch),
+                    "I9: {resource} has two fence epochs"
                 );
             }
-            #[cfg(kunci_plants)]
-            None if crate::planted::is(crate::planted::Bug::WakeUpLostUnseen) => {}
-            None => {
-                // I3 (S6, L1): a free resource has no attached waiter.
-                let attached = queue.map_or(0, |queue| queue.attached.len());
-                assert!(attached == 0, "I3: {resource} is free and {attached} attached waiters wait");
-            }
+            let counted = (
+                holdings.iter().filter_map(Holding::lease).count() as u64,
+                holdings.iter().map(Holding::permit_count).sum(),
+            );
+            assert!(
+                (holdings.lease_count(), holdings.permits_used()) == counted,
+                "I8: {resource} miscounts its holders"
+            );
         }
-        self.check_waiters(resource);
-    }
-
-    /// Checks only the queue of a resource: while waits are being ended, the resource's lease may be past its end and
-    /// not ended yet.
-    pub(crate) fn check_waiters(&self, resource: &ResourceName) {
-        if let Some(queue) = self.index.queues.get(resource) {
+        for (resource, queue) in &self.books.index().queues {
             self.check_queue(resource, queue);
         }
     }
 
-    fn check_lease(&self, resource: &ResourceName, lease: &Lease) {
-        let head = &self.state.head;
+    /// Checks a resource that has just changed: its oldest and newest holding, and the head of its queue. O(log n),
+    /// however many hold or wait.
+    pub(crate) fn check_resource(&self, resource: &ResourceName) {
+        #[cfg(kunci_plants)]
+        if crate::planted::is_unseen() {
+            return;
+        }
+        if let Some(holdings) = self.books.holdings(resource) {
+            self.check_holding(resource, holdings, holdings.oldest());
+            if let Some(newest) = holdings.newest_other() {
+                self.check_holding(resource, holdings, newest);
+            }
+        }
+        if let Some(queue) = self.books.queue(resource) {
+            self.check_queue(resource, queue);
+        }
+    }
+
+    fn check_holding(&self, resource: &ResourceName, holdings: &Holdings, holding: &Holding) {
+        let (Holding { terms, token, .. }, mode) = (holding, holding.terms.locks.mode());
+        // I1 (S1): an exclusive holding is alone, the others go with each other, and no more permits are used than exist.
+        assert!(
+            holdings.newest_other().is_none() || mode.goes_with(holdings.mode()),
+            "I1: {resource} is held {mode} beside others"
+        );
+        assert!(
+            mode.permits().is_none_or(|permits| holdings.permits_used() <= permits.total()),
+            "I1: {resource} has given out too many permits"
+        );
         // I2 (S2): no token is newer than the revision.
-        assert!(
-            lease.token.revision() <= head.revision,
-            "I2: {resource} has token {} of the future",
-            lease.token
-        );
-        // I4 (S7, L1): the index knows when a lease ends.
-        assert!(
-            self.index.holdings.contains(&(lease.until, resource.clone())),
-            "I4: {resource} never expires"
-        );
-        // I5 (S1, S5): the lease's request says that it is granted, with this token, on this resource.
-        let Some(record) = self.request(&lease.request) else { broken("I5: a lease has no request") };
-        assert!(record.resource == *resource, "I5: {resource} is held by a request for {}", record.resource);
-        let granted = match &record.state {
-            RequestState::Granted { token } => *token == lease.token,
-            RequestState::Waiting(_) | RequestState::Ended { .. } | RequestState::Closed { .. } => false,
-        };
-        assert!(granted, "I5: the request that holds {resource} doesn't know it");
+        assert!(token.revision() <= self.head.revision, "I2: {resource} has token {token} of the future");
+        self.check_deadline(holding);
+        // I5 (S1, S5): a holding is the same on all its resources, and the request of a lease knows that it is granted.
+        for other in terms.locks.resources().iter().filter(|other| *other != resource) {
+            assert!(
+                self.books.holding(other, *token) == Some(holding),
+                "I5: {resource} is held without {other}"
+            );
+        }
+        let Some(lease) = holding.lease() else { return };
+        let is_granted = matches!(self.books.request(&terms.request), Some(RequestRecord::Granted { token: known, .. }) if known == token);
+        assert!(is_granted, "I5: the request that holds {resource} doesn't know it");
+        // I9 (S9): a fence epoch is the lease's own token, or that of an earlier lease that it joined.
+        let has_joined = lease.fence_epoch < *token && !mode.is_exclusive();
+        assert!(lease.fence_epoch == *token || has_joined, "I9: {resource} has a wrong fence epoch");
+    }
+
+    /// I4 (S7, L1): the index knows when a holding ends.
+    pub(crate) fn check_deadline(&self, holding: &Holding) {
+        let is_known = self.books.index().deadlines.contains_key(&(holding.until, holding.token));
+        assert!(is_known, "I4: {} never expires", holding.terms.locks.first());
     }
 
     fn check_queue(&self, resource: &ResourceName, queue: &Queue) {
@@ -110,14 +114,14 @@ impl LockTable {
             queue.attached.first_key_value().into_iter().chain(queue.all.first_key_value())
         {
             // I6 (S6): a queued request waits, at this place.
-            let waits = self.waiting(request).is_some_and(|waiting: &Waiter| waiting.place == *place);
-            assert!(waits, "I6: revision {place} is queued for {resource} and doesn't wait");
-        }
-        if let Some(place) = queue.attached.keys().next() {
+            let waits = self.books.waiter(request).is_some_and(|waiter| waiter.place == *place);
             assert!(
-                queue.all.contains_key(place),
-                "I6: revision {place} is attached to {resource} and not queued"
+                waits && queue.all.contains_key(place),
+                "I6: revision {place} is queued for {resource} and doesn't wait"
             );
         }
+        // I3 (S6, L1): nobody waits whose turn it is, unless the next entries are to serve the queues.
+        let is_served = self.next_in_turn(queue).is_none() || self.head.pending_hand_off.is_some();
+        assert!(is_served, "I3: {resource} is free for a waiter that still waits");
     }
 }

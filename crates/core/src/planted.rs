@@ -4,14 +4,16 @@
 //! Owns: the effect of each bug on the table. Never: active by itself; without a chosen bug the table behaves as in the
 //! product.
 
-use crate::grant::LeaseEnding;
-use crate::index::CountedFor;
-use crate::request::RequestState;
+use crate::books::RequestState;
+use crate::holding::Holding;
+use crate::outcome::RequestEnd;
+use crate::reply::{Grant, Repeated};
+use crate::request::LeaseTerms;
+use crate::request_key::RequestKey;
 use crate::table::LockTable;
-use crate::{RequestKey, reply::Grant};
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicU8, Ordering};
-use kunci_types::{ResourceName, Revision};
+use kunci_types::{ClusterTime, LeaseId, LockMode, ResourceName, Revision};
 
 /// A bug inside of one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +35,22 @@ pub enum Bug {
     CallersShareRequests,
     /// A lease that expires still counts for its caller's limit.
     ExpiredLeasesCount,
+    /// A reader joins other readers although a writer waits.
+    ReaderBarges,
+    /// The permits of an ended lease stay taken while others hold.
+    PermitLeaks,
+    /// A hand-off grants one waiter, though more fit.
+    SecondHeadSleeps,
+    /// A lease that joins others has its own token as its fence epoch.
+    EpochIsToken,
+    /// A lease of several resources holds only the first.
+    SeveralInPart,
+    /// The id of a transferred lease proves the new one.
+    TransferKeepsId,
+    /// A hand-off doesn't look at closures.
+    ClosedGrants,
+    /// The lock-delay of a shared lease never ends.
+    SharedDelayForEver,
 }
 
 static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);
@@ -51,62 +69,83 @@ pub(crate) fn name_in_requests(name: &str) -> &str {
     if is(Bug::CallersShareRequests) { "everybody" } else { name }
 }
 
-/// Whom a lease counts for no more, now that it ends.
-pub(crate) fn counted_until<'a>(counted: CountedFor<'a>, end: LeaseEnding<'_>) -> CountedFor<'a> {
-    let stays = is(Bug::ExpiredLeasesCount) && matches!(end, LeaseEnding::Expired);
-    CountedFor { caller: counted.caller.filter(|_| !stays), ..counted }
+/// Whether the table's own invariants look away, so that the simulator has to find the bug.
+pub(crate) fn is_unseen() -> bool {
+    is(Bug::WakeUpLostUnseen) || BUG.load(Ordering::Relaxed) >= Bug::ReaderBarges as u8
+}
+
+/// Whether a hand-off stops too early, after this many grants.
+pub(crate) fn loses_wake_up(revision: Revision, grants: usize) -> bool {
+    let now_and_then = (is(Bug::WakeUpLost) || is(Bug::WakeUpLostUnseen)) && revision.get().is_multiple_of(3);
+    now_and_then || (is(Bug::SecondHeadSleeps) && grants > 0)
+}
+
+/// Whether a request passes those that wait.
+pub(crate) fn barges(mode: LockMode) -> bool {
+    is(Bug::ReaderBarges) && mode == LockMode::Shared
+}
+
+/// When the delay after a lease ends, which should be at `until`.
+pub(crate) fn end_of_delay(lease: &Holding, now: ClusterTime, until: ClusterTime) -> ClusterTime {
+    let is_lock_delay = lease.until <= now && now < until;
+    let stays = is(Bug::SharedDelayForEver) && lease.terms.locks.mode() == LockMode::Shared && is_lock_delay;
+    if stays { until.plus_ms(1 << 40) } else { until }
+}
+
+/// The terms of the lease that follows the one with the id `old`.
+pub(crate) fn transferred(terms: LeaseTerms, old: LeaseId) -> LeaseTerms {
+    if is(Bug::TransferKeepsId) { LeaseTerms { lease_id: old, ..terms } } else { terms }
 }
 
 impl LockTable {
-    /// Forgets every request that isn't waiting and has no current lease.
-    pub fn forget_outcomes(&mut self) {
-        let ended: Vec<RequestKey> = self.index.ended.iter().map(|(_, request)| request.key()).collect();
-        for request in ended {
-            self.forget(&request);
-        }
-        self.index.ended.clear();
+    pub(crate) fn ignores_closures(&self, request: &RequestKey) -> bool {
+        is(Bug::ClosedGrants) && self.books.waiter(request).is_some()
     }
 
-    fn forget(&mut self, request: &RequestKey) {
-        let forgotten = self.remove_request(request);
-        if let Some(RequestState::Ended { token, lease_id, .. }) =
-            forgotten.map(|record| record.state.clone())
-        {
-            self.index.by_lease_id.remove(&lease_id);
-            self.index.by_token.remove(&token);
-        }
+    /// Forgets every request that isn't waiting and has no current lease.
+    pub fn forget_outcomes(&mut self) {
+        (0..self.books.records().outcomes.len()).for_each(|_| self.books.pop_outcome());
     }
 
     /// Drops every waiter without an answer.
     pub fn forget_waiters(&mut self) {
-        let waiting: Vec<RequestKey> = self.index.waits.values().cloned().collect();
+        let waiting: Vec<RequestKey> = self.books.index().waits.values().cloned().collect();
         for request in waiting {
-            self.leave_queue(&request);
-            self.remove_request(&request);
+            self.books.set_request(&request, RequestState::Forgotten);
         }
     }
 
-    /// Sets the revision, and with it the next token, back by `by`, but not below a current token.
+    /// Sets the revision, and with it the next token, back by `by`, but not below a token that is remembered.
     pub fn set_revision_back(&mut self, by: u64) {
-        let largest = self.index.by_token.keys().next_back().map_or(0, |token| token.get());
-        let revision = self.state.head.revision.get().saturating_sub(by).max(largest);
+        let records = self.books.records();
+        let ended = records.outcomes.iter().filter_map(|outcome| match outcome.end {
+            RequestEnd::Lease { token, .. } => Some(token),
+            RequestEnd::TimedOut | RequestEnd::Cancelled => None,
+        });
+        let largest = records.all_holdings().map(|holding| holding.token).chain(ended).max();
+        let revision =
+            self.head.revision.get().saturating_sub(by).max(largest.map_or(0, |token| token.get()));
         if let Some(revision) = Revision::new(revision) {
-            self.state.head.revision = revision;
+            self.head.revision = revision;
         }
     }
 
-    /// The current lease of a resource, as its holder was told.
-    pub fn current(&self, resource: &ResourceName) -> Option<Grant> {
-        Some(self.lease(resource)?.grant(self.now(), crate::reply::Repeated::Yes))
+    /// The current leases of a resource, as their holders were told, the oldest first.
+    pub fn leases(&self, resource: &ResourceName) -> impl Iterator<Item = Grant> {
+        let holdings = self.books.holdings(resource).into_iter().flat_map(|holdings| holdings.iter());
+        holdings.filter(|holding| holding.lease().is_some()).map(|holding| Grant {
+            remaining_ms: holding.until.ms_since(self.now()),
+            ..holding.grant(ClusterTime::START, Repeated::Yes)
+        })
     }
 
     /// How often a leader took over.
     pub fn take_overs(&self) -> u64 {
-        self.state.head.term
+        self.head.term
     }
 
-    /// Every resource that is held.
+    /// Every resource that has a lease or a delay.
     pub fn held(&self) -> Vec<ResourceName> {
-        self.state.holdings.into_iter().map(|(resource, _)| resource.clone()).collect()
+        self.books.records().holdings.iter_from("").map(|(resource, _)| resource.clone()).collect()
     }
 }

@@ -3,16 +3,20 @@
 //! Owns: which bytes equal states have. Never: a file, a checksum (see the replica).
 
 use crate::access::AccessState;
+use crate::books::{BookRecords, Books};
 use crate::codec::access::{changes_of, read_change, write_change};
-use crate::codec::record::{read_head, read_holding, read_request, write_head, write_holding, write_request};
+use crate::codec::head::{read_head, write_head};
+use crate::codec::record::{
+    read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter,
+};
 use crate::codec::{ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT};
-use crate::hash_trie::HashTrie;
-use crate::index::Index;
-use crate::table::{Head, LockTable, TableState};
+use crate::head::Head;
+use crate::holding::Holding;
+use crate::request::Waiter;
+use crate::table::LockTable;
 use alloc::boxed::Box;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
-use immutable_chunkmap::map::MapM;
+use core::iter::{from_fn, once};
 use kunci_types::{ClusterTime, Revision};
 use twox_hash::XxHash3_128;
 
@@ -21,19 +25,38 @@ const CHUNK_BYTES: usize = 64 * 1024;
 
 const HEAD: u8 = 1;
 const HOLDINGS: u8 = 2;
-const REQUESTS: u8 = 3;
+const WAITERS: u8 = 3;
 const END: u8 = 4;
 const ACCESS: u8 = 5;
+const OUTCOMES: u8 = 6;
 
 /// The state at one instant. A snapshot shares the table's structure, so taking one is O(1); later changes copy only
 /// the pieces that they touch.
 #[derive(Clone, Debug)]
-pub struct Snapshot(TableState);
+pub struct Snapshot {
+    head: Head,
+    access: AccessState,
+    records: BookRecords,
+    counts: RecordCounts,
+}
+
+/// How many records of access, holdings, waiters and outcomes there are. A restore tells by them that no chunk is missing.
+type RecordCounts = [u64; 4];
 
 impl LockTable {
     /// Freezes the state as it is now.
     pub fn snapshot(&self) -> Snapshot {
-        Snapshot(self.state.clone())
+        Snapshot {
+            head: self.head.clone(),
+            access: self.access.clone(),
+            records: self.books.records().clone(),
+            counts: self.record_counts(),
+        }
+    }
+
+    fn record_counts(&self) -> RecordCounts {
+        let (index, outcomes) = (self.books.index(), self.books.records().outcomes.len());
+        [self.access.len(), index.deadlines.len() as u64, index.waits.len() as u64, outcomes as u64]
     }
 
     /// A fingerprint of the state: equal for equal states, on every replica.
@@ -47,27 +70,22 @@ impl Snapshot {
     pub fn chunks(&self) -> impl Iterator<Item = Vec<u8>> + '_ {
         let mut head = chunk(HEAD);
         head.u8(SNAPSHOT_FORMAT);
-        write_head(&mut head, &self.0.head);
-        head.mode(self.0.access.mode);
-        head.u64(self.0.access.revision.get());
-        head.u64(self.0.access.len());
-        head.u64(self.0.holdings.len() as u64);
-        head.u64(self.0.requests.len() as u64);
-        // The iterators have tens of kilobytes, which tasks would carry with them.
-        let mut access = Box::new(changes_of(&self.0.access));
-        let mut holdings = Box::new(self.0.holdings.into_iter());
-        let mut requests = self.0.requests.iter();
-        core::iter::once(head.bytes)
-            .chain(core::iter::from_fn(move || {
-                fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))
-            }))
-            .chain(core::iter::from_fn(move || {
-                fill(HOLDINGS, &mut holdings, |writer, (name, holding)| write_holding(writer, name, holding))
-            }))
-            .chain(core::iter::from_fn(move || {
-                fill(REQUESTS, &mut requests, |writer, (key, request)| write_request(writer, key, request))
-            }))
-            .chain(core::iter::once([END].to_vec()))
+        write_head(&mut head, &self.head);
+        head.mode(self.access.mode);
+        head.u64(self.access.revision.get());
+        self.counts.into_iter().for_each(|count| head.u64(count));
+        // This iterator has tens of kilobytes, which tasks would carry with them.
+        let mut access = Box::new(changes_of(&self.access));
+        let mut holdings = self.records.all_holdings();
+        // The record of a granted request follows from its lease.
+        let mut waiters = self.records.requests.iter().filter_map(|(_, record)| record.waiter());
+        let mut outcomes = self.records.outcomes.iter();
+        once(head.bytes)
+            .chain(from_fn(move || fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))))
+            .chain(from_fn(move || fill(HOLDINGS, &mut holdings, write_holding)))
+            .chain(from_fn(move || fill(WAITERS, &mut waiters, write_waiter)))
+            .chain(from_fn(move || fill(OUTCOMES, &mut outcomes, write_outcome)))
+            .chain(once([END].to_vec()))
     }
 
     /// See [`LockTable::digest`].
@@ -85,18 +103,19 @@ impl Snapshot {
     /// # Panics
     /// When one is broken.
     pub fn check(&self) {
-        let table = LockTable::of(self.0.clone(), Index::derive_live(&self.0));
+        let table =
+            LockTable::of(self.head.clone(), self.access.clone(), Books::without_outcomes(&self.records));
         table.check_resources();
     }
 
     /// The revision of the state.
     pub fn revision(&self) -> Revision {
-        self.0.head.revision
+        self.head.revision
     }
 
     /// The cluster time of the state.
     pub fn now(&self) -> ClusterTime {
-        self.0.head.now
+        self.head.now
     }
 }
 
@@ -125,17 +144,8 @@ fn fill<T>(
 /// Builds a table from the chunks of a snapshot, fed in order.
 #[derive(Debug, Default)]
 pub struct Restore {
-    begun: Option<RestoreProgress>,
+    begun: Option<(LockTable, RecordCounts)>,
     ended: bool,
-}
-
-#[derive(Debug)]
-struct RestoreProgress {
-    state: TableState,
-    /// Callers, roles and access tokens.
-    access: u64,
-    holdings: u64,
-    requests: u64,
 }
 
 impl Restore {
@@ -148,21 +158,14 @@ impl Restore {
         let kind = reader.u8("snapshot chunk")?;
         match (kind, &mut self.begun) {
             (HEAD, None) => self.begun = Some(read_beginning(&mut reader)?),
-            (ACCESS, Some(begun)) => {
+            (ACCESS | HOLDINGS | WAITERS | OUTCOMES, Some((table, _))) => {
                 while !reader.bytes.is_empty() {
-                    begun.state.access.restore(read_change(&mut reader)?);
-                }
-            }
-            (HOLDINGS, Some(begun)) => {
-                while !reader.bytes.is_empty() {
-                    let (resource, holding) = read_holding(&mut reader)?;
-                    begun.state.holdings.insert_cow(resource, Arc::new(holding));
-                }
-            }
-            (REQUESTS, Some(begun)) => {
-                while !reader.bytes.is_empty() {
-                    let (key, request) = read_request(&mut reader)?;
-                    begun.state.requests.insert(key, Arc::new(request));
+                    match kind {
+                        ACCESS => table.access.restore(read_change(&mut reader)?),
+                        HOLDINGS => table.restore_holding(&read_holding(&mut reader)?)?,
+                        WAITERS => table.restore_waiter(read_waiter(&mut reader)?)?,
+                        _ => table.books.push_outcome(read_outcome(&mut reader)?),
+                    }
                 }
             }
             (END, Some(_)) => self.ended = true,
@@ -181,36 +184,59 @@ impl Restore {
     /// # Panics
     /// When the snapshot breaks an invariant: it was made by a replica whose state can't be trusted.
     pub fn finish(self) -> Result<LockTable, DecodeError> {
-        let Some(begun) = self.begun.filter(|begun| self.ended && begun.is_whole()) else {
+        let Some((table, _)) =
+            self.begun.filter(|(table, counts)| self.ended && table.record_counts() == *counts)
+        else {
             return Err(DecodeError::Ends { what: "a snapshot" });
         };
-        let index = Index::derive(&begun.state);
-        let table = LockTable::of(begun.state, index);
         table.check_resources();
         Ok(table)
     }
 }
 
-impl RestoreProgress {
-    fn is_whole(&self) -> bool {
-        let read =
-            (self.state.access.len(), self.state.holdings.len() as u64, self.state.requests.len() as u64);
-        read == (self.access, self.holdings, self.requests)
+/// The books take a second record of one token or request for a change of the first, so a snapshot mustn't have one.
+impl LockTable {
+    fn restore_holding(&mut self, holding: &Holding) -> Result<(), DecodeError> {
+        let others =
+            holding.terms.locks.resources().iter().filter_map(|resource| self.books.holdings(resource));
+        if others
+            .filter_map(|holdings| holdings.iter().next_back())
+            .any(|newest| newest.token >= holding.token)
+        {
+            return Err(DecodeError::Meaningless {
+                what: "a token out of order",
+                found: holding.token.get(),
+            });
+        }
+        match holding.lease() {
+            Some(_) => self.enter_lease(holding),
+            None => self.put_holding(holding),
+        }
+        Ok(())
+    }
+
+    fn restore_waiter(&mut self, waiter: Waiter) -> Result<(), DecodeError> {
+        if self.books.request(&waiter.terms.request).is_some() {
+            return Err(DecodeError::Meaningless {
+                what: "a second place of one request",
+                found: waiter.place.get(),
+            });
+        }
+        self.put_waiter(waiter);
+        Ok(())
     }
 }
 
-fn read_beginning(reader: &mut ByteReader<'_>) -> Result<RestoreProgress, DecodeError> {
+fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCounts), DecodeError> {
     let found = reader.u8("snapshot format")?;
     if found != SNAPSHOT_FORMAT {
         return Err(DecodeError::UnknownFormat { what: "a snapshot", found, known: SNAPSHOT_FORMAT });
     }
     let head: Head = read_head(reader)?;
     let access = AccessState::begin(reader.mode()?, reader.revision()?);
-    let state = TableState { head, access, holdings: MapM::new(), requests: HashTrie::default() };
-    Ok(RestoreProgress {
-        state,
-        access: reader.u64("number of callers, roles and access tokens")?,
-        holdings: reader.u64("number of holdings")?,
-        requests: reader.u64("number of requests")?,
-    })
+    let mut counts = RecordCounts::default();
+    for count in &mut counts {
+        *count = reader.u64("number of records")?;
+    }
+    Ok((LockTable::of(head, access, Books::default()), counts))
 }

@@ -1,31 +1,36 @@
-//! Views of the locks for readers. Never: a lease id or a request id.
+//! Every read of the locks. Never: shows a lease id or a request id.
 
-use crate::lease::Holding;
+use crate::access::AccessState;
+use crate::holding::{Holding, Holdings};
+use crate::request_key::RequestKey;
 use crate::table::LockTable;
-use alloc::collections::BinaryHeap;
+use alloc::collections::{BTreeSet, BinaryHeap};
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 use core::iter::Peekable;
 use core::ops::Deref;
-use kunci_types::{ClusterTime, FencingToken, Metadata, Owner, Policy, ResourceName, Revision};
+use kunci_types::{
+    CallerName, ClusterTime, FencingToken, LockMode, Metadata, ModeName, Owner, Policy, ResourceName,
+    Revision,
+};
 
-/// The state of a resource.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ResourceStatus {
-    /// It is held.
-    Held(HeldView),
-    /// A lock-delay runs.
-    Closed {
-        /// For how long, in ms.
-        remaining_ms: u64,
-        /// How many requests wait.
-        queue_length: u64,
-    },
-    /// Nobody holds it.
-    Free {
-        /// How many wait: detached ones only.
-        queue_length: u64,
-    },
+pub use crate::closure::ClosureView;
+
+/// The state of a resource; the default is a free one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ResourceStatus {
+    /// The oldest current lease.
+    pub holder: Option<HeldView>,
+    /// How many leases are current.
+    pub holder_count: u64,
+    /// How many permits leases and delays take; 0 in the other modes.
+    pub permits_used: u64,
+    /// While nobody holds it: how long the last delay lasts that an ended lease left, in ms.
+    pub lock_delay_ms: Option<u64>,
+    /// The first closure that it is under.
+    pub closure: Option<ClosureView>,
+    /// How many requests wait.
+    pub queue_length: u64,
 }
 
 /// A lease as shown to readers.
@@ -35,7 +40,11 @@ pub struct HeldView {
     pub owner: Owner,
     /// The lease's token.
     pub token: FencingToken,
-    /// How long the lease lasts, in ms.
+    /// What its holder shows to a fence.
+    pub fence_epoch: FencingToken,
+    /// The mode in which it is held.
+    pub mode: LockMode,
+    /// How long the lease lasts, in ms; 0 when it is due and not yet ended.
     pub remaining_ms: u64,
     /// How long it has been held, in ms.
     pub held_ms: u64,
@@ -43,8 +52,6 @@ pub struct HeldView {
     pub ttl_ms: u64,
     /// The holder's metadata.
     pub metadata: Option<Metadata>,
-    /// How many requests wait.
-    pub queue_length: u64,
 }
 
 /// A waiter as shown to readers.
@@ -52,6 +59,10 @@ pub struct HeldView {
 pub struct WaiterView {
     /// Who waits.
     pub owner: Owner,
+    /// The mode that it asks for.
+    pub mode: LockMode,
+    /// How many resources it waits for, this one included.
+    pub resource_count: u64,
     /// The place in the queue, from 1.
     pub position: u64,
     /// How long it has waited, in ms.
@@ -71,12 +82,12 @@ pub struct ListedResource {
     pub status: ResourceStatus,
 }
 
-/// The locks between two entries: as after the last one, at a later time.
+/// The locks between two entries: as after the last one, at that time or a later one. It has the reads whose answers
+/// depend on the time.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
     table: &'a LockTable,
-    /// Since the last entry, in ms.
-    later_ms: u64,
+    now: ClusterTime,
 }
 
 impl Deref for View<'_> {
@@ -88,124 +99,53 @@ impl Deref for View<'_> {
 }
 
 impl View<'_> {
-    /// See [`LockTable::status`]. A lease that is due and not yet ended remains for 0 ms.
-    pub fn status(&self, resource: &ResourceName) -> ResourceStatus {
-        self.table.status(resource).later(self.later_ms)
-    }
-
-    /// See [`LockTable::queue`].
-    pub fn queue(&self, resource: &ResourceName) -> Vec<WaiterView> {
-        let mut waiters = self.table.queue(resource);
-        for waiter in &mut waiters {
-            waiter.waited_ms = waiter.waited_ms.saturating_add(self.later_ms);
-            waiter.wait_remaining_ms = waiter.wait_remaining_ms.saturating_sub(self.later_ms);
-        }
-        waiters
-    }
-
-    /// See [`LockTable::list`].
-    pub fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Vec<ListedResource> {
-        self.all_later(self.table.list(prefix, after, limit))
-    }
-
-    /// See [`LockTable::hot`].
-    pub fn hot(&self, limit: usize) -> Vec<ListedResource> {
-        self.all_later(self.table.hot(limit))
-    }
-
-    /// See [`LockTable::expiring`].
-    pub fn expiring(&self, limit: usize) -> Vec<ListedResource> {
-        self.all_later(self.table.expiring(limit))
-    }
-
     /// The cluster time of this view.
     pub fn now(&self) -> ClusterTime {
-        self.table.state.head.now.plus_ms(self.later_ms)
-    }
-
-    fn all_later(&self, listed: Vec<ListedResource>) -> Vec<ListedResource> {
-        let later =
-            |listed: ListedResource| ListedResource { status: listed.status.later(self.later_ms), ..listed };
-        listed.into_iter().map(later).collect()
-    }
-}
-
-impl ResourceStatus {
-    fn later(mut self, ms: u64) -> Self {
-        match &mut self {
-            Self::Held(held) => {
-                held.remaining_ms = held.remaining_ms.saturating_sub(ms);
-                held.held_ms = held.held_ms.saturating_add(ms);
-            }
-            Self::Closed { remaining_ms, .. } => *remaining_ms = remaining_ms.saturating_sub(ms),
-            Self::Free { .. } => {}
-        }
-        self
-    }
-}
-
-impl LockTable {
-    /// The locks at `now`, if no entry follows before.
-    pub fn seen_at(&self, now: ClusterTime) -> View<'_> {
-        View { table: self, later_ms: now.ms_since(self.state.head.now) }
+        self.now
     }
 
     /// The state of `resource`; a free one is an answer too.
     pub fn status(&self, resource: &ResourceName) -> ResourceStatus {
-        let holding = self.state.holdings.get(resource).map(|holding| &**holding);
-        self.status_of(holding, self.index.queue_length(resource))
+        self.status_of(resource, self.books.holdings(resource), self.books.queue_length(resource))
     }
 
-    fn status_of(&self, holding: Option<&Holding>, queue_length: u64) -> ResourceStatus {
-        let now = self.state.head.now;
-        match holding {
-            None => ResourceStatus::Free { queue_length },
-            Some(Holding::Closed { until }) => {
-                ResourceStatus::Closed { remaining_ms: until.ms_since(now), queue_length }
-            }
-            Some(Holding::Held(lease)) => ResourceStatus::Held(HeldView {
-                owner: lease.terms.owner.clone(),
-                token: lease.token,
-                remaining_ms: lease.remaining_ms(now),
-                held_ms: now.ms_since(lease.granted_at),
-                ttl_ms: lease.terms.ttl.as_ms(),
-                metadata: lease.terms.metadata.clone(),
-                queue_length,
-            }),
-        }
+    /// The current leases of `resource`, the oldest first; at most `limit`.
+    pub fn holders(&self, resource: &ResourceName, limit: usize) -> Vec<HeldView> {
+        let holdings = self.books.holdings(resource).into_iter().flat_map(Holdings::iter);
+        holdings.filter_map(|holding| self.held_view(holding)).take(limit).collect()
     }
 
     /// The waiters of `resource`, in order of place.
     pub fn queue(&self, resource: &ResourceName) -> Vec<WaiterView> {
-        let now = self.state.head.now;
-        let requests = self.index.queues.get(resource).into_iter().flat_map(|queue| queue.all.values());
-        let waiters = requests.filter_map(|request| self.waiting(request));
+        let requests = self.books.queue(resource).into_iter().flat_map(|queue| queue.all.values());
         (1..)
-            .zip(waiters)
-            .map(|(position, waiting)| WaiterView {
-                owner: waiting.terms.owner.clone(),
+            .zip(requests.filter_map(|request| self.books.waiter(request)))
+            .map(|(position, waiter)| WaiterView {
+                owner: waiter.terms.owner.clone(),
+                mode: waiter.terms.locks.mode(),
+                resource_count: waiter.terms.locks.resources().len() as u64,
                 position,
-                waited_ms: now.ms_since(waiting.since),
-                wait_remaining_ms: waiting.until.ms_since(now),
-                attached: waiting.attempt().is_some(),
+                waited_ms: self.now.ms_since(waiter.since),
+                wait_remaining_ms: waiter.until.ms_since(self.now),
+                attached: waiter.attempt().is_some(),
             })
             .collect()
     }
 
-    /// The resources that are held, closed or waited for, whose names begin with `prefix` and come after
+    /// The resources that are held, in a delay or waited for, whose names begin with `prefix` and come after
     /// `after`, in order of name; at most `limit`.
     pub fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Vec<ListedResource> {
         // A bound by text: the next name after `after` may not exist, so it is compared, not looked up.
-        let from = ResourceName::from_log(after.filter(|after| *after >= prefix).unwrap_or(prefix));
-        let held = self.state.holdings.range(from.clone()..).map(|(name, holding)| (name, &**holding));
-        let queued = self.index.queues.range(from..).map(|(name, queue)| (name, queue.all.len() as u64));
-        merge(held.peekable(), queued.peekable())
+        let from = after.filter(|after| *after >= prefix).unwrap_or(prefix);
+        let held = self.books.records().holdings.iter_from(from);
+        let queues = self.books.index().queues.range(ResourceName::from_log(from)..);
+        merge(held.peekable(), queues.map(|(name, queue)| (name, queue.all.len() as u64)).peekable())
             .skip_while(|(name, ..)| after == Some(name.as_str()))
             .take_while(|(name, ..)| name.as_str().starts_with(prefix))
             .take(limit)
-            .map(|(name, holding, queue_length)| ListedResource {
+            .map(|(name, holdings, queue_length)| ListedResource {
                 resource: name.clone(),
-                status: self.status_of(holding, queue_length.unwrap_or(0)),
+                status: self.status_of(name, holdings, queue_length.unwrap_or(0)),
             })
             .collect()
     }
@@ -215,7 +155,7 @@ impl LockTable {
         // No entry is applied meanwhile, so only `limit` resources are kept and compared. The shortest queue is on top
         // of the heap.
         let mut hottest: BinaryHeap<(Reverse<usize>, &ResourceName)> = BinaryHeap::new();
-        for (name, queue) in &self.index.queues {
+        for (name, queue) in &self.books.index().queues {
             let next = (Reverse(queue.all.len()), name);
             if hottest.len() < limit {
                 hottest.push(next);
@@ -225,52 +165,144 @@ impl LockTable {
                 *coldest = next;
             }
         }
-        hottest
-            .into_sorted_vec()
-            .into_iter()
-            .map(|(_, name)| ListedResource { resource: name.clone(), status: self.status(name) })
+        hottest.into_sorted_vec().into_iter().map(|(_, name)| self.listed(name)).collect()
+    }
+
+    /// The resources of the `limit` leases and delays that end next, each once, the next one first; at most `limit`. The
+    /// holder that is shown is the one that ends first.
+    pub fn expiring(&self, limit: usize) -> Vec<ListedResource> {
+        let mut seen = BTreeSet::new();
+        let deadlines = self.books.index().deadlines.iter().take(limit);
+        deadlines
+            .filter_map(|((_, token), resource)| self.books.holding(resource, *token))
+            .flat_map(|holding| holding.terms.locks.resources().iter().map(move |name| (name, holding)))
+            .filter(|(name, _)| seen.insert(*name))
+            .take(limit)
+            .map(|(name, holding)| {
+                let mut listed = self.listed(name);
+                listed.status.holder = self.held_view(holding).or(listed.status.holder);
+                listed
+            })
             .collect()
     }
 
-    /// The resources whose leases or lock-delays end next, the next one first; at most `limit`.
-    pub fn expiring(&self, limit: usize) -> Vec<ListedResource> {
-        let next = self.index.holdings.iter().take(limit);
-        next.map(|(_, name)| ListedResource { resource: name.clone(), status: self.status(name) }).collect()
+    /// The closures in force, in order of id.
+    pub fn closures(&self) -> Vec<ClosureView> {
+        self.head.closures.iter().map(|closure| closure.seen_at(self.now)).collect()
+    }
+
+    fn listed(&self, resource: &ResourceName) -> ListedResource {
+        ListedResource { resource: resource.clone(), status: self.status(resource) }
+    }
+
+    fn status_of(
+        &self,
+        resource: &ResourceName,
+        holdings: Option<&Holdings>,
+        queue_length: u64,
+    ) -> ResourceStatus {
+        let closure = self.head.closures.over(resource).map(|closure| closure.seen_at(self.now));
+        let Some(holdings) = holdings else {
+            return ResourceStatus { closure, queue_length, ..ResourceStatus::default() };
+        };
+        let holder = holdings.iter().find_map(|holding| self.held_view(holding));
+        ResourceStatus {
+            lock_delay_ms: holder.is_none().then(|| holdings.last_end().ms_since(self.now)),
+            holder,
+            holder_count: holdings.lease_count(),
+            permits_used: holdings.permits_used(),
+            closure,
+            queue_length,
+        }
+    }
+
+    fn held_view(&self, holding: &Holding) -> Option<HeldView> {
+        let lease = holding.lease()?;
+        Some(HeldView {
+            owner: holding.terms.owner.clone(),
+            token: holding.token,
+            fence_epoch: lease.fence_epoch,
+            mode: holding.terms.locks.mode(),
+            remaining_ms: holding.until.ms_since(self.now),
+            held_ms: self.now.ms_since(lease.granted_at),
+            ttl_ms: lease.ttl.as_ms(),
+            metadata: holding.terms.metadata.clone(),
+        })
+    }
+}
+
+impl LockTable {
+    /// The locks at the time of the last applied entry.
+    pub fn view(&self) -> View<'_> {
+        self.seen_at(self.now())
+    }
+
+    /// The locks at `now`, if no entry follows before.
+    pub fn seen_at(&self, now: ClusterTime) -> View<'_> {
+        View { table: self, now: now.max(self.now()) }
+    }
+
+    /// The leases of `caller`, each by its first resource and its token; at most `limit`. Looks at every lease.
+    pub fn held_by(&self, caller: &CallerName, limit: usize) -> Vec<(ResourceName, FencingToken)> {
+        let leases = self.books.records().all_holdings().filter(|holding| holding.lease().is_some());
+        let own = leases.filter(|holding| holding.terms.request.proven_caller() == Some(caller.as_str()));
+        own.take(limit).map(|holding| (holding.terms.locks.first().clone(), holding.token)).collect()
+    }
+
+    /// Whether a request is remembered: it waits, was granted, or ended within the retry window.
+    pub fn remembers(&self, request: &RequestKey) -> bool {
+        self.books.request(request).is_some() || self.books.outcome(request).is_some()
+    }
+
+    /// Who may do what.
+    pub fn access(&self) -> &AccessState {
+        &self.access
+    }
+
+    /// The level that decides which commands may be proposed.
+    pub fn feature_level(&self) -> u32 {
+        self.head.feature_level
     }
 
     /// The limits in force.
     pub fn policy(&self) -> &Policy {
-        &self.state.head.policy
+        &self.head.policy
     }
 
     /// The revision at which the limits in force were set; 0 for the defaults.
     pub fn policy_revision(&self) -> Revision {
-        self.state.head.policy_revision
+        self.head.policy_revision
     }
 
     /// How many ownership and queue events there have been.
     pub fn revision(&self) -> Revision {
-        self.state.head.revision
+        self.head.revision
     }
 
-    /// How many leases are current.
+    /// How many leases are current; one of several resources counts for each.
     pub fn held_count(&self) -> u64 {
-        self.index.total.leases
+        self.books.index().usage.held.iter().sum()
     }
 
-    /// How many requests wait.
+    /// How many of them have this mode.
+    pub fn held_count_of(&self, mode: ModeName) -> u64 {
+        self.books.index().usage.held[mode as usize]
+    }
+
+    /// How many requests wait; one for several resources counts for each.
     pub fn waiter_count(&self) -> u64 {
-        self.index.total.waiters
+        self.books.index().usage.waiters.total
     }
 
     /// How many resources are waited for.
     pub fn contended_count(&self) -> u64 {
-        self.index.queues.len() as u64
+        self.books.index().queues.len() as u64
     }
 
     /// How many requests are remembered, ended or not.
     pub fn request_count(&self) -> u64 {
-        self.state.requests.len() as u64
+        let records = self.books.records();
+        (records.requests.len() + records.outcomes.len()) as u64
     }
 }
 

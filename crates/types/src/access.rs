@@ -2,7 +2,8 @@
 //!
 //! Owns: what each of them may be, and what a rule covers. Never: who has which; that is state of the cluster.
 
-use crate::name::{InvalidText, ResourceName, check, shown_as_text};
+use crate::name::{InvalidText, check, shown_as_text};
+use crate::scope::ResourceScope;
 use alloc::borrow::ToOwned;
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -279,80 +280,18 @@ impl fmt::Debug for AccessRights {
     }
 }
 
-/// The resources that a rule or a call is about.
-#[derive(Clone, PartialEq, Eq)]
-pub enum AccessScope {
-    /// All whose names begin with this text; with an empty one, everything.
-    Prefix(Arc<str>),
-    /// One resource.
-    Resource(ResourceName),
-}
-
-impl AccessScope {
-    /// Everything.
-    pub fn everything() -> Self {
-        Self::Prefix("".into())
-    }
-
-    /// All resources whose names begin with `text`, or says what is wrong with it.
-    pub fn prefix(text: &str) -> Result<Self, InvalidText> {
-        if text.len() > ResourceName::BYTES_MAX {
-            let (bytes, max) = (text.len(), ResourceName::BYTES_MAX);
-            return Err(InvalidText::TooLong { what: "prefix", bytes, max });
-        }
-        match text.char_indices().find(|(_, c)| c.is_control()) {
-            Some((at, _)) => Err(InvalidText::Control { what: "prefix", at }),
-            None => Ok(Self::Prefix(text.into())),
-        }
-    }
-
-    /// Whether everything in `other` is in this.
-    ///
-    /// # Example
-    /// ```
-    /// use kunci_types::AccessScope;
-    /// let orders = AccessScope::prefix("orders/").unwrap();
-    /// assert!(orders.covers(&AccessScope::prefix("orders/7").unwrap()));
-    /// assert!(!orders.covers(&AccessScope::everything()));
-    /// ```
-    pub fn covers(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Prefix(prefix), Self::Prefix(inner)) => inner.starts_with(&**prefix),
-            (Self::Prefix(prefix), Self::Resource(name)) => name.as_str().starts_with(&**prefix),
-            (Self::Resource(name), Self::Resource(other)) => name == other,
-            (Self::Resource(_), Self::Prefix(_)) => false,
-        }
-    }
-}
-
-impl fmt::Display for AccessScope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Prefix(prefix) if prefix.is_empty() => f.write_str("everything"),
-            Self::Prefix(prefix) => write!(f, "prefix {prefix}"),
-            Self::Resource(name) => write!(f, "resource {name}"),
-        }
-    }
-}
-
-impl fmt::Debug for AccessScope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
 /// One rule of a role. Rules only allow, so their order doesn't matter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessRule {
     /// What it allows.
     pub rights: AccessRights,
     /// For which resources.
-    pub scope: AccessScope,
+    pub scope: ResourceScope,
 }
 
 impl AccessRule {
     /// Whether it allows all of `scope` for `right`.
-    pub fn allows(&self, right: AccessRight, scope: &AccessScope) -> bool {
+    pub fn allows(&self, right: AccessRight, scope: &ResourceScope) -> bool {
         self.rights.contains(right) && self.scope.covers(scope)
     }
 }
@@ -392,6 +331,7 @@ pub enum ShownToken {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::name::ResourceName;
     use alloc::string::ToString as _;
 
     #[test]
@@ -424,8 +364,8 @@ mod tests {
 
     #[test]
     fn a_rule_for_a_prefix_covers_what_is_inside_and_nothing_beside() {
-        let prefix = |text| AccessScope::prefix(text).unwrap();
-        let resource = |text| AccessScope::Resource(ResourceName::parse(text).unwrap());
+        let prefix = |text| ResourceScope::prefix(text).unwrap();
+        let resource = |text| ResourceScope::Resource(ResourceName::parse(text).unwrap());
         assert!(prefix("orders/").covers(&resource("orders/7")));
         assert!(prefix("orders/").covers(&prefix("orders/")));
         assert!(prefix("").covers(&prefix("")) && prefix("").covers(&resource("a")));

@@ -15,9 +15,13 @@ pub struct Owner(Arc<str>);
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(Arc<str>);
 
-/// Why an operator ended a lease by force; kept with the event. 1 to 256 bytes.
+/// Why an operator ended a lease by force, or closed resources; kept with the event. 1 to 256 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Reason(Arc<str>);
+
+/// The name that an operator gave to a closure, to change or end it by. 1 to 128 bytes.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ClosureId(Arc<str>);
 
 macro_rules! short_text {
     ($name:ident, $what:literal, $bytes_max:literal) => {
@@ -46,7 +50,8 @@ macro_rules! short_text {
 short_text!(Owner, "owner", 128);
 short_text!(RequestId, "request id", 128);
 short_text!(Reason, "reason", 256);
-shown_as_text!(Owner, RequestId, Reason);
+short_text!(ClosureId, "closure id", 128);
+shown_as_text!(Owner, RequestId, Reason, ClosureId);
 
 /// The caller that a request id belongs to: the authenticated caller, or else the owner named in the request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -11,27 +11,33 @@ mod access;
 mod caller;
 mod host;
 mod ids;
+mod lock_set;
+mod mode;
 mod name;
 mod origin;
 mod policy;
 mod raft;
+mod scope;
 mod time;
 mod token;
 mod visible;
 mod words;
 
 pub use access::{
-    AccessMode, AccessNote, AccessRight, AccessRights, AccessRule, AccessScope, AccessTokenHash,
-    AccessTokenId, CallerName, Credentials, Identity, RoleName, ShownToken,
+    AccessMode, AccessNote, AccessRight, AccessRights, AccessRule, AccessTokenHash, AccessTokenId,
+    CallerName, Credentials, Identity, RoleName, ShownToken,
 };
 pub use caller::{AccessTokenKind, AccessTokenRecord, CallerLimits, CallerRecord};
 pub use host::{host_of, is_this_machine};
-pub use ids::{Attempt, Caller, LeaseId, Owner, Reason, RequestId};
+pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
+pub use lock_set::{InvalidLockSet, LockSet};
+pub use mode::{InvalidPermits, LockMode, Permits};
 pub use name::{InvalidText, Metadata, Namespace, ResourceName};
 pub use origin::{ClientAddress, ClientNetwork, Origin, WallTime};
 pub use policy::{InvalidPolicy, OutOfPolicy, Policy};
 pub use raft::{LogIndex, NodeId, RaftTerm};
-pub use time::{ClusterTime, LockDelay, Ttl, Wait};
+pub use scope::ResourceScope;
+pub use time::{CloseFor, ClusterTime, LockDelay, Ttl, Wait};
 pub use token::{FencingToken, InvalidToken, Revision};
 pub use visible::{Escaped, Quoted, Visible, is_hidden};
-pub use words::{AuditKind, EventName, LeaseEnd, LimitName, NodeRole, ProofFault, WaitEnd};
+pub use words::{AuditKind, EventName, LeaseEnd, LimitName, ModeName, NodeRole, ProofFault, WaitEnd};

@@ -155,13 +155,20 @@ impl ResourceName {
 
     /// The text of its namespace, as a key for maps by namespace.
     pub fn namespace_str(&self) -> &str {
-        self.0.split_once('/').map_or(&*self.0, |(namespace, _)| namespace)
+        // A search for a `char` costs more to begin than this loop takes for a short name.
+        self.0.bytes().position(|byte| byte == b'/').map_or(&self.0, |slash| &self.0[..slash])
     }
 }
 
 /// The part of a resource name before its first `/`. Quotas and permissions are given to namespaces.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Namespace(Arc<str>);
+
+impl Borrow<str> for ResourceName {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
 
 impl Borrow<str> for Namespace {
     fn borrow(&self) -> &str {

@@ -2,7 +2,7 @@
 //!
 //! Owns: each limit's default, and which policies make sense. Never: a node's own setting.
 
-use crate::time::{LockDelay, Ttl, Wait};
+use crate::time::{CloseFor, LockDelay, Ttl, Wait};
 
 /// The limits that every replica applies alike; changed only by a command in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,10 +19,14 @@ pub struct Policy {
     pub wait_ms_max: u64,
     /// Longest lock-delay, in ms.
     pub lock_delay_ms_max: u64,
+    /// Longest time for which a release may keep a resource closed, counted from the grant, in ms.
+    pub close_ms_max: u64,
     /// How long the outcome of an ended request is remembered, in ms.
     pub retry_window_ms: u64,
     /// How many outcomes are remembered at most.
     pub outcomes_max: u64,
+    /// Holders of one resource, shared or with permits; the delays that ended leases left count too.
+    pub holders_per_resource_max: u64,
     /// Waiters of one resource.
     pub waiters_per_resource_max: u64,
     /// Waiters of one namespace.
@@ -54,6 +58,8 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 const INTERVAL_MS_MAX: u64 = 366 * 24 * HOUR_MS;
 /// The largest count that any policy may set.
 const COUNT_MAX: u64 = 1 << 32;
+/// The most holders of one resource that any policy may allow: one release may grant them all in one entry.
+const HOLDERS_MAX: u64 = 16_384;
 
 impl Default for Policy {
     fn default() -> Self {
@@ -64,8 +70,10 @@ impl Default for Policy {
             total_hold_ms_max: 24 * HOUR_MS,
             wait_ms_max: HOUR_MS,
             lock_delay_ms_max: MINUTE_MS,
+            close_ms_max: 24 * HOUR_MS,
             retry_window_ms: 2 * MINUTE_MS,
             outcomes_max: 8_000_000,
+            holders_per_resource_max: 1_024,
             waiters_per_resource_max: 1_024,
             waiters_per_namespace_max: 65_536,
             waiters_max: 262_144,
@@ -128,6 +136,16 @@ impl Policy {
         within("lock-delay", delay.as_ms(), 0, self.lock_delay_ms_max)
     }
 
+    /// Checks how long a release would keep its resource closed.
+    pub fn check_close(&self, close: CloseFor) -> Result<(), OutOfPolicy> {
+        within("closing time", close.as_ms(), 0, self.close_ms_max)
+    }
+
+    /// Checks how long a closure would last. Every policy allows the same, since a closure may also have no end.
+    pub fn check_closure(close: CloseFor) -> Result<(), OutOfPolicy> {
+        within("closure", close.as_ms(), 1, INTERVAL_MS_MAX)
+    }
+
     /// Checks that the limits can work together.
     pub fn check(&self) -> Result<(), InvalidPolicy> {
         let intervals = [
@@ -137,6 +155,7 @@ impl Policy {
             ("total_hold_ms_max", self.total_hold_ms_max, self.ttl_ms_max, INTERVAL_MS_MAX),
             ("wait_ms_max", self.wait_ms_max, 1, INTERVAL_MS_MAX),
             ("lock_delay_ms_max", self.lock_delay_ms_max, 0, INTERVAL_MS_MAX),
+            ("close_ms_max", self.close_ms_max, 0, INTERVAL_MS_MAX),
             // A retry that comes after the window acts anew, so a window of nothing would break S5.
             ("retry_window_ms", self.retry_window_ms, 10 * SECOND_MS, INTERVAL_MS_MAX),
             ("waiter_grace_ms", self.waiter_grace_ms, 1, INTERVAL_MS_MAX),
@@ -144,6 +163,7 @@ impl Policy {
         ];
         let counts = [
             ("outcomes_max", self.outcomes_max, 1, COUNT_MAX),
+            ("holders_per_resource_max", self.holders_per_resource_max, 1, HOLDERS_MAX),
             ("waiters_per_resource_max", self.waiters_per_resource_max, 0, COUNT_MAX),
             ("waiters_per_namespace_max", self.waiters_per_namespace_max, 0, COUNT_MAX),
             ("waiters_max", self.waiters_max, 0, COUNT_MAX),

@@ -63,7 +63,9 @@ milliseconds!(
     /// How long a lease lasts from its grant or last renewal.
     Ttl,
     /// How long a resource stays closed after a lease on it expired or was forced.
-    LockDelay
+    LockDelay,
+    /// How long a resource is closed: by a closure from now, by a release from the grant of the lease.
+    CloseFor
 );
 
 /// What an acquire does when it can't have the resource at once.

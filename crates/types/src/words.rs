@@ -43,12 +43,18 @@ words! {
         Forced = "forced",
         /// The leader ended a lease whose grant was never delivered.
         Abandoned = "abandoned",
+        /// The holder passed a lease on; the grant of the new one follows.
+        Transferred = "transferred",
         /// A wait was over.
         TimedOut = "timed_out",
         /// A waiter was cancelled.
         Cancelled = "cancelled",
         /// A waiter's client stayed away for longer than the waiter grace.
         Dropped = "dropped",
+        /// An operator closed resources.
+        Closed = "closed",
+        /// Closed resources were opened, by an operator or by time.
+        Opened = "opened",
         /// The limits changed.
         PolicyChanged = "policy_changed",
         /// Revisions were raised to a floor.
@@ -69,6 +75,20 @@ words! {
         Forced = EventName::Forced.as_str(),
         /// By the leader, since the grant was never delivered.
         Abandoned = EventName::Abandoned.as_str(),
+        /// By its holder, for a new lease of another owner.
+        Transferred = EventName::Transferred.as_str(),
+    }
+}
+
+words! {
+    /// The mode of a lock, without its numbers.
+    ModeName {
+        /// One holder.
+        Exclusive = "exclusive",
+        /// Any number of holders.
+        Shared = "shared",
+        /// Holders whose permits add up to at most a total.
+        Permits = "permits",
     }
 }
 
@@ -111,6 +131,12 @@ words! {
         Forced = EventName::Forced.as_str(),
         /// The leader ended a lease whose grant was never delivered.
         Abandoned = EventName::Abandoned.as_str(),
+        /// The holder passed a lease on.
+        Transferred = EventName::Transferred.as_str(),
+        /// An operator closed resources.
+        Closed = EventName::Closed.as_str(),
+        /// Closed resources were opened.
+        Opened = EventName::Opened.as_str(),
         /// A request was refused.
         Denied = "denied",
         /// The limits changed.
@@ -145,7 +171,7 @@ words! {
 }
 
 words! {
-    /// A limit that can refuse a request: those of the policy by their names there, and the room on the disk.
+    /// A limit that can refuse a request: those of the policy by their names there, closures, and the room on the disk.
     LimitName {
         /// Waiters of one resource.
         WaitersPerResource = "waitersPerResourceMax",
@@ -165,6 +191,8 @@ words! {
         RequestsPerSecondPerCaller = "requestsPerSecondPerCallerMax",
         /// Remembered outcomes.
         Outcomes = "outcomesMax",
+        /// Closures in force.
+        Closures = "closures",
         /// The room on the disk.
         Storage = "storage",
     }

@@ -71,10 +71,7 @@ impl Filled {
     /// # Panics
     /// When it isn't held.
     pub(crate) fn token(&self, number: u64) -> FencingToken {
-        match self.table.status(&name(number)) {
-            kunci_core::view::ResourceStatus::Held(held) => held.token,
-            other => panic!("{} isn't held: {other:?}", name(number).as_str()),
-        }
+        self.table.view().status(&name(number)).holder.unwrap().token
     }
 }
 
@@ -138,7 +135,7 @@ pub(crate) fn third(number: u64, wait: Wait) -> Command {
 fn asked(number: u64, call: u64, wait: Wait, ttl: Ttl) -> Command {
     let owner = owner(number + call);
     Command::Acquire(Acquire {
-        resource: name(number),
+        locks: name(number).into(),
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: request_id(number, call),
@@ -160,7 +157,11 @@ pub(crate) fn renew(number: u64) -> Command {
 
 /// Ends the lease of a request: 0 is the first.
 pub(crate) fn release(number: u64, call: u64) -> Command {
-    Command::Release(Release { resource: name(number), proof: Proof::LeaseId(lease_id(number, call)) })
+    Command::Release(Release {
+        resource: name(number),
+        proof: Proof::LeaseId(lease_id(number, call)),
+        close_for: None,
+    })
 }
 
 /// Takes the third request out of the queue.

@@ -8,8 +8,8 @@ use crate::command::AccessChange;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use kunci_types::{
-    AccessRight, AccessScope, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
-    ClusterTime, Identity,
+    AccessRight, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord, ClusterTime,
+    Identity, ResourceScope,
 };
 
 impl AccessState {
@@ -111,7 +111,7 @@ impl AccessState {
     /// Whether some caller may change access, and can prove itself for as long as nobody changes that.
     pub(crate) fn has_admin(&self) -> bool {
         self.callers.into_iter().any(|(name, record)| {
-            let everything = AccessScope::everything();
+            let everything = ResourceScope::everything();
             let lasts = || self.tokens().any(|(_, token)| token.caller == *name && token.ends_at.is_none());
             self.rule_for(name, AccessRight::Access, &everything).is_some()
                 && (!record.identities.is_empty() || lasts())

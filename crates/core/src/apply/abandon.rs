@@ -3,22 +3,17 @@
 use crate::command::Abandon;
 use crate::effects::Effects;
 use crate::grant::LeaseEnding;
-use crate::lease::GrantDelivery;
+use crate::holding::GrantDelivery;
 use crate::reply::AbandonReply;
 use crate::table::LockTable;
 
 impl LockTable {
     pub(super) fn abandon(&mut self, effects: &mut Effects, abandon: &Abandon) -> AbandonReply {
-        let Some(record) = self.request(&abandon.request) else { return AbandonReply::Stale };
-        let resource = record.resource.clone();
-        let meant = GrantDelivery::Pending { attempt: abandon.attempt, term: self.state.head.term };
-        match self.lease(&resource) {
-            Some(lease) if lease.request == abandon.request && lease.delivery == meant => {
-                self.end_lease(effects, &resource, LeaseEnding::Abandoned);
-                self.check_touched(&resource);
-                AbandonReply::Abandoned
-            }
-            Some(_) | None => AbandonReply::Stale,
-        }
+        let meant = GrantDelivery::Pending { attempt: abandon.attempt, term: self.head.term };
+        let lease = self.books.lease_of(&abandon.request).filter(|lease| lease.current().delivery == meant);
+        let Some(lease) = lease.cloned() else { return AbandonReply::Stale };
+        self.end_lease(effects, &lease, LeaseEnding::Abandoned);
+        self.hand_off(effects, &lease.terms.locks);
+        AbandonReply::Abandoned
     }
 }

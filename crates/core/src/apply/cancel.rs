@@ -1,17 +1,15 @@
 //! Cancel: no grant may follow. If a grant came first, the caller gets it as the answer and releases it.
 
+use crate::books::RequestState;
 use crate::command::Cancel;
-use crate::due::WaitFailure;
 use crate::effects::Effects;
-use crate::index::Counted;
-use crate::reply::{CancelReply, OverLimit, Repeated};
-use crate::request::{Arguments, Closed, RequestKey, RequestRecord, RequestState};
+use crate::outcome::{OutcomeRecord, RequestEnd};
+use crate::reply::{CancelReply, Repeated};
+use crate::request::RequestRecord;
+use crate::request_key::RequestKey;
 use crate::table::LockTable;
-use kunci_types::{ClientAddress, ClientNetwork};
-
-/// For each remembered cancel of an unknown request the policy must allow this many outcomes. A cancel rarely overtakes
-/// its own acquire, and cancels of requests that never come cost their sender nothing.
-const OUTCOMES_PER_CANCEL: u64 = 64;
+use crate::wait::WaitFailure;
+use kunci_types::{ClientAddress, ClientNetwork, ResourceName};
 
 impl LockTable {
     pub(super) fn cancel(
@@ -20,44 +18,41 @@ impl LockTable {
         cancel: &Cancel,
         address: Option<ClientAddress>,
     ) -> CancelReply {
-        let key = RequestKey::new(&cancel.caller, &cancel.request_id);
-        let reply = match self.request(&key) {
-            None => self.cancel_unseen(key, cancel, address.map(ClientNetwork::of)),
-            Some(record) if record.resource != cancel.resource => CancelReply::RequestIdReused,
-            Some(record) => match &record.state {
-                RequestState::Waiting(_) => {
-                    self.end_wait(effects, &key, WaitFailure::Cancelled);
-                    CancelReply::Cancelled(Repeated::No)
-                }
-                RequestState::Granted { .. } => CancelReply::Granted(self.grant_again(&cancel.resource)),
-                RequestState::Ended { how, token, .. } => {
-                    CancelReply::LeaseEnded { how: *how, token: *token }
-                }
-                RequestState::Closed { .. } => CancelReply::Cancelled(Repeated::Yes),
+        let request = RequestKey::new(&cancel.caller, &cancel.request_id);
+        match self.books.request(&request) {
+            Some(record) if !record.terms().locks.resources().contains(&cancel.resource) => {
+                CancelReply::RequestIdReused
+            }
+            Some(RequestRecord::Waiting(waiter)) => {
+                let waiter = (**waiter).clone();
+                self.end_wait(effects, &waiter, WaitFailure::Cancelled);
+                self.hand_off(effects, &waiter.terms.locks);
+                CancelReply::Cancelled(Repeated::No)
+            }
+            Some(RequestRecord::Granted { .. }) => CancelReply::Granted(self.grant_again(&request)),
+            None => match self.books.outcome(&request) {
+                Some(outcome) if !outcome.is_for(&cancel.resource) => CancelReply::RequestIdReused,
+                Some(outcome) => match outcome.end {
+                    RequestEnd::Lease { how, token, .. } => CancelReply::LeaseEnded { how, token },
+                    RequestEnd::TimedOut | RequestEnd::Cancelled => CancelReply::Cancelled(Repeated::Yes),
+                },
+                None => self.cancel_unseen(&request, &cancel.resource, address.map(ClientNetwork::of)),
             },
-        };
-        self.check_touched(&cancel.resource);
-        reply
+        }
     }
 
     /// Remembers the cancel, so that an acquire that comes later than its own cancel is refused.
     fn cancel_unseen(
         &mut self,
-        key: RequestKey,
-        cancel: &Cancel,
+        request: &RequestKey,
+        resource: &ResourceName,
         source: Option<ClientNetwork>,
     ) -> CancelReply {
-        let max = self.state.head.policy.outcomes_max.div_ceil(OUTCOMES_PER_CANCEL);
-        if !self.index.has_room(&cancel.resource, source, Counted::Cancel, max) {
-            return CancelReply::OverLimit(OverLimit::Cancels { max });
+        if let Err(limit) = self.check_room_for_cancel(resource, source) {
+            return CancelReply::OverLimit(limit);
         }
-        let at = self.now();
-        self.index.ended.insert((at, key.text().clone()));
-        let state = RequestState::Closed { at, how: Closed::Cancelled };
-        self.insert_request(
-            key,
-            RequestRecord { resource: cancel.resource.clone(), source, arguments: Arguments::Unseen, state },
-        );
+        let outcome = OutcomeRecord::of_cancel(request, resource, source, self.now());
+        self.books.set_request(request, RequestState::Ended(outcome));
         CancelReply::Cancelled(Repeated::No)
     }
 }

@@ -6,14 +6,13 @@ use crate::access::{
 };
 use crate::command::{AccessChange, ChangeAccess};
 use crate::effects::Effects;
-use crate::event::{Event, EventKind};
+use crate::event::EventKind;
 use crate::reply::{AccessLimit, ChangeAccessRefusal, ChangeAccessReply};
 use crate::table::LockTable;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use kunci_types::{
     AccessMode, AccessRule, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
-    FencingToken, ResourceName, Revision, RoleName,
+    RoleName,
 };
 
 impl LockTable {
@@ -22,15 +21,15 @@ impl LockTable {
         effects: &mut Effects,
         change: &ChangeAccess,
     ) -> ChangeAccessReply {
-        let current = self.state.access.revision;
+        let current = self.access.revision;
         // Whatever it was to replace: the answer to the first try may have been lost.
-        if change.changes.iter().all(|change| self.state.access.is_made(change)) {
+        if change.changes.iter().all(|change| self.access.is_made(change)) {
             return ChangeAccessReply::Changed { access_revision: current };
         }
         if change.replaces.is_some_and(|replaces| replaces != current) {
             return ChangeAccessReply::Refused(ChangeAccessRefusal::OtherRevision { current });
         }
-        let mut changed = self.state.access.clone();
+        let mut changed = self.access.clone();
         if let Some(refusal) = change.changes.iter().find_map(|change| changed.change(change).err()) {
             return ChangeAccessReply::Refused(refusal);
         }
@@ -38,24 +37,9 @@ impl LockTable {
         if can_lock_out && !changed.has_admin() {
             return ChangeAccessReply::Refused(ChangeAccessRefusal::LastAdmin);
         }
-        self.state.access = changed;
-        ChangeAccessReply::Changed { access_revision: self.access_changed(effects) }
-    }
-
-    /// Counts a change of access that was just made.
-    fn access_changed(&mut self, effects: &mut Effects) -> Revision {
-        let revision = self.next_revision();
-        self.state.access.revision = revision;
-        effects.events.push(Event { revision, at: self.now(), kind: EventKind::AccessChanged });
-        revision
-    }
-
-    /// Removes the access token that ends first.
-    pub(crate) fn end_access_token(&mut self, effects: &mut Effects) {
-        if let Some((_, id)) = self.state.access.next_end() {
-            self.state.access.remove_token(id);
-            self.access_changed(effects);
-        }
+        self.access = changed;
+        self.access.revision = self.add_event(effects, EventKind::AccessChanged);
+        ChangeAccessReply::Changed { access_revision: self.access.revision }
     }
 }
 
@@ -193,15 +177,4 @@ impl AccessState {
 
 fn over(limit: AccessLimit, max: usize) -> ChangeAccessRefusal {
     ChangeAccessRefusal::OverLimit { limit, max: max as u64 }
-}
-
-impl LockTable {
-    /// The resources that `caller` holds, each with its token; at most `limit`. Looks at every lease.
-    pub fn held_by(&self, caller: &CallerName, limit: usize) -> Vec<(ResourceName, FencingToken)> {
-        let held = self.state.holdings.into_iter().filter_map(|(resource, _)| {
-            let lease = self.lease(resource)?;
-            (lease.request.proven_caller() == Some(caller.as_str())).then(|| (resource.clone(), lease.token))
-        });
-        held.take(limit).collect()
-    }
 }

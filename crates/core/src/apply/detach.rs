@@ -2,56 +2,35 @@
 
 use crate::command::{Departure, Detach};
 use crate::effects::Effects;
-use crate::lease::GrantDelivery;
+use crate::holding::GrantDelivery;
 use crate::reply::{DetachReply, Repeated};
-use crate::request::{RequestKey, RequestState, Returnable, Waiter};
+use crate::request::{Returnable, Waiter};
 use crate::table::LockTable;
-use kunci_types::{Attempt, ResourceName, Revision};
 
 impl LockTable {
     pub(super) fn detach(&mut self, effects: &mut Effects, detach: &Detach) -> DetachReply {
-        let Some(record) = self.request(&detach.request) else { return DetachReply::Stale };
-        let resource = record.resource.clone();
-        match &record.state {
-            RequestState::Waiting(waiting) if waiting.attempt() == Some(detach.attempt) => {
-                let position = self.position(&resource, waiting.place);
-                if detach.departure == Departure::Answered {
-                    self.make_returnable(&detach.request);
-                }
-                self.detach_waiter(effects, &detach.request);
-                self.check_touched(&resource);
-                match self.waiting(&detach.request).map(Waiter::attempt) {
-                    Some(_) => DetachReply::Detached { position },
-                    None => DetachReply::Dropped,
-                }
-            }
-            RequestState::Granted { .. } => self.detach_granted(&resource, detach.attempt),
-            RequestState::Waiting(_) | RequestState::Ended { .. } | RequestState::Closed { .. } => {
-                DetachReply::Stale
-            }
+        if let Some(lease) = self.books.lease_of(&detach.request)
+            && matches!(lease.current().delivery, GrantDelivery::Pending { attempt, .. } if attempt == detach.attempt)
+        {
+            return DetachReply::Granted(lease.grant(self.now(), Repeated::No));
+        }
+        let waiter =
+            self.books.waiter(&detach.request).filter(|waiter| waiter.attempt() == Some(detach.attempt));
+        let Some(mut waiter) = waiter.cloned() else { return DetachReply::Stale };
+        if detach.departure == Departure::Answered {
+            waiter.returnable = Returnable::Yes;
+        }
+        self.detach_waiter(effects, &waiter);
+        self.hand_off(effects, &waiter.terms.locks);
+        match waiter.returnable {
+            Returnable::Yes => DetachReply::Detached { position: self.position(&waiter) },
+            Returnable::No => DetachReply::Dropped,
         }
     }
 
-    fn make_returnable(&mut self, request: &RequestKey) {
-        if let RequestState::Waiting(waiting) = &mut self.request_mut(request).state {
-            waiting.terms.returnable = Returnable::Yes;
-        }
-    }
-
-    fn detach_granted(&self, resource: &ResourceName, attempt: Attempt) -> DetachReply {
-        match self.lease(resource) {
-            Some(lease) => match lease.delivery {
-                GrantDelivery::Pending { attempt: meant, .. } if meant == attempt => {
-                    DetachReply::Granted(lease.grant(self.now(), Repeated::No))
-                }
-                GrantDelivery::Pending { .. } | GrantDelivery::Confirmed => DetachReply::Stale,
-            },
-            None => DetachReply::Stale,
-        }
-    }
-
-    /// The place in the queue, from 1.
-    pub(crate) fn position(&self, resource: &ResourceName, place: Revision) -> u64 {
-        self.index.queues.get(resource).map_or(0, |queue| queue.all.range(..=place).count() as u64)
+    /// The place in the queue, from 1; of several queues, the farthest back.
+    fn position(&self, waiter: &Waiter) -> u64 {
+        let queues = waiter.terms.locks.resources().iter().filter_map(|resource| self.books.queue(resource));
+        queues.map(|queue| queue.all.range(..=waiter.place).count() as u64).max().unwrap_or(0)
     }
 }

@@ -8,20 +8,23 @@ use crate::table::LockTable;
 
 impl LockTable {
     pub(super) fn force_release(&mut self, effects: &mut Effects, force: &ForceRelease) -> ForceReleaseReply {
-        let Some(lease) = self.lease(&force.resource) else { return ForceReleaseReply::NotHeld };
-        if lease.token != force.token {
-            let held_by = lease.held_by(self.now(), self.index.queue_length(&force.resource));
-            return ForceReleaseReply::OtherToken { held_by };
-        }
+        let Some(lease) = self.books.lease(&force.resource, force.token).cloned() else {
+            let (holdings, queue_length) =
+                (self.books.holdings(&force.resource), self.books.queue_length(&force.resource));
+            let held_by = holdings.and_then(|holdings| holdings.held_by(self.now(), queue_length));
+            return held_by
+                .map_or(ForceReleaseReply::NotHeld, |held_by| ForceReleaseReply::OtherToken { held_by });
+        };
         let owner = lease.terms.owner.clone();
         let ending = match self.forced_end.take_if(|(token, _)| *token == force.token) {
             None | Some((_, LeaseEnd::Forced)) => LeaseEnding::Forced(&force.reason),
-            Some((_, LeaseEnd::Released)) => LeaseEnding::Released,
+            Some((_, LeaseEnd::Released)) => LeaseEnding::Released(None),
             Some((_, LeaseEnd::Expired)) => LeaseEnding::Expired,
             Some((_, LeaseEnd::Abandoned)) => LeaseEnding::Abandoned,
+            Some((_, LeaseEnd::Transferred)) => LeaseEnding::Transferred(&owner),
         };
-        self.end_lease(effects, &force.resource, ending);
-        self.check_touched(&force.resource);
+        self.end_lease(effects, &lease, ending);
+        self.hand_off(effects, &lease.terms.locks);
         ForceReleaseReply::Forced { owner }
     }
 }

@@ -5,8 +5,8 @@ use crate::table::LockTable;
 
 impl LockTable {
     pub(super) fn raise_feature_level(&mut self, raise: &RaiseFeatureLevel) -> u32 {
-        let level = self.state.head.feature_level.max(raise.level);
-        self.state.head.feature_level = level;
+        let level = self.head.feature_level.max(raise.level);
+        self.head.feature_level = level;
         level
     }
 }

@@ -16,11 +16,16 @@ impl LockTable {
         if raise.floor > Revision::FLOOR_MAX {
             return RaiseRevisionReply::TooHigh { max: Revision::FLOOR_MAX };
         }
-        if raise.floor <= self.state.head.revision {
+        if raise.floor <= self.head.revision {
             return RaiseRevisionReply::AlreadyAbove;
         }
-        self.state.head.revision = raise.floor;
-        effects.events.push(Event { revision: raise.floor, at: self.now(), kind: EventKind::RevisionRaised });
+        self.head.revision = raise.floor;
+        effects.events.push(Event {
+            revision: raise.floor,
+            at: self.now(),
+            place: effects.place(),
+            kind: EventKind::RevisionRaised,
+        });
         RaiseRevisionReply::Raised
     }
 }

@@ -8,18 +8,18 @@ use crate::table::LockTable;
 
 impl LockTable {
     pub(super) fn release(&mut self, effects: &mut Effects, release: &Release) -> ReleaseReply {
-        match self.prove(&release.resource, &release.proof) {
-            Ok(_) => {
-                self.end_lease(effects, &release.resource, LeaseEnding::Released);
-                self.check_touched(&release.resource);
-                ReleaseReply::Released(Repeated::No)
-            }
-            Err(NotHolder::Ended(LeaseEnd::Released)) => ReleaseReply::Released(Repeated::Yes),
-            Err(
-                not_holder @ (NotHolder::Ended(LeaseEnd::Expired | LeaseEnd::Forced | LeaseEnd::Abandoned)
-                | NotHolder::UnknownLease
-                | NotHolder::ProofNotAllowed),
-            ) => ReleaseReply::NotHolder(not_holder),
+        let lease = match self.prove(&release.resource, &release.proof) {
+            Ok(lease) => lease.clone(),
+            Err(NotHolder::Ended(LeaseEnd::Released)) => return ReleaseReply::Released(Repeated::Yes),
+            Err(not_holder) => return ReleaseReply::NotHolder(not_holder),
+        };
+        if let Some(Err(out_of_policy)) =
+            release.close_for.map(|close_for| self.head.policy.check_close(close_for))
+        {
+            return ReleaseReply::OutOfPolicy(out_of_policy);
         }
+        self.end_lease(effects, &lease, LeaseEnding::Released(release.close_for));
+        self.hand_off(effects, &lease.terms.locks);
+        ReleaseReply::Released(Repeated::No)
     }
 }

@@ -2,8 +2,7 @@
 
 use crate::command::{Renew, Renewal};
 use crate::effects::Effects;
-use crate::invariants::broken;
-use crate::lease::{Grace, GrantDelivery};
+use crate::holding::{Grace, GrantDelivery, HoldingKind, Lease};
 use crate::reply::{HoldLimit, LeaseEnd, NotHolder, RenewReply};
 use crate::table::LockTable;
 use alloc::vec::Vec;
@@ -14,41 +13,49 @@ impl LockTable {
     }
 
     fn renew_one(&mut self, effects: &mut Effects, renewal: &Renewal) -> RenewReply {
-        let now = self.now();
-        self.give_grace_now(&renewal.resource);
-        let lease = match self.prove(&renewal.resource, &renewal.proof) {
-            Ok(lease) => lease,
+        if self.head.pending_grace.is_some()
+            && let Ok(token) = self.proven(&renewal.resource, &renewal.proof)
+        {
+            self.give_grace_to(&renewal.resource, token);
+        }
+        let holding = match self.prove(&renewal.resource, &renewal.proof) {
+            Ok(holding) => holding,
             Err(not_holder) => return RenewReply::NotHolder(not_holder),
         };
-        let ttl = renewal.ttl.unwrap_or(lease.terms.ttl);
-        if let Err(out_of_policy) = self.state.head.policy.check_ttl(ttl)
-            && renewal.ttl.is_some()
-        {
+        if let Some(Err(out_of_policy)) = renewal.ttl.map(|ttl| self.head.policy.check_ttl(ttl)) {
             return RenewReply::OutOfPolicy(out_of_policy);
         }
-        let before = lease.until;
-        // At the total-hold limit little time is left, however early the renewal comes.
-        let is_late = before.ms_since(now) < lease.terms.ttl.as_ms() / 3 && before < lease.hold_until;
-        let (until, hold_limit) = lease.renewed_until(now, ttl);
+        let (now, before, lease) = (self.now(), holding.until, holding.current());
+        let ttl = renewal.ttl.unwrap_or(lease.ttl);
+        let wanted = now.plus_ms(ttl.as_ms());
+        let hold_limit = if wanted > lease.hold_until { HoldLimit::Reached } else { HoldLimit::NotReached };
+        let until = wanted.min(lease.hold_until).max(before);
         if until <= now {
             // The total-hold limit was reached: the lease is over, and time ends it in this very entry.
             return RenewReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired));
         }
-        let Some(lease) = self.lease_mut(&renewal.resource) else {
-            broken("I1: a lease that was proven isn't there");
-        };
-        lease.terms.ttl = ttl;
-        lease.delivery = GrantDelivery::Confirmed;
-        lease.until = until;
-        if hold_limit == HoldLimit::NotReached || until > before {
-            // Only a renewal that extended the lease lets a later takeover give it grace again; otherwise a lease at
-            // the total-hold limit could live on from takeover to takeover.
-            lease.grace = Grace::Unused;
-        }
-        let remaining_ms = lease.remaining_ms(now);
+        // At the total-hold limit little time is left, however early the renewal comes.
+        let is_late = before.ms_since(now) < lease.ttl.as_ms() / 3 && before < lease.hold_until;
         effects.late_renewals = effects.late_renewals.saturating_add(u32::from(is_late));
-        self.move_holding(&renewal.resource, before, until);
-        self.check_touched(&renewal.resource);
-        RenewReply::Renewed { remaining_ms, hold_limit }
+        // Only a renewal that extended the lease lets a later takeover give it grace again; otherwise a lease at
+        // the total-hold limit could live on from takeover to takeover.
+        let grace =
+            if hold_limit == HoldLimit::NotReached || until > before { Grace::Unused } else { lease.grace };
+        let renewed = holding.with(
+            until,
+            HoldingKind::Lease(Lease { ttl, delivery: GrantDelivery::Confirmed, grace, ..lease }),
+        );
+        self.put_holding(&renewed);
+        // The end of the lease is all that a renewal changes of what the invariants are about.
+        if until != before {
+            self.check_deadline(&renewed);
+        }
+        let queue_lengths =
+            renewed.terms.locks.resources().iter().map(|resource| self.books.queue_length(resource));
+        RenewReply::Renewed {
+            remaining_ms: until.ms_since(now),
+            hold_limit,
+            queue_length: queue_lengths.max().unwrap_or(0),
+        }
     }
 }

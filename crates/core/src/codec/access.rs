@@ -1,12 +1,11 @@
 //! The bytes of callers, roles, access tokens, and changes of them.
 
-use super::{ByteReader, ByteWriter, DecodeError};
+use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use crate::access::AccessState;
 use crate::command::{AccessChange, ChangeAccess};
-use alloc::sync::Arc;
 use kunci_types::{
-    AccessMode, AccessNote, AccessRights, AccessRule, AccessScope, AccessTokenHash, AccessTokenId,
-    AccessTokenKind, AccessTokenRecord, CallerLimits, CallerName, CallerRecord, Identity, RoleName,
+    AccessMode, AccessNote, AccessRights, AccessRule, AccessTokenHash, AccessTokenId, AccessTokenKind,
+    AccessTokenRecord, CallerLimits, CallerName, CallerRecord, Identity, RoleName,
 };
 
 const SET_MODE: u8 = 1;
@@ -112,27 +111,14 @@ fn read_caller(reader: &mut ByteReader<'_>) -> Result<CallerRecord, DecodeError>
 
 fn write_rule(writer: &mut ByteWriter, rule: &AccessRule) {
     writer.u32(rule.rights.bits().into());
-    match &rule.scope {
-        AccessScope::Prefix(prefix) => {
-            writer.u8(0);
-            writer.text(prefix);
-        }
-        AccessScope::Resource(resource) => {
-            writer.u8(1);
-            writer.resource(resource);
-        }
-    }
+    writer.scope(&rule.scope);
 }
 
 fn read_rule(reader: &mut ByteReader<'_>) -> Result<AccessRule, DecodeError> {
     let found = reader.u32("rights")?;
     let bits =
         u16::try_from(found).map_err(|_| DecodeError::Meaningless { what: "rights", found: found.into() })?;
-    let scope = match reader.u8("scope")? {
-        0 => AccessScope::Prefix(Arc::from(reader.text("prefix")?)),
-        1 => AccessScope::Resource(reader.resource()?),
-        found => return Err(DecodeError::Meaningless { what: "scope", found: found.into() }),
-    };
+    let scope = reader.scope()?;
     Ok(AccessRule { rights: AccessRights::from_bits(bits), scope })
 }
 

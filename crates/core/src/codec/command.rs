@@ -1,12 +1,13 @@
 //! The bytes of commands. A number that was given to a command is never given to another.
 
-use super::{ByteReader, ByteWriter, DecodeError, access, policy};
+use super::bytes::{ByteReader, ByteWriter, DecodeError};
+use super::{access, policy};
 use crate::command::{
-    Abandon, Acquire, Cancel, Command, Departure, Detach, ForceRelease, Proof, RaiseFeatureLevel,
-    RaiseRevision, Release, Renew, Renewal, RequestIdFrom, SetPolicy,
+    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, ForceRelease, OpenResources, Proof,
+    RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
 };
-use crate::request::RequestKey;
-use kunci_types::{Reason, RequestId, Wait};
+use crate::request_key::RequestKey;
+use kunci_types::{RequestId, Wait};
 
 const ACQUIRE: u8 = 1;
 const RENEW: u8 = 2;
@@ -20,13 +21,14 @@ const SET_POLICY: u8 = 9;
 const RAISE_REVISION: u8 = 10;
 const RAISE_FEATURE_LEVEL: u8 = 11;
 const CHANGE_ACCESS: u8 = 12;
+const TRANSFER: u8 = 13;
+const CLOSE: u8 = 14;
+const OPEN_CLOSURE: u8 = 15;
+const OPEN_RESOURCE: u8 = 16;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     match command {
-        Command::Acquire(acquire) => {
-            writer.u8(ACQUIRE);
-            write_acquire(writer, acquire);
-        }
+        Command::Acquire(acquire) => write_acquire(writer, acquire),
         Command::Renew(renew) => {
             writer.u8(RENEW);
             writer.count(renew.leases.len());
@@ -40,6 +42,7 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             writer.u8(RELEASE);
             writer.resource(&release.resource);
             write_proof(writer, &release.proof);
+            writer.close_for(release.close_for);
         }
         Command::Cancel(cancel) => {
             writer.u8(CANCEL);
@@ -67,6 +70,9 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
             writer.u64(force.token.get());
             writer.text(force.reason.as_str());
         }
+        Command::Transfer(transfer) => write_transfer(writer, transfer),
+        Command::Close(close) => write_close(writer, close),
+        Command::Open(open) => write_open(writer, open),
         Command::TakeOver => writer.u8(TAKE_OVER),
         Command::SetPolicy(set) => {
             writer.u8(SET_POLICY);
@@ -89,7 +95,8 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
 }
 
 fn write_acquire(writer: &mut ByteWriter, acquire: &Acquire) {
-    writer.resource(&acquire.resource);
+    writer.u8(ACQUIRE);
+    writer.locks(&acquire.locks);
     writer.caller(&acquire.caller);
     writer.owner(&acquire.owner);
     writer.text(acquire.request_id.as_str());
@@ -106,6 +113,39 @@ fn write_acquire(writer: &mut ByteWriter, acquire: &Acquire) {
     writer.metadata(acquire.metadata.as_ref());
     writer.lease_id(&acquire.lease_id);
     writer.attempt(acquire.attempt);
+}
+
+fn write_transfer(writer: &mut ByteWriter, transfer: &Transfer) {
+    writer.u8(TRANSFER);
+    writer.resource(&transfer.resource);
+    writer.lease_id(&transfer.lease_id);
+    writer.text(transfer.request_id.as_str());
+    writer.caller(&transfer.to_caller);
+    writer.owner(&transfer.to_owner);
+    writer.option(transfer.ttl, |writer, ttl| writer.u64(ttl.as_ms()));
+    writer.lease_id(&transfer.new_lease_id);
+}
+
+fn write_close(writer: &mut ByteWriter, close: &CloseResources) {
+    writer.u8(CLOSE);
+    writer.text(close.id.as_str());
+    writer.scope(&close.scope);
+    writer.text(close.reason.as_str());
+    writer.close_for(close.close_for);
+}
+
+fn write_open(writer: &mut ByteWriter, open: &OpenResources) {
+    match open {
+        OpenResources::Closure { id, scope } => {
+            writer.u8(OPEN_CLOSURE);
+            writer.text(id.as_str());
+            writer.scope(scope);
+        }
+        OpenResources::Resource(resource) => {
+            writer.u8(OPEN_RESOURCE);
+            writer.resource(resource);
+        }
+    }
 }
 
 fn write_proof(writer: &mut ByteWriter, proof: &Proof) {
@@ -127,7 +167,11 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
     Ok(match reader.u8("command")? {
         ACQUIRE => Command::Acquire(read_acquire(reader)?),
         RENEW => Command::Renew(Renew { leases: reader.list("leases", read_renewal)? }),
-        RELEASE => Command::Release(Release { resource: reader.resource()?, proof: read_proof(reader)? }),
+        RELEASE => Command::Release(Release {
+            resource: reader.resource()?,
+            proof: read_proof(reader)?,
+            close_for: reader.close_for()?,
+        }),
         CANCEL => Command::Cancel(Cancel {
             resource: reader.resource()?,
             caller: reader.caller()?,
@@ -136,18 +180,33 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
         DETACH => Command::Detach(Detach {
             request: read_key(reader)?,
             attempt: reader.attempt()?,
-            departure: match reader.u8("departure")? {
-                0 => Departure::Lost,
-                1 => Departure::Answered,
-                found => return Err(DecodeError::Meaningless { what: "departure", found: found.into() }),
-            },
+            departure: reader.one_of("departure", &[Departure::Lost, Departure::Answered])?,
         }),
         ABANDON => Command::Abandon(Abandon { request: read_key(reader)?, attempt: reader.attempt()? }),
         FORCE_RELEASE => Command::ForceRelease(ForceRelease {
             resource: reader.resource()?,
             token: reader.token()?,
-            reason: Reason::from_log(reader.text("reason")?),
+            reason: reader.reason()?,
         }),
+        TRANSFER => Command::Transfer(Transfer {
+            resource: reader.resource()?,
+            lease_id: reader.lease_id()?,
+            request_id: read_request_id(reader)?,
+            to_caller: reader.caller()?,
+            to_owner: reader.owner()?,
+            ttl: reader.option("lease duration", ByteReader::ttl)?,
+            new_lease_id: reader.lease_id()?,
+        }),
+        CLOSE => Command::Close(CloseResources {
+            id: reader.closure_id()?,
+            scope: reader.scope()?,
+            reason: reader.reason()?,
+            close_for: reader.close_for()?,
+        }),
+        OPEN_CLOSURE => {
+            Command::Open(OpenResources::Closure { id: reader.closure_id()?, scope: reader.scope()? })
+        }
+        OPEN_RESOURCE => Command::Open(OpenResources::Resource(reader.resource()?)),
         TAKE_OVER => Command::TakeOver,
         SET_POLICY => {
             Command::SetPolicy(SetPolicy { replaces: reader.revision()?, policy: policy::read(reader)? })
@@ -165,22 +224,14 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
 }
 
 fn read_acquire(reader: &mut ByteReader<'_>) -> Result<Acquire, DecodeError> {
-    let (resource, caller) = (reader.resource()?, reader.caller()?);
+    let (locks, caller) = (reader.locks()?, reader.caller()?);
     Ok(Acquire {
-        resource,
+        locks,
         owner: reader.owner_beside(&caller)?,
         caller,
         request_id: read_request_id(reader)?,
-        request_id_from: match reader.u8("origin of the request id")? {
-            0 => RequestIdFrom::Client,
-            1 => RequestIdFrom::Server,
-            found => {
-                return Err(DecodeError::Meaningless {
-                    what: "origin of the request id",
-                    found: found.into(),
-                });
-            }
-        },
+        request_id_from: reader
+            .one_of("origin of the request id", &[RequestIdFrom::Client, RequestIdFrom::Server])?,
         ttl: reader.option("lease duration", ByteReader::ttl)?,
         wait: Wait::from_ms(reader.u64("wait")?),
         lock_delay: reader.lock_delay()?,

@@ -1,6 +1,6 @@
 //! The bytes of the policy.
 
-use super::{ByteReader, ByteWriter, DecodeError};
+use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use kunci_types::Policy;
 
 pub(crate) fn write(writer: &mut ByteWriter, policy: &Policy) {
@@ -11,8 +11,10 @@ pub(crate) fn write(writer: &mut ByteWriter, policy: &Policy) {
         policy.total_hold_ms_max,
         policy.wait_ms_max,
         policy.lock_delay_ms_max,
+        policy.close_ms_max,
         policy.retry_window_ms,
         policy.outcomes_max,
+        policy.holders_per_resource_max,
         policy.waiters_per_resource_max,
         policy.waiters_per_namespace_max,
         policy.waiters_max,
@@ -39,8 +41,10 @@ pub(crate) fn read(reader: &mut ByteReader<'_>) -> Result<Policy, DecodeError> {
         total_hold_ms_max: next()?,
         wait_ms_max: next()?,
         lock_delay_ms_max: next()?,
+        close_ms_max: next()?,
         retry_window_ms: next()?,
         outcomes_max: next()?,
+        holders_per_resource_max: next()?,
         waiters_per_resource_max: next()?,
         waiters_per_namespace_max: next()?,
         waiters_max: next()?,

@@ -3,7 +3,7 @@
 //! Commands of one connection follow each other, so a command with the origin of the one before it costs one byte; a
 //! new origin costs 8 bytes for IPv4. Every value has exactly one encoding.
 
-use super::{ByteReader, ByteWriter, DecodeError};
+use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use crate::command::Provenance;
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};

@@ -1,12 +1,46 @@
 //! The bytes of the vocabulary's types.
 
-use super::{ByteReader, ByteWriter, DecodeError};
+use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use kunci_types::{
-    Attempt, Caller, CallerName, ClusterTime, FencingToken, LeaseId, LockDelay, Metadata, Owner,
-    ResourceName, Revision, Ttl,
+    Attempt, Caller, CallerName, CloseFor, ClosureId, ClusterTime, FencingToken, LeaseId, LockDelay,
+    LockMode, LockSet, Metadata, Owner, Permits, Reason, ResourceName, ResourceScope, Revision, Ttl,
 };
 
+const EXCLUSIVE: u8 = 0;
+const SHARED: u8 = 1;
+const PERMITS: u8 = 2;
+const SEVERAL: u8 = 3;
+
 impl ByteWriter {
+    pub(crate) fn locks(&mut self, locks: &LockSet) {
+        match locks.mode() {
+            LockMode::Exclusive if locks.is_several() => {
+                self.u8(SEVERAL);
+                self.count(locks.resources().len());
+            }
+            LockMode::Exclusive => self.u8(EXCLUSIVE),
+            LockMode::Shared => self.u8(SHARED),
+            LockMode::Permits(permits) => {
+                self.u8(PERMITS);
+                self.u64(permits.count());
+                self.u64(permits.total());
+            }
+        }
+        locks.resources().iter().for_each(|resource| self.resource(resource));
+    }
+
+    pub(crate) fn scope(&mut self, scope: &ResourceScope) {
+        self.u8(match scope {
+            ResourceScope::Prefix(_) => 0,
+            ResourceScope::Resource(_) => 1,
+        });
+        self.text(scope.as_str());
+    }
+
+    pub(crate) fn close_for(&mut self, close_for: Option<CloseFor>) {
+        self.option(close_for.map(CloseFor::as_ms), Self::u64);
+    }
+
     pub(crate) fn resource(&mut self, name: &ResourceName) {
         self.text(name.as_str());
     }
@@ -41,6 +75,48 @@ impl ByteWriter {
 }
 
 impl ByteReader<'_> {
+    pub(crate) fn locks(&mut self) -> Result<LockSet, DecodeError> {
+        let mode = match self.u8("mode")? {
+            EXCLUSIVE => LockMode::Exclusive,
+            SHARED => LockMode::Shared,
+            PERMITS => {
+                let (found, total) = (self.u64("permits")?, self.u64("permits")?);
+                LockMode::Permits(
+                    Permits::new(found, total)
+                        .map_err(|_| DecodeError::Meaningless { what: "permits", found })?,
+                )
+            }
+            SEVERAL => {
+                let resources = self.list("resources", Self::resource)?;
+                let (found, is_sorted) = (resources.len() as u64, resources.is_sorted());
+                let locks = LockSet::several(resources).ok().filter(|locks| locks.is_several() && is_sorted);
+                return locks.ok_or(DecodeError::Meaningless { what: "a list of resources", found });
+            }
+            found => return Err(DecodeError::Meaningless { what: "mode", found: found.into() }),
+        };
+        Ok(LockSet::one(self.resource()?, mode))
+    }
+
+    pub(crate) fn scope(&mut self) -> Result<ResourceScope, DecodeError> {
+        match self.u8("scope")? {
+            0 => Ok(ResourceScope::Prefix(self.text("prefix")?.into())),
+            1 => Ok(ResourceScope::Resource(self.resource()?)),
+            found => Err(DecodeError::Meaningless { what: "scope", found: found.into() }),
+        }
+    }
+
+    pub(crate) fn close_for(&mut self) -> Result<Option<CloseFor>, DecodeError> {
+        self.option("closing time", |reader| Ok(CloseFor::from_ms(reader.u64("closing time")?)))
+    }
+
+    pub(crate) fn closure_id(&mut self) -> Result<ClosureId, DecodeError> {
+        Ok(ClosureId::from_log(self.text("closure id")?))
+    }
+
+    pub(crate) fn reason(&mut self) -> Result<Reason, DecodeError> {
+        Ok(Reason::from_log(self.text("reason")?))
+    }
+
     pub(crate) fn resource(&mut self) -> Result<ResourceName, DecodeError> {
         Ok(ResourceName::from_log(self.text("resource name")?))
     }

@@ -2,11 +2,9 @@
 //!
 //! Owns: where a key is stored. Never: the meaning of a value.
 
-use crate::invariants::broken;
-use crate::request::RequestKey;
+use crate::broken::broken;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use kunci_types::LeaseId;
 
 /// The number of children of an inner node.
 const PARTS: usize = 16;
@@ -23,21 +21,8 @@ pub(crate) trait HashOrdered: Ord + Clone {
     fn order_bits(&self) -> u64;
 }
 
-impl HashOrdered for RequestKey {
-    fn order_bits(&self) -> u64 {
-        self.hash()
-    }
-}
-
-impl HashOrdered for LeaseId {
-    fn order_bits(&self) -> u64 {
-        let [a, b, c, d, e, f, g, h, ..] = *self.as_bytes();
-        u64::from_be_bytes([a, b, c, d, e, f, g, h])
-    }
-}
-
 /// A map of millions of keys: a trie by the leading bits of their order, whose leaves are short sorted lists. A clone
-/// shares all parts that aren't changed later. Split leaves are never merged again: an empty one costs 24 bytes.
+/// shares all parts that aren't changed later.
 #[derive(Clone, Debug)]
 pub(crate) struct HashTrie<K: HashOrdered, V: Clone> {
     root: TrieNode<K, V>,
@@ -58,15 +43,6 @@ impl<K: HashOrdered, V: Clone> Default for HashTrie<K, V> {
     }
 }
 
-/// Maps are equal if their entries are, however their leaves are split.
-impl<K: HashOrdered, V: Clone + PartialEq> PartialEq for HashTrie<K, V> {
-    fn eq(&self, other: &Self) -> bool {
-        self.length == other.length && self.iter().eq(other.iter())
-    }
-}
-
-impl<K: HashOrdered, V: Clone + Eq> Eq for HashTrie<K, V> {}
-
 impl<K: HashOrdered, V: Clone> HashTrie<K, V> {
     pub(crate) fn len(&self) -> usize {
         self.length
@@ -77,7 +53,7 @@ impl<K: HashOrdered, V: Clone> HashTrie<K, V> {
         loop {
             match part {
                 TrieNode::List(list) => {
-                    let at = place_in(list, key).ok()?;
+                    let at = place_in(list, key, level).ok()?;
                     return list.get(at).map(|(_, value)| value);
                 }
                 TrieNode::Cut(parts) => part = parts.get(number_of(spread, level))?,
@@ -86,38 +62,29 @@ impl<K: HashOrdered, V: Clone> HashTrie<K, V> {
         }
     }
 
-    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        let (list, _) = self.root.list_of(key.order_bits())?;
-        let at = place_in(list, key).ok()?;
-        list.get_mut(at).map(|(_, value)| value)
-    }
-
-    /// Keeps `value` under `key`, in place of what was there.
-    pub(crate) fn insert(&mut self, key: K, value: V) {
+    /// Keeps `value` under `key`, and returns what was there.
+    pub(crate) fn insert(&mut self, key: &K, value: V) -> Option<V> {
         let spread = key.order_bits();
         let Some((list, level)) = self.root.list_of(spread) else { broken("a map has no place for a key") };
-        match place_in(list, &key) {
-            Ok(at) => {
-                if let Some(entry) = list.get_mut(at) {
-                    entry.1 = value;
-                }
-            }
+        match place_in(list, key, level) {
+            Ok(at) => Some(core::mem::replace(&mut list[at].1, value)),
             Err(at) => {
-                list.insert(at, (key, value));
+                list.insert(at, (key.clone(), value));
                 self.length += 1;
                 if list.len() > LIST_MAX && level < LEVELS_MAX {
                     self.root.cut(spread);
                 }
+                None
             }
         }
     }
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
-        let (list, _) = self.root.list_of(key.order_bits())?;
-        let at = place_in(list, key).ok()?;
+        let (list, level) = self.root.list_of(key.order_bits())?;
+        let at = place_in(list, key, level).ok()?;
         let (_, value) = list.remove(at);
         if list.is_empty() {
-            *list = Vec::new();
+            self.root.prune(key.order_bits(), 0);
         }
         self.length -= 1;
         Some(value)
@@ -166,6 +133,17 @@ impl<K: HashOrdered, V: Clone> TrieNode<K, V> {
         *part = Self::Cut(lists.collect());
     }
 
+    /// Frees the empty leaf of a key, and the nodes above it that have nothing else.
+    fn prune(&mut self, spread: u64, level: u32) {
+        if let Self::Cut(parts) = self {
+            Arc::make_mut(parts)[number_of(spread, level)].prune(spread, level + 1);
+            if !parts.iter().all(|part| matches!(part, Self::List(list) if list.is_empty())) {
+                return;
+            }
+        }
+        *self = Self::List(Vec::new());
+    }
+
     fn lists<'a>(&'a self, lists: &mut Vec<&'a Vec<(K, V)>>) {
         match self {
             Self::List(list) => lists.push(list),
@@ -174,8 +152,27 @@ impl<K: HashOrdered, V: Clone> TrieNode<K, V> {
     }
 }
 
-fn place_in<K: Ord, V>(list: &[(K, V)], key: &K) -> Result<usize, usize> {
-    list.binary_search_by(|(other, _)| other.cmp(key))
+/// As `binary_search`, in the list of a leaf on `level`. The bits of a key tell about where it is, so a search reads one or
+/// two cache lines of the list instead of four.
+fn place_in<K: HashOrdered, V>(list: &[(K, V)], key: &K, level: u32) -> Result<usize, usize> {
+    if level == LEVELS_MAX {
+        return list.binary_search_by(|(other, _)| other.cmp(key));
+    }
+    let bits = key.order_bits();
+    let mut at = (2 * number_of(bits, level) + 1) * list.len() / (2 * PARTS);
+    while at > 0 && list[at - 1].0.order_bits() >= bits {
+        at -= 1;
+    }
+    while let Some((other, _)) = list.get(at) {
+        if other == key {
+            return Ok(at);
+        }
+        if other > key {
+            break;
+        }
+        at += 1;
+    }
+    Err(at)
 }
 
 /// The child that a key belongs to on this level; less than `PARTS`.
@@ -188,6 +185,15 @@ mod tests {
     use super::*;
     use alloc::collections::BTreeMap;
     use proptest::prelude::*;
+
+    use kunci_types::LeaseId;
+
+    impl HashOrdered for LeaseId {
+        fn order_bits(&self) -> u64 {
+            let [a, b, c, d, e, f, g, h, ..] = *self.as_bytes();
+            u64::from_be_bytes([a, b, c, d, e, f, g, h])
+        }
+    }
 
     fn id(number: u64) -> LeaseId {
         // Multiplied by an odd number: spread over all parts, each number its own.
@@ -212,7 +218,7 @@ mod tests {
         let (mut map, mut other) = (HashTrie::default(), BTreeMap::new());
         let many = 20_000;
         for number in 0..many {
-            map.insert(id(number), number);
+            map.insert(&id(number), number);
             other.insert(id(number), number);
         }
         assert_eq!(level_of(&mut map, id(0)), 3);
@@ -221,26 +227,12 @@ mod tests {
         let shared = map.clone();
         for number in (0..many).step_by(2) {
             assert_eq!(map.remove(&id(number)), other.remove(&id(number)));
-            *map.get_mut(&id(number + 1)).unwrap() += 1;
-            *other.get_mut(&id(number + 1)).unwrap() += 1;
+            assert_eq!(map.insert(&id(number + 1), 0), other.insert(id(number + 1), 0));
         }
         is_the_same(&map, &other);
         assert_eq!(map.get(&id(0)), None);
         assert_eq!(shared.get(&id(0)), Some(&0), "a clone saw a later change");
         assert_eq!(shared.get(&id(1)), Some(&1), "a clone saw a later change");
-    }
-
-    #[test]
-    fn maps_cut_otherwise_are_equal() {
-        let (mut small, mut once_large) = (HashTrie::default(), HashTrie::default());
-        let many = 2 * LIST_MAX as u64;
-        (0..many).for_each(|number| once_large.insert(id(number), number));
-        for number in 10..many {
-            once_large.remove(&id(number));
-        }
-        (0..10).for_each(|number| small.insert(id(number), number));
-        assert_eq!((level_of(&mut small, id(0)), level_of(&mut once_large, id(0))), (0, 1));
-        assert_eq!(small, once_large);
     }
 
     #[test]
@@ -252,7 +244,7 @@ mod tests {
         };
         let (mut map, mut other) = (HashTrie::default(), BTreeMap::new());
         for number in 0..2 * LIST_MAX as u64 {
-            map.insert(alike(number), number);
+            map.insert(&alike(number), number);
             other.insert(alike(number), number);
         }
         assert_eq!(level_of(&mut map, alike(0)), LEVELS_MAX);
@@ -267,7 +259,7 @@ mod tests {
                 match what {
                     0 => prop_assert_eq!(map.remove(&id(number)), other.remove(&id(number))),
                     _ => {
-                        map.insert(id(number), at as u64);
+                        map.insert(&id(number), at as u64);
                         other.insert(id(number), at as u64);
                     }
                 }

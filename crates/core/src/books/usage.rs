@@ -1,0 +1,138 @@
+//! How much is in use of each limit of the policy, and by whom. Who uses nothing isn't kept.
+
+use crate::holding::{Holding, HoldingKind};
+use crate::maps::NameTrie;
+use crate::outcome::{NamespaceBucket, OutcomeRecord};
+use crate::request::{LeaseTerms, RequestRecord};
+use alloc::collections::BTreeMap;
+use core::borrow::Borrow;
+use kunci_types::{CallerName, ClientNetwork, ModeName, Namespace};
+
+/// Whether a record enters the books or leaves them.
+#[derive(Clone, Copy)]
+pub(super) enum Delta {
+    In,
+    Out,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Usage {
+    /// Resources of current leases, for each [`ModeName`].
+    pub(crate) held: [u64; ModeName::ALL.len()],
+    /// Those, and the resources that stay closed after a release: they take as much memory, for as long.
+    pub(crate) leases: LockUsage,
+    pub(crate) waiters: LockUsage,
+    /// Remembered requests, ended or not.
+    pub(crate) outcomes: OutcomeUsage,
+    /// Remembered cancels whose request hasn't come. Cancels of unused request ids cost their sender nothing, so they
+    /// don't count against the limit of outcomes.
+    pub(crate) cancels: OutcomeUsage,
+}
+
+/// Leases or waiters. One of several resources counts for each.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct LockUsage {
+    pub(crate) total: u64,
+    pub(crate) namespaces: NameTrie<Namespace, u64>,
+    pub(crate) sources: BTreeMap<ClientNetwork, u64>,
+    /// Only callers that authentication proved.
+    pub(crate) callers: NameTrie<CallerName, u64>,
+}
+
+/// Remembered requests.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct OutcomeUsage {
+    pub(crate) total: u64,
+    pub(crate) namespaces: BTreeMap<NamespaceBucket, u64>,
+    pub(crate) sources: BTreeMap<ClientNetwork, u64>,
+}
+
+impl Usage {
+    pub(super) fn holding(&mut self, holding: &Holding, delta: Delta) {
+        let terms = &holding.terms;
+        match holding.kind {
+            HoldingKind::Lease(_) => {
+                for _ in terms.locks.resources() {
+                    delta.count(&mut self.held[terms.locks.mode().name() as usize]);
+                }
+            }
+            HoldingKind::StaysClosed => {}
+            HoldingKind::LockDelay => return,
+        }
+        self.leases.count(terms, terms.address.map(ClientNetwork::of), delta);
+    }
+
+    pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
+        let terms = record.terms();
+        self.outcomes.count(NamespaceBucket::of(terms.locks.first()), terms.source, delta);
+        if record.waiter().is_some() {
+            self.waiters.count(terms, terms.source, delta);
+        }
+    }
+
+    pub(super) fn outcome(&mut self, outcome: &OutcomeRecord, delta: Delta) {
+        let usage = if outcome.arguments.is_some() { &mut self.outcomes } else { &mut self.cancels };
+        usage.count(outcome.namespace, outcome.source, delta);
+    }
+}
+
+impl LockUsage {
+    fn count(&mut self, terms: &LeaseTerms, source: Option<ClientNetwork>, delta: Delta) {
+        for resource in terms.locks.resources() {
+            delta.count(&mut self.total);
+            delta.count_name(&mut self.namespaces, resource.namespace_str(), || resource.namespace());
+            if let Some(source) = source {
+                delta.count_key(&mut self.sources, source);
+            }
+            if let Some(caller) = terms.request.proven_caller() {
+                delta.count_name(&mut self.callers, caller, || CallerName::from_log(caller));
+            }
+        }
+    }
+}
+
+impl OutcomeUsage {
+    fn count(&mut self, namespace: NamespaceBucket, source: Option<ClientNetwork>, delta: Delta) {
+        delta.count(&mut self.total);
+        delta.count_key(&mut self.namespaces, namespace);
+        if let Some(source) = source {
+            delta.count_key(&mut self.sources, source);
+        }
+    }
+}
+
+impl Delta {
+    /// Puts an entry into a map, or takes it out.
+    pub(super) fn set<K: Ord, V: Clone>(self, map: &mut BTreeMap<K, V>, key: K, value: &V) {
+        match self {
+            Self::In => map.insert(key, value.clone()),
+            Self::Out => map.remove(&key),
+        };
+    }
+
+    /// Counts one more or one less, and returns whether any is left.
+    fn count(self, count: &mut u64) -> bool {
+        match self {
+            Self::In => *count += 1,
+            Self::Out => *count -= 1,
+        }
+        *count > 0
+    }
+
+    fn count_key<K: Ord + Copy>(self, counts: &mut BTreeMap<K, u64>, key: K) {
+        if !self.count(counts.entry(key).or_default()) {
+            counts.remove(&key);
+        }
+    }
+
+    fn count_name<K: Borrow<str> + Clone>(
+        self,
+        counts: &mut NameTrie<K, u64>,
+        name: &str,
+        key: impl FnOnce() -> K,
+    ) {
+        if !counts.update(name, |count| self.count(count)) {
+            counts.insert(key(), 1);
+        }
+    }
+}

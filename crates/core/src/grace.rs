@@ -1,0 +1,48 @@
+//! The failover grace: after a takeover, every holder gets time to find the new leader.
+
+use crate::budget::DueBudget;
+use crate::head::PendingGrace;
+use crate::holding::{Grace, HoldingKind, Lease};
+use crate::table::LockTable;
+use alloc::vec::Vec;
+use core::ops::Bound;
+use kunci_types::{FencingToken, ResourceName};
+
+impl LockTable {
+    /// Gives grace to the leases that were held at the takeover. No lease ends by time before all have it.
+    pub(crate) fn give_grace(&mut self, budget: &mut DueBudget) {
+        let Some(pending) = self.head.pending_grace else { return };
+        // Only leases that end within the grace can need it.
+        let horizon = pending.since.plus_ms(self.head.policy.failover_grace_ms);
+        let from = pending.seen.map_or(Bound::Unbounded, Bound::Excluded);
+        let unseen = self.books.index().deadlines.range((from, Bound::Unbounded));
+        let ending = unseen.take_while(|((at, _), _)| *at < horizon).take(budget.count());
+        let ending: Vec<_> = ending.map(|(place, resource)| (*place, resource.clone())).collect();
+        for ((_, token), resource) in &ending {
+            budget.take();
+            self.give_grace_to(resource, *token);
+        }
+        let seen = ending.last().map(|(place, _)| *place).or(pending.seen);
+        self.head.pending_grace = (budget.count() == 0).then_some(PendingGrace { seen, ..pending });
+    }
+
+    /// Extends a lease to the end of a pending grace, unless an earlier takeover has extended it already. A command calls
+    /// this out of turn, before it decides about the lease.
+    pub(crate) fn give_grace_to(&mut self, resource: &ResourceName, token: FencingToken) {
+        let Some(PendingGrace { since, .. }) = self.head.pending_grace else { return };
+        let Some(holding) = self.books.lease(resource, token) else { return };
+        let lease = holding.current();
+        let graced = since.plus_ms(self.head.policy.failover_grace_ms.min(lease.ttl.as_ms()));
+        #[cfg(kunci_plants)]
+        let graced = if crate::planted::is(crate::planted::Bug::GraceWithoutBound) {
+            since.plus_ms(3_600_000)
+        } else {
+            graced
+        };
+        if lease.grace == Grace::Unused && graced > holding.until {
+            self.put_holding(
+                &holding.with(graced, HoldingKind::Lease(Lease { grace: Grace::Used, ..lease })),
+            );
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! The hand-off: after every change that may let a waiter in, waiters are granted for as long as it is their turn.
+
+use crate::broken::broken;
+use crate::effects::Effects;
+use crate::grant::LeaseBeginning;
+use crate::reply::AcquireReply;
+use crate::table::LockTable;
+use crate::wait::WaitFailure;
+use alloc::collections::VecDeque;
+use core::ops::Bound;
+use kunci_types::{LockSet, ResourceName};
+
+impl LockTable {
+    /// Serves the queues of these resources, and checks their invariants. Returns how many waiters it has answered.
+    pub(crate) fn hand_off(&mut self, effects: &mut Effects, locks: &LockSet) -> usize {
+        // A queue instead of recursion: waits for several resources can form a chain of any length.
+        let mut further = VecDeque::new();
+        let mut answers = 0;
+        for resource in locks.resources() {
+            answers += self.serve_queue(effects, resource, &mut further);
+        }
+        while let Some(resource) = further.pop_front() {
+            answers += self.serve_queue(effects, &resource, &mut further);
+        }
+        locks.resources().iter().for_each(|resource| self.check_resource(resource));
+        answers
+    }
+
+    /// Serves one queue, and adds to `further` the other resources whose queues have changed by that.
+    fn serve_queue(
+        &mut self,
+        effects: &mut Effects,
+        resource: &ResourceName,
+        further: &mut VecDeque<ResourceName>,
+    ) -> usize {
+        let mut answers = 0;
+        while let Some(waiter) =
+            self.books.queue(resource).and_then(|queue| self.next_in_turn(queue)).cloned()
+        {
+            #[cfg(kunci_plants)]
+            if crate::planted::loses_wake_up(self.head.revision, answers) {
+                break;
+            }
+            // The wait may be over without having been ended yet.
+            if let Some(failure) = WaitFailure::by_time(&waiter, self.now()) {
+                effects.step();
+                self.end_wait(effects, &waiter, failure);
+                further.extend(
+                    waiter.terms.locks.resources().iter().filter(|other| *other != resource).cloned(),
+                );
+                answers += 1;
+                continue;
+            }
+            let Some(attempt) = waiter.attempt() else { broken("I6: the head of a queue is detached") };
+            let beginning = LeaseBeginning::Acquired { attempt, waited_since: Some(waiter.since) };
+            let grant = self.begin_lease(effects, waiter.terms, beginning);
+            effects.answer(attempt, AcquireReply::Granted(grant), self.head.revision);
+            answers += 1;
+            if grant.mode.is_exclusive() {
+                break;
+            }
+        }
+        answers
+    }
+
+    /// Serves all queues whose names are `from` or later. There may be too many for one entry; then the next ones go on.
+    /// Meanwhile nobody passes the waiters, since they are first in their queues.
+    pub(crate) fn hand_off_from(&mut self, effects: &mut Effects, from: &str) {
+        if self.head.pending_hand_off.as_ref().is_none_or(|pending| from < pending.as_str()) {
+            self.head.pending_hand_off = Some(ResourceName::from_log(from));
+        }
+        self.continue_hand_offs(effects);
+    }
+
+    pub(crate) fn continue_hand_offs(&mut self, effects: &mut Effects) {
+        let Some(mut from) = self.head.pending_hand_off.clone().map(Bound::Included) else { return };
+        loop {
+            let next = self.books.index().queues.range((from, Bound::Unbounded)).next();
+            self.head.pending_hand_off = next.map(|(resource, _)| resource.clone());
+            let Some(resource) = self.head.pending_hand_off.clone().filter(|_| effects.hand_offs.take())
+            else {
+                return;
+            };
+            let answers = self.hand_off(effects, &resource.clone().into());
+            effects.hand_offs.count_answers(answers);
+            from = Bound::Excluded(resource);
+        }
+    }
+}

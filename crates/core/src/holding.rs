@@ -1,0 +1,206 @@
+//! What occupies a resource: leases, and the delays that ended leases leave.
+
+use crate::broken::broken;
+use crate::reply::{Grant, HeldBy, Repeated};
+use crate::request::LeaseTerms;
+use alloc::collections::BTreeMap;
+use core::mem;
+use kunci_types::{Attempt, ClusterTime, FencingToken, LockMode, Permits, Ttl};
+use triomphe::Arc;
+
+/// One lease or delay, on all resources of its terms. A delay takes the room that its lease took.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Holding {
+    pub(crate) terms: Arc<LeaseTerms>,
+    pub(crate) token: FencingToken,
+    /// It has ended once cluster time reaches this.
+    pub(crate) until: ClusterTime,
+    pub(crate) kind: HoldingKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HoldingKind {
+    Lease(Lease),
+    /// The lease expired or was forced, and its holder may still be at work.
+    LockDelay,
+    /// The holder released the lease, and asked that its resources stay closed.
+    StaysClosed,
+}
+
+/// The state of a lease that is current.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Lease {
+    pub(crate) fence_epoch: FencingToken,
+    /// The TTL of the last renewal.
+    pub(crate) ttl: Ttl,
+    pub(crate) granted_at: ClusterTime,
+    /// No renewal extends past this.
+    pub(crate) hold_until: ClusterTime,
+    pub(crate) delivery: GrantDelivery,
+    pub(crate) grace: Grace,
+}
+
+/// Whether a client may know of the grant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GrantDelivery {
+    /// The answer is to go to this call. Only the leader of `term` can know that it was never sent.
+    Pending { attempt: Attempt, term: u64 },
+    /// The holder has renewed the lease or asked for it again, or it was transferred.
+    Confirmed,
+}
+
+/// Whether a takeover has extended the lease since its grant or last renewal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Grace {
+    Unused,
+    Used,
+}
+
+impl Holding {
+    /// Its lease, unless it is a delay.
+    pub(crate) fn lease(&self) -> Option<Lease> {
+        match self.kind {
+            HoldingKind::Lease(lease) => Some(lease),
+            HoldingKind::LockDelay | HoldingKind::StaysClosed => None,
+        }
+    }
+
+    /// The lease of a holding that is known to be one.
+    pub(crate) fn current(&self) -> Lease {
+        self.lease().unwrap_or_else(|| broken("I5: a lease that has ended is taken for current"))
+    }
+
+    /// The same holding with another end and state.
+    pub(crate) fn with(&self, until: ClusterTime, kind: HoldingKind) -> Self {
+        Self { terms: self.terms.clone(), token: self.token, until, kind }
+    }
+
+    pub(crate) fn grant(&self, now: ClusterTime, repeated: Repeated) -> Grant {
+        let lease = self.current();
+        // I4 (S7, L1): a lease that is past its end was ended before anybody is told of it.
+        assert!(self.until > now, "I4: the lease with token {} is held past its end", self.token);
+        Grant {
+            lease_id: self.terms.lease_id,
+            token: self.token,
+            fence_epoch: lease.fence_epoch,
+            mode: self.terms.locks.mode(),
+            remaining_ms: self.until.ms_since(now),
+            ttl_ms: lease.ttl.as_ms(),
+            repeated,
+        }
+    }
+
+    pub(crate) fn permit_count(&self) -> u64 {
+        self.terms.locks.mode().permits().map_or(0, Permits::count)
+    }
+}
+
+/// The holdings of one resource by token; at least one. An exclusive one takes no allocation of its own.
+#[derive(Clone, Debug)]
+pub(crate) struct Holdings {
+    oldest: Holding,
+    others: BTreeMap<FencingToken, Holding>,
+    lease_count: u64,
+    permits_used: u64,
+}
+
+impl Holdings {
+    pub(crate) fn of(oldest: Holding) -> Self {
+        let (lease_count, permits_used) = (oldest.lease().is_some().into(), oldest.permit_count());
+        Self { oldest, others: BTreeMap::new(), lease_count, permits_used }
+    }
+
+    pub(crate) fn oldest(&self) -> &Holding {
+        &self.oldest
+    }
+
+    /// The newest, if there is more than one.
+    pub(crate) fn newest_other(&self) -> Option<&Holding> {
+        self.others.values().next_back()
+    }
+
+    /// The oldest first.
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &Holding> {
+        core::iter::once(&self.oldest).chain(self.others.values())
+    }
+
+    pub(crate) fn get(&self, token: FencingToken) -> Option<&Holding> {
+        if token == self.oldest.token { Some(&self.oldest) } else { self.others.get(&token) }
+    }
+
+    pub(crate) fn lease_count(&self) -> u64 {
+        self.lease_count
+    }
+
+    pub(crate) fn permits_used(&self) -> u64 {
+        self.permits_used
+    }
+
+    /// The mode of the oldest; those of the others go with it.
+    pub(crate) fn mode(&self) -> LockMode {
+        self.oldest.terms.locks.mode()
+    }
+
+    /// Whether there is room for one more lease in `mode`.
+    pub(crate) fn fits(&self, mode: LockMode, holders_max: u64) -> bool {
+        mode.goes_with(self.mode())
+            && (self.others.len() as u64) + 1 < holders_max
+            && mode.permits().is_none_or(|permits| self.permits_used + permits.count() <= permits.total())
+    }
+
+    /// The fence epoch that all its current leases have.
+    pub(crate) fn fence_epoch(&self) -> Option<FencingToken> {
+        self.iter().rev().find_map(Holding::lease).map(|lease| lease.fence_epoch)
+    }
+
+    /// When the last of them ends.
+    pub(crate) fn last_end(&self) -> ClusterTime {
+        self.others.values().fold(self.oldest.until, |last, holding| last.max(holding.until))
+    }
+
+    /// Its oldest lease, as told to those who are refused.
+    pub(crate) fn held_by(&self, now: ClusterTime, queue_length: u64) -> Option<HeldBy> {
+        let oldest = self.iter().find(|holding| holding.lease().is_some())?;
+        assert!(oldest.until > now, "I4: the lease with token {} is held past its end", oldest.token);
+        Some(HeldBy {
+            holder: oldest.terms.owner.clone(),
+            token: oldest.token,
+            mode: oldest.terms.locks.mode(),
+            remaining_ms: oldest.until.ms_since(now),
+            holder_count: self.lease_count,
+            queue_length,
+        })
+    }
+
+    /// Adds, replaces or removes the holding with `token`, and gives what was there to `replaced`. Returns whether any
+    /// holding is left; if not, this must be dropped.
+    pub(crate) fn set(
+        &mut self,
+        token: FencingToken,
+        new: Option<&Holding>,
+        replaced: &mut Option<Holding>,
+    ) -> bool {
+        assert!(token >= self.oldest.token, "I2: token {token} comes after a larger one");
+        *replaced = match (new.cloned(), token == self.oldest.token) {
+            (Some(new), false) => self.others.insert(token, new),
+            (None, false) => self.others.remove(&token),
+            (Some(new), true) => Some(mem::replace(&mut self.oldest, new)),
+            (None, true) => match self.others.pop_first() {
+                Some((_, next)) => Some(mem::replace(&mut self.oldest, next)),
+                None => {
+                    *replaced = Some(self.oldest.clone());
+                    return false;
+                }
+            },
+        };
+        let leases = |holding: Option<&Holding>| u64::from(holding.and_then(Holding::lease).is_some());
+        let permits = |holding: Option<&Holding>| holding.map_or(0, Holding::permit_count);
+        self.lease_count = self.lease_count + leases(new) - leases(replaced.as_ref());
+        #[cfg(kunci_plants)]
+        if crate::planted::is(crate::planted::Bug::PermitLeaks) && new.is_none() {
+            return true;
+        }
+        self.permits_used = self.permits_used + permits(new) - permits(replaced.as_ref());
+        true
+    }
+}

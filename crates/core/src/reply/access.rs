@@ -1,0 +1,87 @@
+//! Replies to changes of access.
+
+use kunci_types::{AccessTokenId, CallerName, Identity, Revision, RoleName};
+
+/// The answer to a change of access.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChangeAccessReply {
+    /// In force from the entry on.
+    Changed {
+        /// The revision of the state of access.
+        access_revision: Revision,
+    },
+    /// Nothing was changed.
+    Refused(ChangeAccessRefusal),
+}
+
+/// Why a change of access isn't made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChangeAccessRefusal {
+    /// It was made for a state that isn't in force any more.
+    OtherRevision {
+        /// The revision of the state in force.
+        current: Revision,
+    },
+    /// Nobody could change access after it.
+    LastAdmin,
+    /// A caller is to have a role that doesn't exist.
+    UnknownRole {
+        /// The role.
+        role: RoleName,
+    },
+    /// An access token is for a caller that doesn't exist.
+    UnknownCaller {
+        /// The caller.
+        caller: CallerName,
+    },
+    /// Every cluster has the role, with the same rules.
+    BuiltInRole {
+        /// The role.
+        role: RoleName,
+    },
+    /// Some caller has the role that is to be removed.
+    RoleInUse {
+        /// The role.
+        role: RoleName,
+        /// The first caller that has it.
+        caller: CallerName,
+    },
+    /// The identity proves another caller.
+    IdentityTaken {
+        /// The identity.
+        identity: Identity,
+        /// Whom it proves.
+        caller: CallerName,
+    },
+    /// The access token that a session was to begin with isn't in force any more.
+    SessionWithoutToken,
+    /// There is an access token with this number, and another secret.
+    TokenIdTaken {
+        /// The number.
+        id: AccessTokenId,
+    },
+    /// There is no room for more.
+    OverLimit {
+        /// What there would be too many of.
+        limit: AccessLimit,
+        /// How many there may be.
+        max: u64,
+    },
+}
+
+/// What there can be too many of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AccessLimit {
+    /// Callers.
+    Callers,
+    /// Roles.
+    Roles,
+    /// Rules of one role.
+    RulesOfRole,
+    /// Roles or identities of one caller.
+    PerCaller,
+    /// Access tokens.
+    Tokens,
+    /// Access tokens of one caller.
+    TokensOfCaller,
+}

@@ -1,0 +1,166 @@
+//! Replies to an acquire: a grant, or what stands in its way.
+
+use crate::closure::ClosureView;
+use kunci_types::{FencingToken, LeaseEnd, LeaseId, LockMode, OutOfPolicy, Owner, ResourceName};
+
+/// Whether an answer was given before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Repeated {
+    /// This is the first answer of its kind.
+    No,
+    /// The answer comes from the record of an earlier one.
+    Yes,
+}
+
+/// A lease that is current.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Grant {
+    /// The only proof of ownership.
+    pub lease_id: LeaseId,
+    /// The lease's own token.
+    pub token: FencingToken,
+    /// The number that protected resources compare: the token of the first lease in the unbroken run of holders that this
+    /// one joined. For an exclusive lease that is its own token.
+    pub fence_epoch: FencingToken,
+    /// The mode in which it is held.
+    pub mode: LockMode,
+    /// How long the lease lasts from the entry's instant, in ms; at least 1.
+    pub remaining_ms: u64,
+    /// The lease's TTL in ms.
+    pub ttl_ms: u64,
+    /// Whether the grant was answered before.
+    pub repeated: Repeated,
+}
+
+/// The answer to an acquire.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AcquireReply {
+    /// The resource is the caller's.
+    Granted(Grant),
+    /// The request waits; its answer follows for the same attempt.
+    Queued,
+    /// The request has ended, or never began.
+    Refused(AcquireRefusal),
+}
+
+/// Why an acquire wasn't granted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AcquireRefusal {
+    /// It can't be granted now, and the request didn't want to wait.
+    Blocked {
+        /// The first of its resources that can't be had.
+        resource: ResourceName,
+        /// Why not.
+        by: Obstacle,
+    },
+    /// Others hold the resource or wait for it in a mode that doesn't go with the request's.
+    OtherMode {
+        /// The mode of the oldest lease or delay, or else of the first such waiter.
+        in_force: LockMode,
+    },
+    /// The wait is over.
+    TimedOut(Repeated),
+    /// The request was cancelled, or dropped after its client stayed away.
+    Cancelled(Repeated),
+    /// A newer call of the same request gets the answer.
+    Superseded,
+    /// It was granted, and that lease has ended.
+    LeaseEnded {
+        /// How it ended.
+        how: LeaseEnd,
+        /// The token that it had.
+        token: FencingToken,
+    },
+    /// The request id belongs to a request with other arguments.
+    RequestIdReused,
+    /// An argument breaks the policy.
+    OutOfPolicy(OutOfPolicy),
+    /// A limit of the policy is reached.
+    OverLimit(OverLimit),
+}
+
+/// What keeps a resource from being granted at once; the first of these that applies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    /// An operator has closed it.
+    Closed(ClosureView),
+    /// It is held, and the request doesn't fit or would pass a waiter.
+    Held(HeldBy),
+    /// A lease has ended and left a delay.
+    LockDelay {
+        /// How long until the last delay ends, in ms.
+        remaining_ms: u64,
+    },
+    /// Nobody holds it, but earlier requests wait, as one for several resources does.
+    WaitersAhead {
+        /// How many requests wait.
+        queue_length: u64,
+    },
+}
+
+/// The oldest current lease of a resource, and how many others hold or wait.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HeldBy {
+    /// The lease's owner.
+    pub holder: Owner,
+    /// The lease's token.
+    pub token: FencingToken,
+    /// The lease's mode.
+    pub mode: LockMode,
+    /// How long the lease lasts, in ms.
+    pub remaining_ms: u64,
+    /// How many leases are current, this one included.
+    pub holder_count: u64,
+    /// How many requests wait.
+    pub queue_length: u64,
+}
+
+/// A limit of the policy that is reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OverLimit {
+    /// Waiters of the resource.
+    WaitersOfResource {
+        /// The policy's limit.
+        max: u64,
+    },
+    /// Waiters of the namespace.
+    WaitersOfNamespace {
+        /// The policy's limit.
+        max: u64,
+    },
+    /// Waiters in all.
+    Waiters {
+        /// The policy's limit.
+        max: u64,
+    },
+    /// Held leases of the namespace.
+    LeasesOfNamespace {
+        /// The policy's limit.
+        max: u64,
+    },
+    /// Held leases in all.
+    Leases {
+        /// The policy's limit.
+        max: u64,
+    },
+    /// Held leases of the caller.
+    LeasesOfCaller {
+        /// The caller's limit, or else the policy's.
+        max: u64,
+    },
+    /// Waiters of the caller.
+    WaitersOfCaller {
+        /// The caller's limit, or else the policy's.
+        max: u64,
+    },
+    /// Remembered outcomes.
+    Outcomes {
+        /// The policy's limit.
+        max: u64,
+    },
+    /// Remembered cancels of requests that haven't come.
+    Cancels {
+        /// What the policy's limit of outcomes allows.
+        max: u64,
+    },
+}

@@ -1,0 +1,67 @@
+//! Whose turn it is: the one rule for every grant.
+//!
+//! A request is granted when each of its resources is open, has room for its mode, and has no attached waiter before it.
+//! All queues have their waiters in one order, that of their places. So the earliest attached waiter is first in all its
+//! queues, and requests for several resources neither deadlock nor starve.
+
+use crate::books::Queue;
+use crate::holding::Holdings;
+use crate::reply::Obstacle;
+use crate::request::Waiter;
+use crate::request_key::RequestKey;
+use crate::table::LockTable;
+use kunci_types::{LockMode, LockSet, ResourceName};
+
+impl LockTable {
+    /// The first of `locks` that `request` can't have now. The request may wait already, or be new.
+    pub(crate) fn first_blocked<'a>(
+        &self,
+        request: &RequestKey,
+        locks: &'a LockSet,
+    ) -> Option<&'a ResourceName> {
+        let holders_max = self.head.policy.holders_per_resource_max;
+        let fits = |resource| {
+            self.books.holdings(resource).is_none_or(|holdings| holdings.fits(locks.mode(), holders_max))
+        };
+        let is_first =
+            |resource| self.books.queue(resource).and_then(Queue::head).is_none_or(|head| head == request);
+        let is_open = |resource| self.head.closures.over(resource).is_none();
+        #[cfg(kunci_plants)]
+        let (is_first, is_open) = (
+            |resource| is_first(resource) || crate::planted::barges(locks.mode()),
+            |resource| is_open(resource) || self.ignores_closures(request),
+        );
+        locks.resources().iter().find(|resource| !(fits(resource) && is_first(resource) && is_open(resource)))
+    }
+
+    /// The first attached waiter of a queue, if it can have all its resources now.
+    pub(crate) fn next_in_turn(&self, queue: &Queue) -> Option<&Waiter> {
+        let waiter = self.books.waiter(queue.head()?)?;
+        self.first_blocked(&waiter.terms.request, &waiter.terms.locks).is_none().then_some(waiter)
+    }
+
+    /// What a try is told of a resource that is blocked.
+    pub(crate) fn obstacle(&self, resource: &ResourceName) -> Obstacle {
+        let (now, queue_length) = (self.now(), self.books.queue_length(resource));
+        if let Some(closure) = self.head.closures.over(resource) {
+            return Obstacle::Closed(closure.seen_at(now));
+        }
+        let Some(holdings) = self.books.holdings(resource) else {
+            return Obstacle::WaitersAhead { queue_length };
+        };
+        match holdings.held_by(now, queue_length) {
+            Some(held_by) => Obstacle::Held(held_by),
+            None => Obstacle::LockDelay { remaining_ms: holdings.last_end().ms_since(now) },
+        }
+    }
+
+    /// The mode that others use for the resource, if `locks` contradicts it. Exclusive contradicts nothing: it waits.
+    pub(crate) fn other_mode(&self, locks: &LockSet) -> Option<LockMode> {
+        if locks.mode().is_exclusive() {
+            return None;
+        }
+        let held = self.books.holdings(locks.first()).map(Holdings::mode).filter(|mode| !mode.is_exclusive());
+        let in_force = held.or_else(|| self.books.queue(locks.first())?.joint_modes.values().next().copied());
+        in_force.filter(|in_force| !in_force.goes_with(locks.mode()))
+    }
+}

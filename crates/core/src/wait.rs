@@ -1,0 +1,68 @@
+//! What happens to a waiter other than its grant. A hand-off must follow each: the waiter may have held others up.
+
+use crate::books::RequestState;
+use crate::effects::Effects;
+use crate::event::{ResourceChange, Span, SpanOf};
+use crate::outcome::{OutcomeRecord, RequestEnd};
+use crate::reply::{AcquireReply, Repeated, WaitEnd};
+use crate::request::{Attachment, RequestRecord, Returnable, Waiter};
+use crate::table::LockTable;
+use alloc::boxed::Box;
+use kunci_types::ClusterTime;
+
+/// Why a wait ends without a grant.
+#[derive(Clone, Copy)]
+pub(crate) enum WaitFailure {
+    TimedOut,
+    Cancelled,
+    Dropped,
+}
+
+impl WaitFailure {
+    /// How time has ended a wait by `now`, if it has.
+    pub(crate) fn by_time(waiter: &Waiter, now: ClusterTime) -> Option<Self> {
+        (waiter.due() <= now).then_some(if waiter.until <= now { Self::TimedOut } else { Self::Dropped })
+    }
+}
+
+impl LockTable {
+    pub(crate) fn put_waiter(&mut self, waiter: Waiter) {
+        let request = waiter.terms.request.clone();
+        self.books.set_request(&request, RequestState::Current(RequestRecord::Waiting(Box::new(waiter))));
+    }
+
+    /// Takes a waiter out of its queues without a grant, remembers that, and tells its open call.
+    pub(crate) fn end_wait(&mut self, effects: &mut Effects, waiter: &Waiter, failure: WaitFailure) {
+        let (now, terms) = (self.now(), &waiter.terms);
+        let (change, how, end) = match failure {
+            WaitFailure::TimedOut => (ResourceChange::TimedOut, WaitEnd::TimedOut, RequestEnd::TimedOut),
+            WaitFailure::Cancelled => (ResourceChange::Cancelled, WaitEnd::Cancelled, RequestEnd::Cancelled),
+            WaitFailure::Dropped => (ResourceChange::Dropped, WaitEnd::Dropped, RequestEnd::Cancelled),
+        };
+        self.add_events(
+            effects,
+            terms,
+            &change,
+            Some(Span { ms: now.ms_since(waiter.since), of: SpanOf::Wait(how) }),
+        );
+        let state = match (waiter.returnable, waiter.attempt()) {
+            (Returnable::No, None) => RequestState::Forgotten,
+            (Returnable::Yes, _) | (_, Some(_)) => RequestState::Ended(OutcomeRecord::of(terms, now, end)),
+        };
+        self.books.set_request(&terms.request, state);
+        if let Some(attempt) = waiter.attempt() {
+            effects.answer(attempt, AcquireReply::Refused(end.refusal(Repeated::No)), self.head.revision);
+        }
+    }
+
+    /// Marks a waiter as detached: it keeps its place for the waiter grace and is passed over meanwhile. A waiter whose
+    /// client can't call again leaves the queue at once.
+    pub(crate) fn detach_waiter(&mut self, effects: &mut Effects, waiter: &Waiter) {
+        let until = self.now().plus_ms(self.head.policy.waiter_grace_ms);
+        let waiter = Waiter { attachment: Attachment::Detached { until }, ..waiter.clone() };
+        match waiter.returnable {
+            Returnable::Yes => self.put_waiter(waiter),
+            Returnable::No => self.end_wait(effects, &waiter, WaitFailure::Dropped),
+        }
+    }
+}

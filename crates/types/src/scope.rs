@@ -1,0 +1,82 @@
+//! One resource, or all with a prefix.
+
+use crate::name::{InvalidText, ResourceName};
+use alloc::sync::Arc;
+use core::fmt;
+
+/// The resources that a rule, a call or a closure is about.
+#[derive(Clone, PartialEq, Eq)]
+pub enum ResourceScope {
+    /// All whose names begin with this text; with an empty one, everything.
+    Prefix(Arc<str>),
+    /// One resource.
+    Resource(ResourceName),
+}
+
+impl ResourceScope {
+    /// Everything.
+    pub fn everything() -> Self {
+        Self::Prefix("".into())
+    }
+
+    /// All resources whose names begin with `text`, or says what is wrong with it.
+    pub fn prefix(text: &str) -> Result<Self, InvalidText> {
+        if text.len() > ResourceName::BYTES_MAX {
+            let (bytes, max) = (text.len(), ResourceName::BYTES_MAX);
+            return Err(InvalidText::TooLong { what: "prefix", bytes, max });
+        }
+        match text.char_indices().find(|(_, c)| c.is_control()) {
+            Some((at, _)) => Err(InvalidText::Control { what: "prefix", at }),
+            None => Ok(Self::Prefix(text.into())),
+        }
+    }
+
+    /// Whether everything in `other` is in this.
+    ///
+    /// # Example
+    /// ```
+    /// use kunci_types::ResourceScope;
+    /// let orders = ResourceScope::prefix("orders/").unwrap();
+    /// assert!(orders.covers(&ResourceScope::prefix("orders/7").unwrap()));
+    /// assert!(!orders.covers(&ResourceScope::everything()));
+    /// ```
+    pub fn covers(&self, other: &Self) -> bool {
+        match (self, other) {
+            (_, Self::Resource(name)) => self.contains(name),
+            (Self::Prefix(prefix), Self::Prefix(inner)) => inner.starts_with(&**prefix),
+            (Self::Resource(_), Self::Prefix(_)) => false,
+        }
+    }
+
+    /// Whether `resource` is in this.
+    pub fn contains(&self, resource: &ResourceName) -> bool {
+        match self {
+            Self::Prefix(prefix) => resource.as_str().starts_with(&**prefix),
+            Self::Resource(name) => name == resource,
+        }
+    }
+
+    /// The prefix, or the resource's name. No name in the scope comes before this text.
+    pub fn as_str(&self) -> &str {
+        match self {
+            Self::Prefix(prefix) => prefix,
+            Self::Resource(name) => name.as_str(),
+        }
+    }
+}
+
+impl fmt::Display for ResourceScope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Prefix(prefix) if prefix.is_empty() => f.write_str("everything"),
+            Self::Prefix(prefix) => write!(f, "prefix {prefix}"),
+            Self::Resource(name) => write!(f, "resource {name}"),
+        }
+    }
+}
+
+impl fmt::Debug for ResourceScope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
