@@ -2,16 +2,21 @@
 #![no_main]
 
 use kunci_api::{
-    AccessTokenRequest, AcquireRequest, AddRequest, CallerRequest, CancelRequest, FencingRejectionRequest,
-    ForceReleaseRequest, InitRequest, ModeRequest, PolicyChangeRequest, ReleaseRequest, RemoveRequest,
-    RenewManyRequest, RenewRequest, ReplaceRequest, RoleRequest, TransferRequest, parse, resource,
+    AccessTokenRequest, AcquireRequest, AcquireSeveralRequest, AddRequest, CallerRequest, CancelRequest,
+    CloseRequest, EndedRequest, FencingRejectionRequest, ForceReleaseRequest, InitRequest,
+    LeaseTransferRequest, ModeRequest, PolicyChangeRequest, ReleaseRequest, RemoveRequest, RenewManyRequest,
+    RenewRequest, ReplaceRequest, RoleRequest, TransferRequest, parse, resource,
 };
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((call, body)) = bytes.split_first() else { return };
     match call {
-        b'a' => drop(parse(body).map(|request: AcquireRequest| request.read())),
+        b'a' => drop(parse(body).map(|request: AcquireRequest| request.read(resource("k")?))),
+        b's' => drop(parse(body).map(|request: AcquireSeveralRequest| request.read())),
+        b'x' => drop(parse(body).map(|request: LeaseTransferRequest| request.read(resource("k")?))),
+        b'z' => drop(parse(body).map(|request: CloseRequest| request.read())),
+        b'e' => drop(parse(body).map(|request: EndedRequest| request.read())),
         b'c' => drop(parse(body).map(|request: CancelRequest| request.read())),
         b'f' => drop(parse(body).map(|request: ForceReleaseRequest| request.read())),
         b'm' => drop(parse(body).map(|request: RenewManyRequest| request.read())),

@@ -5,6 +5,7 @@ import re
 import schemathesis
 
 WAIT_MS_MAX = 20
+PERMITS_MAX = 1_000_000
 NUMBER_MAX = 2**64 - 1
 HOST = re.compile(r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\])(?=:)")
 
@@ -27,6 +28,13 @@ def before_call(context, case, kwargs):
         wait = case.body.get("waitTimeoutMs")
         if type(wait) is int and WAIT_MS_MAX < wait <= NUMBER_MAX:
             case.body["waitTimeoutMs"] = WAIT_MS_MAX
+        # No schema can say that `permits` is at most `permitsOf`.
+        count, total = case.body.get("permits"), case.body.get("permitsOf")
+        if type(count) is int and type(total) is int and 1 <= total < count <= PERMITS_MAX:
+            case.body["permits"], case.body["permitsOf"] = total, count
+        # After a closure of everything no acquire would be granted any more.
+        if case.path == "/closures/{id}" and case.body.get("prefix") == "":
+            case.body["prefix"] = "closed/"
         # From then on the node would refuse all other calls. crates/server/tests/access.rs tries each in that mode.
         if case.body.get("mode") == "required":
             case.body["mode"] = "trial"

@@ -8,8 +8,8 @@ use crate::body::{object, objects};
 use crate::invalid::Invalid;
 use crate::number::{if_there, whole_if_there};
 use kunci_types::{
-    AccessMode, AccessNote, AccessRight, AccessRule, AccessScope, AccessTokenHash, AccessTokenId,
-    CallerLimits, CallerName, CallerRecord, Identity, InvalidText, Revision, RoleName,
+    AccessMode, AccessNote, AccessRight, AccessRule, AccessTokenHash, AccessTokenId, CallerLimits,
+    CallerName, CallerRecord, Identity, InvalidText, ResourceScope, Revision, RoleName,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -95,7 +95,7 @@ impl RuleBody {
         let rights = self.rights.iter().map(|text| access_right(text)).collect::<Result<Vec<_>, _>>()?;
         let scope = access_scope(self.prefix.as_deref(), self.resource.as_deref())?;
         let whole = rights.iter().find(|right| !right.is_about_resources());
-        if let Some(right) = whole.filter(|_| scope != AccessScope::everything()) {
+        if let Some(right) = whole.filter(|_| scope != ResourceScope::everything()) {
             let text = format!(
                 "`{right}` is about the whole cluster: give it a rule of its own with prefix \"\"",
                 right = right.as_str()
@@ -109,22 +109,27 @@ impl RuleBody {
 /// The same on its way out.
 impl From<&AccessRule> for RuleBody {
     fn from(rule: &AccessRule) -> Self {
-        let (prefix, resource) = match &rule.scope {
-            AccessScope::Prefix(prefix) => (Some(prefix.as_ref().to_owned()), None),
-            AccessScope::Resource(resource) => (None, Some(resource.to_string())),
-        };
+        let (prefix, resource) = prefix_or_resource(&rule.scope);
         Self { rights: rule.rights.iter().map(|right| right.as_str().to_owned()).collect(), prefix, resource }
     }
 }
 
-/// Reads the resources that a rule or a question is about: one of the two.
+/// A scope as the fields `prefix` and `resource`: one of the two.
+pub fn prefix_or_resource(scope: &ResourceScope) -> (Option<String>, Option<String>) {
+    match scope {
+        ResourceScope::Prefix(prefix) => (Some(prefix.as_ref().to_owned()), None),
+        ResourceScope::Resource(resource) => (None, Some(resource.to_string())),
+    }
+}
+
+/// Reads the resources that a rule, a closure or a question is about: one of the two.
 ///
 /// # Errors
 /// When both or neither are there, or one is malformed.
-pub fn access_scope(prefix: Option<&str>, resource: Option<&str>) -> Result<AccessScope, Invalid> {
+pub fn access_scope(prefix: Option<&str>, resource: Option<&str>) -> Result<ResourceScope, Invalid> {
     match (prefix, resource) {
-        (Some(prefix), None) => AccessScope::prefix(prefix).map_err(at("prefix")),
-        (None, Some(name)) => crate::request::resource(name).map(AccessScope::Resource),
+        (Some(prefix), None) => ResourceScope::prefix(prefix).map_err(at("prefix")),
+        (None, Some(name)) => crate::request::resource(name).map(ResourceScope::Resource),
         _ => Err(value("prefix", "expected either prefix or resource; prefix \"\" is everything")),
     }
 }

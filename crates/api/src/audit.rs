@@ -9,9 +9,9 @@ macro_rules! record {
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
         #[serde(rename_all = "camelCase")]
         pub struct AuditRecord {
-            /// What happened: `granted`, `renewed`, `released`, `expired`, `forced`, `abandoned`, `denied`,
-            /// `policy_changed`, `access_changed`, `revision_raised`, `members_changed`; and about the log itself: `log` (a file begins),
-            /// `gap` (something isn't recorded), `covered` (everything up to `toIndex` is recorded).
+            /// What happened: `granted`, `renewed`, `released`, `expired`, `forced`, `abandoned`, `transferred`, `closed`,
+            /// `opened`, `denied`, `policy_changed`, `access_changed`, `revision_raised`, `members_changed`; and about the log
+            /// itself: `log` (a file begins), `gap` (something isn't recorded), `covered` (everything up to `toIndex` is recorded).
             pub kind: String,
             /// The wall clock of the leader that formed the log entry (RFC 3339, UTC), or else of this node.
             #[schema(format = DateTime)]
@@ -38,7 +38,8 @@ record! {
     cluster_time_ms: u64;
     /// The cluster's revision after it.
     revision: u64;
-    /// What was denied: `acquire`, `renew`, `release`, `cancel`, `force_release`, `policy`, `members`, `access` or `read`.
+    /// What was denied: `acquire`, `renew`, `release`, `cancel`, `transfer`, `force_release`, `close`, `open`, `policy`,
+    /// `members`, `access` or `read`.
     action: String;
     /// How it ended: `done`, or the code of the refusal (docs/errors.md), or `dropped` for a waiter that stayed away.
     outcome: String;
@@ -60,6 +61,22 @@ record! {
     lease_fingerprint: String;
     /// How long the lease lasts from here on, in ms.
     ttl_ms: u64;
+    /// `shared` or `permits`; left out for an exclusive lock.
+    mode: String;
+    /// How many permits the request or lease takes.
+    permits: u64;
+    /// How many permits the resource has.
+    permits_of: u64;
+    /// With `mode`: what the holder of the lease that began shows to a fence.
+    fence_epoch: u64;
+    /// The owner that the lease was transferred to.
+    to: String;
+    /// How long the release or the closure keeps it closed from here on, in ms.
+    closed_ms: u64;
+    /// The closure's id.
+    closure: String;
+    /// In place of `resource`: the closure is of all whose names begin with this.
+    prefix: String;
     /// Why the operator did it, why the proof was refused, or why there is a gap; `trial` for a call that was let through and
     /// will be denied once access is required.
     reason: String;

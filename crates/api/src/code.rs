@@ -75,20 +75,28 @@ codes! {
     TooSlow = "too_slow", 408, "body too slow", "Send the body at once, on a new connection.";
     /// Another client holds the resource, or waits for it, and the request didn't ask to wait.
     Held = "held", 409, "the resource is held", "Try later, or ask with `waitTimeoutMs` to queue.";
-    /// A lock-delay keeps the resource closed after an expired or forced lease; `remainingMs` says how long.
+    /// A lock-delay keeps the resource closed after an expired or forced lease, or its last holder released it with `closeMs`; `remainingMs` says how long.
     LockDelay = "lock_delay", 409, "the resource is closed by a lock-delay", "Try again after `remainingMs`, or ask with `waitTimeoutMs`.";
+    /// An operator has closed the resource to new grants. `reason` says why, and `remainingMs` for how long, if the closure has an end.
+    Closed = "closed", 409, "the resource is closed", "Try again once it is open, or ask with `waitTimeoutMs` to queue.";
+    /// Nobody holds the resource, but an earlier request waits for it together with other resources, and this one didn't ask to wait.
+    WaitersAhead = "waiters_ahead", 409, "earlier requests wait", "Try later, or ask with `waitTimeoutMs` to queue.";
+    /// Others hold the resource or wait for it in a mode that doesn't go with the request's: shared beside permits, or permits of another total. `mode` and `permitsOf` say what is in force.
+    OtherMode = "other_mode", 409, "another mode is in force", "Ask in the mode that is in force. It can change once nobody holds the resource or waits for it.";
     /// The wait was over before the resource was free. No grant follows.
     TimedOut = "timed_out", 409, "the wait is over", "Ask again with a new request id.";
     /// The request was cancelled, or dropped because its client stayed away for longer than the waiter grace. No grant follows.
     Cancelled = "cancelled", 409, "the request was cancelled", "Ask again with a new request id, if it is still wanted.";
     /// A newer call with the same request id gets the answer; this older call ends without one.
     Superseded = "superseded", 409, "a newer call gets the answer", "Nothing, if the newer call is yours; otherwise draw request ids at random for each acquire.";
-    /// The lease has ended; `reason` says how: `released`, `expired`, `forced` or `abandoned`. There is never a second grant for its request id.
+    /// The lease has ended; `reason` says how: `released`, `expired`, `forced`, `abandoned` or `transferred`. There is never a second grant for its request id.
     LeaseEnded = "lease_ended", 409, "the lease has ended", "Stop the work it protected; acquire again with a new request id.";
-    /// The request id was used before with another resource, lease duration, lock-delay or metadata.
+    /// The request id was used before with other resources, or another mode, lease duration, lock-delay, metadata or recipient.
     RequestIdReused = "request_id_reused", 409, "the request id was used for another request", "Draw a request id of 128 random bits for each acquire.";
     /// The lease that the call names isn't current, or the call doesn't prove who holds it. `reason` is `unknown_lease` or `proof_not_allowed` (the policy takes lease ids only), and for a forced release `other_lease` or `not_held`.
     NotHolder = "not_holder", 409, "not the holder", "Stop the work; read the lock's status.";
+    /// A closure of another resource or prefix has this id.
+    ClosureIdTaken = "closure_id_taken", 409, "the id names another closure", "Choose another id, or open that closure first.";
     /// The policy has changed since the revision that the change names.
     PolicyChanged = "policy_changed", 409, "the policy has changed", "Read the policy again and repeat the change against its `policyRevision`.";
     /// Who may do what has changed since the revision that the change names.

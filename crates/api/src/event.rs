@@ -12,8 +12,9 @@ pub struct EventBody {
     pub revision: u64,
     /// Cluster time at which it took effect, in ms since the cluster's first log entry.
     pub cluster_time_ms: u64,
-    /// What happened: `queued`, `granted`, `released`, `expired`, `forced`, `abandoned`, `timed_out`, `cancelled`,
-    /// `dropped`, `policy_changed`, `access_changed` or `revision_raised`; also the name of the Server-Sent Event.
+    /// What happened: `queued`, `granted`, `released`, `expired`, `forced`, `abandoned`, `transferred`, `timed_out`,
+    /// `cancelled`, `dropped`, `closed`, `opened`, `policy_changed`, `access_changed` or `revision_raised`; also the name
+    /// of the Server-Sent Event.
     #[schema(value_type = String)]
     pub kind: Cow<'static, str>,
     /// The resource's name.
@@ -32,7 +33,39 @@ pub struct EventBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ttl_ms: Option<u64>,
-    /// Why the lease was ended by force.
+    /// `shared` or `permits`; left out for an exclusive lock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub mode: Option<String>,
+    /// How many permits the request or lease takes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub permits: Option<u64>,
+    /// How many permits the resource has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub permits_of: Option<u64>,
+    /// With `mode`: what the holder of the lease that began shows to a fence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub fence_epoch: Option<u64>,
+    /// The owner that the lease was transferred to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub to: Option<String>,
+    /// How long the release or the closure keeps it closed from here on, in ms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub closed_ms: Option<u64>,
+    /// The closure's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub closure: Option<String>,
+    /// In place of `resource`: the closure is of all whose names begin with this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub prefix: Option<String>,
+    /// Why the lease was ended by force, or the resources were closed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reason: Option<String>,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use utoipa::ToSchema;
 
-fn is_false(value: &bool) -> bool {
+pub(crate) fn is_false(value: &bool) -> bool {
     !value
 }
 
@@ -20,8 +20,18 @@ pub struct GrantBody {
     pub acquired: bool,
     /// The only proof of ownership, a secret: 22 characters of unpadded base64url.
     pub lease_id: String,
-    /// What the protected resource compares: 1 to 2^53 − 1, larger than every token granted before.
+    /// The lease's token: 1 to 2^53 − 1, larger than every token granted before. The protected resource compares it,
+    /// unless there is a `fenceEpoch`.
     pub fencing_token: u64,
+    /// `shared` or `permits`; left out for an exclusive lock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub mode: Option<String>,
+    /// With `mode`, what the protected resource compares: the token of the first lease in the unbroken run of holders that
+    /// this one joined.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub fence_epoch: Option<u64>,
     /// When the lease ends by this node's wall clock (RFC 3339, UTC): for people. Programs count `remainingMs` from
     /// before they sent the request.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,6 +87,10 @@ pub struct RenewBody {
     pub new_expires_at: Option<String>,
     /// How long the lease lasts, in ms.
     pub remaining_ms: u64,
+    /// How many requests wait; of several resources, the most that wait for one.
+    #[serde(default)]
+    #[schema(required)]
+    pub queue_length: u64,
     /// `true` when the total-hold limit cut it short: no later renewal extends the lease.
     #[serde(rename = "final", default, skip_serializing_if = "is_false")]
     pub is_final: bool,
@@ -111,6 +125,10 @@ pub struct RenewResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub remaining_ms: Option<u64>,
+    /// How many requests wait; of several resources, the most that wait for one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub queue_length: Option<u64>,
     /// `true` when the total-hold limit cut it short: no later renewal extends the lease.
     #[serde(rename = "final", default, skip_serializing_if = "is_false")]
     pub is_final: bool,

@@ -7,8 +7,10 @@
 mod access;
 mod access_token;
 mod access_view;
+mod acquire;
 mod audit;
 mod body;
+mod closure;
 mod cluster;
 mod code;
 mod event;
@@ -16,25 +18,33 @@ mod grant;
 mod invalid;
 mod lease_id;
 mod membership;
+mod mode;
 pub mod native;
 mod number;
 mod policy;
 mod problem;
 mod protocol;
+mod release;
 mod request;
 mod rule_text;
+mod transfer;
 mod view;
 
 pub use access::{
     AccessTokenRequest, AdminTokenRequest, CallerRequest, LimitsBody, ModeBody, ModeRequest, NewAccessToken,
-    RoleRequest, RuleBody, access_right, access_scope, access_token_id, caller_name, role_name,
+    RoleRequest, RuleBody, access_right, access_scope, access_token_id, caller_name, prefix_or_resource,
+    role_name,
 };
 pub use access_token::AccessToken;
 pub use access_view::{
     AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenBody, CallerBody, RoleBody, WhoAmIBody,
 };
+pub use acquire::{AcquireArguments, AcquireRequest, AcquireSeveralRequest};
 pub use audit::{AuditBody, AuditRecord};
 pub use body::parse;
+pub use closure::{
+    CloseArguments, CloseRequest, ClosedBody, ClosureBody, ClosuresBody, OpenedBody, closure_id,
+};
 pub use cluster::{ClusterBody, LiveBody, NodeBody, ReadyBody};
 pub use code::{Applied, Code};
 pub use event::{EventBody, HistoryBody};
@@ -48,12 +58,15 @@ pub use membership::{
     AddBody, AddRequest, InitBody, InitRequest, RemoveBody, RemoveRequest, ReplaceBody, ReplaceRequest,
     TransferBody, TransferRequest,
 };
+pub use mode::ModeFields;
 pub use policy::{PolicyAnswer, PolicyBody, PolicyChangeRequest};
 pub use problem::Problem;
 pub use protocol::{FIRST_BYTES_MAX, Protocol};
+pub use release::{EndedRequest, ReleaseArguments, ReleaseRequest};
 pub use request::{
-    AcquireArguments, AcquireRequest, CancelRequest, Cancelled, FencingRejection, FencingRejectionBody,
-    FencingRejectionRequest, ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, ReleaseRequest,
-    RenewManyRequest, RenewRequest, Renewed, resource,
+    CancelRequest, Cancelled, FencingRejection, FencingRejectionBody, FencingRejectionRequest,
+    ForceReleaseRequest, Forced, LEASES_MAX, LeaseToRenew, Proof, RenewManyRequest, RenewRequest, Renewed,
+    resource,
 };
-pub use view::{ListBody, ListedBody, QueueBody, StatusBody, WaiterBody};
+pub use transfer::{LeaseTransferRequest, TransferArguments};
+pub use view::{HOLDERS_SHOWN_MAX, HolderBody, ListBody, ListedBody, QueueBody, StatusBody, WaiterBody};

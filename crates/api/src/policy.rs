@@ -73,10 +73,14 @@ policy! {
     wait_ms_max;
     /// Longest lock-delay, in ms.
     lock_delay_ms_max;
+    /// Longest time for which a release may keep a resource closed, counted from the grant, in ms.
+    close_ms_max;
     /// How long the outcome of an ended request is remembered, in ms; at least 10,000.
     retry_window_ms;
     /// How many outcomes are remembered at most.
     outcomes_max;
+    /// Holders of one resource, shared or with permits: 1 to 16,384.
+    holders_per_resource_max;
     /// Waiters of one resource.
     waiters_per_resource_max;
     /// Waiters of one namespace.

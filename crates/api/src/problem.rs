@@ -43,7 +43,7 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub released: Option<bool>,
-    /// The request id of a refused acquire: repeat it with this one.
+    /// The request id of a refused acquire or transfer: repeat it with this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub request_id: Option<String>,
@@ -51,7 +51,23 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub repeated: Option<bool>,
-    /// The owner of the current lease.
+    /// Of several resources, the one that is in the way.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub resource: Option<String>,
+    /// The mode in force: `shared` or `permits`; left out for an exclusive lock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub mode: Option<String>,
+    /// How many permits the resource has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub permits_of: Option<u64>,
+    /// With `mode`: how many leases are current.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub holders: Option<u64>,
+    /// The owner of the current lease; of many, of the oldest.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub holder: Option<String>,
@@ -59,7 +75,7 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub fencing_token: Option<u64>,
-    /// How long the current lease or the lock-delay lasts, in ms.
+    /// How long the current lease, the lock-delay or the closure lasts, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub remaining_ms: Option<u64>,
@@ -67,7 +83,7 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub queue_length: Option<u64>,
-    /// How the lease ended, or why the proof was refused.
+    /// How the lease ended, why the proof was refused, or why the resource is closed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reason: Option<String>,
@@ -142,6 +158,10 @@ impl Problem {
             released: None,
             request_id: None,
             repeated: None,
+            resource: None,
+            mode: None,
+            permits_of: None,
+            holders: None,
             holder: None,
             fencing_token: None,
             remaining_ms: None,

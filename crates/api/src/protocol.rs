@@ -53,7 +53,7 @@ mod tests {
         for http in ["GE", "PUT", "POST", "PATCH", "PROPFIND", "DELETE", "OPTIONS", "HEAD"] {
             assert_eq!(of(http), Some(Protocol::Http), "{http}");
         }
-        for native in ["A ", "P\n", "P\r", "H 2", "Q x", "x ", "a b"] {
+        for native in ["A ", "P\n", "P\r", "H 2", "Q x", "X k", "x ", "a b"] {
             assert_eq!(of(native), Some(Protocol::Native), "{native}");
         }
         for unclear in ["", "P", "PR", "A", "z"] {

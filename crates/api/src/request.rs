@@ -1,15 +1,12 @@
 //! What callers send, and how it becomes kunci's types.
 //!
-//! Owns: the way in, for every call. Never: a limit of the policy; the log knows which one is in force.
+//! Owns: the way in, for the calls about a lease or a request that exists. Never: a limit of the policy.
 
 use crate::body::objects;
 use crate::invalid::Invalid;
 use crate::lease_id::{lease_id_text, parse_lease_id};
 use crate::number::{if_there, whole, whole_if_there};
-use kunci_types::{
-    FencingToken, InvalidText, LeaseId, LockDelay, Metadata, Owner, Reason, RequestId, ResourceName, Ttl,
-    Wait,
-};
+use kunci_types::{FencingToken, InvalidText, LeaseId, Owner, Reason, RequestId, ResourceName, Ttl};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -24,104 +21,20 @@ pub fn resource(text: &str) -> Result<ResourceName, Invalid> {
     ResourceName::parse(text).map_err(at("resource"))
 }
 
-fn at(field: &str) -> impl FnOnce(InvalidText) -> Invalid {
+pub(crate) fn at(field: &str) -> impl FnOnce(InvalidText) -> Invalid {
     move |cause| Invalid::Text { field: field.to_owned(), cause }
 }
 
-fn owner(text: &str) -> Result<Owner, Invalid> {
+pub(crate) fn owner(text: &str) -> Result<Owner, Invalid> {
     Owner::parse(text).map_err(at("clientId"))
 }
 
-fn request_id(text: &str) -> Result<RequestId, Invalid> {
+pub(crate) fn request_id(text: &str) -> Result<RequestId, Invalid> {
     RequestId::parse(text).map_err(at("requestId"))
 }
 
 fn token(field: &str, number: u64) -> Result<FencingToken, Invalid> {
     FencingToken::presented(number).map_err(|cause| Invalid::Token { field: field.to_owned(), cause })
-}
-
-/// Take a resource, or queue for it.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct AcquireRequest {
-    /// Who asks, for people to read: 1 to 128 bytes of UTF-8 in NFC.
-    #[schema(min_length = 1, max_length = 128, example = "worker-7")]
-    client_id: String,
-    /// Names the request, so that a retry applies once: 1 to 128 bytes, 128 random bits for each acquire. Made by
-    /// the server when left out, and then in the answer.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
-    #[schema(nullable = false, min_length = 1, max_length = 128)]
-    request_id: Option<String>,
-    /// How long the lease lasts without renewal, in ms, within the policy (1,000 to 3,600,000). Default: the
-    /// policy's, 30,000.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
-    #[schema(nullable = false, example = 30_000)]
-    lease_duration_ms: Option<u64>,
-    /// How long to queue when the resource isn't free, in ms, within the policy (up to 3,600,000). Default 0: not
-    /// at all.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
-    #[schema(nullable = false, example = 60_000)]
-    wait_timeout_ms: Option<u64>,
-    /// How long the resource stays closed when this lease expires or is forced, in ms, within the policy (up to
-    /// 60,000). Default 0.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
-    #[schema(nullable = false)]
-    lock_delay_ms: Option<u64>,
-    /// Shown to everyone who may read the lock: up to 1,024 bytes of UTF-8.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
-    #[schema(nullable = false, max_length = 1024)]
-    metadata: Option<String>,
-}
-
-/// An acquire in kunci's types.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AcquireArguments {
-    /// Who asks.
-    pub owner: Owner,
-    /// The request id, when the caller chose one.
-    pub request_id: Option<RequestId>,
-    /// The lease's TTL, when the caller chose one.
-    pub ttl: Option<Ttl>,
-    /// What to do when the resource isn't free.
-    pub wait: Wait,
-    /// The lock-delay.
-    pub lock_delay: LockDelay,
-    /// What is shown with the lock.
-    pub metadata: Option<Metadata>,
-}
-
-impl AcquireRequest {
-    /// Takes it in.
-    ///
-    /// # Errors
-    /// Names the field at fault.
-    pub fn read(&self) -> Result<AcquireArguments, Invalid> {
-        Ok(AcquireArguments {
-            owner: owner(&self.client_id)?,
-            request_id: self.request_id.as_deref().map(request_id).transpose()?,
-            ttl: self.lease_duration_ms.map(Ttl::from_ms),
-            wait: Wait::from_ms(self.wait_timeout_ms.unwrap_or(0)),
-            lock_delay: LockDelay::from_ms(self.lock_delay_ms.unwrap_or(0)),
-            metadata: self.metadata.as_deref().map(Metadata::parse).transpose().map_err(at("metadata"))?,
-        })
-    }
-}
-
-/// The same on its way out.
-impl From<&AcquireArguments> for AcquireRequest {
-    fn from(asked: &AcquireArguments) -> Self {
-        Self {
-            client_id: asked.owner.to_string(),
-            request_id: asked.request_id.as_ref().map(ToString::to_string),
-            lease_duration_ms: asked.ttl.map(Ttl::as_ms),
-            wait_timeout_ms: Some(match asked.wait {
-                Wait::Try => 0,
-                Wait::UpToMs(ms) => ms,
-            }),
-            lock_delay_ms: Some(asked.lock_delay.as_ms()).filter(|ms| *ms > 0),
-            metadata: asked.metadata.as_ref().map(|metadata| metadata.as_str().to_owned()),
-        }
-    }
 }
 
 /// What is shown to prove that a lease is one's own.
@@ -138,7 +51,7 @@ pub enum Proof {
     },
 }
 
-fn proof(
+pub(crate) fn proof(
     lease_id: Option<&str>,
     client_id: Option<&str>,
     fencing_token: Option<u64>,
@@ -153,7 +66,7 @@ fn proof(
 }
 
 /// A proof as the fields `leaseId`, `clientId` and `fencingToken`.
-fn fields_of(proof: &Proof) -> (Option<String>, Option<String>, Option<u64>) {
+pub(crate) fn fields_of(proof: &Proof) -> (Option<String>, Option<String>, Option<u64>) {
     match proof {
         Proof::LeaseId(lease_id) => (Some(lease_id_text(lease_id)), None, None),
         Proof::OwnerToken { owner, token } => (None, Some(owner.to_string()), Some(token.get())),
@@ -269,42 +182,6 @@ impl LeaseToRenew {
             proof: proof(Some(&self.lease_id), None, None)?,
             ttl: self.lease_duration_ms.map(Ttl::from_ms),
         })
-    }
-}
-
-/// End a lease. Either `leaseId`, or `clientId` and `fencingToken` where the policy allows it.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct ReleaseRequest {
-    /// The lease id from the grant: 22 characters of unpadded base64url.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
-    #[schema(nullable = false, min_length = 22, max_length = 22)]
-    lease_id: Option<String>,
-    /// The owner that acquired.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
-    #[schema(nullable = false, max_length = 128)]
-    client_id: Option<String>,
-    /// The lease's token, 1 to 2^53 − 1.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
-    #[schema(nullable = false)]
-    fencing_token: Option<u64>,
-}
-
-impl ReleaseRequest {
-    /// Takes it in.
-    ///
-    /// # Errors
-    /// Names the field at fault.
-    pub fn read(&self) -> Result<Proof, Invalid> {
-        proof(self.lease_id.as_deref(), self.client_id.as_deref(), self.fencing_token)
-    }
-}
-
-/// The same on its way out.
-impl From<&Proof> for ReleaseRequest {
-    fn from(proof: &Proof) -> Self {
-        let (lease_id, client_id, fencing_token) = fields_of(proof);
-        Self { lease_id, client_id, fencing_token }
     }
 }
 

@@ -1,9 +1,13 @@
 //! What readers see of the locks. Never: a lease id or a request id.
 
+use crate::closure::ClosureBody;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// How one resource stands; a free one is an answer too.
+/// The most holders that a status lists.
+pub const HOLDERS_SHOWN_MAX: usize = 100;
+
+/// How one resource stands; a free one is an answer too. Where many hold it, "the current lease" is the oldest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedBody {
@@ -43,7 +47,31 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub metadata: Option<String>,
-    /// How long a lock-delay still keeps a resource closed that nobody holds, in ms.
+    /// `shared` or `permits`; left out for an exclusive lock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub mode: Option<String>,
+    /// With `mode`: what the holders show to a fence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub fence_epoch: Option<u64>,
+    /// With `mode`: how many leases are current.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub holder_count: Option<u64>,
+    /// How many permits are taken, also by the delays that ended leases left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub permits_used: Option<u64>,
+    /// How many permits the resource has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub permits_of: Option<u64>,
+    /// The first closure that it is under. The native protocol says only that there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub closure: Option<Box<ClosureBody>>,
+    /// How long a lock-delay or a release still keeps a resource closed that nobody holds, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lock_delay_ms: Option<u64>,
@@ -57,16 +85,43 @@ pub struct StatusBody {
     /// Its status.
     #[serde(flatten)]
     pub status: ListedBody,
+    /// With `mode`: the current leases, oldest first, 100 at most.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub holders: Vec<HolderBody>,
     /// The revision that the answer shows.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,
 }
 
+/// One of the leases of a resource that is held shared or by permits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HolderBody {
+    /// Its owner.
+    pub holder: String,
+    /// Its token: 1 to 2^53 − 1.
+    pub fencing_token: u64,
+    /// How long it lasts, in ms.
+    pub remaining_ms: u64,
+    /// How long it has been held, in ms.
+    pub held_ms: u64,
+    /// Its TTL, in ms.
+    pub ttl_ms: u64,
+    /// How many permits it takes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub permits: Option<u64>,
+    /// The metadata that the holder gave.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub metadata: Option<String>,
+}
+
 /// One page of resources, in order of name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ListBody {
-    /// Those that are held, closed or waited for.
+    /// Those that are held, in a delay or waited for.
     pub locks: Vec<ListedBody>,
     /// Pass this as `after` for the next page; left out on the last one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -93,6 +148,22 @@ pub struct QueueBody {
 pub struct WaiterBody {
     /// Who waits.
     pub owner: String,
+    /// `shared` or `permits`; left out for an exclusive lock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub mode: Option<String>,
+    /// How many permits it asks for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub permits: Option<u64>,
+    /// How many permits the resource has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub permits_of: Option<u64>,
+    /// How many resources it waits for, when they are several.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub resource_count: Option<u64>,
     /// The place in the queue, from 1.
     pub position: u64,
     /// How long it has waited, in ms.

@@ -3,15 +3,16 @@
 #![expect(clippy::panic, reason = "a test fails by panicking")]
 
 use kunci_api::{
-    AcquireRequest, AddRequest, CallerRequest, CancelRequest, Code, FencingRejectionRequest,
-    ForceReleaseRequest, InitRequest, Invalid, PolicyBody, PolicyChangeRequest, Problem, ReleaseRequest,
-    RemoveRequest, RenewManyRequest, RenewRequest, ReplaceRequest, TransferRequest, parse,
+    AcquireRequest, AcquireSeveralRequest, AddRequest, CallerRequest, CancelRequest, CloseRequest, Code,
+    FencingRejectionRequest, ForceReleaseRequest, InitRequest, Invalid, LeaseTransferRequest, PolicyBody,
+    PolicyChangeRequest, Problem, ReleaseRequest, RemoveRequest, RenewManyRequest, RenewRequest,
+    ReplaceRequest, TransferRequest, parse, resource,
 };
 use kunci_types::{Policy, Revision, Ttl, Wait};
 use serde_json::{Value, json};
 
 fn refused(body: &str) -> Problem {
-    match parse::<AcquireRequest>(body.as_bytes()).and_then(|request| request.read()) {
+    match parse::<AcquireRequest>(body.as_bytes()).and_then(|request| request.read(resource("r")?)) {
         Ok(asked) => panic!("taken: {asked:?}"),
         Err(invalid) => Problem::from(invalid),
     }
@@ -27,10 +28,10 @@ fn extreme_durations_are_taken_whole_or_refused_by_name() {
     let taken = [0, 1, 3_600_000, 3_600_001, 1 << 31, 1 << 50, 1 << 53, u64::MAX >> 1, u64::MAX];
     for ms in taken {
         let body = with("leaseDurationMs", &ms.to_string());
-        let asked = parse::<AcquireRequest>(body.as_bytes()).unwrap().read().unwrap();
+        let asked = parse::<AcquireRequest>(body.as_bytes()).unwrap().read(resource("r").unwrap()).unwrap();
         assert_eq!(asked.ttl, Some(Ttl::from_ms(ms)));
         let body = with("waitTimeoutMs", &ms.to_string());
-        let asked = parse::<AcquireRequest>(body.as_bytes()).unwrap().read().unwrap();
+        let asked = parse::<AcquireRequest>(body.as_bytes()).unwrap().read(resource("r").unwrap()).unwrap();
         assert_eq!(asked.wait, Wait::from_ms(ms));
     }
     let bad = [
@@ -53,7 +54,8 @@ fn extreme_durations_are_taken_whole_or_refused_by_name() {
             assert_eq!(problem.field.as_deref(), Some(field), "{value}: {}", problem.detail);
         }
     }
-    let absent = parse::<AcquireRequest>(br#"{"clientId":"w"}"#).unwrap().read().unwrap();
+    let absent =
+        parse::<AcquireRequest>(br#"{"clientId":"w"}"#).unwrap().read(resource("r").unwrap()).unwrap();
     assert_eq!((absent.ttl, absent.wait, absent.request_id), (None, Wait::Try, None));
 }
 
@@ -94,6 +96,9 @@ fn an_array_is_never_an_object() {
     check::<RenewRequest>(r#"["AAAAAAAAAAAAAAAAAAAAAA"]"#, None);
     check::<ReleaseRequest>(r#"["AAAAAAAAAAAAAAAAAAAAAA"]"#, None);
     check::<CancelRequest>(r#"["w","q"]"#, None);
+    check::<AcquireSeveralRequest>(r#"[["r"],"w"]"#, None);
+    check::<LeaseTransferRequest>(r#"["AAAAAAAAAAAAAAAAAAAAAA","w"]"#, None);
+    check::<CloseRequest>(r#"["r","","why"]"#, None);
     check::<ForceReleaseRequest>(r#"[1,"why"]"#, None);
     check::<FencingRejectionRequest>(r#"["r",1,2]"#, None);
     check::<RenewManyRequest>(r#"[[]]"#, None);

@@ -8,8 +8,12 @@ use kunci_api::native::{
 };
 use kunci_api::{
     Applied, CancelBody, Code, GrantBody, ListedBody, Problem, Proof, ReleaseBody, RenewBody, StatusBody,
+    TransferArguments,
 };
-use kunci_types::{FencingToken, LeaseId, LockDelay, Owner, RequestId, ResourceName, Ttl};
+use kunci_types::{
+    CallerName, CloseFor, FencingToken, LeaseId, LockDelay, LockMode, LockSet, Owner, Permits, RequestId,
+    ResourceName, Ttl,
+};
 use proptest::option;
 use proptest::prelude::*;
 
@@ -26,6 +30,7 @@ fn key(text: &str) -> ResourceName {
 fn acquire(key_text: &str, wait: WaitFor) -> Acquire {
     Acquire {
         key: key(key_text),
+        locks: key(key_text).into(),
         ttl: Some(Ttl::from_ms(30_000)),
         wait,
         request_id: None,
@@ -59,7 +64,10 @@ fn requests_are_read_as_the_grammar_has_them() {
     assert_eq!(renewed, Request::Renew { key: key("a"), lease_id, ttl: Some(Ttl::from_ms(60_000)) });
     let proof =
         Proof::OwnerToken { owner: Owner::parse("w").unwrap(), token: FencingToken::presented(41).unwrap() };
-    assert_eq!(parse("R a token=41,owner=w").unwrap().request, Request::Release { key: key("a"), proof });
+    assert_eq!(
+        parse("R a token=41,owner=w").unwrap().request,
+        Request::Release { key: key("a"), proof, close_for: None }
+    );
     assert_eq!(parse("Q a%20b #0").unwrap().request, Request::Status { key: key("a b") });
     assert_eq!(
         parse("H 1 token=s").unwrap().request,
@@ -114,6 +122,15 @@ fn a_broken_line_says_which_field_is_at_fault_and_keeps_what_can_be_echoed() {
         ("A k 30 0 ttl=3", None, "A k"),
         ("A k 30 0 60", None, "A k"),
         ("A k 30 0 delay=a", Some("delay"), "A k"),
+        ("A k 30 0 mode=permits", Some("mode"), "A k"),
+        ("A k 30 0 mode=shared permits=1/2", Some("mode"), "A k"),
+        ("A k 30 0 permits=2", Some("permits"), "A k"),
+        ("A k 30 0 also=", Some("also"), "A k"),
+        ("A k 30 0 also=a,,b", Some("also"), "A k"),
+        ("R k token=1,owner=a close=x", Some("close"), "R k"),
+        ("X k", Some("lease_id"), "X k"),
+        ("X k -_v7-_v7-_v7-_v7-_v7-w 30", Some("owner"), "X k"),
+        ("X k -_v7-_v7-_v7-_v7-_v7-w owner=a 30", None, "X k"),
         ("N k", Some("lease_id"), "N k"),
         ("N k short", Some("lease_id"), "N k"),
         ("R k token=1", Some("owner"), "R k"),
@@ -135,7 +152,14 @@ fn a_broken_line_says_which_field_is_at_fault_and_keeps_what_can_be_echoed() {
 
 #[test]
 fn a_value_that_breaks_a_rule_of_names_doesnt_break_the_grammar() {
-    for line in ["Q e\u{301}", "Q %20k", "A k 30 0 owner=%0A", "N k short", "R k token=0,owner=a"] {
+    for line in [
+        "Q e\u{301}",
+        "Q %20k",
+        "A k 30 0 owner=%0A",
+        "A k 30 0 permits=3/2",
+        "N k short",
+        "R k token=0,owner=a",
+    ] {
         assert!(!parse(line).unwrap_err().why.breaks_grammar(), "{line}");
     }
     for line in ["", "Q", "Q k=", "A k 30 x", "hello"] {
@@ -175,7 +199,8 @@ fn the_largest_request_and_answer_fit_in_a_line() {
     assert!(written(&line).len() <= LINE_BYTES_MAX);
 
     let problem = Problem {
-        reason: Some("proof_not_allowed".to_owned()),
+        reason: Some(widest(256)),
+        resource: Some(widest(256)),
         limit: Some("waitersPerNamespaceMax".to_owned()),
         request_id: Some(widest(128)),
         retry_after_ms: Some(u64::MAX),
@@ -210,6 +235,7 @@ fn a_refusal_has_its_own_result_where_there_is_one_and_is_read_as_http_has_it() 
         (Op::Acquire, Code::Held, None, "H A k "),
         (Op::Renew, Code::LeaseEnded, Some("expired"), "E N k code=expired "),
         (Op::Release, Code::NotHolder, Some("unknown_lease"), "E R k code=unknown_lease "),
+        (Op::Acquire, Code::Closed, Some("expired"), "E A k code=closed "),
         (Op::Acquire, Code::LeaseEnded, Some("expired"), "E A k code=lease_ended "),
         (Op::Renew, Code::LeaseEnded, Some("novel"), "E N k code=lease_ended "),
         (Op::Renew, Code::NoLeader, None, "E N k code=no_leader "),
@@ -248,7 +274,7 @@ fn a_field_that_is_not_known_is_left_alone_and_one_that_is_missing_is_not() {
     let read = Answer::parse(b"N N a ttl_ms=5 mood=fine at=3.1").unwrap();
     assert!(matches!(read.outcome, Outcome::Renewed(RenewBody { remaining_ms: 5, is_final: false, .. })));
     for line in
-        ["", "A", "A A", "A A k token=1", "X P at=1.0", "P P", "N N k at=1.0", "P P at=1", "P X at=1.0"]
+        ["", "A", "A A", "A A k token=1", "X P at=1.0", "P P", "N N k at=1.0", "P P at=1", "P Y at=1.0"]
     {
         assert!(Answer::parse(line.as_bytes()).is_err(), "{line}");
     }
@@ -294,9 +320,34 @@ fn a_proof() -> impl Strategy<Value = Proof> {
     ]
 }
 
+fn some_locks() -> impl Strategy<Value = LockSet> {
+    let permits = (1..=1_000_u64, 1_000..=1_000_000_u64)
+        .prop_map(|(count, total)| LockMode::Permits(Permits::new(count, total).unwrap()));
+    let mode = prop_oneof![Just(LockMode::Exclusive), Just(LockMode::Shared), permits];
+    let one = (a_key(), mode).prop_map(|(key, mode)| LockSet::one(key, mode));
+    let several = prop::collection::btree_set(a_key(), 2..=LockSet::RESOURCES_MAX)
+        .prop_map(|names| LockSet::several(names.into_iter().collect()).unwrap());
+    prop_oneof![one, several]
+}
+
+fn a_transfer() -> impl Strategy<Value = TransferArguments> {
+    let caller = option::of(name(128).prop_map(|text| CallerName::parse(&text).unwrap()));
+    let ttl = option::of(any::<u64>().prop_map(Ttl::from_ms));
+    (a_key(), a_lease(), an_owner(), caller, ttl, option::of(an_id())).prop_map(
+        |(resource, lease_id, to_owner, to_caller, ttl, request_id)| TransferArguments {
+            resource,
+            lease_id,
+            to_owner,
+            to_caller,
+            ttl,
+            request_id,
+        },
+    )
+}
+
 fn a_request() -> impl Strategy<Value = Request> {
     let acquire = (
-        a_key(),
+        some_locks(),
         option::of(any::<u64>()),
         a_wait(),
         option::of(an_id()),
@@ -304,8 +355,9 @@ fn a_request() -> impl Strategy<Value = Request> {
         any::<u64>(),
     );
     prop_oneof![
-        acquire.prop_map(|(key, ttl, wait, request_id, owner, delay)| Request::Acquire(Acquire {
-            key,
+        acquire.prop_map(|(locks, ttl, wait, request_id, owner, delay)| Request::Acquire(Acquire {
+            key: locks.resources().last().unwrap().clone(),
+            locks,
             ttl: ttl.map(Ttl::from_ms),
             wait,
             request_id,
@@ -317,7 +369,9 @@ fn a_request() -> impl Strategy<Value = Request> {
             lease_id,
             ttl: ttl.map(Ttl::from_ms)
         }),
-        (a_key(), a_proof()).prop_map(|(key, proof)| Request::Release { key, proof }),
+        (a_key(), a_proof(), option::of(any::<u64>().prop_map(CloseFor::from_ms)))
+            .prop_map(|(key, proof, close_for)| Request::Release { key, proof, close_for }),
+        a_transfer().prop_map(Request::Transfer),
         (a_key(), an_id(), option::of(an_owner())).prop_map(|(key, request_id, owner)| Request::Cancel {
             key,
             request_id,
@@ -350,6 +404,10 @@ fn a_refusal() -> impl Strategy<Value = Problem> {
             remaining_ms: c,
             holder: limit.clone(),
             queue_length: a,
+            mode: field.clone(),
+            resource: limit.clone(),
+            holders: b,
+            permits_of: c,
             field,
             min_ms: a,
             max_ms: b,
@@ -370,6 +428,8 @@ fn an_outcome() -> impl Strategy<Value = Outcome> {
                 acquired: true,
                 lease_id: kunci_api::lease_id_text(&lease),
                 fencing_token,
+                mode: repeated.then(|| "shared".to_owned()),
+                fence_epoch: repeated.then_some(fencing_token / 2),
                 expires_at: None,
                 remaining_ms,
                 request_id,
@@ -380,9 +440,16 @@ fn an_outcome() -> impl Strategy<Value = Outcome> {
         any::<bool>().prop_map(|already| {
             Outcome::Released(ReleaseBody { released: true, already, revision: None })
         }),
-        (any::<u64>(), any::<bool>()).prop_map(|(remaining_ms, is_final)| {
+        (any::<u64>(), 0..3_u64, any::<bool>()).prop_map(|(remaining_ms, queue_length, is_final)| {
             let (renewed, new_expires_at, revision) = (true, None, None);
-            Outcome::Renewed(RenewBody { renewed, new_expires_at, remaining_ms, is_final, revision })
+            Outcome::Renewed(RenewBody {
+                renewed,
+                new_expires_at,
+                remaining_ms,
+                queue_length,
+                is_final,
+                revision,
+            })
         }),
         (some_text(), any::<bool>()).prop_map(|(request_id, repeated)| {
             let body = CancelBody { cancelled: true, repeated, revision: None };
@@ -391,13 +458,19 @@ fn an_outcome() -> impl Strategy<Value = Outcome> {
         status.prop_map(|(held, holder, fencing_token, remaining_ms, queue_length)| {
             let status = ListedBody {
                 held,
+                mode: holder.clone(),
+                fence_epoch: remaining_ms,
+                holder_count: fencing_token,
+                permits_used: remaining_ms,
+                permits_of: fencing_token,
+                closure: held.then(Box::default),
                 holder,
                 fencing_token,
                 remaining_ms,
                 queue_length,
                 ..ListedBody::default()
             };
-            Outcome::Status(StatusBody { status, revision: None })
+            Outcome::Status(Box::new(StatusBody { status, holders: Vec::new(), revision: None }))
         }),
         (name(60), some_text()).prop_map(|(leader, request_id)| Outcome::Moved { leader, request_id }),
         (any::<u32>(), some_text(), some_text()).prop_map(|(version, cluster, leader)| Outcome::Welcome(
@@ -427,7 +500,7 @@ fn a_subject() -> impl Strategy<Value = Option<Subject>> {
         Just(None),
         Just(Some(Subject { op: Op::Ping, key: None })),
         Just(Some(Subject { op: Op::Hello, key: None })),
-        (prop::sample::select(&Op::ALL[..5]), a_key())
+        (prop::sample::select(&Op::ALL[..6]), a_key())
             .prop_map(|(op, key)| Some(Subject { op, key: Some(key) })),
     ]
 }
@@ -464,7 +537,7 @@ proptest! {
 
     #[test]
     fn near_misses_are_read_or_refused(
-        line in "[ANRCQHP?]( |  )(k|k%20|%|=|#)( [0-9.]{0,4}| try| #[0-9]{0,3}| req=[a-z%=]{0,3}| owner=x| token=1,owner=b){0,5}\r?"
+        line in "[ANRCXQHP?]( |  )(k|k%20|%|=|#)( [0-9.]{0,4}| try| #[0-9]{0,3}| req=[a-z%=]{0,3}| owner=x| permits=[0-2/]{0,3}| also=[kl,]{0,3}| token=1,owner=b){0,5}\r?"
     ) {
         drop(Line::parse(line.as_bytes()));
         drop(Answer::parse(line.as_bytes()));

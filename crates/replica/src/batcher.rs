@@ -31,7 +31,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 /// The most leases whose renewals wait to be proposed. They have a bound of their own, so that a flood of acquires can't
 /// cost a live holder its lease.
 const RENEWALS_WAITING_MAX: usize = 262_144;
-/// The weight of one entry's commands, where each lease to renew counts as one.
+/// The weight of one entry's commands, where each lease to renew and each resource to acquire counts as one.
 const ENTRY_WEIGHT_MAX: usize = 2_048;
 /// An entry that is full of renewals still takes this many other commands: no quota limits renewals, and a flood of them
 /// mustn't keep out all acquires and releases.
@@ -217,6 +217,7 @@ impl Weighted for Proposal {
     fn weight(&self) -> usize {
         match &self.command {
             Command::Renew(renew) => renew.leases.len().max(1),
+            Command::Acquire(acquire) => acquire.locks.resources().len(),
             _ => 1,
         }
     }

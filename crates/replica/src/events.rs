@@ -4,12 +4,13 @@
 //! one that falls out of the ring gets an error.
 
 use kunci_core::event::{Event, EventKind};
+use kunci_core::view::ClosureView;
 use kunci_types::{ResourceName, Revision};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
-/// How many events the ring keeps: a minute of 1,000 events a second, at some 10 MiB.
+/// How many events the ring keeps: a minute of 1,000 events a second, at some 20 MiB.
 const EVENTS_MAX: usize = 65_536;
 
 /// A watcher asked for events that are no longer kept.
@@ -80,10 +81,13 @@ impl Events {
         self.newest.send_modify(|_| {});
     }
 
-    /// The kept events of one resource, the last `limit` of them, oldest first.
+    /// The kept events of one resource and of the closures over it, the last `limit` of them, oldest first.
     pub(crate) fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
         let of_resource = |event: &&Arc<Event>| match &event.kind {
             EventKind::Resource { resource: name, .. } => name == resource,
+            EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
+                scope.contains(resource)
+            }
             EventKind::PolicyChanged | EventKind::RevisionRaised | EventKind::AccessChanged => false,
         };
         let ring = self.ring();
@@ -161,7 +165,7 @@ mod tests {
 
     fn event(revision: u64) -> Arc<Event> {
         let revision = Revision::new(revision).unwrap();
-        Arc::new(Event { revision, at: ClusterTime::START, kind: EventKind::PolicyChanged })
+        Arc::new(Event { revision, at: ClusterTime::START, place: 0, kind: EventKind::PolicyChanged })
     }
 
     #[tokio::test]

@@ -35,6 +35,7 @@ impl Holders {
     }
 
     /// Sends the ends of leases to their listeners, and removes these. A holder that released its lease isn't told.
+    /// Of a lease on several resources, only the first event is sent.
     pub(crate) fn tell(&self, events: &[Arc<Event>]) {
         let mut listening = self.listening();
         for event in events {
@@ -76,10 +77,12 @@ enum EndedBy {
 fn end(event: &Event) -> Option<(FencingToken, EndedBy)> {
     let EventKind::Resource { change, .. } = &event.kind else { return None };
     match change {
-        ResourceChange::Released { token } => Some((*token, EndedBy::Holder)),
+        ResourceChange::Released { token, .. } => Some((*token, EndedBy::Holder)),
         ResourceChange::Expired { token }
         | ResourceChange::Forced { token, .. }
         | ResourceChange::Abandoned { token } => Some((*token, EndedBy::Others)),
+        // Whoever has the lease id can transfer it, so the process that works under it may not know.
+        ResourceChange::Transferred { token, .. } => Some((*token, EndedBy::Others)),
         ResourceChange::Queued
         | ResourceChange::Granted { .. }
         | ResourceChange::TimedOut
@@ -91,7 +94,9 @@ fn end(event: &Event) -> Option<(FencingToken, EndedBy)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kunci_types::{ClusterTime, Owner, ResourceName, Revision};
+    use kunci_core::RequestKey;
+    use kunci_core::event::Requester;
+    use kunci_types::{Caller, ClusterTime, LeaseId, LockMode, Owner, RequestId, ResourceName, Revision};
 
     fn token(number: u64) -> FencingToken {
         Revision::new(number).unwrap().token()
@@ -99,8 +104,11 @@ mod tests {
 
     fn happened(change: ResourceChange) -> Arc<Event> {
         let (resource, owner) = (ResourceName::parse("r").unwrap(), Owner::parse("o").unwrap());
-        let kind = EventKind::Resource { resource, owner, change };
-        Arc::new(Event { revision: Revision::new(9).unwrap(), at: ClusterTime::START, kind })
+        let request = RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log("q"));
+        let requester = Requester { request, lease_id: LeaseId::from_bytes([0; 16]), address: None };
+        let kind =
+            EventKind::Resource { resource, owner, mode: LockMode::Exclusive, change, span: None, requester };
+        Arc::new(Event { revision: Revision::new(9).unwrap(), at: ClusterTime::START, place: 0, kind })
     }
 
     #[test]
@@ -114,7 +122,7 @@ mod tests {
         holders.listen(token(3), &other);
         let expired = happened(ResourceChange::Expired { token: token(1) });
         holders.tell(&[
-            happened(ResourceChange::Released { token: token(2) }),
+            happened(ResourceChange::Released { token: token(2), closed_ms: None }),
             Arc::clone(&expired),
             expired,
         ]);

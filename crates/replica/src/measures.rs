@@ -4,8 +4,9 @@
 //! format of a shown number; a number that decides anything.
 
 use crate::lead::Lead;
-use kunci_core::reply::{AppliedEntry, LeaseEnd, Placed, RenewReply, Reply, Span, SpanOf, WaitEnd};
-use kunci_types::EventName;
+use kunci_core::event::{Event, EventKind, ResourceChange, Span, SpanOf};
+use kunci_core::reply::{AppliedEntry, LeaseEnd, Placed, RenewReply, Reply, WaitEnd};
+use kunci_types::{EventName, ModeName};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -129,6 +130,8 @@ pub struct Measures {
     pub applied_bytes: Counter,
     /// In the order of [`EventName::ALL`].
     events: [Counter; EventName::ALL.len()],
+    /// In the order of [`ModeName::ALL`].
+    grants: [Counter; ModeName::ALL.len()],
     /// Grants to a request that had waited.
     pub handoffs: Counter,
     /// Leases that were renewed in good time.
@@ -167,6 +170,7 @@ impl Default for Measures {
             applied_entries: Counter::default(),
             applied_bytes: Counter::default(),
             events: Default::default(),
+            grants: Default::default(),
             handoffs: Counter::default(),
             renewed: Counter::default(),
             renewed_late: Counter::default(),
@@ -194,22 +198,23 @@ impl Measures {
     pub(crate) fn applied(&self, applied: &AppliedEntry, bytes: usize) {
         self.applied_entries.count();
         self.applied_bytes.add(bytes as u64);
-        let mut events = [0; EventName::ALL.len()];
-        for event in &applied.events {
-            if let Some(count) = events.get_mut(event.kind.name() as usize) {
-                *count += 1;
-            }
-        }
-        for (counter, count) in self.events.iter().zip(events) {
-            counter.add(count);
-        }
-        self.spans(&applied.spans);
+        self.events(&applied.events);
         self.renewals(&applied.replies, applied.late_renewals.into());
     }
 
-    fn spans(&self, spans: &[Span]) {
-        let mut handoffs = 0;
-        for Span { ms, of } in spans {
+    fn events(&self, events: &[Event]) {
+        let (mut kinds, mut grants, mut handoffs) = ([0; EventName::ALL.len()], [0; ModeName::ALL.len()], 0);
+        for event in events {
+            if let Some(count) = kinds.get_mut(event.kind.name() as usize) {
+                *count += 1;
+            }
+            let EventKind::Resource { mode, change, span, .. } = &event.kind else { continue };
+            if let ResourceChange::Granted { .. } = change
+                && let Some(count) = grants.get_mut(mode.name() as usize)
+            {
+                *count += 1;
+            }
+            let Some(Span { ms, of }) = span else { continue };
             let histogram = match of {
                 SpanOf::Wait(end) => self.waits.get(*end as usize),
                 SpanOf::Lease(end) => self.holds.get(*end as usize),
@@ -218,6 +223,9 @@ impl Measures {
                 histogram.record(*ms);
             }
             handoffs += u64::from(*of == SpanOf::Wait(WaitEnd::Granted));
+        }
+        for (counter, count) in self.events.iter().zip(kinds).chain(self.grants.iter().zip(grants)) {
+            counter.add(count);
         }
         self.handoffs.add(handoffs);
     }
@@ -250,6 +258,11 @@ impl Measures {
     /// Each kind of event, by its name on the wire, with how many were applied.
     pub fn events_by_kind(&self) -> impl Iterator<Item = (&'static str, u64)> {
         EventName::ALL.into_iter().map(EventName::as_str).zip(self.events.iter().map(Counter::get))
+    }
+
+    /// Each mode, by its name on the wire, with how many grants were applied.
+    pub fn grants_by_mode(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        ModeName::ALL.into_iter().map(ModeName::as_str).zip(self.grants.iter().map(Counter::get))
     }
 
     /// Each way for a wait to end, by its name, with how long such waits took.

@@ -6,7 +6,7 @@ use crate::data_folder::ClusterId;
 use crate::log_answer::Refusal;
 use crate::raft_types::StoredMembership;
 use kunci_core::command::{Command, Entry};
-use kunci_core::event::{AuditMark, Event};
+use kunci_core::event::Event;
 use kunci_core::reply::{Placed, Reply};
 use kunci_types::{ClusterTime, LogIndex, NodeId, Origin};
 use std::collections::BTreeSet;
@@ -57,8 +57,6 @@ pub enum ObservedContent {
         replies: Vec<Placed<Reply>>,
         /// What happened, in order of revision.
         events: Vec<Arc<Event>>,
-        /// What is to be known of some of the events besides.
-        marks: Vec<AuditMark>,
     },
     /// Other members.
     Members {

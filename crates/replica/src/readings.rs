@@ -7,7 +7,7 @@ use crate::measures::{Histogram, Measures};
 use crate::replica::Replica;
 use crate::snapshot_store::SnapshotFile;
 use crate::status::Readings;
-use kunci_types::{LogIndex, RaftTerm};
+use kunci_types::{LogIndex, ModeName, RaftTerm};
 use std::time::Duration;
 
 impl Replica {
@@ -18,6 +18,10 @@ impl Replica {
         let (contended, applied, time) = parts
             .machine
             .view(|state| (state.table.contended_count(), state.applied_index(), state.table.now()));
+        let (held_by_mode, closures) = parts.machine.view(|state| {
+            let held = ModeName::ALL.map(|mode| (mode, state.table.held_count_of(mode)));
+            (held, state.table.view().closures().len() as u64)
+        });
         let (renewals_queued, others_queued) = parts.batcher.queued();
         let committed = metrics.local_committed.max(metrics.cluster_committed);
         let snapshot = parts.snapshots.newest();
@@ -28,6 +32,8 @@ impl Replica {
         Readings {
             term: RaftTerm::new(metrics.current_term),
             contended,
+            held_by_mode,
+            closures,
             renewals_queued,
             others_queued,
             in_flight: parts.term.in_flight(),

@@ -195,11 +195,11 @@ impl Replica {
         self.parts.machine.events.watch(after)
     }
 
-    /// Sends an event to `to` when the current lease of `resource` ends without a release, and drops `to` after any
+    /// Sends an event to `to` when the lease that `proof` names ends without a release, and drops `to` after any
     /// end. Only the last two listeners of a lease are told.
     ///
     /// # Errors
-    /// When `proof` isn't of the current lease; tells how the proof's lease ended.
+    /// When `proof` isn't of a current lease; tells how the proof's lease ended.
     pub fn tell_end(
         &self,
         resource: &ResourceName,
@@ -214,7 +214,7 @@ impl Replica {
         })
     }
 
-    /// The kept events of one resource, the last `limit` of them, oldest first.
+    /// The kept events of one resource and of the closures over it, the last `limit` of them, oldest first.
     pub fn history(&self, resource: &ResourceName, limit: usize) -> Vec<Event> {
         self.parts.machine.events.history(resource, limit)
     }

@@ -152,7 +152,7 @@ impl Machine {
         let events: Vec<Arc<Event>> = applied.events.into_iter().map(Arc::new).collect();
         if let Some(observer) = &self.observer {
             let (replies, events) = (applied.replies.clone(), events.clone());
-            let what = ObservedContent::Commands { entry, replies, events, marks: applied.marks };
+            let what = ObservedContent::Commands { entry, replies, events };
             observer.applied(ObservedEntry { index, cluster_time: now, what });
         }
         self.holders.tell(&events);

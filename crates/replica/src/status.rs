@@ -6,7 +6,7 @@ use crate::member_report::MemberReport;
 use crate::raft_types::Member;
 use crate::replica::Replica;
 use crate::replica_parts::Membership;
-use kunci_types::{ClusterTime, LogIndex, NodeId, NodeRole, RaftTerm, Revision};
+use kunci_types::{ClusterTime, LogIndex, ModeName, NodeId, NodeRole, RaftTerm, Revision};
 use openraft::ServerState;
 use std::time::Duration;
 
@@ -55,6 +55,10 @@ pub struct Readings {
     pub term: RaftTerm,
     /// Resources that are waited for.
     pub contended: u64,
+    /// Current leases of each mode.
+    pub held_by_mode: [(ModeName, u64); ModeName::ALL.len()],
+    /// Closures in force.
+    pub closures: u64,
     /// Renew commands that wait to be proposed.
     pub renewals_queued: usize,
     /// Other commands that wait to be proposed.

@@ -43,7 +43,8 @@ async fn write(replica: &Replica, first: u64, count: u64) {
 async fn grow_log(replica: &Replica, bytes: u64) {
     let resource = ResourceName::parse(&"x".repeat(256)).unwrap();
     let proof = Proof::LeaseId(LeaseId::from_bytes([9; 16]));
-    let release = || Command::Release(Release { resource: resource.clone(), proof: proof.clone() });
+    let release =
+        || Command::Release(Release { resource: resource.clone(), proof: proof.clone(), close_for: None });
     let proposals = (0..bytes.div_ceil(256)).map(|_| replica.propose(release()));
     for outcome in futures::future::join_all(proposals).await {
         outcome.unwrap();
@@ -309,7 +310,7 @@ async fn a_limit_holds_whoever_leads() {
     let policy = Policy { leases_max: 10, ..Policy::default() };
     let changed =
         leader.propose(Command::SetPolicy(SetPolicy { replaces: Revision::ZERO, policy })).await.unwrap();
-    assert_eq!(changed.value, Reply::SetPolicy(SetPolicyReply::Changed));
+    assert!(matches!(changed.value, Reply::SetPolicy(SetPolicyReply::Changed { .. })));
     write(&leader, 0, 5).await;
 
     for number in 100..103 {

@@ -10,7 +10,6 @@ use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, Requ
 use kunci_core::reply::{
     AcquireRefusal, AcquireReply, Grant, LeaseEnd, ReleaseReply, RenewReply, Repeated, Reply,
 };
-use kunci_core::view::ResourceStatus;
 use kunci_replica::data_folder::{DataFolder, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{EntryBytes, LogId, Payload};
@@ -38,7 +37,7 @@ fn acquire(owner: &str, wait: Wait) -> Acquire {
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let owner = Owner::parse(owner).unwrap();
     Acquire {
-        resource: name("r"),
+        locks: name("r").into(),
         caller: Caller::Unproven(owner.clone()),
         request_id: RequestId::parse(owner.as_str()).unwrap(),
         owner,
@@ -67,7 +66,7 @@ async fn granted(replica: &Replica, acquire: Acquire) -> Grant {
 }
 
 async fn release(replica: &Replica, grant: Grant) -> ReleaseReply {
-    let release = Release { resource: name("r"), proof: Proof::LeaseId(grant.lease_id) };
+    let release = Release { resource: name("r"), proof: Proof::LeaseId(grant.lease_id), close_for: None };
     match replica.propose(Command::Release(release)).await.unwrap().value {
         Reply::Release(reply) => reply,
         other => panic!("{other:?}"),
@@ -97,7 +96,7 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
 
     let replica = open(data.path()).await;
     let status = replica.read(|table| table.status(&name("r"))).await.unwrap().value;
-    assert!(matches!(status, ResourceStatus::Held(held) if held.token == second.token));
+    assert_eq!(status.holder.unwrap().token, second.token);
     assert_eq!(release(&replica, first).await, ReleaseReply::Released(Repeated::Yes));
     assert_eq!(release(&replica, second).await, ReleaseReply::Released(Repeated::No));
     let third = granted(&replica, acquire("c", Wait::Try)).await;
@@ -174,7 +173,7 @@ async fn a_grant_that_nobody_saw_is_abandoned_after_the_grace() {
     drop(call);
     until("the lease is over", async || {
         let status = replica.read(|table| table.status(&name("r"))).await.unwrap().value;
-        matches!(status, ResourceStatus::Free { .. })
+        status.holder.is_none() && status.lock_delay_ms.is_none()
     })
     .await;
     let mut again = replica.acquire(acquire("a", Wait::Try)).await.unwrap();
@@ -330,7 +329,7 @@ async fn a_flood_of_renewals_holds_up_no_other_callers_renewal_or_release() {
             leases: vec![Renewal { resource: name("r"), proof: proof(), ttl: None }; count],
         })
     };
-    let release = Command::Release(Release { resource: name("r"), proof: proof() });
+    let release = Command::Release(Release { resource: name("r"), proof: proof(), close_for: None });
     // On this one thread nothing is proposed until all of these have been submitted.
     let flood = (0..20).map(|_| replica.propose_from(renew(1_000), of("loud")));
     let quiet = [renew(1), release].map(|command| replica.propose_from(command, of("quiet")));
@@ -350,7 +349,7 @@ async fn an_overloaded_node_refuses_at_once_and_still_takes_renewals() {
     let held = granted(&replica, acquire("a", Wait::Try)).await;
     let stale = || {
         let proof = Proof::LeaseId(LeaseId::from_bytes([9; 16]));
-        Command::Release(Release { resource: name("other"), proof })
+        Command::Release(Release { resource: name("other"), proof, close_for: None })
     };
     // On this one thread nothing is proposed until all of these have been submitted.
     let flood: Vec<_> = (0..70_000).map(|_| replica.propose(stale())).collect();
@@ -375,7 +374,7 @@ async fn however_late_a_request_comes_that_is_known_it_gets_its_own_answer() {
     let data = tempfile::tempdir().unwrap();
     let replica = open(data.path()).await;
     let held = granted(&replica, acquire("a", Wait::Try)).await;
-    let on = |resource: &str, acquire: Acquire| Acquire { resource: name(resource), ..acquire };
+    let on = |resource: &str, acquire: Acquire| Acquire { locks: name(resource).into(), ..acquire };
     let (patient, hasty) = (Wait::UpToMs(10_000), Wait::UpToMs(1));
     // Granted long ago; on its way while it is asked for again; and new.
     let acquires = [

@@ -25,7 +25,7 @@ mod wall_clock;
 mod writer;
 
 pub use files::{AuditFile, CURRENT, files_of};
-pub use held::{Doubt, HeldAt};
+pub use held::{AuditedLease, Doubt, HeldAt};
 pub use line::fingerprint;
 pub use read::{Backward, Forward};
 pub use search::{FoundRecords, Search, SearchFilter};

@@ -6,9 +6,11 @@
 
 mod accept;
 mod access;
+mod acquire;
 mod answer;
 mod audit;
 mod calls;
+mod closures;
 mod cluster;
 mod connection;
 mod connections;

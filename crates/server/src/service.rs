@@ -8,6 +8,7 @@ mod acquire;
 mod admission;
 mod answer;
 mod call_kind;
+mod closure;
 mod cluster;
 mod counters;
 mod draw;
@@ -16,6 +17,8 @@ mod read;
 mod refusal;
 mod rejections;
 mod renew;
+mod transfer;
+mod view;
 pub(crate) mod wall_clock;
 
 pub(crate) use access::LeasesOfRemoved;
@@ -23,16 +26,18 @@ pub use acquire::{AcquireAnswer, OpenCall};
 pub(crate) use admission::AdmittedCall;
 pub use admission::CallSource;
 pub(crate) use call_kind::CallKind;
+pub(crate) use closure::overlap;
 pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
-pub use read::event_body;
 pub use refusal::Refused;
+pub use view::event_body;
 
 use crate::audit::Audit;
 use crate::trace;
 use kunci_api::{
     CancelBody, Cancelled, Code, FencingRejection, FencingRejectionBody, ForceReleaseBody, Forced, GrantBody,
-    PolicyAnswer, PolicyBody, PolicyChangeRequest, Problem, Proof, ReleaseBody, lease_id_text,
+    ModeFields, PolicyAnswer, PolicyBody, PolicyChangeRequest, Problem, Proof, ReleaseArguments, ReleaseBody,
+    lease_id_text,
 };
 use kunci_core::command::{Cancel, Command, ForceRelease, Release, SetPolicy};
 use kunci_core::reply::{
@@ -40,7 +45,7 @@ use kunci_core::reply::{
 };
 use kunci_replica::measures::{Histogram, Measures};
 use kunci_replica::{ClusterId, LogAnswer, NodeStatus, Position, Readings, Refusal, Replica};
-use kunci_types::{AccessScope, RequestId, ResourceName};
+use kunci_types::{RequestId, ResourceName, ResourceScope};
 use rate::RequestRates;
 use std::sync::Arc;
 
@@ -155,6 +160,17 @@ impl Service {
         trace::commit(proposed, position).await.map_err(|refusal| self.undecided(refusal))
     }
 
+    /// Draws the ids for a new lease.
+    fn draw(&self) -> Result<draw::Drawn, Box<Refused>> {
+        draw::draw().map_err(|error| {
+            tracing::error!(%error, "the system gives no randomness for a lease id");
+            self.refuse(Problem::new(
+                Code::Overloaded,
+                "this node has no randomness for a lease id right now",
+            ))
+        })
+    }
+
     fn undecided(&self, refusal: Refusal) -> Box<Refused> {
         self.refuse(refusal::undecided(refusal))
     }
@@ -168,15 +184,16 @@ impl Service {
     /// Ends a lease by its holder's wish.
     ///
     /// # Errors
-    /// When the lease isn't the caller's, ended otherwise, or the node can't decide.
+    /// When the lease isn't the caller's, ended otherwise, may not stay closed for so long, or the node can't decide.
     pub async fn release(
         &self,
         resource: ResourceName,
-        proof: Proof,
+        asked: ReleaseArguments,
         from: &CallSource,
     ) -> Outcome<ReleaseBody> {
         let admitted = self.admit_for(from, CallKind::Release, &resource).await?;
-        let release = Release { resource, proof: core_proof(proof, &admitted) };
+        let release =
+            Release { resource, proof: core_proof(asked.proof, &admitted), close_for: asked.close_for };
         let answered = self.propose(Command::Release(release), &admitted).await?;
         match &answered.value {
             Reply::Release(ReleaseReply::Released(repeated)) => Ok(Stamped {
@@ -187,6 +204,9 @@ impl Service {
                 },
                 position: answered.position,
             }),
+            Reply::Release(ReleaseReply::OutOfPolicy(out)) => {
+                Err(self.refused_at(not_released(refusal::out_of_policy(*out)), &answered))
+            }
             Reply::Release(ReleaseReply::NotHolder(why)) => {
                 Err(self.refused_at(not_released(refusal::not_holder(*why)), &answered))
             }
@@ -276,7 +296,7 @@ impl Service {
         change: &PolicyChangeRequest,
         from: &CallSource,
     ) -> Outcome<PolicyAnswer> {
-        let admitted = self.admit(from, CallKind::ChangePolicy, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::ChangePolicy, ResourceScope::everything()).await?;
         let replaces = change.replaces().map_err(|invalid| self.refuse(invalid))?;
         let current = self.read(&admitted, |table| (table.policy().clone(), table.policy_revision())).await?;
         if current.value.1 != replaces {
@@ -286,12 +306,12 @@ impl Service {
         let command = SetPolicy { replaces, policy: policy.clone() };
         let answered = self.propose(Command::SetPolicy(command), &admitted).await?;
         match &answered.value {
-            Reply::SetPolicy(SetPolicyReply::Changed) => {
-                tracing::info!(revision = %answered.revision, ?policy, "the policy was changed");
+            Reply::SetPolicy(SetPolicyReply::Changed { policy_revision }) => {
+                tracing::info!(revision = %policy_revision, ?policy, "the policy was changed");
                 Ok(Stamped {
                     body: PolicyAnswer {
                         policy: PolicyBody::from(&policy),
-                        policy_revision: answered.revision.get(),
+                        policy_revision: policy_revision.get(),
                         revision: answered.revision.get(),
                     },
                     position: answered.position,
@@ -316,7 +336,7 @@ impl Service {
         rejection: &FencingRejection,
         from: &CallSource,
     ) -> Outcome<FencingRejectionBody> {
-        let scope = AccessScope::Resource(rejection.resource.clone());
+        let scope = ResourceScope::Resource(rejection.resource.clone());
         self.admit_here(from, CallKind::ReportRejection, scope)?;
         let local = self.replica.local_view(|_| ());
         self.counters.rejections.take(rejection, from.address, local.revision);
@@ -343,6 +363,8 @@ fn grant_body<T>(grant: &Grant, request_id: &RequestId, at: &LogAnswer<T>) -> Gr
         acquired: true,
         lease_id: lease_id_text(&grant.lease_id),
         fencing_token: grant.token.get(),
+        mode: ModeFields::from(grant.mode).mode,
+        fence_epoch: (!grant.mode.is_exclusive()).then_some(grant.fence_epoch.get()),
         expires_at: Some(wall_clock::in_ms(grant.remaining_ms)),
         remaining_ms: grant.remaining_ms,
         request_id: request_id.to_string(),

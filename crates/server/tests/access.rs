@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod access_kinds;
 mod http_support;
 
 use http_support::cluster::three;
@@ -26,6 +27,8 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
     let sha256 = "ab".repeat(32);
     vec![
         ("POST", "/locks/R/acquire", json!({"clientId": "x"}), "lock"),
+        ("POST", "/acquire", json!({"clientId": "x", "resources": ["S", "T"]}), "lock"),
+        ("POST", "/locks/R/transfer", json!({"leaseId": "A".repeat(22), "toClientId": "x"}), "lock"),
         ("POST", "/locks/R/renew", lease(), "lock"),
         ("POST", "/locks/R/release", lease(), "lock"),
         ("DELETE", "/locks/R", lease(), "lock"),
@@ -41,6 +44,10 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("GET", "/hot", Value::Null, "read"),
         ("GET", "/expiring", Value::Null, "read"),
         ("POST", "/locks/R/force-release", json!({"fencingToken": 1, "reason": "x"}), "force"),
+        ("POST", "/locks/R/open", Value::Null, "force"),
+        ("PUT", "/closures/c", json!({"prefix": "S", "reason": "x"}), "force"),
+        ("DELETE", "/closures/c", Value::Null, "force"),
+        ("GET", "/closures", Value::Null, ANY),
         ("GET", "/audit?resource=R", Value::Null, "audit"),
         ("GET", "/policy", Value::Null, ANY),
         ("PUT", "/policy", json!({"replaces": 7, "policy": {}}), "policy"),
@@ -137,7 +144,7 @@ fn the_table_here_has_every_call_of_the_openapi_document() {
     let shape = |path: &str| {
         let path = path.split('?').next().unwrap().replace("/R", "/{resource}");
         let path = path.replace("callers/new", "callers/{caller}").replace("roles/new", "roles/{role}");
-        path.replace("tokens/0123456789abcdef", "tokens/{id}")
+        path.replace("tokens/0123456789abcdef", "tokens/{id}").replace("closures/c", "closures/{id}")
     };
     let here: BTreeSet<String> =
         calls().iter().map(|(method, path, ..)| format!("{method} {}", shape(path))).collect();
@@ -177,6 +184,13 @@ async fn walk_calls(node: &Node) {
         if needed == PUBLIC {
             continue;
         }
+        // These come first, while there is a closure to delete.
+        for right in OF_RESOURCES.iter().filter(|_| needed != ANY) {
+            let reply = asked(&format!("other-{right}")).await;
+            let of_one = &reply.body["results"][0]["problem"]["code"];
+            let is_refused = reply.status == 403 || of_one == "forbidden";
+            assert!(is_refused, "{method} {path} with {right} for others: {}", reply.text);
+        }
         for right in RIGHTS {
             let reply = asked(right).await;
             let is_allowed = needed == ANY || needed == right;
@@ -190,12 +204,6 @@ async fn walk_calls(node: &Node) {
             if is_refused && of_one.is_null() && !path.starts_with("/events") {
                 assert!(reply.is(403, "forbidden") && reply.body["right"] == needed, "{}", reply.text);
             }
-        }
-        for right in OF_RESOURCES.iter().filter(|_| needed != ANY) {
-            let reply = asked(&format!("other-{right}")).await;
-            let of_one = &reply.body["results"][0]["problem"]["code"];
-            let is_refused = reply.status == 403 || of_one == "forbidden";
-            assert!(is_refused, "{method} {path} with {right} for others: {}", reply.text);
         }
     }
 }
@@ -261,6 +269,8 @@ async fn every_line_needs_its_right_and_a_hello_can_take_the_place_of_another() 
         ("A a/1 30 try".to_owned(), "lock"),
         (format!("N a/1 {lease}"), "lock"),
         (format!("R a/1 {lease}"), "lock"),
+        (format!("X a/1 {lease} owner=x"), "lock"),
+        ("A a/0 30 try also=a/1".to_owned(), "lock"),
         ("C a/1 req".to_owned(), "lock"),
         ("Q a/1".to_owned(), "read"),
     ];
@@ -379,7 +389,9 @@ async fn a_callers_rate_counts_every_acquire_and_read_and_nothing_that_keeps_or_
         assert!(refused_of_twenty(line).await >= 15, "{line}");
     }
     let lease = "A".repeat(22);
-    for line in [&format!("N a/1 {lease}"), &format!("R a/1 {lease}"), "C a/1 req"] {
+    for line in
+        [&format!("N a/1 {lease}"), &format!("R a/1 {lease}"), &format!("X a/1 {lease} owner=x"), "C a/1 req"]
+    {
         assert_eq!(refused_of_twenty(line).await, 0, "{line}");
     }
     until("HTTP refuses too", async || {

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
+mod http_kinds;
 mod http_support;
 
 use http_support::{Node, until};

@@ -10,8 +10,8 @@ use kunci_api::native::{Answer, Line, Op};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_core::reply::{ChangeAccessReply, Reply};
 use kunci_types::{
-    AccessMode, AccessRight, AccessRule, AccessScope, AccessTokenKind, AccessTokenRecord, CallerName,
-    CallerRecord, RoleName,
+    AccessMode, AccessRight, AccessRule, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
+    ResourceScope, RoleName,
 };
 use native_support::{Client, Node, three, until};
 use std::collections::hash_map::Entry;
@@ -22,9 +22,9 @@ use tokio::time::sleep;
 const PAGE: &str = include_str!("../../../docs/protocol.md");
 
 /// What differs from run to run, and stays the same within one.
-const DRAWN: [&str; 5] = ["lease", "token", "req", "cluster", "leader"];
+const DRAWN: [&str; 6] = ["lease", "token", "epoch", "req", "cluster", "leader"];
 /// What differs from answer to answer.
-const MEASURED: [&str; 3] = ["at", "ttl_ms", "held_ms"];
+const MEASURED: [&str; 4] = ["at", "ttl_ms", "delay_ms", "held_ms"];
 
 /// The lines of the page's examples, in order.
 fn examples() -> Vec<&'static str> {
@@ -89,7 +89,7 @@ async fn require_access(node: &Node) {
     let role = |name: &str| RoleName::parse(name).unwrap();
     let orders = AccessRule {
         rights: [AccessRight::Lock, AccessRight::Read].into_iter().collect(),
-        scope: AccessScope::prefix("orders/").unwrap(),
+        scope: ResourceScope::prefix("orders/").unwrap(),
     };
     let caller = |name: &str, role| {
         let record = CallerRecord { roles: vec![role], ..CallerRecord::default() };

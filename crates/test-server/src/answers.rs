@@ -19,6 +19,7 @@ pub(crate) enum LockOp {
     Renew,
     Release,
     Cancel,
+    Transfer,
     Status,
 }
 

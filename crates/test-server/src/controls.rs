@@ -42,8 +42,8 @@ pub(crate) async fn run(
             }
         },
         ("POST", "lose") => {
-            let (resource, how) = bodies::lose(&body)?;
-            return Ok(json!({ "fencingToken": node.lose(resource, how).await?.get() }));
+            let (resource, token, how) = bodies::lose(&body)?;
+            return Ok(json!({ "fencingToken": node.lose(resource, token, how).await?.get() }));
         }
         ("POST", "answers") => locked(&proxy.rules).add(bodies::answers(&body)?)?,
         ("POST", "links") => match bodies::links(&body)? {

@@ -101,8 +101,12 @@ impl LineRelay<'_> {
             }
         };
         let subject = line.request.subject();
+        let resources = match &line.request {
+            Request::Acquire(acquire) => acquire.locks.resources(),
+            _ => subject.key.as_slice(),
+        };
         let noted = match lock_op(subject.op) {
-            Some(op) => self.proxy.note(op, subject.key.as_slice(), bytes).await,
+            Some(op) => self.proxy.note(op, resources, bytes).await,
             None => NotedRequest::default(),
         };
         let Some(AnswerFault::Refuse(code)) = noted.fault else {
@@ -118,6 +122,7 @@ impl LineRelay<'_> {
     fn refusal(&self, line: &Line, code: Code) -> Vec<u8> {
         let request_id = match &line.request {
             Request::Acquire(acquire) => acquire.request_id.clone().map(String::from),
+            Request::Transfer(transfer) => transfer.request_id.clone().map(String::from),
             _ => None,
         };
         let position = self.proxy.service.position();
@@ -179,6 +184,7 @@ fn lock_op(op: Op) -> Option<LockOp> {
         Op::Renew => Some(LockOp::Renew),
         Op::Release => Some(LockOp::Release),
         Op::Cancel => Some(LockOp::Cancel),
+        Op::Transfer => Some(LockOp::Transfer),
         Op::Status => Some(LockOp::Status),
         Op::Hello | Op::Ping => None,
     }

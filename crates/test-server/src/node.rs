@@ -8,12 +8,12 @@ use crate::random;
 use kunci_api::{AccessToken, Code, Problem};
 use kunci_core::LockTable;
 use kunci_core::command::{
-    AccessChange, Acquire, ChangeAccess, Command, ForceRelease, RequestIdFrom, SetPolicy,
+    AccessChange, Acquire, ChangeAccess, Command, ForceRelease, OpenResources, RequestIdFrom, SetPolicy,
 };
 use kunci_core::reply::{
-    AcquireRefusal, AcquireReply, ChangeAccessReply, ForceReleaseReply, Reply, SetPolicyReply,
+    AcquireRefusal, AcquireReply, ChangeAccessReply, ForceReleaseReply, Obstacle, Reply, SetPolicyReply,
 };
-use kunci_core::view::ResourceStatus;
+use kunci_core::view::ClosureView;
 use kunci_replica::{Member, PeerSecurity, Refusal, Replica, TestReplica};
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
@@ -90,11 +90,19 @@ impl TestNode {
         self.controlled.set_frozen(is_frozen);
     }
 
-    /// Ends the current lease of a resource, and returns its token.
-    pub(crate) async fn lose(&mut self, resource: ResourceName, how: LeaseEnd) -> Controlled<FencingToken> {
-        let detail =
-            format!("nobody holds {}: wait for the grant before you end it", Quoted(resource.as_str()));
-        let token = current_token(self.replica(), &resource);
+    /// Ends the lease of a resource that has this token, or else its oldest, and returns the token.
+    pub(crate) async fn lose(
+        &mut self,
+        resource: ResourceName,
+        token: Option<FencingToken>,
+        how: LeaseEnd,
+    ) -> Controlled<FencingToken> {
+        let under = token.map(|token| format!(" under fencing token {token}")).unwrap_or_default();
+        let detail = format!(
+            "nobody holds {}{under}: wait for the grant before you end it",
+            Quoted(resource.as_str())
+        );
+        let token = token.or_else(|| current_token(self.replica(), &resource));
         self.end_lease(resource, token, how)
             .await?
             .ok_or_else(|| Problem::new(Code::NotHolder, detail).into())
@@ -109,7 +117,7 @@ impl TestNode {
     ) -> Controlled<FencingToken> {
         let draw = || random().map_err(|why| Box::new(Problem::new(Code::Overloaded, why)));
         let acquire = Acquire {
-            resource: resource.clone(),
+            locks: resource.clone().into(),
             caller: Caller::Unproven(owner.clone()),
             owner,
             request_id: RequestId::from_log(&format!("test-{:x}", u128::from_ne_bytes(draw()?))),
@@ -175,6 +183,9 @@ impl TestNode {
         // lock-delays and the remembered outcomes that the first one leaves.
         self.advance(INTERVAL_MS_MAX).await?;
         self.advance(INTERVAL_MS_MAX).await?;
+        for ClosureView { id, scope, .. } in self.view(|table| table.view().closures()) {
+            self.propose(Command::Open(OpenResources::Closure { id, scope })).await?;
+        }
         self.set_frozen(false);
         self.set_policy_and_access().await?;
         self.controlled.forget_events();
@@ -197,7 +208,7 @@ impl TestNode {
             self.propose(Command::ChangeAccess(access))
         )? {
             (
-                Reply::SetPolicy(SetPolicyReply::Changed),
+                Reply::SetPolicy(SetPolicyReply::Changed { .. }),
                 Reply::ChangeAccess(ChangeAccessReply::Changed { .. }),
             ) => Ok(()),
             _ => Err(Problem::new(
@@ -236,25 +247,27 @@ fn first_access(admin: Option<&AccessToken>) -> Vec<AccessChange> {
 }
 
 fn current_token(replica: &Replica, resource: &ResourceName) -> Option<FencingToken> {
-    match replica.local_view(|table| table.status(resource)).value {
-        ResourceStatus::Held(held) => Some(held.token),
-        ResourceStatus::Closed { .. } | ResourceStatus::Free { .. } => None,
-    }
+    replica.local_view(|table| table.view().status(resource)).value.holder.map(|held| held.token)
 }
 
 fn not_granted(reply: &Reply) -> Problem {
     match reply {
-        Reply::Acquire(AcquireReply::Refused(AcquireRefusal::Held(by))) => {
-            Problem::held(by.holder.as_str(), by.token.get(), by.remaining_ms)
-        }
-        Reply::Acquire(AcquireReply::Refused(AcquireRefusal::LockDelay { remaining_ms })) => {
-            let detail = format!("a lock-delay lasts for another {remaining_ms} ms: advance the clock first");
-            Problem::new(Code::LockDelay, detail)
-        }
+        Reply::Acquire(AcquireReply::Refused(AcquireRefusal::Blocked { by, .. })) => match by {
+            Obstacle::Closed(_) => Problem::new(Code::Closed, "the resource is closed: open it first"),
+            Obstacle::Held(by) => Problem::held(by.holder.as_str(), by.token.get(), by.remaining_ms),
+            Obstacle::LockDelay { remaining_ms } => {
+                let detail =
+                    format!("a lock-delay lasts for another {remaining_ms} ms: advance the clock first");
+                Problem::new(Code::LockDelay, detail)
+            }
+            Obstacle::WaitersAhead { .. } => {
+                Problem::new(Code::WaitersAhead, "a request waits for the resource: hold it before")
+            }
+        },
         Reply::Acquire(AcquireReply::Refused(AcquireRefusal::OutOfPolicy(why))) => {
             Problem::new(Code::OutOfPolicy, format!("ttlMs: {why}"))
         }
-        // A try with a new request id has no other refusal.
+        // An exclusive try with a new request id has no other refusal.
         _ => Problem::new(Code::OverLimit, "the policy allows no further lease: release one, or reset"),
     }
 }

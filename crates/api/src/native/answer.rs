@@ -46,32 +46,32 @@ pub enum Outcome {
         body: CancelBody,
     },
     /// `Q`: how the resource stands.
-    Status(StatusBody),
+    Status(Box<StatusBody>),
     /// `T`, `C` and `H` of an acquire whose wait is over, that was cancelled, or that didn't want to wait; else `E`.
     Refused(Box<Problem>),
     /// `M`: another node leads; nothing was proposed here.
     Moved {
         /// `host:port` where the leader serves the native protocol.
         leader: String,
-        /// The request id to ask there with; of an acquire only.
+        /// The request id to ask there with; of an acquire or a transfer only.
         request_id: Option<String>,
     },
     /// `W`: the answer to a hello.
     Welcome(Welcome),
     /// `P`: the answer to a ping.
     Pong,
-    /// `L`: no answer, but news: a lease that this connection has was ended, and not by its holder.
+    /// `L`: no answer, but news: a lease that this connection has has ended, and not by a release.
     Ended(Ended),
 }
 
-/// A lease that ended without its holder's wish.
+/// A lease that ended without a release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ended {
-    /// The resource.
+    /// The resource; of several, the first in order of name.
     pub key: String,
     /// The fencing token of the lease.
     pub token: u64,
-    /// How it ended, as a renewal would be told: `forced`, `expired` or `abandoned`.
+    /// How it ended, as a renewal would be told: `forced`, `expired`, `abandoned` or `transferred`.
     pub reason: String,
 }
 

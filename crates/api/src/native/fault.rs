@@ -28,7 +28,7 @@ pub enum LineFault {
     #[error("the line isn't UTF-8: percent-encode what is no text")]
     NotUtf8,
     /// A letter that is no operation.
-    #[error("the line begins with no operation: expected one of A, N, R, C, Q, H, P and a space")]
+    #[error("the line begins with no operation: expected one of A, N, R, C, X, Q, H, P and a space")]
     UnknownOp,
     /// The head of an HTTP request.
     #[error("this is the native protocol, not HTTP: a connection keeps the protocol that it began with")]
@@ -83,6 +83,14 @@ pub enum LineFault {
         /// What is wrong with it, and at which byte.
         cause: InvalidText,
     },
+    /// A value that isn't possible, or not together with the others.
+    #[error("{field}: {text}")]
+    Value {
+        /// The field.
+        field: &'static str,
+        /// What was found and what was expected.
+        text: String,
+    },
     /// A number that is no token.
     #[error("{field}: {cause}")]
     Token {
@@ -117,7 +125,7 @@ impl LineFault {
     /// Whether the line itself is broken, and not just a value in it: a client that sends many such lines doesn't
     /// speak this protocol.
     pub fn breaks_grammar(&self) -> bool {
-        !matches!(self, Self::Text { .. } | Self::Token { .. })
+        !matches!(self, Self::Text { .. } | Self::Value { .. } | Self::Token { .. })
     }
 
     /// Whether nothing more from this peer may be taken. A web page can make a browser send HTTP with a body of any lines to
@@ -141,6 +149,7 @@ impl LineFault {
             | Self::Seconds { field }
             | Self::Number { field }
             | Self::Text { field, .. }
+            | Self::Value { field, .. }
             | Self::Token { field, .. } => Some(field),
         }
     }

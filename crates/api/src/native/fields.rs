@@ -28,6 +28,11 @@ impl<'a> LineFields<'a> {
         Some(field)
     }
 
+    /// The next field, unless it is a `name=value`.
+    pub(super) fn next_unnamed(&mut self) -> Option<&'a str> {
+        if split(self.rest?).0.contains('=') { None } else { self.next() }
+    }
+
     /// The next field, which has to be there.
     pub(super) fn expect(&mut self, field: &'static str) -> Result<&'a str, LineFault> {
         self.next().filter(|text| !text.is_empty()).ok_or(LineFault::Missing { op: self.op, field })

@@ -8,8 +8,13 @@ use super::fault::{BadLine, LineFault};
 use super::fields::{LineFields, ms, split, take_tag, text, whole};
 use super::request::{Acquire, Hello, Line, Op, Request, Secret, Subject, WaitFor};
 use crate::lease_id::parse_lease_id;
+use crate::mode::lock_mode;
 use crate::request::Proof;
-use kunci_types::{FencingToken, InvalidText, LeaseId, LockDelay, Owner, RequestId, ResourceName, Ttl};
+use crate::transfer::TransferArguments;
+use kunci_types::{
+    CallerName, CloseFor, FencingToken, InvalidLockSet, InvalidText, LeaseId, LockDelay, LockMode, LockSet,
+    Owner, Permits, RequestId, ResourceName, Ttl,
+};
 
 impl Line {
     /// Reads a line without its `\n`; a `\r` before that is left out here.
@@ -54,13 +59,14 @@ fn request(op: Op, key: Option<ResourceName>, mut fields: LineFields<'_>) -> Res
         (Op::Hello, _) => return hello(fields).map(Request::Hello),
         (Op::Acquire, Some(key)) => return acquire(key, fields).map(Request::Acquire),
         (Op::Cancel, Some(key)) => return cancel(key, fields),
+        (Op::Release, Some(key)) => return release(key, fields),
+        (Op::Transfer, Some(key)) => return transfer(key, fields).map(Request::Transfer),
         (Op::Ping, _) => Request::Ping,
         (Op::Renew, Some(key)) => {
             let lease_id = lease_id(fields.expect("lease_id")?)?;
             let ttl = fields.next().map(|raw| ms("lease_s", raw)).transpose()?.map(Ttl::from_ms);
             Request::Renew { key, lease_id, ttl }
         }
-        (Op::Release, Some(key)) => Request::Release { key, proof: proof(fields.expect("lease_id")?)? },
         (Op::Status, Some(key)) => Request::Status { key },
         (op, None) => return Err(LineFault::Missing { op, field: "key" }),
     };
@@ -95,9 +101,11 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<Acquire, Lin
             ms => WaitFor::UpToMs(ms),
         },
     };
-    let [id, given, delay] = fields.named(["req", "owner", "delay"])?;
+    let [id, given, delay, word, permits, also] =
+        fields.named(["req", "owner", "delay", "mode", "permits", "also"])?;
     let delay = delay.map(|raw| ms("delay", raw)).transpose()?.unwrap_or(0);
     Ok(Acquire {
+        locks: locks(key.clone(), mode(word, permits)?, also)?,
         key,
         ttl,
         wait,
@@ -105,6 +113,47 @@ fn acquire(key: ResourceName, mut fields: LineFields<'_>) -> Result<Acquire, Lin
         owner: given.map(owner).transpose()?,
         lock_delay: LockDelay::from_ms(delay),
     })
+}
+
+fn mode(word: Option<&str>, permits: Option<&str>) -> Result<LockMode, LineFault> {
+    let word = word.map(|raw| text("mode", raw)).transpose()?;
+    let permits =
+        permits.map(|raw| Permits::parse(&text("permits", raw)?).map_err(|cause| value("permits", &cause)));
+    lock_mode(word.as_deref(), permits.transpose()?).map_err(|cause| value("mode", &cause))
+}
+
+fn locks(key: ResourceName, mode: LockMode, also: Option<&str>) -> Result<LockSet, LineFault> {
+    let Some(also) = also else { return Ok(LockSet::one(key, mode)) };
+    let others = also.split(',').map(|raw| ResourceName::parse(&text("also", raw)?).map_err(at("also")));
+    LockSet::new(others.chain([Ok(key)]).collect::<Result<_, _>>()?, mode).map_err(|cause| {
+        value(if matches!(cause, InvalidLockSet::Mode { .. }) { "mode" } else { "also" }, &cause)
+    })
+}
+
+fn release(key: ResourceName, mut fields: LineFields<'_>) -> Result<Request, LineFault> {
+    let proof = proof(fields.expect("lease_id")?)?;
+    let [close] = fields.named(["close"])?;
+    let close_for = close.map(|raw| ms("close", raw)).transpose()?.map(CloseFor::from_ms);
+    Ok(Request::Release { key, proof, close_for })
+}
+
+fn transfer(resource: ResourceName, mut fields: LineFields<'_>) -> Result<TransferArguments, LineFault> {
+    let lease_id = lease_id(fields.expect("lease_id")?)?;
+    let ttl = fields.next_unnamed().map(|raw| ms("lease_s", raw)).transpose()?.map(Ttl::from_ms);
+    let [to, caller, id] = fields.named(["owner", "caller", "req"])?;
+    let caller = caller.map(|raw| CallerName::parse(&text("caller", raw)?).map_err(at("caller")));
+    Ok(TransferArguments {
+        resource,
+        lease_id,
+        to_owner: owner(to.ok_or(LineFault::Missing { op: Op::Transfer, field: "owner" })?)?,
+        to_caller: caller.transpose()?,
+        ttl,
+        request_id: id.map(|raw| request_id("req", raw)).transpose()?,
+    })
+}
+
+fn value(field: &'static str, cause: &impl ToString) -> LineFault {
+    LineFault::Value { field, text: cause.to_string() }
 }
 
 fn at(field: &'static str) -> impl FnOnce(InvalidText) -> LineFault {

@@ -73,6 +73,8 @@ fn outcome(letter: &str, subject: Option<&Subject>, named: &Named<'_>) -> Result
             acquired: true,
             lease_id: named.text("lease")?,
             fencing_token: named.number("token")?,
+            mode: named.text_if("mode")?,
+            fence_epoch: named.number_if("epoch")?,
             expires_at: None,
             remaining_ms: named.number("ttl_ms")?,
             request_id: named.text("req")?,
@@ -86,6 +88,7 @@ fn outcome(letter: &str, subject: Option<&Subject>, named: &Named<'_>) -> Result
             renewed: true,
             new_expires_at: None,
             remaining_ms: named.number("ttl_ms")?,
+            queue_length: named.number_if("queue")?.unwrap_or(0),
             is_final: named.flag("final"),
             revision: None,
         }),
@@ -97,7 +100,7 @@ fn outcome(letter: &str, subject: Option<&Subject>, named: &Named<'_>) -> Result
         "T" => named.ended(Problem::timed_out())?,
         "Q" => {
             let resource = subject.and_then(|subject| subject.key.as_ref()).map(ToString::to_string);
-            Outcome::Status(named.status(resource.unwrap_or_default())?)
+            Outcome::Status(Box::new(named.status(resource.unwrap_or_default())?))
         }
         "H" => named.held()?,
         "M" => Outcome::Moved { leader: named.text("leader")?, request_id: named.text_if("req")? },
@@ -176,9 +179,15 @@ impl<'a> Named<'a> {
             held_ms: self.number_if("held_ms")?,
             lock_delay_ms: self.number_if("delay_ms")?,
             queue_length: self.number("queue")?,
+            mode: self.text_if("mode")?,
+            fence_epoch: self.number_if("epoch")?,
+            holder_count: self.number_if("holders")?,
+            permits_used: self.number_if("permits_used")?,
+            permits_of: self.number_if("permits_of")?,
+            closure: self.flag("closed").then(Box::default),
             ..ListedBody::default()
         };
-        Ok(StatusBody { status, revision: None })
+        Ok(StatusBody { status, holders: Vec::new(), revision: None })
     }
 
     /// An acquire that ended without a grant.
@@ -193,6 +202,9 @@ impl<'a> Named<'a> {
         let problem = Problem {
             queue_length: Some(self.number("queue")?),
             request_id: self.text_if("req")?,
+            mode: self.text_if("mode")?,
+            holders: self.number_if("holders")?,
+            resource: self.text_if("resource")?,
             ..Problem::held(&holder, token, self.number("ttl_ms")?)
         };
         Ok(of_operation(Some(Op::Acquire), problem).into())
@@ -208,6 +220,10 @@ impl<'a> Named<'a> {
             right: self.text_if("right")?,
             fencing_token: self.number_if("token")?,
             remaining_ms: self.number_if("delay_ms")?,
+            mode: self.text_if("mode")?,
+            permits_of: self.number_if("permits_of")?,
+            queue_length: self.number_if("queue")?,
+            resource: self.text_if("resource")?,
             field: self.text_if("field")?.map(field_there),
             found_ms: self.number_if("found_ms")?,
             min_ms: self.number_if("min_ms")?,

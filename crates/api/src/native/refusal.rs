@@ -9,18 +9,26 @@ use kunci_types::{LeaseEnd, ProofFault};
 
 /// The most bytes of a detail, before it is coded: a line with it keeps to its limit.
 const DETAIL_BYTES_MAX: usize = 512;
+/// The same for detail, reason and resource together.
+const TEXTS_BYTES_MAX: usize = 768;
 
 /// Fields of requests: their names in the grammar, and in the JSON.
-const FIELDS: [(&str, &str); 4] = [
+const FIELDS: [(&str, &str); 6] = [
     ("lease_s", "leaseDurationMs"),
     ("wait_s", "waitTimeoutMs"),
     ("delay", "lockDelayMs"),
     ("key", "resource"),
+    ("also", "resources"),
+    ("close", "closeMs"),
 ];
 
 /// The code and the reason that a line has for this refusal.
 pub(super) fn code_and_reason(op: Option<Op>, problem: &Problem) -> (&str, Option<&str>) {
-    let is_of_a_lease = matches!(op, Some(Op::Renew | Op::Release));
+    // A repeated transfer may be told that the new lease has ended, with its token. That is no news of the lease in the request.
+    let is_of_a_lease = matches!(
+        (op, problem.fencing_token),
+        (Some(Op::Renew | Op::Release), _) | (Some(Op::Transfer), None)
+    );
     match problem.reason.as_deref() {
         Some(reason) if is_of_a_lease && code_of_reason(reason) == Some(problem.code) => (reason, None),
         reason => (problem.code.as_str(), reason),
@@ -37,7 +45,7 @@ pub(super) fn of_code(word: String, detail: String) -> Problem {
     Problem { reason: Some(word), ..Problem::new(code, detail) }
 }
 
-/// The code that this reason stands for: a refused renewal or release has its reason in place of the code.
+/// The code that this reason stands for: a refused renewal, release or transfer has its reason in place of the code.
 fn code_of_reason(reason: &str) -> Option<Code> {
     let ended = LeaseEnd::parse(reason).map(|_| Code::LeaseEnded);
     ended.or_else(|| ProofFault::parse(reason).map(|_| Code::NotHolder))
@@ -69,6 +77,8 @@ pub(super) fn field_there(field: String) -> String {
 }
 
 /// As much of a detail as a line has room for.
-pub(super) fn shortened(detail: &str) -> &str {
-    &detail[..detail.floor_char_boundary(DETAIL_BYTES_MAX)]
+pub(super) fn short_detail(problem: &Problem) -> &str {
+    let others: usize = problem.reason.iter().chain(&problem.resource).map(String::len).sum();
+    let room = TEXTS_BYTES_MAX.saturating_sub(others).min(DETAIL_BYTES_MAX);
+    &problem.detail[..problem.detail.floor_char_boundary(room)]
 }

@@ -5,7 +5,10 @@
 use super::{coding, seconds};
 use crate::lease_id::lease_id_text;
 use crate::request::Proof;
-use kunci_types::{LeaseId, LockDelay, Owner, RequestId, ResourceName, Ttl};
+use crate::transfer::TransferArguments;
+use kunci_types::{
+    CallerName, CloseFor, LeaseId, LockDelay, LockMode, LockSet, Owner, RequestId, ResourceName, Ttl,
+};
 use std::fmt;
 
 /// What a line asks for.
@@ -19,6 +22,8 @@ pub enum Op {
     Release,
     /// Cancel.
     Cancel,
+    /// Transfer.
+    Transfer,
     /// Status.
     Status,
     /// Hello.
@@ -29,8 +34,16 @@ pub enum Op {
 
 impl Op {
     /// All of them.
-    pub const ALL: [Self; 7] =
-        [Self::Acquire, Self::Renew, Self::Release, Self::Cancel, Self::Status, Self::Hello, Self::Ping];
+    pub const ALL: [Self; 8] = [
+        Self::Acquire,
+        Self::Renew,
+        Self::Release,
+        Self::Cancel,
+        Self::Transfer,
+        Self::Status,
+        Self::Hello,
+        Self::Ping,
+    ];
 
     /// Its letter.
     pub const fn letter(self) -> &'static str {
@@ -39,6 +52,7 @@ impl Op {
             Self::Renew => "N",
             Self::Release => "R",
             Self::Cancel => "C",
+            Self::Transfer => "X",
             Self::Status => "Q",
             Self::Hello => "H",
             Self::Ping => "P",
@@ -48,10 +62,14 @@ impl Op {
     /// The whole request, as the grammar has it.
     pub const fn form(self) -> &'static str {
         match self {
-            Self::Acquire => "A <key> <lease_s or -> <wait_s> [req=<id>] [owner=<id>] [delay=<s>] [#<n>]",
+            Self::Acquire => {
+                "A <key> <lease_s or -> <wait_s> [req=<id>] [owner=<id>] [delay=<s>] \
+                 [mode=shared or permits=<k>/<n> or also=<key>,<key>] [#<n>]"
+            }
             Self::Renew => "N <key> <lease_id> [lease_s] [#<n>]",
-            Self::Release => "R <key> <lease_id or token=<n>,owner=<id>> [#<n>]",
+            Self::Release => "R <key> <lease_id or token=<n>,owner=<id>> [close=<s>] [#<n>]",
             Self::Cancel => "C <key> <request_id> [owner=<id>] [#<n>]",
+            Self::Transfer => "X <key> <lease_id> [lease_s] owner=<id> [caller=<name>] [req=<id>] [#<n>]",
             Self::Status => "Q <key> [#<n>]",
             Self::Hello => "H <version> [token=<secret>] [#<n>]",
             Self::Ping => "P [#<n>]",
@@ -122,6 +140,8 @@ pub enum Request {
         key: ResourceName,
         /// That the lease is one's own.
         proof: Proof,
+        /// Until how long after the grant the resource stays closed.
+        close_for: Option<CloseFor>,
     },
     /// Leave the queue, or never enter it.
     Cancel {
@@ -132,6 +152,8 @@ pub enum Request {
         /// Who asked; this connection's own name when nothing is said.
         owner: Option<Owner>,
     },
+    /// End a lease, and grant what it holds to another owner.
+    Transfer(TransferArguments),
     /// How a resource stands.
     Status {
         /// The resource.
@@ -146,8 +168,10 @@ pub enum Request {
 /// Take a resource, or queue for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acquire {
-    /// The resource.
+    /// The one of its resources that the line begins with, and that the answer echoes.
     pub key: ResourceName,
+    /// All of its resources, and their mode.
+    pub locks: LockSet,
     /// How long the lease lasts without renewal; `-`, the policy's default, without one.
     pub ttl: Option<Ttl>,
     /// What to do when it isn't free.
@@ -210,6 +234,7 @@ impl Request {
             Self::Renew { key, .. } => (Op::Renew, Some(key)),
             Self::Release { key, .. } => (Op::Release, Some(key)),
             Self::Cancel { key, .. } => (Op::Cancel, Some(key)),
+            Self::Transfer(transfer) => (Op::Transfer, Some(&transfer.resource)),
             Self::Status { key } => (Op::Status, Some(key)),
             Self::Hello(_) => (Op::Hello, None),
             Self::Ping => (Op::Ping, None),
@@ -220,7 +245,7 @@ impl Request {
 
 impl Line {
     /// Appends the line with its end. It has at most [`super::LINE_BYTES_MAX`] bytes before that, but for a hello
-    /// with a secret of more than 1 KiB.
+    /// with a secret of more than 1 KiB, and an acquire of several resources with long names.
     pub fn write(&self, out: &mut Vec<u8>) {
         let mut writer = Writer { out };
         writer.request(&self.request);
@@ -251,11 +276,8 @@ impl Writer<'_> {
                     self.seconds(" ", ttl.as_ms());
                 }
             }
-            Request::Release { proof: Proof::LeaseId(lease_id), .. } => self.word(&lease_id_text(lease_id)),
-            Request::Release { proof: Proof::OwnerToken { owner, token }, .. } => {
-                self.word(&format!("token={token}"));
-                self.text(",owner=", owner.as_str());
-            }
+            Request::Release { proof, close_for, .. } => self.release(proof, *close_for),
+            Request::Transfer(transfer) => self.transfer(transfer),
             Request::Cancel { request_id, owner, .. } => {
                 self.text(" ", request_id.as_str());
                 self.text_if(" owner=", owner.as_ref().map(Owner::as_str));
@@ -283,6 +305,38 @@ impl Writer<'_> {
         if acquire.lock_delay.as_ms() > 0 {
             self.seconds(" delay=", acquire.lock_delay.as_ms());
         }
+        match acquire.locks.mode() {
+            LockMode::Exclusive => {}
+            LockMode::Shared => self.word("mode=shared"),
+            LockMode::Permits(permits) => self.word(&format!("permits={permits}")),
+        }
+        let others = acquire.locks.resources().iter().filter(|name| **name != acquire.key);
+        for (number, name) in others.enumerate() {
+            self.text(if number == 0 { " also=" } else { "," }, name.as_str());
+        }
+    }
+
+    fn release(&mut self, proof: &Proof, close_for: Option<CloseFor>) {
+        match proof {
+            Proof::LeaseId(lease_id) => self.word(&lease_id_text(lease_id)),
+            Proof::OwnerToken { owner, token } => {
+                self.word(&format!("token={token}"));
+                self.text(",owner=", owner.as_str());
+            }
+        }
+        if let Some(close_for) = close_for {
+            self.seconds(" close=", close_for.as_ms());
+        }
+    }
+
+    fn transfer(&mut self, transfer: &TransferArguments) {
+        self.word(&lease_id_text(&transfer.lease_id));
+        if let Some(ttl) = transfer.ttl {
+            self.seconds(" ", ttl.as_ms());
+        }
+        self.text(" owner=", transfer.to_owner.as_str());
+        self.text_if(" caller=", transfer.to_caller.as_ref().map(CallerName::as_str));
+        self.text_if(" req=", transfer.request_id.as_ref().map(RequestId::as_str));
     }
 
     fn word(&mut self, word: &str) {

@@ -4,7 +4,7 @@
 
 use super::answer::{Answer, Outcome};
 use super::coding;
-use super::refusal::{code_and_reason, field_here, shortened};
+use super::refusal::{code_and_reason, field_here, short_detail};
 use super::request::{Op, Subject};
 use crate::code::{Applied, Code};
 use crate::problem::Problem;
@@ -62,11 +62,14 @@ impl Outcome {
                 text(out, "lease", &grant.lease_id);
                 number(out, "ttl_ms", grant.remaining_ms);
                 text(out, "req", &grant.request_id);
+                text_if(out, "mode", grant.mode.as_deref());
+                number_if(out, "epoch", grant.fence_epoch);
                 flag(out, "repeated", grant.repeated);
             }
             Self::Released(body) => flag(out, "already", body.already),
             Self::Renewed(body) => {
                 number(out, "ttl_ms", body.remaining_ms);
+                number_if(out, "queue", Some(body.queue_length).filter(|length| *length > 0));
                 flag(out, "final", body.is_final);
             }
             Self::Cancelled { request_id, body } => {
@@ -110,6 +113,12 @@ fn write_status(status: &ListedBody, out: &mut Vec<u8>) {
     number_if(out, "held_ms", status.held_ms);
     number_if(out, "delay_ms", status.lock_delay_ms);
     number(out, "queue", status.queue_length);
+    text_if(out, "mode", status.mode.as_deref());
+    number_if(out, "epoch", status.fence_epoch);
+    number_if(out, "holders", status.holder_count);
+    number_if(out, "permits_used", status.permits_used);
+    number_if(out, "permits_of", status.permits_of);
+    flag(out, "closed", status.closure.is_some());
 }
 
 fn write_held(problem: &Problem, out: &mut Vec<u8>) {
@@ -118,6 +127,9 @@ fn write_held(problem: &Problem, out: &mut Vec<u8>) {
     number(out, "ttl_ms", problem.remaining_ms.unwrap_or_default());
     number(out, "queue", problem.queue_length.unwrap_or_default());
     text_if(out, "req", problem.request_id.as_deref());
+    text_if(out, "mode", problem.mode.as_deref());
+    number_if(out, "holders", problem.holders);
+    text_if(out, "resource", problem.resource.as_deref());
 }
 
 fn write_error(op: Option<Op>, problem: &Problem, out: &mut Vec<u8>) {
@@ -129,6 +141,10 @@ fn write_error(op: Option<Op>, problem: &Problem, out: &mut Vec<u8>) {
     text_if(out, "right", problem.right.as_deref());
     number_if(out, "token", problem.fencing_token);
     number_if(out, "delay_ms", problem.remaining_ms);
+    text_if(out, "mode", problem.mode.as_deref());
+    number_if(out, "permits_of", problem.permits_of);
+    number_if(out, "queue", problem.queue_length);
+    text_if(out, "resource", problem.resource.as_deref());
     text_if(out, "field", problem.field.as_deref().map(field_here));
     number_if(out, "found_ms", problem.found_ms);
     number_if(out, "min_ms", problem.min_ms);
@@ -136,7 +152,7 @@ fn write_error(op: Option<Op>, problem: &Problem, out: &mut Vec<u8>) {
     text_if(out, "limit", problem.limit.as_deref());
     number_if(out, "max", problem.max);
     text_if(out, "req", problem.request_id.as_deref());
-    text(out, "detail", shortened(&problem.detail));
+    text(out, "detail", short_detail(problem));
 }
 
 fn word(out: &mut Vec<u8>, word: &str) {

@@ -12,7 +12,7 @@ use std::time::Duration;
 pub(crate) fn acquire(number: u64) -> Acquire {
     let owner = Owner::parse("w").unwrap();
     Acquire {
-        resource: ResourceName::parse(&format!("r/{number}")).unwrap(),
+        locks: ResourceName::parse(&format!("r/{number}")).unwrap().into(),
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::parse(&number.to_string()).unwrap(),

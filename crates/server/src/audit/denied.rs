@@ -3,9 +3,9 @@
 //! Owns: which of that is recorded. Never: a decision of the log.
 
 use super::outcome::Action;
-use super::project::{ShownProof, of_proof};
+use super::project::{ShownProof, of_proof, of_scope, of_transfer};
 use kunci_api::Code;
-use kunci_core::command::Command;
+use kunci_core::command::{Command, OpenResources};
 use kunci_replica::Refusal;
 use kunci_types::{AccessTokenId, FencingToken, LeaseId, Origin, Owner, ResourceName};
 
@@ -39,9 +39,11 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Some(Refusal::NotEnabled) => Code::NotEnabled,
         Some(Refusal::OutcomeUnknown) => return None,
     };
+    // Of many resources or leases the first stands for all.
     let (action, (resource, owner, shown)) = match command {
-        Command::Acquire(acquire) => (Action::Acquire, (Some(&acquire.resource), Some(&acquire.owner), None)),
-        // Of many leases the first stands for all.
+        Command::Acquire(acquire) => {
+            (Action::Acquire, (Some(acquire.locks.first()), Some(&acquire.owner), None))
+        }
         Command::Renew(renew) => {
             let first = renew.leases.first()?;
             (Action::Renew, of_proof(&first.resource, &first.proof))
@@ -51,6 +53,10 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Command::ForceRelease(force) => {
             (Action::ForceRelease, (Some(&force.resource), None, Some(ShownProof::Token(force.token))))
         }
+        Command::Transfer(transfer) => (Action::Transfer, of_transfer(transfer)),
+        Command::Close(close) => (Action::Close, of_scope(&close.scope)),
+        Command::Open(OpenResources::Closure { scope, .. }) => (Action::Open, of_scope(scope)),
+        Command::Open(OpenResources::Resource(resource)) => (Action::Open, (Some(resource), None, None)),
         Command::SetPolicy(_) => (Action::Policy, (None, None, None)),
         Command::ChangeAccess(_) => (Action::Access, (None, None, None)),
         Command::Detach(_)

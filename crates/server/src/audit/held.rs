@@ -15,10 +15,12 @@ use std::io;
 /// The holder of a resource at a time, according to the audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeldAt {
-    /// The grant of the lease that was current then.
+    /// The grant of the lease that was current then; of many, of the oldest.
     pub grant: Option<AuditRecord>,
     /// The end of that lease; and when nobody held the resource, of the one before.
     pub end: Option<AuditRecord>,
+    /// The other leases that were current then, shared or with permits, oldest first.
+    pub others: Vec<AuditedLease>,
     /// Why the answer may be wrong: something that isn't recorded may have changed it.
     pub doubts: Vec<Doubt>,
     /// The wall time of the newest record.
@@ -36,9 +38,13 @@ pub enum Doubt {
     Gap(Box<AuditRecord>),
 }
 
-struct HeldLease {
-    grant: AuditRecord,
-    end: Option<AuditRecord>,
+/// The records of one lease.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AuditedLease {
+    /// Its grant.
+    pub grant: AuditRecord,
+    /// Its end, if that is recorded.
+    pub end: Option<AuditRecord>,
 }
 
 struct Gap {
@@ -55,7 +61,7 @@ impl HeldAt {
     /// When they can't be read.
     pub fn find(places: &[AuditFile], resource: &str, at_ms: u64) -> io::Result<Self> {
         let sought = quoted(resource);
-        let (mut leases, mut gaps): (Vec<HeldLease>, Vec<Gap>) = (Vec::new(), Vec::new());
+        let (mut leases, mut gaps): (Vec<AuditedLease>, Vec<Gap>) = (Vec::new(), Vec::new());
         let (mut first, mut newest): (Option<String>, Option<String>) = (None, None);
         let mut known_before = None;
         let mut count = 0;
@@ -73,7 +79,7 @@ impl HeldAt {
                     gaps.push(Gap { record, behind: count, from_ms });
                 } else if record.resource.as_deref() == Some(resource) && take(&mut leases, &record) {
                     count += 1;
-                    if is_whole && is_by(&record, at_ms) {
+                    if is_whole && is_by(&record, at_ms) && is_alone(&record) {
                         known_before = Some(count);
                     }
                 }
@@ -93,30 +99,42 @@ impl HeldAt {
         }
         let hides = |gap: &Gap| gap.behind >= known_before.unwrap_or(0) && gap.from_ms <= at_ms;
         doubts.extend(gaps.into_iter().filter(hides).map(|gap| Doubt::Gap(Box::new(gap.record))));
-        let last = leases.into_iter().rfind(|lease| is_by(&lease.grant, at_ms));
-        let (grant, end) = match last {
-            Some(HeldLease { grant, end }) if end.as_ref().is_none_or(|end| !is_by(end, at_ms)) => {
-                (Some(grant), end)
-            }
-            Some(HeldLease { end, .. }) => (None, end),
-            None => (None, None),
-        };
-        Ok(Self { grant, end, doubts, newest })
+        Ok(Self { doubts, newest, ..Self::among(leases, at_ms) })
+    }
+
+    fn among(mut leases: Vec<AuditedLease>, at_ms: u64) -> Self {
+        leases.retain(|lease| is_by(&lease.grant, at_ms));
+        // What was granted before the last run of holders began has ended, even if a gap hides its end.
+        let run = leases.split_off(leases.iter().rposition(|lease| is_alone(&lease.grant)).unwrap_or(0));
+        let (ended, mut current): (Vec<_>, Vec<_>) =
+            run.into_iter().partition(|lease| lease.end.as_ref().is_some_and(|end| is_by(end, at_ms)));
+        if current.is_empty() {
+            let end = ended.into_iter().filter_map(|lease| lease.end).max_by_key(|end| end.revision);
+            return Self { end, ..Self::default() };
+        }
+        current.sort_by_key(|lease| lease.grant.fencing_token);
+        let AuditedLease { grant, end } = current.remove(0);
+        Self { grant: Some(grant), end, others: current, ..Self::default() }
     }
 }
 
+/// Whether the record shows that no other lease was current: it is of an exclusive one, or begins a run of holders.
+fn is_alone(record: &AuditRecord) -> bool {
+    record.mode.is_none() || record.fence_epoch == record.fencing_token
+}
+
 /// Takes up a record that begins or ends a lease; says whether it does.
-fn take(leases: &mut Vec<HeldLease>, record: &AuditRecord) -> bool {
+fn take(leases: &mut Vec<AuditedLease>, record: &AuditRecord) -> bool {
     match record.kind.as_str() {
         kind if kind == AuditKind::Granted.as_str() => {
-            leases.push(HeldLease { grant: record.clone(), end: None });
+            leases.push(AuditedLease { grant: record.clone(), end: None });
         }
         kind if LeaseEnd::parse(kind).is_some() => {
-            let of = |lease: &&mut HeldLease| lease.grant.fencing_token == record.fencing_token;
+            let of = |lease: &&mut AuditedLease| lease.grant.fencing_token == record.fencing_token;
             match leases.iter_mut().rev().find(of) {
                 Some(lease) => lease.end = Some(record.clone()),
                 // Its grant is in a file that is gone.
-                None => leases.push(HeldLease {
+                None => leases.push(AuditedLease {
                     grant: AuditRecord { wall_time: "1970-01-01T00:00:00Z".to_owned(), ..record.clone() },
                     end: Some(record.clone()),
                 }),
@@ -170,6 +188,26 @@ mod tests {
         assert_eq!(owner("20"), None);
         let free = held(STORY, "30");
         assert_eq!((free.end.unwrap().kind.as_str(), free.doubts), ("expired", Vec::new()));
+    }
+
+    #[test]
+    fn all_who_shared_it_are_named_and_a_gap_in_their_run_may_hide_more() {
+        let story = r#"log 00 ,"nodeId":1
+            granted 05 ,"resource":"r","fencingToken":7,"mode":"shared","fenceEpoch":7
+            granted 06 ,"resource":"r","fencingToken":8,"mode":"shared","fenceEpoch":7
+            released 10 ,"resource":"r","fencingToken":8,"mode":"shared"
+            gap 20 ,"fromIndex":9,"toIndex":12
+            granted 21 ,"resource":"r","fencingToken":30,"mode":"shared","fenceEpoch":7
+            gap 30 ,"fromIndex":19,"toIndex":22
+            granted 31 ,"resource":"r","fencingToken":50,"mode":"shared","fenceEpoch":50"#;
+        for (at, tokens, doubts) in
+            [("07", vec![7, 8], 0), ("10", vec![7], 1), ("22", vec![7, 30], 2), ("32", vec![50], 0)]
+        {
+            let found = held(story, at);
+            let grants = found.grant.iter().chain(found.others.iter().map(|lease| &lease.grant));
+            let named: Vec<u64> = grants.filter_map(|grant| grant.fencing_token).collect();
+            assert_eq!((named, found.doubts.len()), (tokens, doubts), "{at}");
+        }
     }
 
     #[test]

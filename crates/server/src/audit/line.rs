@@ -71,6 +71,12 @@ impl<'a> Line<'a> {
         push_number(self.into, number);
     }
 
+    pub(super) fn number_if(&mut self, name: &str, number: Option<u64>) {
+        if let Some(number) = number {
+            self.number(name, number);
+        }
+    }
+
     pub(super) fn text(&mut self, name: &str, text: &str) {
         self.name(name);
         push_text(self.into, text);

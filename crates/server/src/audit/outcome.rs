@@ -4,8 +4,9 @@
 
 use kunci_api::Code;
 use kunci_core::reply::{
-    AcquireRefusal, AcquireReply, CancelReply, ChangeAccessRefusal, ChangeAccessReply, ForceReleaseReply,
-    LeaseEnd, NotHolder, ReleaseReply, RenewReply, Repeated, SetPolicyReply,
+    AcquireRefusal, AcquireReply, CancelReply, ChangeAccessRefusal, ChangeAccessReply, CloseReply,
+    ForceReleaseReply, LeaseEnd, NotHolder, Obstacle, ReleaseReply, RenewReply, Repeated, SetPolicyReply,
+    TransferReply,
 };
 use kunci_types::{FencingToken, ProofFault};
 
@@ -16,7 +17,10 @@ pub(crate) enum Action {
     Renew,
     Release,
     Cancel,
+    Transfer,
     ForceRelease,
+    Close,
+    Open,
     Policy,
     Members,
     /// Who may do what.
@@ -33,6 +37,9 @@ impl Action {
             Self::Release => "release",
             Self::Cancel => "cancel",
             Self::ForceRelease => "force_release",
+            Self::Transfer => "transfer",
+            Self::Close => "close",
+            Self::Open => "open",
             Self::Policy => "policy",
             Self::Members => "members",
             Self::Access => "access",
@@ -74,11 +81,20 @@ impl DenialReason {
 /// The reason why an acquire was denied. A repeated answer was recorded the first time.
 pub(super) fn acquire(reply: &AcquireReply) -> Option<DenialReason> {
     let AcquireReply::Refused(refusal) = reply else { return None };
+    not_granted(refusal)
+}
+
+fn not_granted(refusal: &AcquireRefusal) -> Option<DenialReason> {
     Some(match refusal {
-        AcquireRefusal::Held(held_by) => {
-            DenialReason { token: Some(held_by.token), ..DenialReason::of(Code::Held) }
-        }
-        AcquireRefusal::LockDelay { .. } => DenialReason::of(Code::LockDelay),
+        AcquireRefusal::Blocked { by, .. } => match by {
+            Obstacle::Closed(_) => DenialReason::of(Code::Closed),
+            Obstacle::Held(held_by) => {
+                DenialReason { token: Some(held_by.token), ..DenialReason::of(Code::Held) }
+            }
+            Obstacle::LockDelay { .. } => DenialReason::of(Code::LockDelay),
+            Obstacle::WaitersAhead { .. } => DenialReason::of(Code::WaitersAhead),
+        },
+        AcquireRefusal::OtherMode { .. } => DenialReason::of(Code::OtherMode),
         AcquireRefusal::TimedOut(Repeated::Yes) | AcquireRefusal::Cancelled(Repeated::Yes) => return None,
         AcquireRefusal::TimedOut(Repeated::No) => DenialReason::of(Code::TimedOut),
         AcquireRefusal::Cancelled(Repeated::No) => DenialReason::of(Code::Cancelled),
@@ -101,7 +117,26 @@ pub(super) fn renew(reply: &RenewReply) -> Option<DenialReason> {
 pub(super) fn release(reply: &ReleaseReply) -> Option<DenialReason> {
     match reply {
         ReleaseReply::Released(_) => None,
+        ReleaseReply::OutOfPolicy(_) => Some(DenialReason::of(Code::OutOfPolicy)),
         ReleaseReply::NotHolder(why) => Some(DenialReason::not_holder(*why)),
+    }
+}
+
+pub(super) fn transfer(reply: &TransferReply) -> Option<DenialReason> {
+    match reply {
+        TransferReply::Granted(_) => None,
+        TransferReply::NotHolder(why) => Some(DenialReason::not_holder(*why)),
+        TransferReply::Forbidden(_) => Some(DenialReason::of(Code::Forbidden)),
+        TransferReply::Refused(refusal) => not_granted(refusal),
+    }
+}
+
+pub(super) fn close(reply: &CloseReply) -> Option<DenialReason> {
+    match reply {
+        CloseReply::Closed(_) => None,
+        CloseReply::IdTaken => Some(DenialReason::of(Code::ClosureIdTaken)),
+        CloseReply::TooMany { .. } => Some(DenialReason::of(Code::OverLimit)),
+        CloseReply::OutOfPolicy(_) => Some(DenialReason::of(Code::OutOfPolicy)),
     }
 }
 
@@ -126,7 +161,7 @@ pub(super) fn force_release(reply: &ForceReleaseReply) -> Option<DenialReason> {
 
 pub(super) fn set_policy(reply: &SetPolicyReply) -> Option<DenialReason> {
     match reply {
-        SetPolicyReply::Changed => None,
+        SetPolicyReply::Changed { .. } => None,
         SetPolicyReply::OtherRevision { .. } => Some(DenialReason::of(Code::PolicyChanged)),
         SetPolicyReply::Invalid(_) => Some(DenialReason::of(Code::OutOfPolicy)),
     }

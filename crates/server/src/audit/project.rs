@@ -3,19 +3,23 @@
 //! Owns: which records an entry has, and in which order. Both follow from the entry alone, so a record's place (index of
 //! the entry, number in it) is the same on every node and after every restart. What a setting leaves out keeps its number.
 
+mod events;
+
 use super::Renewals;
 use super::denied::Denied;
 use super::line::{Line, TimeText, push_text};
 use super::outcome::{self, Action, DenialReason};
 use super::wall_clock;
 use kunci_api::PolicyBody;
-use kunci_core::command::{AccessChange, Command, Entry, Proof};
-use kunci_core::event::{AuditMark, Event, EventKind, ResourceChange};
-use kunci_core::reply::{Placed, RaiseRevisionReply, RenewReply, Reply};
+use kunci_core::command::{AccessChange, Command, Entry, Proof, Transfer};
+use kunci_core::event::Event;
+use kunci_core::reply::{
+    AcquireRefusal, AcquireReply, Placed, RaiseRevisionReply, RenewReply, Reply, SetPolicyReply,
+};
 use kunci_replica::{ObservedContent, ObservedEntry};
 use kunci_types::{
-    AuditKind, CallerName, FencingToken, LeaseId, LogIndex, NodeId, Origin, Owner, ResourceName, RoleName,
-    WaitEnd,
+    AuditKind, CallerName, FencingToken, LeaseId, LogIndex, NodeId, Origin, Owner, ResourceName,
+    ResourceScope, RoleName,
 };
 use std::sync::Arc;
 
@@ -99,8 +103,8 @@ impl Projector {
             projector: self,
         };
         match &seen.what {
-            ObservedContent::Commands { entry, replies, events, marks } => {
-                page.commands(entry, replies, events, marks);
+            ObservedContent::Commands { entry, replies, events } => {
+                page.commands(entry, replies, events);
             }
             ObservedContent::Members { voters, learners } => {
                 page.line(AuditKind::MembersChanged, |line| {
@@ -136,94 +140,37 @@ impl EntryContext<'_> {
     }
 
     /// In the order of the steps: what happened in a step, then what its command was denied.
-    fn commands(
-        &mut self,
-        entry: &Entry,
-        replies: &[Placed<Reply>],
-        events: &[Arc<Event>],
-        marks: &[AuditMark],
-    ) {
+    fn commands(&mut self, entry: &Entry, replies: &[Placed<Reply>], events: &[Arc<Event>]) {
         let mut order: Vec<(u32, usize)> =
             replies.iter().enumerate().map(|(at, reply)| (reply.place, at)).collect();
         order.sort_unstable();
-        let mut marks = marks.iter().peekable();
+        let mut events = events.iter().peekable();
         for (place, at) in order {
-            while let Some(mark) = marks.next_if(|mark| mark.place < place) {
-                self.event(events, mark, &Origin::UNKNOWN);
+            while let Some(event) = events.next_if(|event| event.place < place) {
+                self.event(event, &Origin::UNKNOWN);
             }
             let origin = entry.provenance.origin(at);
-            while let Some(mark) = marks.next_if(|mark| mark.place == place) {
-                self.event(events, mark, origin);
+            while let Some(event) = events.next_if(|event| event.place == place) {
+                self.event(event, origin);
             }
             if let (Some(command), Some(reply)) = (entry.commands.get(at), replies.get(at)) {
                 self.reply(command, reply, origin);
             }
         }
-        for mark in marks {
-            self.event(events, mark, &Origin::UNKNOWN);
+        for event in events {
+            self.event(event, &Origin::UNKNOWN);
         }
-    }
-
-    fn event(&mut self, events: &[Arc<Event>], mark: &AuditMark, asked_by: &Origin) {
-        let Some(event) = events.get(mark.event) else { return };
-        let EventKind::Resource { resource, owner, change } = &event.kind else { return };
-        let revision = event.revision.get();
-        let (kind, outcome, token) = match change {
-            ResourceChange::Queued => return,
-            ResourceChange::Granted { .. } => (AuditKind::Granted, "done", Some(event.revision.token())),
-            ResourceChange::Released { token } => (AuditKind::Released, "done", Some(*token)),
-            ResourceChange::Expired { token } => (AuditKind::Expired, "done", Some(*token)),
-            ResourceChange::Forced { token, .. } => (AuditKind::Forced, "done", Some(*token)),
-            ResourceChange::Abandoned { token } => (AuditKind::Abandoned, "done", Some(*token)),
-            ResourceChange::TimedOut => (AuditKind::Denied, WaitEnd::TimedOut.as_str(), None),
-            ResourceChange::Cancelled => (AuditKind::Denied, WaitEnd::Cancelled.as_str(), None),
-            ResourceChange::Dropped => (AuditKind::Denied, WaitEnd::Dropped.as_str(), None),
-        };
-        // For the end of a lease the line names the client that asked for it; for everything else the client of the
-        // request.
-        let asked = match change {
-            ResourceChange::Released { .. } | ResourceChange::Forced { .. } => asked_by.address,
-            ResourceChange::Queued
-            | ResourceChange::Granted { .. }
-            | ResourceChange::Expired { .. }
-            | ResourceChange::Abandoned { .. }
-            | ResourceChange::TimedOut
-            | ResourceChange::Cancelled
-            | ResourceChange::Dropped => mark.address,
-        };
-        let caller = match change {
-            ResourceChange::Released { .. } | ResourceChange::Forced { .. } => {
-                asked_by.caller.as_ref().map(CallerName::as_str)
-            }
-            _ => mark.request.proven_caller(),
-        };
-        self.line(kind, |line| {
-            line.number("revision", revision);
-            if kind == AuditKind::Denied {
-                line.text("action", Action::Acquire.as_str());
-            }
-            line.text("outcome", outcome);
-            line.text("resource", resource.as_str());
-            line.text("owner", owner.as_str());
-            line.text_if("caller", caller);
-            line.address(asked);
-            if let Some(token) = token {
-                line.number("fencingToken", token.get());
-            }
-            line.lease(mark.lease_id);
-            match change {
-                ResourceChange::Granted { ttl_ms } => line.number("ttlMs", *ttl_ms),
-                ResourceChange::Forced { reason, .. } => line.text("reason", reason.as_str()),
-                _ => {}
-            }
-        });
     }
 
     fn reply(&mut self, command: &Command, reply: &Placed<Reply>, origin: &Origin) {
         let revision = reply.revision.get();
         match (command, &reply.value) {
             (Command::Acquire(acquire), Reply::Acquire(reply)) => {
-                let subject = (Some(&acquire.resource), Some(&acquire.owner), None);
+                let resource = match reply {
+                    AcquireReply::Refused(AcquireRefusal::Blocked { resource, .. }) => resource,
+                    _ => acquire.locks.first(),
+                };
+                let subject = (Some(resource), Some(&acquire.owner), None);
                 // Of an acquire, authentication's name is in the command.
                 let origin = Origin { caller: acquire.caller.proven().cloned(), address: origin.address };
                 self.denied(Action::Acquire, revision, subject, &origin, outcome::acquire(reply));
@@ -251,11 +198,30 @@ impl EntryContext<'_> {
                 let subject = (Some(&force.resource), None, None);
                 self.denied(Action::ForceRelease, revision, subject, origin, why);
             }
+            (Command::Transfer(transfer), Reply::Transfer(reply)) => {
+                self.denied(
+                    Action::Transfer,
+                    revision,
+                    of_transfer(transfer),
+                    origin,
+                    outcome::transfer(reply),
+                );
+            }
+            (Command::Close(close), Reply::Close(reply)) => {
+                self.denied(Action::Close, revision, of_scope(&close.scope), origin, outcome::close(reply));
+            }
+            _ => self.reply_about_cluster(command, reply, origin),
+        }
+    }
+
+    fn reply_about_cluster(&mut self, command: &Command, reply: &Placed<Reply>, origin: &Origin) {
+        let revision = reply.revision.get();
+        match (command, &reply.value) {
             (Command::SetPolicy(set), Reply::SetPolicy(reply)) => {
                 let why = outcome::set_policy(reply);
-                if why.is_none() {
+                if let SetPolicyReply::Changed { policy_revision } = reply {
                     self.line(AuditKind::PolicyChanged, |line| {
-                        line.number("revision", revision);
+                        line.number("revision", policy_revision.get());
                         line.text("outcome", "done");
                         from(line, origin);
                         let policy = serde_json::to_string(&PolicyBody::from(&set.policy));
@@ -336,6 +302,17 @@ pub(super) fn of_proof<'a>(resource: &'a ResourceName, proof: &'a Proof) -> Subj
         Proof::OwnerToken { owner, token, .. } => {
             (Some(resource), Some(owner), Some(ShownProof::Token(*token)))
         }
+    }
+}
+
+pub(super) fn of_transfer(transfer: &Transfer) -> Subject<'_> {
+    (Some(&transfer.resource), None, Some(ShownProof::LeaseId(transfer.lease_id)))
+}
+
+pub(super) fn of_scope(scope: &ResourceScope) -> Subject<'_> {
+    match scope {
+        ResourceScope::Resource(resource) => (Some(resource), None, None),
+        ResourceScope::Prefix(_) => (None, None, None),
     }
 }
 

@@ -37,7 +37,9 @@ impl SearchFilter {
         // Most lines are told apart without being read.
         if let Some(resource) = &self.resource
             && !contains(line, &quoted(resource))
-            && !is_of_kind(line, AuditKind::Gap)
+            && ![AuditKind::Gap, AuditKind::Closed, AuditKind::Opened]
+                .iter()
+                .any(|kind| is_of_kind(line, *kind))
         {
             return None;
         }
@@ -58,15 +60,19 @@ impl SearchFilter {
         } else {
             self.kinds.contains(&record.kind)
         };
-        let prefix = self.prefix.as_ref();
-        let begins = prefix.is_none_or(|prefix| {
-            record.resource.as_ref().is_some_and(|name| name.starts_with(prefix.as_str()))
-        });
         kind && in_time
-            && begins
-            && is(&self.resource, &record.resource)
+            && self.is_about(record)
             && is(&self.owner, &record.owner)
             && (self.token.is_none() || self.token == record.fencing_token)
+    }
+
+    /// Whether the record is about a resource that is sought, or about the closure of a prefix that has one.
+    fn is_about(&self, record: &AuditRecord) -> bool {
+        let closes = |sought: &str| record.prefix.as_ref().is_some_and(|closed| sought.starts_with(closed));
+        let named = record.resource.as_ref().or(record.prefix.as_ref());
+        let has_prefix = |prefix: &str| closes(prefix) || named.is_some_and(|name| name.starts_with(prefix));
+        let has_name = |name: &str| closes(name) || record.resource.as_deref() == Some(name);
+        self.prefix.as_deref().is_none_or(has_prefix) && self.resource.as_deref().is_none_or(has_name)
     }
 }
 

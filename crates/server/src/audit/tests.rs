@@ -1,5 +1,7 @@
 //! The audit log on real files, fed as a replica would.
 
+mod kinds;
+
 use super::queue::Queue;
 use super::*;
 use kunci_api::AuditRecord;
@@ -40,7 +42,6 @@ impl World {
             entry,
             replies: applied.replies,
             events: applied.events.into_iter().map(Arc::new).collect(),
-            marks: applied.marks,
         };
         ObservedEntry { index: LogIndex::new(self.index), cluster_time: self.table.now(), what }
     }
@@ -51,7 +52,7 @@ impl World {
         let resource = name(&format!("r{}", self.index));
         let proof = Proof::LeaseId(lease(a));
         let renewal = Renewal { resource: resource.clone(), proof: proof.clone(), ttl: None };
-        let release = Command::Release(Release { resource: resource.clone(), proof });
+        let release = Command::Release(Release { resource: resource.clone(), proof, close_for: None });
         self.apply(vec![
             Command::Renew(Renew { leases: vec![renewal] }),
             acquire(&resource, a, Wait::Try),
@@ -76,7 +77,7 @@ fn lease(number: u64) -> LeaseId {
 fn acquire(resource: &ResourceName, number: u64, wait: Wait) -> Command {
     let owner = Owner::parse(&format!("owner-{number}")).unwrap();
     Command::Acquire(Acquire {
-        resource: resource.clone(),
+        locks: resource.clone().into(),
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::parse(&format!("secret-{number}")).unwrap(),

@@ -119,9 +119,9 @@ mod tests {
     use tokio::time::sleep;
 
     async fn granted(service: &Service, name: &str) -> Response {
-        let asked = parse::<kunci_api::AcquireRequest>(br#"{"clientId":"a"}"#).unwrap().read().unwrap();
-        let mut call =
-            service.acquire(resource(name).unwrap(), asked, None, &CallSource::default()).await.unwrap();
+        let asked = parse::<kunci_api::AcquireRequest>(br#"{"clientId":"a"}"#).unwrap();
+        let asked = asked.read(resource(name).unwrap()).unwrap();
+        let mut call = service.acquire(asked, None, &CallSource::default()).await.unwrap();
         let Stamped { body, position } = call.answer(Duration::from_secs(5)).await.unwrap();
         let AcquireAnswer::Granted(body) = body else { panic!("not granted") };
         grant(Stamped { body, position }, call)

@@ -9,7 +9,7 @@ use crate::audit::{Search, SearchFilter, time_ms};
 use crate::service::{CallKind, CallSource, Stamped};
 use axum::extract::RawQuery;
 use kunci_api::{AuditBody, Code, Invalid, Problem};
-use kunci_types::{AccessScope, AuditKind, Owner, ResourceName};
+use kunci_types::{AuditKind, Owner, ResourceName, ResourceScope};
 
 /// A page of this many when nothing is said.
 const PAGE_DEFAULT: u64 = 100;
@@ -79,11 +79,11 @@ pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(qu
 }
 
 /// The resources that a search can tell of.
-fn scope_of(sought: &SearchFilter) -> AccessScope {
+fn scope_of(sought: &SearchFilter) -> ResourceScope {
     match (&sought.resource, &sought.prefix) {
-        (Some(resource), _) => AccessScope::Resource(ResourceName::from_log(resource)),
-        (None, Some(prefix)) => AccessScope::Prefix(prefix.as_str().into()),
-        (None, None) => AccessScope::everything(),
+        (Some(resource), _) => ResourceScope::Resource(ResourceName::from_log(resource)),
+        (None, Some(prefix)) => ResourceScope::Prefix(prefix.as_str().into()),
+        (None, None) => ResourceScope::everything(),
     }
 }
 

@@ -35,12 +35,12 @@ const HEAD_BYTES_MORE: usize = 4 << 10;
 /// This call was passed on by another member: it is answered here, whatever the answer is.
 #[derive(Clone, Debug)]
 pub(super) struct PassedOn {
-    /// The request id that the other member drew, for an acquire without one.
+    /// The request id that the other member drew, for an acquire or a transfer without one.
     drawn: Option<RequestId>,
 }
 
 impl PassedOn {
-    /// The request id that the other member drew, for an acquire without one.
+    /// The request id that the other member drew, for an acquire or a transfer without one.
     pub(super) fn request_id(&self) -> Option<RequestId> {
         self.drawn.clone()
     }

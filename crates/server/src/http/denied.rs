@@ -15,15 +15,21 @@ pub(super) fn of_call(method: &Method, path: &str, body: &[u8]) -> Option<Denied
     #[serde(default, rename_all = "camelCase")]
     struct DeniedNames {
         client_id: Option<String>,
+        resource: Option<String>,
+        resources: Vec<String>,
     }
     let mut segments = path.split('/').skip(1);
     let (first, second, third) = (segments.next()?, segments.next(), segments.next());
     let action = match (first, third) {
-        ("locks", Some("acquire")) => Action::Acquire,
+        ("locks", Some("acquire")) | ("acquire", None) => Action::Acquire,
         ("locks", Some("renew")) => Action::Renew,
         ("locks", Some("release")) => Action::Release,
         ("locks", Some("cancel")) => Action::Cancel,
         ("locks", Some("force-release")) => Action::ForceRelease,
+        ("locks", Some("transfer")) => Action::Transfer,
+        ("locks", Some("open")) => Action::Open,
+        ("closures", None) if *method == Method::PUT => Action::Close,
+        ("closures", None) if *method == Method::DELETE => Action::Open,
         ("locks", None) if *method == Method::DELETE => Action::Release,
         ("leases", None) => Action::Renew,
         ("policy", None) if *method == Method::PUT => Action::Policy,
@@ -32,6 +38,8 @@ pub(super) fn of_call(method: &Method, path: &str, body: &[u8]) -> Option<Denied
     };
     let resource = second.filter(|_| first == "locks").and_then(|segment| decode("resource", segment).ok());
     let named: DeniedNames = parse(body).unwrap_or_default();
+    // Of several resources the first stands for all.
+    let resource = resource.or(named.resource).or_else(|| named.resources.into_iter().min());
     Some(Denied {
         action,
         outcome: "",
@@ -56,7 +64,12 @@ mod tests {
         assert_eq!((denied.action, denied.resource.unwrap().as_str()), (Action::Acquire, "a/b"));
         assert_eq!(denied.owner.unwrap().as_str(), "w");
         assert_eq!(of_call(&Method::DELETE, "/locks/a", b"").unwrap().action, Action::Release);
-        for (method, path) in [(Method::GET, "/locks/a"), (Method::GET, "/policy"), (Method::GET, "/hot")] {
+        let several = of_call(&Method::POST, "/acquire", br#"{"resources":["b","a"]}"#).unwrap();
+        assert_eq!((several.action, several.resource.unwrap().as_str()), (Action::Acquire, "a"));
+        assert_eq!(of_call(&Method::DELETE, "/closures/c", b"").unwrap().action, Action::Open);
+        for (method, path) in
+            [(Method::GET, "/locks/a"), (Method::GET, "/policy"), (Method::GET, "/closures")]
+        {
             assert!(of_call(&method, path, b"").is_none(), "{path}");
         }
     }

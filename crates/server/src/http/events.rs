@@ -7,7 +7,7 @@ use super::answer::Answer;
 use super::connection::POSITION;
 use super::context::{HandlerContext, PeerClosed};
 use super::query::{number, parameters};
-use crate::service::{AdmittedCall, CallSource, Refused, Stamped, event_body};
+use crate::service::{AdmittedCall, CallSource, Refused, Stamped, event_body, overlap};
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse as _, Response};
@@ -17,10 +17,11 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName};
 use kunci_api::{Code, EventBody, Invalid, Problem};
 use kunci_core::event::{Event, EventKind};
+use kunci_core::view::ClosureView;
 use kunci_process::Slot;
 use kunci_process::sleep;
 use kunci_replica::{Compacted, Lead, Watch};
-use kunci_types::Revision;
+use kunci_types::{ResourceScope, Revision};
 use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -37,7 +38,7 @@ const EVENTS_PER_CHUNK: usize = 256;
 #[utoipa::path(
     get, path = "/events", tag = "events",
     params(
-        ("prefix" = Option<String>, Query, description = "Only resources whose names begin with this; without it also events about no resource."),
+        ("prefix" = Option<String>, Query, description = "Only resources whose names begin with this, and closures that touch them; without it also events about no resource."),
         ("after" = Option<u64>, Query, description = "Only events after this revision, 0 to 2^53 − 1. Without it: from now on."),
         ("cluster" = Option<String>, Query, description = "The cluster that the revision is of, as `Kunci-Cluster` said: for readers such as a browser's EventSource, which can't send that header."),
         ("Last-Event-ID" = Option<u64>, Header, description = "As browsers send it when they connect again; goes before `after`."),
@@ -199,6 +200,9 @@ impl EventStream {
         self.seen = event.revision;
         let is_wanted = match &event.kind {
             EventKind::Resource { resource, .. } => resource.as_str().starts_with(&self.prefix),
+            EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
+                overlap(scope, &ResourceScope::Prefix(self.prefix.as_str().into()))
+            }
             EventKind::PolicyChanged | EventKind::RevisionRaised | EventKind::AccessChanged => {
                 self.prefix.is_empty()
             }

@@ -3,6 +3,8 @@
 //! Owns: how long a call waits for a leader, when it is tried again, and what its client is told when that can't be.
 //! Never: passes on what was passed on, or repeats a call that may have taken effect.
 
+mod request_id;
+
 use super::calls::PassedOn;
 use super::connections::HttpConnections;
 use super::context::{HandlerContext, PeerClosed};
@@ -11,7 +13,7 @@ use super::denied::of_call;
 use super::link::{CLIENT, Call, DRAWN_REQUEST_ID, REFUSAL, Unanswered};
 use super::measured::Measured;
 use crate::audit::Denied;
-use crate::service::{CallSource, Service, draw_request_id};
+use crate::service::{CallSource, Service};
 use crate::trace::{TRACEPARENT, Trace, pass_on};
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
@@ -20,15 +22,15 @@ use axum::response::{IntoResponse as _, Response};
 use http::header::{self, HeaderName};
 use http::request::Parts;
 use http::uri::PathAndQuery;
-use http::{HeaderMap, HeaderValue};
+use http::{HeaderMap, HeaderValue, Method};
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use http_body_util::Full;
 use hyper::body::Incoming;
-use kunci_api::{Applied, Code, Problem, parse};
+use kunci_api::{Applied, Code, Problem};
 use kunci_process::{sleep_until, timeout_at};
 use kunci_replica::{Lead, NoLead};
 use kunci_types::{NodeId, Origin};
-use serde::Deserialize;
+use request_id::RequestId;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -111,7 +113,7 @@ struct BufferedCall {
     gone: PeerClosed,
     parts: Parts,
     body: Bytes,
-    /// Of an acquire, once it was needed.
+    /// Of an acquire or a transfer, once it was needed.
     request_id: Option<RequestId>,
 }
 
@@ -259,9 +261,14 @@ impl BufferedCall {
         self.answered == AnswerTime::WhileClientWaits && self.parts.uri.path().ends_with("/acquire")
     }
 
-    /// An acquire has a request id from here on, so that its client can come back with it whatever happens.
+    fn is_transfer(&self) -> bool {
+        let path = self.parts.uri.path();
+        self.parts.method == Method::POST && path.starts_with("/locks/") && path.ends_with("/transfer")
+    }
+
+    /// An acquire or a transfer has a request id from here on, so that its client can come back with it whatever happens.
     fn find_request_id(&mut self) {
-        if self.is_acquire() && self.request_id.is_none() {
+        if (self.is_acquire() || self.is_transfer()) && self.request_id.is_none() {
             self.request_id = RequestId::of(&self.body);
         }
     }
@@ -295,35 +302,6 @@ impl BufferedCall {
         let acquired = (self.is_acquire() && problem.applied == Applied::No).then_some(false);
         let request_id = self.request_id.as_ref().map(|id| id.as_str().to_owned());
         self.context.refuse(Problem { acquired, request_id, ..problem }).into_response()
-    }
-}
-
-/// The request id of an acquire.
-enum RequestId {
-    /// The client's.
-    Given(String),
-    /// Drawn here, since the client gave none.
-    Drawn(String),
-}
-
-impl RequestId {
-    /// None for a body that isn't an acquire; the leader says what is wrong with it.
-    fn of(body: &[u8]) -> Option<Self> {
-        #[derive(Deserialize)]
-        #[serde(rename_all = "camelCase")]
-        struct NamedRequest {
-            request_id: Option<String>,
-        }
-        let named: NamedRequest = parse(body).ok()?;
-        Some(match named.request_id {
-            Some(id) => Self::Given(id),
-            None => Self::Drawn(draw_request_id().ok()?.to_string()),
-        })
-    }
-
-    fn as_str(&self) -> &str {
-        let (Self::Given(id) | Self::Drawn(id)) = self;
-        id
     }
 }
 
@@ -394,15 +372,5 @@ mod tests {
         let mut left: Vec<&str> = headers.keys().map(HeaderName::as_str).collect();
         left.sort_unstable();
         assert_eq!(left, ["content-type", "x-end"]);
-    }
-
-    #[test]
-    fn an_acquire_without_a_request_id_gets_one_and_its_own_is_kept() {
-        assert!(
-            matches!(RequestId::of(br#"{"clientId":"a"}"#), Some(RequestId::Drawn(id)) if id.len() == 22)
-        );
-        let given = RequestId::of(br#"{"requestId":"a-1","clientId":"a"}"#);
-        assert!(matches!(given, Some(RequestId::Given(id)) if id == "a-1"));
-        assert!(RequestId::of(b"{").is_none() && RequestId::of(br#"{"requestId":5}"#).is_none());
     }
 }

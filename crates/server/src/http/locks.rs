@@ -1,68 +1,22 @@
 //! The calls about one lock, and lists of locks.
 
-use super::answer::{Answer, answer, grant, ok};
+use super::answer::{Answer, ok};
 use super::calls::PassedOn;
 use super::context::{HandlerContext, PeerClosed};
 use super::input::Resource;
 use super::query::{number, parameters};
-use crate::service::{AcquireAnswer, CallSource, Stamped};
+use crate::service::{CallSource, Stamped};
 use axum::extract::{RawQuery, Request};
-use http::StatusCode;
 use kunci_api::{
-    AcquireRequest, CancelAnswer, CancelRequest, Code, ForceReleaseBody, ForceReleaseRequest, GrantBody,
-    HistoryBody, Invalid, ListBody, Problem, QueueBody, QueuedBody, ReleaseBody, ReleaseRequest, RenewBody,
-    RenewRequest, StatusBody,
+    CancelAnswer, CancelRequest, Code, EndedRequest, ForceReleaseBody, ForceReleaseRequest, GrantBody,
+    HistoryBody, Invalid, LeaseTransferRequest, ListBody, Problem, QueueBody, ReleaseBody, ReleaseRequest,
+    RenewBody, RenewRequest, StatusBody,
 };
 
 /// A page of this many when nothing is said.
 const PAGE_DEFAULT: u64 = 100;
 /// A page never has more.
 const PAGE_MAX: u64 = 1_000;
-
-/// Take a resource, or queue for it.
-///
-/// Held open for at most 20 s while it waits; then 202, and the client calls again with the same `requestId`. When the
-/// client closes the connection, its waiter is detached: it keeps its place for the waiter grace and is passed over
-/// meanwhile.
-#[utoipa::path(
-    post, path = "/locks/{resource}/acquire", tag = "locks",
-    params(("resource" = String, Path, description = "The resource's name, percent-encoded as one segment: `orders%2F42`. 1 to 256 bytes decoded.")),
-    request_body = AcquireRequest,
-    responses(
-        (status = 200, description = "Granted.", body = GrantBody),
-        (status = 202, description = "Still queued: call again with the same `requestId`.", body = QueuedBody),
-        (status = 409, description = "Refused: `held`, `lock_delay`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
-)]
-pub(super) async fn acquire(
-    context: HandlerContext,
-    Resource(resource): Resource,
-    gone: PeerClosed,
-    from: CallSource,
-    request: Request,
-) -> Answer {
-    let drawn = request.extensions().get().and_then(PassedOn::request_id);
-    let body: AcquireRequest = context.json(request).await?;
-    let asked = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    if gone.0.is_cancelled() {
-        let detail = "the peer closed the connection before its request was served; nothing was proposed";
-        return Err(context.service.refuse(Problem::new(Code::Overloaded, detail)).into());
-    }
-    let mut call = context.service.acquire(resource, asked, drawn, &from).await?;
-    let answered = tokio::select! {
-        biased;
-        // Nobody waits for the answer any more: the call is dropped, which detaches its waiter.
-        () = gone.0.cancelled() => return Err(call.ended_early().into()),
-        answered = call.answer(context.limits.hold) => answered?,
-        () = context.waits_end() => return Err(call.ended_early().into()),
-    };
-    let Stamped { body, position } = answered;
-    match body {
-        AcquireAnswer::Granted(body) => Ok(grant(Stamped { body, position }, call)),
-        AcquireAnswer::Queued(body) => answer(StatusCode::ACCEPTED, Ok(Stamped { body, position })),
-    }
-}
 
 /// Set a lease back to its full time.
 #[utoipa::path(
@@ -86,7 +40,7 @@ pub(super) async fn renew(
     ok(context.service.renew(renewed, &from).await)
 }
 
-/// End one's own lease. The release itself grants the resource to the first waiter.
+/// End one's own lease. The release itself grants the resource to the first waiters that fit.
 #[utoipa::path(
     post, path = "/locks/{resource}/release", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -104,8 +58,8 @@ pub(super) async fn release(
     request: Request,
 ) -> Answer {
     let body: ReleaseRequest = context.json(request).await?;
-    let proof = body.read().map_err(|invalid| context.service.refuse(invalid))?;
-    ok(context.service.release(resource, proof, &from).await)
+    let asked = body.read().map_err(|invalid| context.service.refuse(invalid))?;
+    ok(context.service.release(resource, asked, &from).await)
 }
 
 /// End one's own lease: the same as `POST /locks/{resource}/release`.
@@ -126,6 +80,33 @@ pub(super) async fn delete(
     request: Request,
 ) -> Answer {
     release(context, resource, from, request).await
+}
+
+/// Pass one's own lease on to another owner, past the queue.
+///
+/// The old lease ends, and a new one with another id and a larger token begins in the same step. The caller sends the answer
+/// on to the new holder. The same `requestId` again gets the same grant.
+#[utoipa::path(
+    post, path = "/locks/{resource}/transfer", tag = "locks",
+    params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
+    request_body = LeaseTransferRequest,
+    responses(
+        (status = 200, description = "The new lease.", body = GrantBody),
+        (status = 409, description = "Refused: `lease_ended`, `not_holder`, `closed` or `request_id_reused`.", body = Problem, content_type = "application/problem+json"),
+        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+    )
+)]
+pub(super) async fn transfer_lease(
+    context: HandlerContext,
+    Resource(resource): Resource,
+    from: CallSource,
+    request: Request,
+) -> Answer {
+    let drawn = request.extensions().get().and_then(PassedOn::request_id);
+    let body: LeaseTransferRequest = context.json(request).await?;
+    let mut asked = body.read(resource).map_err(|invalid| context.service.refuse(invalid))?;
+    asked.request_id = asked.request_id.or(drawn);
+    ok(context.service.transfer(asked, &from).await)
 }
 
 /// Leave the queue, or make sure that a request never enters it.
@@ -154,14 +135,14 @@ pub(super) async fn cancel(
     ok(Ok(Stamped { body, position }))
 }
 
-/// Hear at once when a lease has ended: by an operator, or by time.
+/// Hear at once when a lease has ended: by an operator, by a transfer, or by time.
 ///
 /// Held open for at most 20 s while the lease is current; then 200, and the holder calls again. It changes nothing: the lease is
 /// renewed by other calls.
 #[utoipa::path(
     post, path = "/locks/{resource}/ended", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
-    request_body = ReleaseRequest,
+    request_body = EndedRequest,
     responses(
         (status = 200, description = "The lease is still current: call again.", body = StatusBody),
         (status = 409, description = "It has ended, or isn't the caller's: `lease_ended` or `not_holder`.", body = Problem, content_type = "application/problem+json"),
@@ -175,7 +156,7 @@ pub(super) async fn ended(
     from: CallSource,
     request: Request,
 ) -> Answer {
-    let body: ReleaseRequest = context.json(request).await?;
+    let body: EndedRequest = context.json(request).await?;
     let proof = body.read().map_err(|invalid| context.service.refuse(invalid))?;
     tokio::select! {
         biased;
@@ -265,7 +246,7 @@ pub(super) async fn history(
     ok(context.service.last_events(resource, limit.unwrap_or(usize::MAX), &from).await)
 }
 
-/// The resources that are held, closed or waited for, in order of name.
+/// The resources that are held, in a delay or waited for, in order of name.
 #[utoipa::path(
     get, path = "/locks", tag = "locks",
     params(

@@ -35,11 +35,12 @@ impl Measured {
 
 fn op(method: &Method, path: &str) -> Option<RequestOperation> {
     match path {
-        "/locks/{resource}/acquire" => Some(RequestOperation::Acquire),
+        "/locks/{resource}/acquire" | "/acquire" => Some(RequestOperation::Acquire),
         "/locks/{resource}/renew" => Some(RequestOperation::Renew),
         "/leases/renew" => Some(RequestOperation::RenewMany),
         "/locks/{resource}/release" => Some(RequestOperation::Release),
         "/locks/{resource}/cancel" => Some(RequestOperation::Cancel),
+        "/locks/{resource}/transfer" => Some(RequestOperation::Transfer),
         "/locks/{resource}/force-release" => Some(RequestOperation::ForceRelease),
         "/locks/{resource}" if method == Method::DELETE => Some(RequestOperation::Release),
         // It lasts for as long as its reader wants.

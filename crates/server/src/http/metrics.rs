@@ -9,7 +9,7 @@ use crate::service::{CallKind, CallSource};
 use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::header::CONTENT_TYPE;
-use kunci_types::AccessScope;
+use kunci_types::ResourceScope;
 
 /// This node's metrics, for Prometheus.
 #[utoipa::path(
@@ -18,7 +18,7 @@ use kunci_types::AccessScope;
 )]
 pub(super) async fn metrics(State(shared): State<HttpConnections>, from: CallSource) -> Answer {
     if let Some(service) = shared.service.get() {
-        service.admit_here(&from, CallKind::ReadMetrics, AccessScope::everything())?;
+        service.admit_here(&from, CallKind::ReadMetrics, ResourceScope::everything())?;
     }
     Ok(([(CONTENT_TYPE, metrics::CONTENT_TYPE)], shared.metrics()).into_response())
 }

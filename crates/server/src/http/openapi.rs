@@ -2,7 +2,9 @@
 
 mod shapes;
 
-use super::{access, audit, cluster, events, health, init, leases, locks, metrics, policy};
+use super::{
+    access, acquire, audit, closures, cluster, events, health, init, leases, locks, metrics, policy,
+};
 use http::HeaderName;
 use http::header::CONTENT_TYPE;
 use std::sync::LazyLock;
@@ -15,10 +17,12 @@ use utoipa::OpenApi;
         description = "Locks with leases and fencing tokens. Every answer carries `revision` in its body (text formats excepted) and the headers `Kunci-Position` (log index and place in the entry), `Kunci-Cluster` and, when one is known, `Kunci-Leader` (`host:port`, the leader's address for clients). Any node takes any call and passes it on to the leader. Refusals are `application/problem+json` with a stable `code`."
     ),
     paths(
-        locks::acquire,
+        acquire::acquire,
+        acquire::acquire_several,
         locks::renew,
         locks::release,
         locks::delete,
+        locks::transfer_lease,
         locks::cancel,
         locks::ended,
         locks::force_release,
@@ -28,6 +32,10 @@ use utoipa::OpenApi;
         locks::list,
         locks::hot,
         locks::expiring,
+        closures::closures,
+        closures::put_closure,
+        closures::delete_closure,
+        closures::open_resource,
         leases::renew_many,
         leases::report_fencing_rejection,
         events::events,

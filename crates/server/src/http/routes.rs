@@ -8,7 +8,8 @@ use super::forward::{AnswerTime, LeaderRoute, to_leader};
 use super::history::of_this_cluster;
 use super::query::parameters;
 use super::{
-    access, audit, cluster, dashboard, events, health, init, leases, locks, metrics, openapi, policy,
+    access, acquire, audit, closures, cluster, dashboard, events, health, init, leases, locks, metrics,
+    openapi, policy,
 };
 use axum::Router;
 use axum::extract::{Request, State};
@@ -29,13 +30,18 @@ pub(super) fn router(shared: HttpConnections) -> Router {
     let asked = |route: MethodRouter<HttpConnections>| route.route_layer(leader.clone());
     Router::new()
         .route("/locks/{resource}", asked(get(locks::status).delete(locks::delete)))
-        .route("/locks/{resource}/acquire", post(locks::acquire).route_layer(waiting.clone()))
+        .route("/locks/{resource}/acquire", post(acquire::acquire).route_layer(waiting.clone()))
         .route("/locks/{resource}/renew", asked(post(locks::renew)))
         .route("/locks/{resource}/release", asked(post(locks::release)))
         .route("/locks/{resource}/cancel", asked(post(locks::cancel)))
         .route("/locks/{resource}/ended", post(locks::ended).route_layer(waiting.clone()))
         .route("/locks/{resource}/force-release", asked(post(locks::force_release)))
         .route("/locks/{resource}/queue", asked(get(locks::queue)))
+        .route("/locks/{resource}/transfer", asked(post(locks::transfer_lease)))
+        .route("/locks/{resource}/open", asked(post(closures::open_resource)))
+        .route("/acquire", post(acquire::acquire_several).route_layer(waiting.clone()))
+        .route("/closures", asked(get(closures::closures)))
+        .route("/closures/{id}", asked(put(closures::put_closure).delete(closures::delete_closure)))
         .route("/leases/renew", post(leases::renew_many).route_layer(large))
         .route("/policy", asked(get(policy::policy).put(policy::change_policy)))
         .route("/access", asked(get(access::access)))

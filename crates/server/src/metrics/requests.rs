@@ -20,6 +20,8 @@ pub(crate) enum RequestOperation {
     Release,
     /// A cancel.
     Cancel,
+    /// A transfer.
+    Transfer,
     /// A forced release.
     ForceRelease,
     /// A look at locks.
@@ -58,12 +60,13 @@ pub(crate) enum RequestOutcome {
 }
 
 impl RequestOperation {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Acquire,
         Self::Renew,
         Self::RenewMany,
         Self::Release,
         Self::Cancel,
+        Self::Transfer,
         Self::ForceRelease,
         Self::Read,
     ];
@@ -75,6 +78,7 @@ impl RequestOperation {
             Self::RenewMany => "renew_many",
             Self::Release => "release",
             Self::Cancel => "cancel",
+            Self::Transfer => "transfer",
             Self::ForceRelease => "force_release",
             Self::Read => "read",
         }
@@ -119,7 +123,7 @@ impl RequestOutcome {
     /// What a refusal with this code is.
     pub(crate) const fn refused(code: Code) -> Self {
         match code {
-            Code::Held | Code::LockDelay => Self::Refused,
+            Code::Held | Code::LockDelay | Code::Closed | Code::WaitersAhead => Self::Refused,
             Code::TimedOut => Self::TimedOut,
             Code::Cancelled | Code::Superseded => Self::Cancelled,
             Code::LeaseEnded | Code::NotHolder => Self::Lost,
@@ -137,6 +141,8 @@ impl RequestOutcome {
             | Code::MethodNotAllowed
             | Code::TooSlow
             | Code::RequestIdReused
+            | Code::OtherMode
+            | Code::ClosureIdTaken
             | Code::PolicyChanged
             | Code::ChangeInProgress
             | Code::UnsafeChange
@@ -208,6 +214,7 @@ fn is_usual(op: RequestOperation, outcome: RequestOutcome) -> bool {
         }
         RequestOperation::RenewMany
         | RequestOperation::Cancel
+        | RequestOperation::Transfer
         | RequestOperation::ForceRelease
         | RequestOperation::Read => outcome == RequestOutcome::Done,
     }

@@ -61,7 +61,7 @@ impl RequestBatch {
             BatchedRequests::Statuses(keys) => Box::pin(async move {
                 let called = service.statuses(keys, &from).await;
                 each(&service, places, called, |status| match status {
-                    Ok(status) => Outcome::Status(status),
+                    Ok(status) => Outcome::Status(Box::new(status)),
                     Err(problem) => Outcome::Refused(problem),
                 })
             }),
@@ -102,6 +102,7 @@ fn renewed(result: RenewResult) -> Outcome {
             renewed: true,
             new_expires_at: None,
             remaining_ms: result.remaining_ms.unwrap_or_default(),
+            queue_length: result.queue_length.unwrap_or_default(),
             is_final: result.is_final,
             revision: None,
         }),

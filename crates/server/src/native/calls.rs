@@ -8,7 +8,7 @@ use crate::service::{AcquireAnswer, CallSource, OpenCall, Refused, Service, Stam
 use crate::trace::Trace;
 use futures::future::BoxFuture;
 use kunci_api::native::{Acquire, Hello, LineFault, Outcome, Request, VERSION, WaitFor, Welcome};
-use kunci_api::{AcquireArguments, Cancelled, Code, Problem, Proof, Renewed};
+use kunci_api::{AcquireArguments, Cancelled, Code, Problem, Proof, ReleaseArguments, Renewed};
 use kunci_replica::{Lead, Position};
 use kunci_types::{Owner, ResourceName, Wait};
 use std::future::ready;
@@ -86,24 +86,30 @@ pub(super) fn begin(
     };
     let trace = followed(shared, &request);
     let work: BoxFuture<'static, Option<RequestEnd>> = match request {
-        Request::Acquire(Acquire { key, ttl, wait, request_id, owner: given, lock_delay }) => {
+        Request::Acquire(Acquire { locks, ttl, wait, request_id, owner: given, lock_delay, .. }) => {
             let wait = match wait {
                 WaitFor::Once => Wait::Try,
                 WaitFor::UpToMs(ms) => Wait::UpToMs(ms),
                 WaitFor::AsLongAsAllowed => Wait::UpToMs(service.wait_ms_max()),
             };
             let owner = owner(given);
-            let asked = AcquireArguments { owner, request_id, ttl, wait, lock_delay, metadata: None };
-            Box::pin(acquire(service, key, asked, from, ends.clone()))
+            let asked = AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata: None };
+            Box::pin(acquire(service, asked, from, ends.clone()))
         }
         Request::Renew { key, lease_id, ttl } => {
             let renewed = Renewed { resource: key, proof: Proof::LeaseId(lease_id), ttl };
             return StartedRequest::Together(service, BatchKind::Renew(renewed));
         }
         Request::Status { key } => return StartedRequest::Together(service, BatchKind::Status(key)),
-        Request::Release { key, proof } => Box::pin(async move {
-            Some(match service.release(key, proof, &from).await {
+        Request::Release { key, proof, close_for } => Box::pin(async move {
+            Some(match service.release(key, ReleaseArguments { proof, close_for }, &from).await {
                 Ok(Stamped { body, position }) => RequestEnd::at((Outcome::Released(body), position)),
+                Err(why) => RequestEnd::refused(&service, *why),
+            })
+        }),
+        Request::Transfer(asked) => Box::pin(async move {
+            Some(match service.transfer(asked, &from).await {
+                Ok(Stamped { body, position }) => RequestEnd::at((Outcome::Granted(body), position)),
                 Err(why) => RequestEnd::refused(&service, *why),
             })
         }),
@@ -131,19 +137,19 @@ fn followed(shared: &NativeConnections, request: &Request) -> Option<Trace> {
         Request::Acquire(Acquire { key, .. }) => shared.traces.picked("acquire", key),
         Request::Release { key, .. } => shared.traces.picked("release", key),
         Request::Cancel { key, .. } => shared.traces.picked("cancel", key),
+        Request::Transfer(asked) => shared.traces.picked("transfer", &asked.resource),
         Request::Renew { .. } | Request::Status { .. } | Request::Hello(_) | Request::Ping => None,
     }
 }
 
 async fn acquire(
     service: Service,
-    key: ResourceName,
     asked: AcquireArguments,
     from: CallSource,
     ends: WaitEnds,
 ) -> Option<RequestEnd> {
     let refused = |why: Refused| Some(RequestEnd::refused(&service, why));
-    let mut call = match service.acquire(key, asked, None, &from).await {
+    let mut call = match service.acquire(asked, None, &from).await {
         Ok(call) => call,
         Err(why) => return refused(*why),
     };
@@ -189,6 +195,7 @@ fn without_cluster(shared: &NativeConnections, request: &Request) -> RequestEnd 
         | Request::Renew { .. }
         | Request::Release { .. }
         | Request::Cancel { .. }
+        | Request::Transfer(_)
         | Request::Status { .. } => {
             let Refused { problem, position } = *shared.refuse_without_cluster();
             RequestEnd::at((problem.into(), position))

@@ -3,7 +3,7 @@
 //! Owns: what the connection hears of them, and the line for it. Never: an answer, or a lease id.
 
 use super::connections::{NativeConnections, at};
-use kunci_api::native::{Answer, Ended, Outcome, Request, Subject, VERSION_WITH_ENDS};
+use kunci_api::native::{Answer, Ended, Op, Outcome, Request, Subject, VERSION_WITH_ENDS};
 use kunci_api::parse_lease_id;
 use kunci_core::event::Event;
 use kunci_replica::LeaseEndSender;
@@ -42,7 +42,8 @@ impl Ends {
                     *self = Self::Told(to, ends);
                 }
             }
-            (Outcome::Granted(grant), Some(Subject { key: Some(key), .. })) => {
+            // The grant that answers a transfer is for another process.
+            (Outcome::Granted(grant), Some(Subject { op, key: Some(key) })) if *op != Op::Transfer => {
                 if let Ok(lease_id) = parse_lease_id(&grant.lease_id) {
                     self.listen(shared, key, lease_id);
                 }

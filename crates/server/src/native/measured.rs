@@ -18,6 +18,7 @@ pub(super) fn measured(
         native::Op::Renew => RequestOperation::Renew,
         native::Op::Release => RequestOperation::Release,
         native::Op::Cancel => RequestOperation::Cancel,
+        native::Op::Transfer => RequestOperation::Transfer,
         native::Op::Status => RequestOperation::Read,
         native::Op::Hello | native::Op::Ping => return,
     };

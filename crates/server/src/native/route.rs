@@ -60,6 +60,7 @@ fn record_denied(service: &Service, request: &Request, peer: &Peer, code: Code) 
         Request::Renew { key, .. } => (Action::Renew, key, &None),
         Request::Release { key, .. } => (Action::Release, key, &None),
         Request::Cancel { key, owner, .. } => (Action::Cancel, key, owner),
+        Request::Transfer(asked) => (Action::Transfer, &asked.resource, &None),
         Request::Status { .. } | Request::Hello(_) | Request::Ping => return,
     };
     let is_of_owner = matches!(action, Action::Acquire | Action::Cancel);
@@ -92,11 +93,14 @@ fn moved(service: &Service, request_id: Option<String>, address: String) -> (Out
     (Outcome::Moved { leader: address, request_id }, service.position())
 }
 
-/// An acquire has a request id from here on, so that its client can ask elsewhere with it.
+/// An acquire or a transfer has a request id from here on, so that its client can ask elsewhere with it.
 fn request_id(request: &Request) -> Option<String> {
-    let Request::Acquire(acquire) = request else { return None };
-    let drawn = || draw_request_id().ok();
-    acquire.request_id.clone().or_else(drawn).map(String::from)
+    let given = match request {
+        Request::Acquire(acquire) => &acquire.request_id,
+        Request::Transfer(transfer) => &transfer.request_id,
+        _ => return None,
+    };
+    given.clone().or_else(|| draw_request_id().ok()).map(String::from)
 }
 
 /// Waits for news of who leads.

@@ -12,8 +12,8 @@ use kunci_core::access::{AccessState, CallerProof, ProvenCaller};
 use kunci_core::command::{AccessChange, ChangeAccess, Command, ForceRelease};
 use kunci_core::reply::{ChangeAccessReply, Reply};
 use kunci_types::{
-    AccessRight, AccessScope, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord,
-    CallerLimits, CallerName, CallerRecord, ClusterTime, Reason, Revision, RoleName,
+    AccessRight, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, CallerLimits,
+    CallerName, CallerRecord, ClusterTime, Reason, ResourceScope, Revision, RoleName,
 };
 
 /// How long a browser's session lasts.
@@ -36,7 +36,7 @@ impl Service {
     /// # Errors
     /// See [`Self::status`].
     pub(crate) async fn access(&self, from: &CallSource) -> Outcome<AccessBody> {
-        let admitted = self.admit(from, CallKind::ReadAccess, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::ReadAccess, ResourceScope::everything()).await?;
         let answered = self.read(&admitted, |view| (view.access().clone(), view.now())).await?;
         let (access, now) = &answered.value;
         Ok(Stamped { body: access_body(access, *now, answered.revision), position: answered.position })
@@ -52,7 +52,7 @@ impl Service {
         changes: Vec<AccessChange>,
         from: &CallSource,
     ) -> Outcome<AccessChangeBody> {
-        let admitted = self.admit(from, CallKind::ChangeAccess, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::ChangeAccess, ResourceScope::everything()).await?;
         let warnings = changes.iter().flat_map(warnings).collect();
         let changed = self.changed_access(ChangeAccess { replaces, changes }, &admitted).await?;
         tracing::info!(revision = changed.body.revision, "who may do what was changed");
@@ -89,7 +89,7 @@ impl Service {
         let change = AccessChange::RemoveCaller { caller: caller.clone() };
         let removed = self.change_access(None, vec![change], from).await?;
         if leases == LeasesOfRemoved::End {
-            let admitted = self.admit(from, CallKind::ChangeAccess, AccessScope::everything()).await?;
+            let admitted = self.admit(from, CallKind::ChangeAccess, ResourceScope::everything()).await?;
             loop {
                 let held = self.read(&admitted, |view| view.held_by(&caller, ENDED_AT_ONCE)).await?.value;
                 if held.is_empty() {
@@ -110,7 +110,7 @@ impl Service {
     /// # Errors
     /// When its credentials prove nobody.
     pub(crate) async fn check_caller(&self, from: &CallSource) -> Result<(), Box<Refused>> {
-        match self.admit(from, CallKind::WhoAmI, AccessScope::everything()).await {
+        match self.admit(from, CallKind::WhoAmI, ResourceScope::everything()).await {
             Err(refused) if refused.problem.code == Code::Unauthenticated => Err(refused),
             Ok(_) | Err(_) => Ok(()),
         }
@@ -121,7 +121,7 @@ impl Service {
     /// # Errors
     /// See [`Self::status`].
     pub(crate) async fn who_am_i(&self, from: &CallSource) -> Outcome<WhoAmIBody> {
-        let admitted = self.admit(from, CallKind::WhoAmI, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::WhoAmI, ResourceScope::everything()).await?;
         let answered = self.read(&admitted, |view| (view.access().clone(), view.now())).await?;
         let (access, now) = &answered.value;
         let body = who_am_i(access, *now, admitted.proven(), answered.revision);
@@ -136,12 +136,12 @@ impl Service {
         &self,
         caller: &CallerName,
         right: AccessRight,
-        scope: &AccessScope,
+        scope: &ResourceScope,
         from: &CallSource,
     ) -> Outcome<AccessCheckBody> {
         let is_own = self.proven_here(&from.credentials).is_some_and(|proven| proven.name == *caller);
         let kind = if is_own { CallKind::WhoAmI } else { CallKind::CheckAccess };
-        let admitted = self.admit(from, kind, AccessScope::everything()).await?;
+        let admitted = self.admit(from, kind, ResourceScope::everything()).await?;
         let rule = |access: &AccessState| {
             access.rule_for(caller, right, scope).map(|(role, scope)| (role.clone(), scope))
         };
@@ -149,8 +149,8 @@ impl Service {
         let revision = answered.revision.get();
         let (role, rule) = answered.value.clone().unzip();
         let (prefix, resource) = match rule {
-            Some(AccessScope::Prefix(prefix)) => (Some(prefix.to_string()), None),
-            Some(AccessScope::Resource(resource)) => (None, Some(resource.to_string())),
+            Some(ResourceScope::Prefix(prefix)) => (Some(prefix.to_string()), None),
+            Some(ResourceScope::Resource(resource)) => (None, Some(resource.to_string())),
             None => (None, None),
         };
         let role: Option<RoleName> = role;
@@ -175,7 +175,7 @@ impl Service {
         hash: AccessTokenHash,
         from: &CallSource,
     ) -> Outcome<AccessChangeBody> {
-        let admitted = self.admit(from, CallKind::Login, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::Login, ResourceScope::everything()).await?;
         let Some(ProvenCaller { name, by: CallerProof::Token(shown) }) = admitted.proven() else {
             return Err(self.refuse(refusal::unauthenticated()));
         };
@@ -191,7 +191,7 @@ impl Service {
     /// # Errors
     /// See [`Self::change_access`].
     pub(crate) async fn end_session(&self, from: &CallSource) -> Outcome<AccessChangeBody> {
-        let admitted = self.admit(from, CallKind::Logout, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::Logout, ResourceScope::everything()).await?;
         let session = match admitted.proven().map(|proven| proven.by) {
             Some(CallerProof::Session(id)) => vec![AccessChange::RemoveToken { id }],
             _ => Vec::new(),
@@ -226,8 +226,8 @@ impl Service {
 fn warnings(change: &AccessChange) -> Vec<String> {
     let AccessChange::PutRole { rules, .. } = change else { return Vec::new() };
     let prefixes = rules.iter().filter_map(|rule| match &rule.scope {
-        AccessScope::Prefix(prefix) if !prefix.is_empty() && !prefix.ends_with('/') => Some(prefix),
-        AccessScope::Prefix(_) | AccessScope::Resource(_) => None,
+        ResourceScope::Prefix(prefix) if !prefix.is_empty() && !prefix.ends_with('/') => Some(prefix),
+        ResourceScope::Prefix(_) | ResourceScope::Resource(_) => None,
     });
     prefixes.map(|prefix| format!("prefix {prefix} also covers names such as {prefix}-archive")).collect()
 }

@@ -1,14 +1,12 @@
 //! An acquire for a client: opened, answered, delivered.
 
-use super::{
-    AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, draw, grant_body, refusal,
-};
+use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, grant_body, refusal};
 use crate::trace;
 use kunci_api::{AcquireArguments, Applied, Code, GrantBody, Problem, QueuedBody};
 use kunci_core::command::{Acquire, RequestIdFrom};
 use kunci_core::reply::AcquireReply;
 use kunci_replica::{AcquireCall, CallOutcome};
-use kunci_types::{RequestId, ResourceName};
+use kunci_types::RequestId;
 use std::time::Duration;
 
 /// An acquire whose answer is still to be handed out. Dropping it says that the client has gone away: its waiter
@@ -37,23 +35,16 @@ impl Service {
     /// When nothing was proposed.
     pub async fn acquire(
         &self,
-        resource: ResourceName,
         asked: AcquireArguments,
         drawn_id: Option<RequestId>,
         from: &CallSource,
     ) -> Result<OpenCall, Box<Refused>> {
-        let AcquireArguments { owner, request_id, ttl, wait, lock_delay, metadata } = asked;
-        let drawn = draw::draw().map_err(|error| {
-            tracing::error!(%error, "the system gives no randomness for a lease id");
-            self.refuse(Problem::new(
-                Code::Overloaded,
-                "this node has no randomness for a lease id right now",
-            ))
-        })?;
+        let AcquireArguments { locks, owner, request_id, ttl, wait, lock_delay, metadata } = asked;
+        let drawn = self.draw()?;
         let request_id_from =
             if request_id.is_some() { RequestIdFrom::Client } else { RequestIdFrom::Server };
         let request_id = request_id.or(drawn_id).unwrap_or_else(|| drawn.request_id());
-        let admitted = match self.admit_for(from, CallKind::Acquire, &resource).await {
+        let admitted = match self.admit_for_all(from, CallKind::Acquire, &locks).await {
             Ok(admitted) => admitted,
             Err(refused) => {
                 let Refused { problem, position } = *refused;
@@ -61,7 +52,7 @@ impl Service {
             }
         };
         let acquire = Acquire {
-            resource,
+            locks,
             caller: admitted.caller(&owner),
             owner,
             request_id: request_id.clone(),
@@ -139,7 +130,8 @@ impl OpenCall {
                 Ok(Stamped { body: AcquireAnswer::Granted(body), position: answered.position })
             }
             AcquireReply::Refused(refused) => {
-                let problem = not_acquired(refusal::acquire(refused), &self.request_id);
+                let problem = refusal::acquire(refused, self.admitted.only_resource());
+                let problem = not_acquired(problem, &self.request_id);
                 Err(self.service.refused_at(problem, &answered))
             }
             AcquireReply::Queued => Err(self.service.astray(&answered)),

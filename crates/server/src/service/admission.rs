@@ -9,7 +9,8 @@ use kunci_api::{Applied, Code, Problem};
 use kunci_core::access::{AccessNeed, AccessRefusal, AccessVerdict, CallerProof, ProvenCaller};
 use kunci_replica::AccessInForce;
 use kunci_types::{
-    AccessScope, AccessTokenId, Caller, ClientAddress, Credentials, Origin, Owner, ResourceName, ShownToken,
+    AccessTokenId, Caller, ClientAddress, Credentials, LockSet, Origin, Owner, ResourceName, ResourceScope,
+    ShownToken,
 };
 use tokio::sync::watch;
 
@@ -28,6 +29,8 @@ pub(crate) struct AdmittedCall {
     source: CallSource,
     caller: Option<ProvenCaller>,
     need: AccessNeed,
+    /// What it needs besides, such as the right on each further resource.
+    also: Vec<AccessNeed>,
 }
 
 /// The verdict about a call, with what the rest of its admission needs.
@@ -35,7 +38,7 @@ struct AccessDecision {
     caller: Option<ProvenCaller>,
     verdict: AccessVerdict,
     /// Where the caller has the right, for one that it is refused.
-    elsewhere: Vec<AccessScope>,
+    elsewhere: Vec<ResourceScope>,
 }
 
 impl CallSource {
@@ -62,6 +65,24 @@ impl AdmittedCall {
     /// The proven caller.
     pub(super) fn proven(&self) -> Option<&ProvenCaller> {
         self.caller.as_ref()
+    }
+
+    /// The resource that it is about, if that is just one.
+    pub(super) fn only_resource(&self) -> Option<&ResourceName> {
+        match &self.need {
+            AccessNeed::Rule(_, ResourceScope::Resource(resource)) if self.also.is_empty() => Some(resource),
+            AccessNeed::Rule(..) | AccessNeed::AnyCaller => None,
+        }
+    }
+
+    /// Why these rules don't allow it, if they don't.
+    fn refusal(&self, access: &AccessInForce) -> Option<Problem> {
+        std::iter::once(&self.need).chain(&self.also).find_map(|need| {
+            let AccessDecision { caller, verdict, elsewhere } =
+                AccessDecision::of(access, &self.source, need);
+            let AccessVerdict::Refused(refusal) = verdict else { return None };
+            Some(refusal::not_admitted(refusal, need, caller.as_ref(), &elsewhere))
+        })
     }
 
     /// Where its commands come from.
@@ -97,22 +118,18 @@ impl Service {
         &self,
         source: &CallSource,
         kind: CallKind,
-        scope: AccessScope,
+        scope: ResourceScope,
     ) -> Result<AdmittedCall, Box<Refused>> {
         self.replica.check_serves().map_err(|refusal| self.undecided(refusal))?;
         let need = kind.need(scope);
-        let decide = |access: &AccessInForce| AccessDecision::of(access, source, &need);
-        let mut decision = decide(&self.replica.access().borrow());
+        let mut decision = AccessDecision::of(&self.replica.access().borrow(), source, &need);
         if let Some(problem) = self.over_rate(source, kind, &need, decision.caller.as_ref()) {
             Box::pin(self.rates.pause()).await;
             return Err(self.refuse(problem));
         }
         if let AccessVerdict::Refused(_) = decision.verdict {
-            // A leader that was deposed and doesn't know it may have old rules. What they allow it can't carry out, but it
-            // could refuse what newer ones allow.
             // Boxed, since it is rare: every call would carry its room otherwise.
-            let proved = Box::pin(self.replica.read(|view| decide(&AccessInForce::of(view)))).await;
-            decision = proved.map_err(|refusal| self.undecided(refusal))?.value;
+            decision = Box::pin(self.decide_as_leader(source, &need)).await?;
         }
         self.admitted(source, kind, need, decision)
     }
@@ -124,7 +141,49 @@ impl Service {
         kind: CallKind,
         resource: &ResourceName,
     ) -> Result<AdmittedCall, Box<Refused>> {
-        self.admit(source, kind, AccessScope::Resource(resource.clone())).await
+        self.admit(source, kind, ResourceScope::Resource(resource.clone())).await
+    }
+
+    /// The same for all resources of a request. It counts once against the caller's requests a second.
+    pub(super) async fn admit_for_all(
+        &self,
+        source: &CallSource,
+        kind: CallKind,
+        locks: &LockSet,
+    ) -> Result<AdmittedCall, Box<Refused>> {
+        let mut admitted = self.admit_for(source, kind, locks.first()).await?;
+        for resource in locks.resources().iter().skip(1) {
+            Box::pin(self.admit_also(&mut admitted, kind, ResourceScope::Resource(resource.clone()))).await?;
+        }
+        Ok(admitted)
+    }
+
+    /// Admits a call for a further scope.
+    pub(super) async fn admit_also(
+        &self,
+        admitted: &mut AdmittedCall,
+        kind: CallKind,
+        scope: ResourceScope,
+    ) -> Result<(), Box<Refused>> {
+        let (source, need) = (&admitted.source, kind.need(scope));
+        let mut decision = AccessDecision::of(&self.replica.access().borrow(), source, &need);
+        if let AccessVerdict::Refused(_) = decision.verdict {
+            decision = self.decide_as_leader(source, &need).await?;
+        }
+        admitted.also.push(self.admitted(source, kind, need, decision)?.need);
+        Ok(())
+    }
+
+    /// Decides once this node has proved that it leads. A leader that was deposed and doesn't know it may have old rules. What
+    /// they allow it can't carry out, but it could refuse what newer ones allow.
+    async fn decide_as_leader(
+        &self,
+        source: &CallSource,
+        need: &AccessNeed,
+    ) -> Result<AccessDecision, Box<Refused>> {
+        let proved =
+            self.replica.read(|view| AccessDecision::of(&AccessInForce::of(view), source, need)).await;
+        Ok(proved.map_err(|refusal| self.undecided(refusal))?.value)
     }
 
     /// Admits a call that this node answers by itself, by its own state, which may be behind.
@@ -135,7 +194,7 @@ impl Service {
         &self,
         source: &CallSource,
         kind: CallKind,
-        scope: AccessScope,
+        scope: ResourceScope,
     ) -> Result<AdmittedCall, Box<Refused>> {
         let need = kind.need(scope);
         let decision = AccessDecision::of(&self.replica.access().borrow(), source, &need);
@@ -160,7 +219,7 @@ impl Service {
         let decide = |access: &AccessInForce| {
             let (access, shown) = (&access.state, &source.credentials);
             let caller = access.prove(shown);
-            let need = |resource: &ResourceName| kind.need(AccessScope::Resource(resource.clone()));
+            let need = |resource: &ResourceName| kind.need(ResourceScope::Resource(resource.clone()));
             let verdict = |resource| access.verdict(caller.as_ref(), shown, &need(resource));
             let verdicts: Vec<AccessVerdict> = resources.iter().map(verdict).collect();
             (caller.clone(), verdicts)
@@ -178,7 +237,7 @@ impl Service {
             return Err(self.counted(Refused::without_state(refusal::unauthenticated())));
         }
         let refused = resources.iter().zip(verdicts).map(|(resource, verdict)| {
-            let need = kind.need(AccessScope::Resource(resource.clone()));
+            let need = kind.need(ResourceScope::Resource(resource.clone()));
             self.over_rate(source, kind, &need, caller.as_ref()).or_else(|| {
                 let refusal = self.judged(source, kind, &need, caller.as_ref(), verdict)?;
                 Some(refusal::not_admitted(refusal, &need, caller.as_ref(), &[]))
@@ -188,7 +247,10 @@ impl Service {
         if refused.iter().flatten().any(|problem| problem.code == Code::RateLimited) {
             self.rates.pause().await;
         }
-        Ok((AdmittedCall { source: source.clone(), caller, need: AccessNeed::AnyCaller }, refused))
+        Ok((
+            AdmittedCall { source: source.clone(), caller, need: AccessNeed::AnyCaller, also: Vec::new() },
+            refused,
+        ))
     }
 
     /// Waits until the caller may no longer do what it was admitted for, and tells it so.
@@ -199,16 +261,10 @@ impl Service {
         }
         let mut changes = self.replica.access();
         loop {
-            let decision = AccessDecision::of(&changes.borrow_and_update(), &admitted.source, &admitted.need);
-            if let AccessVerdict::Refused(refusal) = decision.verdict {
-                let problem = refusal::not_admitted(
-                    refusal,
-                    &admitted.need,
-                    decision.caller.as_ref(),
-                    &decision.elsewhere,
-                );
+            let refusal = admitted.refusal(&changes.borrow_and_update()).map(Box::new);
+            if let Some(problem) = refusal {
                 // What waited may have taken effect: a grant that nobody hears of is ended after a while.
-                return self.refuse(Problem { applied: Applied::Unknown, ..problem });
+                return self.refuse(Problem { applied: Applied::Unknown, ..*problem });
             }
             if changes.changed().await.is_err() {
                 // The node stops, and ends what waits by itself.
@@ -243,7 +299,7 @@ impl Service {
                 AccessRefusal::Forbidden => self.refuse(problem),
             });
         }
-        Ok(AdmittedCall { source: source.clone(), caller, need })
+        Ok(AdmittedCall { source: source.clone(), caller, need, also: Vec::new() })
     }
 
     /// Counts a call against its caller's requests a second, whether or not the rules allow it; the refusal of one too many.
@@ -296,8 +352,8 @@ impl Service {
     ) {
         let Some(audit) = &self.audit else { return };
         let resource = match need {
-            AccessNeed::Rule(_, AccessScope::Resource(resource)) => Some(resource.clone()),
-            AccessNeed::Rule(_, AccessScope::Prefix(_)) | AccessNeed::AnyCaller => None,
+            AccessNeed::Rule(_, ResourceScope::Resource(resource)) => Some(resource.clone()),
+            AccessNeed::Rule(_, ResourceScope::Prefix(_)) | AccessNeed::AnyCaller => None,
         };
         audit.denied(Denied {
             action: kind.action(),

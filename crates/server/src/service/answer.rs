@@ -1,16 +1,21 @@
 //! Makes answers from the replies to renewals.
 
 use super::{refusal, wall_clock};
-use kunci_api::{Problem, RenewResult};
+use kunci_api::{Problem, RenewBody, RenewResult};
 use kunci_core::reply::{HoldLimit, RenewReply};
 use kunci_types::ResourceName;
 
-/// How long the lease lasts in ms and whether that is final, or why it isn't the caller's.
-pub(super) fn renewed(reply: &RenewReply) -> Result<(u64, bool), Box<Problem>> {
+/// The answer to one renewal, or why the lease isn't the caller's.
+pub(super) fn renewed(reply: &RenewReply, revision: u64) -> Result<RenewBody, Box<Problem>> {
     match reply {
-        RenewReply::Renewed { remaining_ms, hold_limit } => {
-            Ok((*remaining_ms, *hold_limit == HoldLimit::Reached))
-        }
+        RenewReply::Renewed { remaining_ms, hold_limit, queue_length } => Ok(RenewBody {
+            renewed: true,
+            new_expires_at: Some(wall_clock::in_ms(*remaining_ms)),
+            remaining_ms: *remaining_ms,
+            queue_length: *queue_length,
+            is_final: *hold_limit == HoldLimit::Reached,
+            revision: Some(revision),
+        }),
         RenewReply::NotHolder(why) => Err(not_renewed(refusal::not_holder(*why))),
         RenewReply::OutOfPolicy(out) => Err(not_renewed(refusal::out_of_policy(*out))),
     }
@@ -27,29 +32,23 @@ pub(super) fn not_renewed_result(resource: &ResourceName, problem: Problem, revi
         renewed: false,
         new_expires_at: None,
         remaining_ms: None,
+        queue_length: None,
         is_final: false,
         problem: Some(Problem { revision: Some(revision), ..*not_renewed(problem) }),
     }
 }
 
 pub(super) fn renew_result(resource: &ResourceName, reply: &RenewReply, revision: u64) -> RenewResult {
-    let resource = resource.to_string();
-    match renewed(reply) {
-        Ok((remaining_ms, is_final)) => RenewResult {
-            resource,
+    match renewed(reply, revision) {
+        Ok(body) => RenewResult {
+            resource: resource.to_string(),
             renewed: true,
-            new_expires_at: Some(wall_clock::in_ms(remaining_ms)),
-            remaining_ms: Some(remaining_ms),
-            is_final,
+            new_expires_at: body.new_expires_at,
+            remaining_ms: Some(body.remaining_ms),
+            queue_length: Some(body.queue_length),
+            is_final: body.is_final,
             problem: None,
         },
-        Err(problem) => RenewResult {
-            resource,
-            renewed: false,
-            new_expires_at: None,
-            remaining_ms: None,
-            is_final: false,
-            problem: Some(Problem { revision: Some(revision), ..*problem }),
-        },
+        Err(problem) => not_renewed_result(resource, *problem, revision),
     }
 }

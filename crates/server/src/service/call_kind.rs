@@ -2,7 +2,7 @@
 
 use crate::audit::Action;
 use kunci_core::access::AccessNeed;
-use kunci_types::{AccessRight, AccessScope};
+use kunci_types::{AccessRight, ResourceScope};
 
 /// What a client can ask for, by whichever protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,6 +11,8 @@ pub(crate) enum CallKind {
     Renew,
     Release,
     Cancel,
+    /// Pass a lease on to another owner.
+    Transfer,
     /// Wait until one's lease was ended by others.
     AwaitEnd,
     /// Report that a protected resource refused a stale fencing token.
@@ -25,6 +27,10 @@ pub(crate) enum CallKind {
     Expiring,
     Events,
     ForceRelease,
+    Close,
+    /// End a closure, or open a resource that a release has kept closed.
+    Open,
+    ListClosures,
     SearchAudit,
     ReadPolicy,
     ChangePolicy,
@@ -56,6 +62,7 @@ impl CallKind {
             | Self::Renew
             | Self::Release
             | Self::Cancel
+            | Self::Transfer
             | Self::AwaitEnd
             | Self::ReportRejection => Needed::Right(AccessRight::Lock),
             Self::Status
@@ -65,19 +72,22 @@ impl CallKind {
             | Self::Hot
             | Self::Expiring
             | Self::Events => Needed::Right(AccessRight::Read),
-            Self::ForceRelease => Needed::Right(AccessRight::Force),
+            Self::ForceRelease | Self::Close | Self::Open => Needed::Right(AccessRight::Force),
             Self::SearchAudit => Needed::Right(AccessRight::Audit),
             Self::ChangePolicy => Needed::Right(AccessRight::Policy),
             Self::ReadAccess | Self::ChangeAccess | Self::CheckAccess => Needed::Right(AccessRight::Access),
             Self::ReadCluster | Self::ReadMetrics => Needed::Right(AccessRight::Monitor),
             Self::ChangeMembers | Self::TransferLead => Needed::Right(AccessRight::Cluster),
-            // The limits concern every caller, and so does what it may do itself.
-            Self::ReadPolicy | Self::WhoAmI | Self::Login | Self::Logout => Needed::AnyCaller,
+            // The limits concern every caller, and so does what it may do itself. Of the closures it is shown those
+            // that touch what it may read.
+            Self::ListClosures | Self::ReadPolicy | Self::WhoAmI | Self::Login | Self::Logout => {
+                Needed::AnyCaller
+            }
         }
     }
 
     /// What it needs, when it is about `scope`.
-    pub(super) fn need(self, scope: AccessScope) -> AccessNeed {
+    pub(super) fn need(self, scope: ResourceScope) -> AccessNeed {
         match self.needed() {
             Needed::AnyCaller => AccessNeed::AnyCaller,
             Needed::Right(right) => AccessNeed::Rule(right, scope),
@@ -97,13 +107,17 @@ impl CallKind {
             | Self::Hot
             | Self::Expiring
             | Self::Events
+            | Self::ListClosures
             | Self::SearchAudit
             | Self::Login => true,
             Self::Renew
             | Self::Release
             | Self::Cancel
+            | Self::Transfer
             | Self::AwaitEnd
             | Self::ForceRelease
+            | Self::Close
+            | Self::Open
             | Self::ReadPolicy
             | Self::ChangePolicy
             | Self::ReadAccess
@@ -126,6 +140,9 @@ impl CallKind {
             Self::Release => Action::Release,
             Self::Cancel => Action::Cancel,
             Self::ForceRelease => Action::ForceRelease,
+            Self::Transfer => Action::Transfer,
+            Self::Close => Action::Close,
+            Self::Open => Action::Open,
             Self::ChangePolicy => Action::Policy,
             Self::ChangeMembers | Self::TransferLead => Action::Members,
             Self::ReadAccess | Self::ChangeAccess | Self::CheckAccess => Action::Access,
@@ -138,6 +155,7 @@ impl CallKind {
             | Self::Hot
             | Self::Expiring
             | Self::Events
+            | Self::ListClosures
             | Self::SearchAudit
             | Self::ReadPolicy
             | Self::ReadCluster

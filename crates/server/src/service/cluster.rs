@@ -9,7 +9,7 @@ use kunci_replica::{
     BoxedStream, CallsFrom, ChangeRefused, DiskState, Lead, MemberStatus, NoLead, NodeRole, NodeStatus,
     PendingChange, Removal,
 };
-use kunci_types::{AccessScope, NodeId};
+use kunci_types::{NodeId, ResourceScope};
 use std::collections::BTreeMap;
 use std::io;
 use tokio::sync::{mpsc, watch};
@@ -62,7 +62,7 @@ impl Service {
     /// # Errors
     /// When the rules, as this node knows them, don't allow it.
     pub fn cluster(&self, from: &CallSource) -> Outcome<ClusterBody> {
-        self.admit_here(from, CallKind::ReadCluster, AccessScope::everything())?;
+        self.admit_here(from, CallKind::ReadCluster, ResourceScope::everything())?;
         let status = self.status_of_node();
         let body = ClusterBody {
             cluster_id: Some(status.cluster_id.to_string()),
@@ -82,7 +82,7 @@ impl Service {
     /// # Errors
     /// When this node doesn't lead, or the change can't be made; so for every change here.
     pub async fn add_member(&self, peer: &str, from: &CallSource) -> Outcome<AddBody> {
-        self.admit(from, CallKind::ChangeMembers, AccessScope::everything()).await?;
+        self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
         let added = self.changed(self.replica.add_member(peer).await)?;
         let (node_id, already) = (added.node_id, added.repeated == Repeated::Yes);
         Ok(self.here(|revision| AddBody { node_id: node_id.get(), already, revision }))
@@ -98,7 +98,7 @@ impl Service {
         peer: &str,
         from: &CallSource,
     ) -> Outcome<ReplaceBody> {
-        self.admit(from, CallKind::ChangeMembers, AccessScope::everything()).await?;
+        self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
         let added = self.changed(self.replica.replace_member(replaces, peer).await)?;
         Ok(self.here(|revision| ReplaceBody {
             node_id: added.node_id.get(),
@@ -117,7 +117,7 @@ impl Service {
         removal: Removal,
         from: &CallSource,
     ) -> Outcome<RemoveBody> {
-        self.admit(from, CallKind::ChangeMembers, AccessScope::everything()).await?;
+        self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
         let removed = self.changed(self.replica.remove_member(node_id, removal).await)?;
         Ok(self.here(|revision| RemoveBody {
             removed: true,
@@ -131,7 +131,7 @@ impl Service {
     /// # Errors
     /// See [`Self::add_member`].
     pub async fn transfer_lead(&self, to: Option<NodeId>, from: &CallSource) -> Outcome<TransferBody> {
-        self.admit(from, CallKind::TransferLead, AccessScope::everything()).await?;
+        self.admit(from, CallKind::TransferLead, ResourceScope::everything()).await?;
         let leader = self.changed(self.replica.transfer_lead(to).await)?;
         Ok(self.here(|revision| TransferBody { leader: leader.get(), revision }))
     }

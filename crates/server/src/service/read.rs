@@ -1,17 +1,14 @@
 //! Reads of the locks: linearizable, unless stated otherwise.
 
-use super::{
-    AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, core_proof, refusal, wall_clock,
-};
+use super::view::{event_body, holder, listed, waiter};
+use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, core_proof, refusal};
 use kunci_api::{
-    Code, EventBody, HistoryBody, ListBody, ListedBody, PolicyAnswer, PolicyBody, Problem, QueueBody,
-    StatusBody, WaiterBody,
+    Code, HOLDERS_SHOWN_MAX, HistoryBody, ListBody, PolicyAnswer, PolicyBody, Problem, QueueBody, StatusBody,
 };
 use kunci_core::command::Proof;
-use kunci_core::event::{Event, EventKind, ResourceChange};
-use kunci_core::view::{ListedResource, ResourceStatus, View, WaiterView};
+use kunci_core::view::{ListedResource, View};
 use kunci_replica::{LeaseEndSender, LogAnswer, Watch};
-use kunci_types::{AccessScope, LeaseId, ResourceName, Revision};
+use kunci_types::{LeaseId, ResourceName, ResourceScope, Revision};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -31,16 +28,23 @@ impl Service {
     /// When this node can't prove that it leads; so for every read here.
     pub async fn status(&self, resource: ResourceName, from: &CallSource) -> Outcome<StatusBody> {
         let admitted = self.admit_for(from, CallKind::Status, &resource).await?;
-        self.status_of(resource, &admitted).await
+        let with_holders = |table: &View<'_>| {
+            let status = table.status(&resource);
+            let may_be_many = status.holder.as_ref().is_some_and(|oldest| !oldest.mode.is_exclusive());
+            (status, if may_be_many { table.holders(&resource, HOLDERS_SHOWN_MAX) } else { Vec::new() })
+        };
+        let LogAnswer { value: (status, holders), revision, position, .. } =
+            self.read(&admitted, with_holders).await?;
+        let body = StatusBody {
+            status: listed(ListedResource { resource, status }),
+            holders: holders.into_iter().map(holder).collect(),
+            revision: Some(revision.get()),
+        };
+        Ok(Stamped { body, position })
     }
 
-    async fn status_of(&self, resource: ResourceName, admitted: &AdmittedCall) -> Outcome<StatusBody> {
-        let answered = self.read(admitted, |table| table.status(&resource)).await?;
-        let status = listed(ListedResource { resource, status: answered.value.clone() });
-        Ok(stamped(&answered, |revision| StatusBody { status, revision: Some(revision) }))
-    }
-
-    /// How several resources stand, all at one moment, in the order given; or why the caller may not know.
+    /// How several resources stand, all at one moment, in the order given and without the lists of holders; or
+    /// why the caller may not know.
     ///
     /// # Errors
     /// See [`Self::status`].
@@ -61,6 +65,7 @@ impl Service {
             }
             None => Ok(StatusBody {
                 status: listed(ListedResource { resource, status }),
+                holders: Vec::new(),
                 revision: Some(revision),
             }),
         });
@@ -98,12 +103,22 @@ impl Service {
                 refused = self.no_longer_admitted(&admitted) => return Err(refused),
             }
         }
-        let proven = self.read(&admitted, |table| table.proven(&resource, &proof)).await?;
-        match &proven.value {
-            // The holder may know how its own lock stands.
-            Ok(_) => self.status_of(resource, &admitted).await,
-            Err(why) => Err(self.refused_at(refusal::not_holder(*why), &proven)),
+        let proven =
+            |table: &View<'_>| table.proven(&resource, &proof).map(|own| (own, table.status(&resource)));
+        let answered = self.read(&admitted, proven).await?;
+        let (own, mut status) =
+            answered.value.clone().map_err(|why| self.refused_at(refusal::not_holder(why), &answered))?;
+        // A holder may lack the right to read, so it isn't shown a closure or another holder's metadata.
+        status.closure = None;
+        if let Some(other) = status.holder.as_mut().filter(|oldest| oldest.token != own) {
+            other.metadata = None;
         }
+        let status = listed(ListedResource { resource, status });
+        Ok(stamped(&answered, |revision| StatusBody {
+            status,
+            holders: Vec::new(),
+            revision: Some(revision),
+        }))
     }
 
     /// Who waits for a resource.
@@ -158,7 +173,7 @@ impl Service {
         limit: usize,
         from: &CallSource,
     ) -> Outcome<ListBody> {
-        let admitted = self.admit(from, CallKind::List, AccessScope::Prefix(prefix.into())).await?;
+        let admitted = self.admit(from, CallKind::List, ResourceScope::Prefix(prefix.into())).await?;
         // One more than asked for shows whether there is another page.
         let mut answered =
             self.read(&admitted, |table| table.list(prefix, after, limit.saturating_add(1))).await?;
@@ -175,7 +190,7 @@ impl Service {
     /// # Errors
     /// See [`Self::status`].
     pub async fn hot(&self, limit: usize, from: &CallSource) -> Outcome<ListBody> {
-        let admitted = self.admit(from, CallKind::Hot, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::Hot, ResourceScope::everything()).await?;
         let mut answered = self.read(&admitted, |table| table.hot(limit)).await?;
         let locks = answered.value.drain(..).map(listed).collect();
         Ok(stamped(&answered, |revision| ListBody { locks, next: None, revision }))
@@ -186,7 +201,7 @@ impl Service {
     /// # Errors
     /// See [`Self::status`].
     pub async fn expiring(&self, limit: usize, from: &CallSource) -> Outcome<ListBody> {
-        let admitted = self.admit(from, CallKind::Expiring, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::Expiring, ResourceScope::everything()).await?;
         let mut answered = self.read(&admitted, |table| table.expiring(limit)).await?;
         let locks = answered.value.drain(..).map(listed).collect();
         Ok(stamped(&answered, |revision| ListBody { locks, next: None, revision }))
@@ -197,7 +212,7 @@ impl Service {
     /// # Errors
     /// See [`Self::status`].
     pub async fn policy(&self, from: &CallSource) -> Outcome<PolicyAnswer> {
-        let admitted = self.admit(from, CallKind::ReadPolicy, AccessScope::everything()).await?;
+        let admitted = self.admit(from, CallKind::ReadPolicy, ResourceScope::everything()).await?;
         let answered =
             self.read(&admitted, |table| (PolicyBody::from(table.policy()), table.policy_revision())).await?;
         let (policy, policy_revision) = answered.value.clone();
@@ -222,7 +237,7 @@ impl Service {
         prefix: &str,
         from: &CallSource,
     ) -> Outcome<(Watch, Revision, AdmittedCall)> {
-        let admitted = self.admit(from, CallKind::Events, AccessScope::Prefix(prefix.into())).await?;
+        let admitted = self.admit(from, CallKind::Events, ResourceScope::Prefix(prefix.into())).await?;
         let answered = self.read(&admitted, |_| ()).await?;
         let after = after.unwrap_or(answered.revision);
         if after > answered.revision {
@@ -249,77 +264,6 @@ impl Service {
     }
 }
 
-fn stamped<T, B>(answered: &LogAnswer<T>, body: impl FnOnce(u64) -> B) -> Stamped<B> {
+pub(super) fn stamped<T, B>(answered: &LogAnswer<T>, body: impl FnOnce(u64) -> B) -> Stamped<B> {
     Stamped { body: body(answered.revision.get()), position: answered.position }
-}
-
-fn listed(listed: ListedResource) -> ListedBody {
-    let resource = listed.resource.to_string();
-    match listed.status {
-        ResourceStatus::Free { queue_length } => {
-            ListedBody { resource, queue_length, ..ListedBody::default() }
-        }
-        ResourceStatus::Closed { remaining_ms, queue_length } => {
-            ListedBody { resource, lock_delay_ms: Some(remaining_ms), queue_length, ..ListedBody::default() }
-        }
-        ResourceStatus::Held(held) => ListedBody {
-            resource,
-            held: true,
-            holder: Some(held.owner.to_string()),
-            fencing_token: Some(held.token.get()),
-            remaining_ms: Some(held.remaining_ms),
-            expires_at: Some(wall_clock::in_ms(held.remaining_ms)),
-            held_ms: Some(held.held_ms),
-            held_since: Some(wall_clock::ms_ago(held.held_ms)),
-            ttl_ms: Some(held.ttl_ms),
-            metadata: held.metadata.map(String::from),
-            lock_delay_ms: None,
-            queue_length: held.queue_length,
-        },
-    }
-}
-
-fn waiter(waiter: &WaiterView) -> WaiterBody {
-    WaiterBody {
-        owner: waiter.owner.to_string(),
-        position: waiter.position,
-        waited_ms: waiter.waited_ms,
-        wait_remaining_ms: waiter.wait_remaining_ms,
-        attached: waiter.attached,
-    }
-}
-
-/// An event in the words of the wire.
-pub fn event_body(event: &Event) -> EventBody {
-    let body = EventBody {
-        revision: event.revision.get(),
-        cluster_time_ms: event.at.as_ms(),
-        kind: event.kind.name().as_str().into(),
-        ..EventBody::default()
-    };
-    match &event.kind {
-        EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => body,
-        EventKind::Resource { resource, owner, change } => {
-            let (resource, owner) = (Some(resource.to_string()), Some(owner.to_string()));
-            change_body(change, event.revision, EventBody { resource, owner, ..body })
-        }
-    }
-}
-
-fn change_body(change: &ResourceChange, revision: Revision, body: EventBody) -> EventBody {
-    match change {
-        ResourceChange::Granted { ttl_ms } => {
-            EventBody { fencing_token: Some(revision.get()), ttl_ms: Some(*ttl_ms), ..body }
-        }
-        ResourceChange::Released { token }
-        | ResourceChange::Expired { token }
-        | ResourceChange::Abandoned { token } => EventBody { fencing_token: Some(token.get()), ..body },
-        ResourceChange::Forced { token, reason } => {
-            EventBody { fencing_token: Some(token.get()), reason: Some(reason.to_string()), ..body }
-        }
-        ResourceChange::Queued
-        | ResourceChange::TimedOut
-        | ResourceChange::Cancelled
-        | ResourceChange::Dropped => body,
-    }
 }

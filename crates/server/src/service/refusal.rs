@@ -2,13 +2,17 @@
 //!
 //! Owns: the one way from each refusal of the log to its code and fields. Never: decides a refusal.
 
-use kunci_api::{Code, PolicyBody, Problem};
+use kunci_api::{Code, ModeFields, PolicyBody, Problem};
 use kunci_core::access::{AccessNeed, AccessRefusal, CallerProof, ProvenCaller};
 use kunci_core::reply::{
-    AccessLimit, AcquireRefusal, ChangeAccessRefusal, HeldBy, LeaseEnd, NotHolder, OverLimit, Repeated,
+    AccessLimit, AcquireRefusal, ChangeAccessRefusal, HeldBy, LeaseEnd, NotHolder, Obstacle, OverLimit,
+    Repeated,
 };
 use kunci_replica::{LogAnswer, Position, Refusal};
-use kunci_types::{AccessScope, FencingToken, InvalidPolicy, LimitName, OutOfPolicy, ProofFault, Revision};
+use kunci_types::{
+    AccessRight, FencingToken, InvalidPolicy, LimitName, LockMode, OutOfPolicy, ProofFault, Quoted,
+    ResourceName, ResourceScope, Revision,
+};
 
 /// A refusal, and its place in the order that histories are checked against.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,16 +48,13 @@ pub(super) fn undecided(refusal: Refusal) -> Problem {
     Problem::new(code, refusal.to_string())
 }
 
-pub(super) fn acquire(refusal: &AcquireRefusal) -> Problem {
+/// `only` is the resource of a call that names just one, which its refusal needn't repeat.
+pub(super) fn acquire(refusal: &AcquireRefusal, only: Option<&ResourceName>) -> Problem {
     match refusal {
-        AcquireRefusal::Held(held_by) => held(held_by),
-        AcquireRefusal::LockDelay { remaining_ms } => Problem {
-            remaining_ms: Some(*remaining_ms),
-            ..Problem::new(
-                Code::LockDelay,
-                format!("a lock-delay keeps the resource closed for another {remaining_ms} ms"),
-            )
-        },
+        AcquireRefusal::Blocked { resource, by } => {
+            Problem { resource: (only != Some(resource)).then(|| resource.to_string()), ..obstacle(by) }
+        }
+        AcquireRefusal::OtherMode { in_force } => other_mode(*in_force),
         AcquireRefusal::TimedOut(is_repeated) => repeated(Problem::timed_out(), *is_repeated),
         AcquireRefusal::Cancelled(is_repeated) => repeated(Problem::cancelled(), *is_repeated),
         AcquireRefusal::Superseded => {
@@ -71,19 +72,64 @@ fn repeated(problem: Problem, is_repeated: Repeated) -> Problem {
     Problem { repeated: (is_repeated == Repeated::Yes).then_some(true), ..problem }
 }
 
-fn held(held_by: &HeldBy) -> Problem {
-    let HeldBy { holder, token, remaining_ms, queue_length } = held_by;
-    let problem = Problem::held(holder.as_str(), token.get(), *remaining_ms);
-    Problem { queue_length: Some(*queue_length), ..problem }
+fn obstacle(by: &Obstacle) -> Problem {
+    match by {
+        Obstacle::Closed(closure) => {
+            let until = closure.remaining_ms.map(|ms| format!(" for another {ms} ms")).unwrap_or_default();
+            let detail =
+                format!("an operator has closed the resource{until}: {}", Quoted(closure.reason.as_str()));
+            Problem {
+                reason: Some(closure.reason.to_string()),
+                remaining_ms: closure.remaining_ms,
+                ..Problem::new(Code::Closed, detail)
+            }
+        }
+        Obstacle::Held(held_by) => held(held_by),
+        Obstacle::LockDelay { remaining_ms } => {
+            let detail = format!("a lock-delay keeps the resource closed for another {remaining_ms} ms");
+            Problem { remaining_ms: Some(*remaining_ms), ..Problem::new(Code::LockDelay, detail) }
+        }
+        Obstacle::WaitersAhead { queue_length } => {
+            let detail = "nobody holds the resource, but an earlier request waits for it";
+            Problem { queue_length: Some(*queue_length), ..Problem::new(Code::WaitersAhead, detail) }
+        }
+    }
 }
 
-fn with_holder(problem: Problem, held_by: &HeldBy) -> Problem {
+fn other_mode(in_force: LockMode) -> Problem {
+    let ModeFields { mode, permits_of, .. } = in_force.into();
+    let how = permits_of.map_or_else(|| in_force.to_string(), |total| format!("permits of {total}"));
+    let detail = format!("the resource is held or waited for as {how}: ask in the same mode, or exclusively");
+    Problem { mode, permits_of, ..Problem::new(Code::OtherMode, detail) }
+}
+
+fn held(held_by: &HeldBy) -> Problem {
+    with_counts(Problem::held(held_by.holder.as_str(), held_by.token.get(), held_by.remaining_ms), held_by)
+}
+
+/// Adds how many hold the resource, and how many wait.
+fn with_counts(problem: Problem, held_by: &HeldBy) -> Problem {
+    let mode = ModeFields::from(held_by.mode).mode;
+    let holders = mode.is_some().then_some(held_by.holder_count);
+    Problem { mode, holders, queue_length: Some(held_by.queue_length), ..problem }
+}
+
+pub(super) fn recipient_forbidden(resource: &ResourceName) -> Problem {
+    let right = AccessRight::Lock.as_str();
+    let detail = format!("no rule of the recipient has the right `{right}` for resource {resource}");
+    Problem { right: Some(right.to_owned()), ..Problem::new(Code::Forbidden, detail) }
+}
+
+pub(super) fn closure_id_taken() -> Problem {
+    Problem::new(Code::ClosureIdTaken, "a closure of another resource or prefix has this id: choose another")
+}
+
+pub(super) fn too_many_closures(max: u64) -> Problem {
+    let detail = format!("there are {max} closures, which is the limit: open some, or close a prefix");
     Problem {
-        holder: Some(held_by.holder.to_string()),
-        fencing_token: Some(held_by.token.get()),
-        remaining_ms: Some(held_by.remaining_ms),
-        queue_length: Some(held_by.queue_length),
-        ..problem
+        limit: Some(LimitName::Closures.as_str().to_owned()),
+        max: Some(max),
+        ..Problem::new(Code::OverLimit, detail)
     }
 }
 
@@ -93,6 +139,7 @@ pub(super) fn lease_ended(how: LeaseEnd, token: Option<FencingToken>) -> Problem
         LeaseEnd::Expired => "the lease has expired",
         LeaseEnd::Forced => "an operator ended the lease",
         LeaseEnd::Abandoned => "the lease was ended because nobody was told of it in time",
+        LeaseEnd::Transferred => "the lease was transferred to another owner",
     };
     Problem {
         reason: Some(how.as_str().to_owned()),
@@ -121,9 +168,18 @@ pub(super) fn not_holder(why: NotHolder) -> Problem {
 }
 
 pub(super) fn other_lease(meant: FencingToken, held_by: &HeldBy) -> Problem {
-    let detail = format!("the current lease has fencing token {}, not {meant}", held_by.token);
-    let problem = Problem { reason: Some("other_lease".to_owned()), ..Problem::new(Code::NotHolder, detail) };
-    with_holder(problem, held_by)
+    let detail = match held_by.holder_count {
+        1 => format!("the current lease has fencing token {}, not {meant}", held_by.token),
+        count => format!("none of the {count} current leases has fencing token {meant}"),
+    };
+    let problem = Problem {
+        reason: Some("other_lease".to_owned()),
+        holder: Some(held_by.holder.to_string()),
+        fencing_token: Some(held_by.token.get()),
+        remaining_ms: Some(held_by.remaining_ms),
+        ..Problem::new(Code::NotHolder, detail)
+    };
+    with_counts(problem, held_by)
 }
 
 pub(super) fn not_held(meant: FencingToken) -> Problem {
@@ -137,6 +193,8 @@ pub(super) fn out_of_policy(out: OutOfPolicy) -> Problem {
         "lease duration" => Some("leaseDurationMs"),
         "wait" => Some("waitTimeoutMs"),
         "lock-delay" => Some("lockDelayMs"),
+        "closing time" => Some("closeMs"),
+        "closure" => Some("forMs"),
         _ => None,
     };
     Problem {
@@ -220,7 +278,7 @@ pub(super) fn not_admitted(
     refusal: AccessRefusal,
     need: &AccessNeed,
     caller: Option<&ProvenCaller>,
-    elsewhere: &[AccessScope],
+    elsewhere: &[ResourceScope],
 ) -> Problem {
     let (AccessNeed::Rule(right, scope), AccessRefusal::Forbidden, Some(proven)) = (need, refusal, caller)
     else {

@@ -1,8 +1,6 @@
 //! Renewals, of one lease or of many in one log entry.
 
-use super::{
-    AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, answer, core_proof, wall_clock,
-};
+use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, answer, core_proof};
 use kunci_api::{RenewBody, RenewManyBody, Renewed};
 use kunci_core::command::{Command, Renew, Renewal};
 use kunci_core::reply::{RenewReply, Reply};
@@ -18,17 +16,8 @@ impl Service {
         let admitted = self.admit_for(from, CallKind::Renew, &renewed.resource).await?;
         let answered = self.renew_all(vec![renewed], &admitted).await?;
         let Some(reply) = answered.value.first() else { return Err(self.astray(&answered)) };
-        match answer::renewed(reply) {
-            Ok((remaining_ms, is_final)) => Ok(Stamped {
-                body: RenewBody {
-                    renewed: true,
-                    new_expires_at: Some(wall_clock::in_ms(remaining_ms)),
-                    remaining_ms,
-                    is_final,
-                    revision: Some(answered.revision.get()),
-                },
-                position: answered.position,
-            }),
+        match answer::renewed(reply, answered.revision.get()) {
+            Ok(body) => Ok(Stamped { body, position: answered.position }),
             Err(problem) => Err(self.refused_at(*problem, &answered)),
         }
     }

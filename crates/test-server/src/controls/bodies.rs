@@ -6,7 +6,7 @@ use super::Controlled;
 use crate::answers::{AnswerFault, AnswerFaultName, AnswerRule, LockOp};
 use crate::node::INTERVAL_MS_MAX;
 use kunci_api::{Code, Invalid, Problem};
-use kunci_types::{LeaseEnd, Owner, Quoted, ResourceName, Ttl};
+use kunci_types::{FencingToken, LeaseEnd, Owner, Quoted, ResourceName, Ttl};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::fmt::Display;
@@ -36,20 +36,23 @@ pub(super) fn clock(body: &[u8]) -> Controlled<ClockControl> {
     }
 }
 
-pub(super) fn lose(body: &[u8]) -> Controlled<(ResourceName, LeaseEnd)> {
+pub(super) fn lose(body: &[u8]) -> Controlled<(ResourceName, Option<FencingToken>, LeaseEnd)> {
     #[derive(Deserialize)]
-    #[serde(deny_unknown_fields)]
+    #[serde(deny_unknown_fields, rename_all = "camelCase")]
     struct LoseFields {
         resource: String,
+        fencing_token: Option<u64>,
         how: Option<String>,
     }
-    let LoseFields { resource, how } = parse(body)?;
+    let LoseFields { resource, fencing_token, how } = parse(body)?;
+    let token =
+        fencing_token.map(FencingToken::presented).transpose().map_err(|why| invalid("fencingToken", why))?;
     let word = how.as_deref().unwrap_or(LeaseEnd::Expired.as_str());
     match LeaseEnd::parse(word) {
-        Some(LeaseEnd::Released) | None => {
+        Some(LeaseEnd::Released | LeaseEnd::Transferred) | None => {
             Err(invalid("how", format!("found {}, expected expired, forced or abandoned", Quoted(word))))
         }
-        Some(how) => Ok((resource_name("resource", &resource)?, how)),
+        Some(how) => Ok((resource_name("resource", &resource)?, token, how)),
     }
 }
 
@@ -84,6 +87,10 @@ fn refusal_code(word: &str) -> Controlled<Code> {
         Some(Code::Held | Code::LockDelay | Code::LeaseEnded | Code::NotHolder) => Err(invalid(
             "code",
             format!("{word} tells the state of a lock: make that state with hold or lose"),
+        )),
+        Some(Code::Closed | Code::WaitersAhead | Code::OtherMode) => Err(invalid(
+            "code",
+            format!("{word} tells the state of a lock: make that state with another client"),
         )),
         Some(code) => Ok(code),
         None => Err(invalid(

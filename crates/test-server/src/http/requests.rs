@@ -6,7 +6,7 @@ use crate::answers::LockOp;
 use http::header::{CONTENT_TYPE, HOST, ORIGIN};
 use http::request::Parts;
 use http::{HeaderName, Method};
-use kunci_api::{Code, Problem, RenewManyRequest, parse};
+use kunci_api::{AcquireSeveralRequest, Code, Problem, RenewManyRequest, parse};
 use kunci_types::{ResourceName, host_of, is_this_machine};
 use percent_encoding::percent_decode_str;
 
@@ -24,7 +24,12 @@ pub(super) fn lock_request(head: &Parts, body: &[u8]) -> Option<(LockOp, Vec<Res
             (LockOp::Release, resource)
         }
         ("POST", ["locks", resource, "cancel"]) => (LockOp::Cancel, resource),
+        ("POST", ["locks", resource, "transfer"]) => (LockOp::Transfer, resource),
         ("GET", ["locks", resource]) => (LockOp::Status, resource),
+        ("POST", ["acquire"]) => {
+            let asked = parse::<AcquireSeveralRequest>(body).ok()?.read().ok()?;
+            return Some((LockOp::Acquire, asked.locks.resources().to_vec()));
+        }
         ("POST", ["leases", "renew"]) => {
             let leases = parse::<RenewManyRequest>(body).ok()?.read().ok()?;
             return Some((LockOp::Renew, leases.into_iter().map(|lease| lease.resource).collect()));

@@ -255,7 +255,7 @@ pub(super) async fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 fn acquire(number: u64) -> Acquire {
     let owner = Owner::parse("w").unwrap();
     Acquire {
-        resource: ResourceName::parse(&format!("r/{number}")).unwrap(),
+        locks: ResourceName::parse(&format!("r/{number}")).unwrap().into(),
         caller: Caller::Unproven(owner.clone()),
         owner,
         request_id: RequestId::parse(&format!("q{number}")).unwrap(),

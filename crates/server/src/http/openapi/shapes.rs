@@ -1,12 +1,14 @@
 //! What the derived document can't know: the form of each value, by its name, and the headers of every answer.
 //!
-//! Owns: one row for each name, which has the same form wherever it stands. Never: a limit of the policy.
+//! Owns: one row for each name, which has the same form wherever it stands, and the few exceptions. Never: a limit of the policy.
 
-use kunci_types::{AccessRight, AuditKind, Revision};
+use kunci_types::{AccessRight, AuditKind, LockSet, ModeName, Permits, Revision};
 use serde_json::{Value, json};
 
 /// Text without control characters, and without white space at its ends.
 const NAME: &str = r"^[^\x00-\x20\x7f-\xa0]([^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7f-\xa0])?$";
+/// Text without control characters.
+const PREFIX: &str = r"^[^\x00-\x1f\x7f-\x9f]*$";
 /// A name in a certificate, with its kind.
 const IDENTITY: &str = r"^(dns|uri|email):[^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7f-\xa0]$";
 /// `host:port`.
@@ -23,7 +25,7 @@ pub(super) fn complete(document: &mut Value) {
             members(part.get_mut("properties")).for_each(|(name, value)| shape(name, value));
         }
     }
-    for request in ["RenewRequest", "ReleaseRequest"] {
+    for request in ["RenewRequest", "ReleaseRequest", "EndedRequest"] {
         document["components"]["schemas"][request]["oneOf"] = json!([
             { "required": ["leaseId"], "properties": { "clientId": false, "fencingToken": false } },
             { "required": ["clientId", "fencingToken"], "properties": { "leaseId": false } },
@@ -73,6 +75,39 @@ pub(super) fn complete(document: &mut Value) {
         "Retry-After": header(false, "When to ask again, in s: with 429 and 503.", "^[0-9]+$"),
     });
     complete_access(document);
+    complete_kinds(document);
+}
+
+/// Adds which modes go with permits and with several resources, and the form of a closure.
+fn complete_kinds(document: &mut Value) {
+    let name = |bytes_max: usize| json!({ "type": "string", "minLength": 1, "maxLength": bytes_max, "pattern": NAME });
+    let [exclusive, shared, permits] = ModeName::ALL.map(ModeName::as_str);
+    let schemas = &mut document["components"]["schemas"];
+    for request in ["AcquireRequest", "AcquireSeveralRequest"] {
+        schemas[request]["properties"]["mode"]["enum"] = json!([exclusive, shared, permits]);
+        schemas[request]["oneOf"] = json!([
+            { "properties": { "mode": { "enum": [exclusive] }, "permits": false, "permitsOf": false } },
+            { "required": ["mode"], "properties": { "mode": { "enum": [shared] }, "permits": false, "permitsOf": false } },
+            { "required": ["permits", "permitsOf"], "properties": { "mode": { "enum": [permits] } } },
+        ]);
+    }
+    let several = &mut schemas["AcquireSeveralRequest"];
+    extend(
+        &mut several["properties"]["resources"],
+        json!({ "items": name(256), "minItems": 1, "maxItems": LockSet::RESOURCES_MAX, "uniqueItems": true }),
+    );
+    for not_exclusive in items(several.get_mut("oneOf")).skip(1) {
+        not_exclusive["properties"]["resources"] = json!({ "maxItems": 1 });
+    }
+    schemas["CloseRequest"]["oneOf"] = prefix_or_resource();
+    schemas["CloseRequest"]["properties"]["prefix"]["pattern"] = PREFIX.into();
+    // Elsewhere `id` is the number of an access token, and `to` a time.
+    for (body, field) in [("ClosureBody", "id"), ("EventBody", "to"), ("AuditRecord", "to")] {
+        extend(&mut schemas[body]["properties"][field], name(128));
+    }
+    for (_, call) in members(document["paths"].get_mut("/closures/{id}")) {
+        items(call.get_mut("parameters")).for_each(|id| id["schema"] = name(128));
+    }
 }
 
 /// Adds how a client proves who it is, and the form of a rule.
@@ -85,10 +120,20 @@ fn complete_access(document: &mut Value) {
         },
     });
     document["security"] = json!([{ "accessToken": [] }, {}]);
-    document["components"]["schemas"]["RuleBody"]["oneOf"] = json!([
+    document["components"]["schemas"]["RuleBody"]["oneOf"] = prefix_or_resource();
+}
+
+fn prefix_or_resource() -> Value {
+    json!([
         { "required": ["prefix"], "properties": { "resource": false } },
         { "required": ["resource"], "properties": { "prefix": false } },
-    ]);
+    ])
+}
+
+fn extend(schema: &mut Value, more: Value) {
+    if let (Value::Object(schema), Value::Object(more)) = (schema, more) {
+        schema.extend(more);
+    }
 }
 
 fn members(of: Option<&mut Value>) -> impl Iterator<Item = (&String, &mut Value)> {
@@ -126,7 +171,10 @@ fn shape(name: &str, schema: &mut Value) {
     let rights: Vec<&str> = AccessRight::ALL.iter().map(|right| right.as_str()).collect();
     let more = match name {
         "resource" if is_text => json!({ "minLength": 1, "maxLength": 256, "pattern": NAME }),
-        "clientId" | "requestId" | "owner" | "holder" | "caller" | "role" if is_text => {
+        "clientId" | "requestId" | "owner" | "holder" | "caller" | "role" | "toClientId" | "toCaller"
+        | "closure"
+            if is_text =>
+        {
             json!({ "minLength": 1, "maxLength": 128, "pattern": NAME })
         }
         "reason" | "note" if is_text => json!({ "minLength": 1, "maxLength": 256, "pattern": NAME }),
@@ -142,7 +190,8 @@ fn shape(name: &str, schema: &mut Value) {
         "peer" if is_text => json!({ "pattern": ADDRESS }),
         "from" | "to" if is_text => json!({ "pattern": TIME }),
         "before" if is_text => json!({ "pattern": r"^[0-9]{1,19}\.([0-9]{1,9}|4294967295)$" }),
-        "fencingToken" | "token" | "current" => json!({ "minimum": 1, "maximum": NUMBER_MAX }),
+        "permits" | "permitsOf" => json!({ "minimum": 1, "maximum": Permits::TOTAL_MAX }),
+        "fencingToken" | "fenceEpoch" | "token" | "current" => json!({ "minimum": 1, "maximum": NUMBER_MAX }),
         "nodeId" | "to" | "lifetimeMs" => json!({ "minimum": 1 }),
         "revision" | "policyRevision" | "replaces" | "after" | "Last-Event-ID" if !is_text => {
             json!({ "maximum": NUMBER_MAX })
@@ -151,8 +200,8 @@ fn shape(name: &str, schema: &mut Value) {
         "limit" if !is_text => json!({ "minimum": 1, "maximum": 1_000 }),
         _ => json!({}),
     };
-    let (Value::Object(more), Some(schema)) = (more, schema.as_object_mut()) else { return };
-    schema.extend(more);
+    extend(schema, more);
+    let Some(schema) = schema.as_object_mut() else { return };
     if schema.get("type").is_some_and(|kind| kind == "integer") {
         // The derived format is that of a signed number.
         schema.remove("format");

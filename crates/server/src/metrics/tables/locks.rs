@@ -1,12 +1,26 @@
 //! Leases, queues and what becomes of them.
 
-use crate::metrics::row::{Row, Section, Unit, label};
+use crate::metrics::row::{Label, Row, Section, Unit, label};
 
-pub(super) const SECTION: Section = Section { title: "Locks", rows: ROWS, below: "" };
+pub(super) const SECTION: Section = Section { title: "Locks", rows: ROWS, below: BELOW };
+
+const BELOW: &str = "
+A request for several resources counts for each of them among the leases, waiters, grants and events. A transfer is an event
+`transferred` and a grant.
+";
+
+const MODE: Label = label("mode", "`exclusive`, `shared`, `permits`");
 
 const ROWS: &[Row] = &[
     Row::gauge("kunci_leases", &[], "Current leases, which are the held locks.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.status.counts.held));
+    }),
+    Row::gauge("kunci_leases_by_mode", &[MODE], "Current leases of each mode.", |from, out| {
+        let held = from.member.iter().flat_map(|member| member.readings.held_by_mode);
+        held.for_each(|(mode, count)| out.under(&[("mode", mode.as_str())], count));
+    }),
+    Row::gauge("kunci_closures", &[], "Closures in force.", |from, out| {
+        from.member.iter().for_each(|member| out.one(member.readings.closures));
     }),
     Row::gauge("kunci_waiters", &[], "Requests that wait in a queue.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.status.counts.waiters));
@@ -30,12 +44,17 @@ const ROWS: &[Row] = &[
         "kunci_events_total",
         &[label("kind", "")],
         "Events that were applied, by kind as in `GET /events`: `queued`, `granted`, `released`, `expired`, `forced`, \
-         `abandoned`, `timed_out`, `cancelled`, `dropped`, `policy_changed`, `revision_raised`, `access_changed`.",
+         `abandoned`, `transferred`, `timed_out`, `cancelled`, `dropped`, `closed`, `opened`, `policy_changed`, \
+         `revision_raised`, `access_changed`.",
         |from, out| {
             let kinds = from.member.iter().flat_map(|member| member.service.measures().events_by_kind());
             kinds.for_each(|(kind, count)| out.under(&[("kind", kind)], count));
         },
     ),
+    Row::counter("kunci_grants_total", &[MODE], "Grants of each mode.", |from, out| {
+        let grants = from.member.iter().flat_map(|member| member.service.measures().grants_by_mode());
+        grants.for_each(|(mode, count)| out.under(&[("mode", mode)], count));
+    }),
     Row::counter("kunci_handoffs_total", &[], "Grants to a request that had waited.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.measures().handoffs.get()));
     }),
@@ -68,7 +87,7 @@ const ROWS: &[Row] = &[
     ),
     Row::histogram(
         "kunci_lease_hold_seconds",
-        &[label("end", "`released`, `expired`, `forced`, `abandoned`")],
+        &[label("end", "`released`, `expired`, `forced`, `abandoned`, `transferred`")],
         "How long leases lasted, by how they ended, in cluster time.",
         |from, out| {
             let holds = from.member.iter().flat_map(|member| member.service.measures().holds_by_end());

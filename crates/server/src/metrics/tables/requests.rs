@@ -5,15 +5,15 @@ use crate::metrics::row::{Row, Section, Unit, label};
 pub(super) const SECTION: Section = Section { title: "Requests", rows: ROWS, below: BELOW };
 
 const BELOW: &str = "
-`op` is `acquire`, `renew`, `renew_many` (one HTTP call about many leases), `release`, `cancel`, `force_release` or `read`
-(status, queue, history, lists, policy). `outcome` is one of:
+`op` is `acquire`, `renew`, `renew_many` (one HTTP call about many leases), `release`, `cancel`, `transfer`, `force_release` or
+`read` (status, queue, history, lists, closures, policy). `outcome` is one of:
 
 | outcome | of | meaning |
 | --- | --- | --- |
 | `granted` | acquire | The caller holds the resource. |
 | `queued` | acquire | HTTP 202: the request waits, and the client calls again. |
 | `done` | all others | The request took effect, or the answer was read. |
-| `refused` | acquire | `held` or `lock_delay`: the request didn't ask to wait. |
+| `refused` | acquire, transfer | `held`, `lock_delay`, `closed` or `waiters_ahead`: the request didn't ask to wait. |
 | `timed_out` | acquire | The wait was over before the resource was free. |
 | `cancelled` | acquire | `cancelled` or `superseded`. |
 | `lost` | all | `lease_ended` or `not_holder`: the caller doesn't hold the lease, or not any more. |
@@ -74,8 +74,9 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_limits_hit_total",
         &[label("limit", "")],
-        "Refusals because of a limit. `limit` is the limit's name in the policy, or a limit of this node: `batcher_queue`, `storage`, \
-         `event_streams`, `http_connections`, `native_connections`, `native_unread_answers`, `native_bad_lines`.",
+        "Refusals because of a limit. `limit` is the limit's name in the policy, `closures`, or a limit of this node: \
+         `batcher_queue`, `storage`, `event_streams`, `http_connections`, `native_connections`, \
+         `native_unread_answers`, `native_bad_lines`.",
         |from, out| {
             if let Some(member) = &from.member {
                 let counters = member.service.counters();

@@ -1,0 +1,131 @@
+//! Closures: an operator stops new grants of a resource or a prefix, and allows them again.
+
+use crate::access::{access_scope, prefix_or_resource};
+use crate::grant::is_false;
+use crate::invalid::Invalid;
+use crate::number::{if_there, whole_if_there};
+use crate::request::at;
+use kunci_types::{CloseFor, ClosureId, Reason, ResourceScope};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Reads a closure's id.
+///
+/// # Errors
+/// Says at which byte it is at fault.
+pub fn closure_id(text: &str) -> Result<ClosureId, Invalid> {
+    ClosureId::parse(text).map_err(at("id"))
+}
+
+/// Stop new grants. Either `resource` or `prefix`.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct CloseRequest {
+    /// The one resource to close.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+    #[schema(nullable = false)]
+    resource: Option<String>,
+    /// Closes all resources whose names begin with this; an empty one is everything.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+    #[schema(nullable = false, max_length = 256)]
+    prefix: Option<String>,
+    /// Why; told to those who are refused: 1 to 256 bytes.
+    #[schema(example = "migration")]
+    reason: String,
+    /// For how long, in ms: from 1 up to 366 days. Default: until it is opened.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
+    #[schema(nullable = false)]
+    for_ms: Option<u64>,
+}
+
+/// A close in kunci's types.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CloseArguments {
+    /// What to close.
+    pub scope: ResourceScope,
+    /// Why.
+    pub reason: Reason,
+    /// For how long; until it is opened when nothing is said.
+    pub close_for: Option<CloseFor>,
+}
+
+impl CloseRequest {
+    /// Takes it in.
+    ///
+    /// # Errors
+    /// Names the field at fault.
+    pub fn read(&self) -> Result<CloseArguments, Invalid> {
+        Ok(CloseArguments {
+            scope: access_scope(self.prefix.as_deref(), self.resource.as_deref())?,
+            reason: Reason::parse(&self.reason).map_err(at("reason"))?,
+            close_for: self.for_ms.map(CloseFor::from_ms),
+        })
+    }
+}
+
+/// The same on its way out.
+impl From<&CloseArguments> for CloseRequest {
+    fn from(asked: &CloseArguments) -> Self {
+        let (prefix, resource) = prefix_or_resource(&asked.scope);
+        Self {
+            resource,
+            prefix,
+            reason: asked.reason.to_string(),
+            for_ms: asked.close_for.map(CloseFor::as_ms),
+        }
+    }
+}
+
+/// A closure that is in force.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClosureBody {
+    /// Its name.
+    pub id: String,
+    /// The one resource that it closes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub resource: Option<String>,
+    /// In place of `resource`: it closes all whose names begin with this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub prefix: Option<String>,
+    /// Why.
+    pub reason: String,
+    /// How long it lasts, in ms; left out when only an operator ends it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub remaining_ms: Option<u64>,
+}
+
+/// The closures that the caller may read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ClosuresBody {
+    /// In order of id.
+    pub closures: Vec<ClosureBody>,
+    /// The revision that the answer shows.
+    pub revision: u64,
+}
+
+/// The closure is in force.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ClosedBody {
+    /// `true`.
+    pub closed: bool,
+    /// The closure.
+    pub closure: ClosureBody,
+    /// The cluster's revision after it took effect.
+    pub revision: u64,
+}
+
+/// What the call named stops no grant any more.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OpenedBody {
+    /// `true`.
+    pub opened: bool,
+    /// `true` when there was nothing to open.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub already: bool,
+    /// The cluster's revision after it took effect.
+    pub revision: u64,
+}

@@ -1,0 +1,95 @@
+//! From an event to its line.
+
+use super::{EntryContext, from};
+use crate::audit::line::Line;
+use crate::audit::outcome::Action;
+use kunci_core::event::{Event, EventKind, ResourceChange};
+use kunci_types::{AuditKind, ClosureId, FencingToken, LockMode, Origin, Permits, ResourceScope, WaitEnd};
+
+impl EntryContext<'_> {
+    /// `asked_by` is the origin of the command in whose step it happened.
+    pub(super) fn event(&mut self, event: &Event, asked_by: &Origin) {
+        match &event.kind {
+            EventKind::Resource { resource, owner, mode, change, requester, .. } => {
+                let Some((kind, outcome, token)) = recorded_as(change) else { return };
+                self.line(kind, |line| {
+                    line.number("revision", event.revision.get());
+                    if kind == AuditKind::Denied {
+                        line.text("action", Action::Acquire.as_str());
+                    }
+                    line.text("outcome", outcome);
+                    line.text("resource", resource.as_str());
+                    line.text("owner", owner.as_str());
+                    // For an end that was asked for, the line names who asked; for everything else the client of the request.
+                    if matches!(kind, AuditKind::Released | AuditKind::Forced | AuditKind::Transferred) {
+                        from(line, asked_by);
+                    } else {
+                        line.text_if("caller", requester.request.proven_caller());
+                        line.address(requester.address);
+                    }
+                    if let Some(token) = token {
+                        line.number("fencingToken", token.get());
+                        line.lease(Some(requester.lease_id));
+                    }
+                    details(line, change, *mode);
+                });
+            }
+            EventKind::Closed(closure) => self.line(AuditKind::Closed, |line| {
+                about_closure(line, event, &closure.scope, Some(&closure.id));
+                from(line, asked_by);
+                line.number_if("closedMs", closure.remaining_ms);
+                line.text("reason", closure.reason.as_str());
+            }),
+            EventKind::Opened { scope, id } => self.line(AuditKind::Opened, |line| {
+                about_closure(line, event, scope, id.as_ref());
+                from(line, asked_by);
+            }),
+            // Their lines are made from their commands, which say what changed.
+            EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => {}
+        }
+    }
+}
+
+/// The kind and the outcome of its record, and the lease that it is about. Joining a queue has no record.
+fn recorded_as(change: &ResourceChange) -> Option<(AuditKind, &'static str, Option<FencingToken>)> {
+    Some(match change {
+        ResourceChange::Queued => return None,
+        ResourceChange::Granted { token, .. } => (AuditKind::Granted, "done", Some(*token)),
+        ResourceChange::Released { token, .. } => (AuditKind::Released, "done", Some(*token)),
+        ResourceChange::Expired { token } => (AuditKind::Expired, "done", Some(*token)),
+        ResourceChange::Forced { token, .. } => (AuditKind::Forced, "done", Some(*token)),
+        ResourceChange::Abandoned { token } => (AuditKind::Abandoned, "done", Some(*token)),
+        ResourceChange::Transferred { token, .. } => (AuditKind::Transferred, "done", Some(*token)),
+        ResourceChange::TimedOut => (AuditKind::Denied, WaitEnd::TimedOut.as_str(), None),
+        ResourceChange::Cancelled => (AuditKind::Denied, WaitEnd::Cancelled.as_str(), None),
+        ResourceChange::Dropped => (AuditKind::Denied, WaitEnd::Dropped.as_str(), None),
+    })
+}
+
+fn details(line: &mut Line<'_>, change: &ResourceChange, mode: LockMode) {
+    if !mode.is_exclusive() {
+        line.text("mode", mode.name().as_str());
+        line.number_if("permits", mode.permits().map(Permits::count));
+        line.number_if("permitsOf", mode.permits().map(Permits::total));
+    }
+    match change {
+        ResourceChange::Granted { fence_epoch, ttl_ms, .. } => {
+            line.number_if("fenceEpoch", (!mode.is_exclusive()).then_some(fence_epoch.get()));
+            line.number("ttlMs", *ttl_ms);
+        }
+        ResourceChange::Released { closed_ms, .. } => line.number_if("closedMs", *closed_ms),
+        ResourceChange::Forced { reason, .. } => line.text("reason", reason.as_str()),
+        ResourceChange::Transferred { to, .. } => line.text("to", to.as_str()),
+        _ => {}
+    }
+}
+
+fn about_closure(line: &mut Line<'_>, event: &Event, scope: &ResourceScope, id: Option<&ClosureId>) {
+    line.number("revision", event.revision.get());
+    line.text("outcome", "done");
+    match scope {
+        ResourceScope::Resource(resource) => line.text("resource", resource.as_str()),
+        ResourceScope::Prefix(prefix) => line.text("prefix", prefix),
+    }
+    line.text_if("closure", id.map(ClosureId::as_str));
+}

@@ -1,0 +1,94 @@
+//! The calls that take locks, and are held open while they wait.
+
+use super::answer::{Answer, answer, grant};
+use super::calls::PassedOn;
+use super::context::{HandlerContext, PeerClosed};
+use super::input::Resource;
+use crate::service::{AcquireAnswer, CallSource, Stamped};
+use axum::extract::Request;
+use http::StatusCode;
+use kunci_api::{
+    AcquireArguments, AcquireRequest, AcquireSeveralRequest, Code, GrantBody, Problem, QueuedBody,
+};
+use kunci_types::RequestId;
+
+/// Take a resource, or queue for it.
+///
+/// Held open for at most 20 s while it waits; then 202, and the client calls again with the same `requestId`. When the
+/// client closes the connection, its waiter is detached: it keeps its place for the waiter grace and is passed over
+/// meanwhile.
+#[utoipa::path(
+    post, path = "/locks/{resource}/acquire", tag = "locks",
+    params(("resource" = String, Path, description = "The resource's name, percent-encoded as one segment: `orders%2F42`. 1 to 256 bytes decoded.")),
+    request_body = AcquireRequest,
+    responses(
+        (status = 200, description = "Granted.", body = GrantBody),
+        (status = 202, description = "Still queued: call again with the same `requestId`.", body = QueuedBody),
+        (status = 409, description = "Refused: `held`, `lock_delay`, `closed`, `waiters_ahead`, `other_mode`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`.", body = Problem, content_type = "application/problem+json"),
+        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+    )
+)]
+pub(super) async fn acquire(
+    context: HandlerContext,
+    Resource(resource): Resource,
+    gone: PeerClosed,
+    from: CallSource,
+    request: Request,
+) -> Answer {
+    let drawn = request.extensions().get().and_then(PassedOn::request_id);
+    let body: AcquireRequest = context.json(request).await?;
+    let asked = body.read(resource).map_err(|invalid| context.service.refuse(invalid))?;
+    serve(&context, asked, drawn, &gone, &from).await
+}
+
+/// Take up to 16 resources under one lease, all or none, or queue for them.
+///
+/// The request has one place in all of their queues, and is held open like one for a single resource. Any of its resources
+/// names it in later calls. A refusal's `resource` is the one that is in the way.
+#[utoipa::path(
+    post, path = "/acquire", tag = "locks",
+    request_body = AcquireSeveralRequest,
+    responses(
+        (status = 200, description = "Granted.", body = GrantBody),
+        (status = 202, description = "Still queued: call again with the same `requestId`.", body = QueuedBody),
+        (status = 409, description = "Refused: `held`, `lock_delay`, `closed`, `waiters_ahead`, `other_mode`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`.", body = Problem, content_type = "application/problem+json"),
+        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+    )
+)]
+pub(super) async fn acquire_several(
+    context: HandlerContext,
+    gone: PeerClosed,
+    from: CallSource,
+    request: Request,
+) -> Answer {
+    let drawn = request.extensions().get().and_then(PassedOn::request_id);
+    let body: AcquireSeveralRequest = context.json(request).await?;
+    let asked = body.read().map_err(|invalid| context.service.refuse(invalid))?;
+    serve(&context, asked, drawn, &gone, &from).await
+}
+
+async fn serve(
+    context: &HandlerContext,
+    asked: AcquireArguments,
+    drawn: Option<RequestId>,
+    gone: &PeerClosed,
+    from: &CallSource,
+) -> Answer {
+    if gone.0.is_cancelled() {
+        let detail = "the peer closed the connection before its request was served; nothing was proposed";
+        return Err(context.service.refuse(Problem::new(Code::Overloaded, detail)).into());
+    }
+    let mut call = context.service.acquire(asked, drawn, from).await?;
+    let answered = tokio::select! {
+        biased;
+        // Nobody waits for the answer any more: the call is dropped, which detaches its waiter.
+        () = gone.0.cancelled() => return Err(call.ended_early().into()),
+        answered = call.answer(context.limits.hold) => answered?,
+        () = context.waits_end() => return Err(call.ended_early().into()),
+    };
+    let Stamped { body, position } = answered;
+    match body {
+        AcquireAnswer::Granted(body) => Ok(grant(Stamped { body, position }, call)),
+        AcquireAnswer::Queued(body) => answer(StatusCode::ACCEPTED, Ok(Stamped { body, position })),
+    }
+}

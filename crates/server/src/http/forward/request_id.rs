@@ -1,0 +1,49 @@
+//! The request id of a call that is passed on, for its client to come back with when the answer is lost.
+
+use crate::service::draw_request_id;
+use kunci_api::parse;
+use serde::Deserialize;
+
+/// The request id of an acquire or a transfer.
+pub(super) enum RequestId {
+    /// The client's.
+    Given(String),
+    /// Drawn here, since the client gave none.
+    Drawn(String),
+}
+
+impl RequestId {
+    /// None for a body that can't be read; the leader says what is wrong with it.
+    pub(super) fn of(body: &[u8]) -> Option<Self> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct NamedRequest {
+            request_id: Option<String>,
+        }
+        let named: NamedRequest = parse(body).ok()?;
+        Some(match named.request_id {
+            Some(id) => Self::Given(id),
+            None => Self::Drawn(draw_request_id().ok()?.to_string()),
+        })
+    }
+
+    pub(super) fn as_str(&self) -> &str {
+        let (Self::Given(id) | Self::Drawn(id)) = self;
+        id
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_acquire_without_a_request_id_gets_one_and_its_own_is_kept() {
+        assert!(
+            matches!(RequestId::of(br#"{"clientId":"a"}"#), Some(RequestId::Drawn(id)) if id.len() == 22)
+        );
+        let given = RequestId::of(br#"{"requestId":"a-1","clientId":"a"}"#);
+        assert!(matches!(given, Some(RequestId::Given(id)) if id == "a-1"));
+        assert!(RequestId::of(b"{").is_none() && RequestId::of(br#"{"requestId":5}"#).is_none());
+    }
+}

@@ -1,0 +1,119 @@
+//! Closing resources to new grants, and opening them.
+//!
+//! Owns: who learns of a closure: those who may read something that it closes. Never: what a closure does to a request.
+
+use super::read::stamped;
+use super::view::closure_body;
+use super::{AdmittedCall, CallKind, CallSource, Outcome, Service, refusal};
+use kunci_api::{CloseArguments, ClosedBody, ClosuresBody, Code, OpenedBody};
+use kunci_core::access::{AccessNeed, AccessState, AccessVerdict};
+use kunci_core::command::{CloseResources, Command, OpenResources};
+use kunci_core::reply::{CloseReply, OpenReply, Reply};
+use kunci_core::view::View;
+use kunci_types::{AccessRight, ClosureId, Credentials, ResourceName, ResourceScope};
+
+impl Service {
+    /// Makes a closure, or replaces its reason and end.
+    ///
+    /// # Errors
+    /// When the id names another closure, there are too many, or the node can't decide.
+    pub(crate) async fn close(
+        &self,
+        id: ClosureId,
+        asked: CloseArguments,
+        from: &CallSource,
+    ) -> Outcome<ClosedBody> {
+        let CloseArguments { scope, reason, close_for } = asked;
+        let admitted = self.admit(from, CallKind::Close, scope.clone()).await?;
+        let close = CloseResources { id, scope, reason, close_for };
+        let answered = self.propose(Command::Close(close), &admitted).await?;
+        let Reply::Close(reply) = &answered.value else { return Err(self.astray(&answered)) };
+        let problem = match reply {
+            CloseReply::Closed(closure) => {
+                tracing::info!(id = %closure.id, scope = %closure.scope, reason = %closure.reason, "resources were closed");
+                let closure = closure_body(closure);
+                return Ok(stamped(&answered, |revision| ClosedBody { closed: true, closure, revision }));
+            }
+            CloseReply::IdTaken => refusal::closure_id_taken(),
+            CloseReply::TooMany { max } => refusal::too_many_closures(*max),
+            CloseReply::OutOfPolicy(out) => refusal::out_of_policy(*out),
+        };
+        Err(self.refused_at(problem, &answered))
+    }
+
+    /// Ends a closure. One that isn't in force is no error, so that the call can be repeated.
+    ///
+    /// # Errors
+    /// When the caller lacks the right for a part of what is closed, or the node can't decide.
+    pub(crate) async fn open_closure(&self, id: ClosureId, from: &CallSource) -> Outcome<OpenedBody> {
+        // Only the closure says where the right is needed. A caller that has it nowhere doesn't get to look.
+        let anywhere =
+            own_scopes(&self.replica.access().borrow().state, &from.credentials, AccessRight::Force).pop();
+        let mut admitted =
+            self.admit(from, CallKind::Open, anywhere.unwrap_or_else(ResourceScope::everything)).await?;
+        let find = |table: &View<'_>| table.closures().into_iter().find(|closure| closure.id == id);
+        let found = self.read(&admitted, find).await?;
+        let Some(closure) = found.value else {
+            return Ok(stamped(&found, |revision| OpenedBody { opened: true, already: true, revision }));
+        };
+        if let Err(mut refused) = self.admit_also(&mut admitted, CallKind::Open, closure.scope.clone()).await
+        {
+            // The usual text names the scope, which this caller may not be allowed to read.
+            if refused.problem.code == Code::Forbidden {
+                refused.problem.detail =
+                    "no rule of the caller has the right `force` for all that this closure closes".to_owned();
+            }
+            return Err(refused);
+        }
+        self.open(OpenResources::Closure { id, scope: closure.scope }, &admitted).await
+    }
+
+    /// Opens a resource that releases have kept closed.
+    ///
+    /// # Errors
+    /// When the rules don't allow it, or the node can't decide.
+    pub(crate) async fn open_resource(
+        &self,
+        resource: ResourceName,
+        from: &CallSource,
+    ) -> Outcome<OpenedBody> {
+        let admitted = self.admit_for(from, CallKind::Open, &resource).await?;
+        self.open(OpenResources::Resource(resource), &admitted).await
+    }
+
+    async fn open(&self, open: OpenResources, admitted: &AdmittedCall) -> Outcome<OpenedBody> {
+        let answered = self.propose(Command::Open(open), admitted).await?;
+        let Reply::Open(reply) = answered.value else { return Err(self.astray(&answered)) };
+        let already = reply == OpenReply::NotClosed;
+        Ok(stamped(&answered, |revision| OpenedBody { opened: true, already, revision }))
+    }
+
+    /// The closures that close something which the caller may read.
+    ///
+    /// # Errors
+    /// When this node can't prove that it leads.
+    pub(crate) async fn closures(&self, from: &CallSource) -> Outcome<ClosuresBody> {
+        let admitted = self.admit(from, CallKind::ListClosures, ResourceScope::everything()).await?;
+        let answered = self.read(&admitted, |table| (table.closures(), table.access().clone())).await?;
+        let (all, access) = &answered.value;
+        let own = own_scopes(access, &from.credentials, AccessRight::Read);
+        let caller = access.prove(&from.credentials);
+        let shown = all.iter().filter(|closure| {
+            let part = own.iter().find(|scope| overlap(scope, &closure.scope)).unwrap_or(&closure.scope);
+            let need = AccessNeed::Rule(AccessRight::Read, part.clone());
+            !matches!(access.verdict(caller.as_ref(), &from.credentials, &need), AccessVerdict::Refused(_))
+        });
+        let closures = shown.map(closure_body).collect();
+        Ok(stamped(&answered, |revision| ClosuresBody { closures, revision }))
+    }
+}
+
+/// Whether some resource is in both.
+pub(crate) fn overlap(one: &ResourceScope, other: &ResourceScope) -> bool {
+    one.covers(other) || other.covers(one)
+}
+
+/// Where the rules give this right to the caller that `shown` proves.
+fn own_scopes(access: &AccessState, shown: &Credentials, right: AccessRight) -> Vec<ResourceScope> {
+    access.prove(shown).map(|caller| access.scopes_of(&caller.name, right)).unwrap_or_default()
+}
