@@ -29,8 +29,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let endpoints = std::env::var("KUNCI_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
     let client = Client::connect(endpoints.split(',')).await?;
 
-    // In which order they are named doesn't matter: everybody takes them in the order of their names, so that two who go
-    // opposite ways never each hold what the other waits for. The wait is for both together; when it is over, none is kept.
+    // One request asks for both, and gets both or none. So two who go opposite ways never each hold what the other waits
+    // for, in whichever order they name the accounts.
     let accounts = [from, to].map(|account| format!("accounts/{account}"));
     let ten_seconds = Duration::from_secs(10);
     let locks = client.locks(accounts).ttl(ten_seconds).wait(ten_seconds).acquire().await?;
@@ -44,9 +44,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     fs::write(folder.join(from), (rich - amount).to_string())?;
     fs::write(folder.join(to), (poor + amount).to_string())?;
 
-    for lock in locks.iter() {
-        println!("{} under token {}", lock.resource(), lock.token());
-    }
+    println!("{from} paid {amount} to {to} under token {}", locks.token());
     locks.release().await?;
     client.close().await;
     Ok(())

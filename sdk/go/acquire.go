@@ -14,6 +14,9 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
+// requestIDBytes is how many random bytes a request id has.
+const requestIDBytes = 16
+
 // Acquire waits for the lock on a resource, whose name is 1 to 256 bytes of UTF-8 in NFC. Waiters are
 // served in order. Locks aren't reentrant: a holder that asks again waits like anybody else.
 //
@@ -31,7 +34,7 @@ func (c *Client) Acquire(ctx context.Context, resource string, opts ...Option) (
 }
 
 // TryAcquire is like [Client.Acquire], but never waits in the queue. It returns [ErrHeld] when another
-// client holds the resource or waits for it, and [ErrLockDelay] during a lock-delay.
+// client holds the resource or waits for it. [IsNotFree] covers this and the other reasons to wait.
 func (c *Client) TryAcquire(ctx context.Context, resource string, opts ...Option) (*Lock, error) {
 	return c.Acquire(ctx, resource, trying(opts)...)
 }
@@ -74,11 +77,9 @@ func (p *plan) goesOnAfter(err *Error) bool {
 func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	drawn := p.RequestID == ""
 	if drawn {
-		var bits [16]byte
-		if _, err := rand.Read(bits[:]); err != nil {
-			return nil, invalid(fmt.Errorf("draw a request id: %w", err))
+		if p.RequestID, err = drawRequestID(); err != nil {
+			return nil, err
 		}
-		p.RequestID = hex.EncodeToString(bits[:])
 	}
 	leave, err := c.roomToWait(ctx, &p)
 	if err != nil {
@@ -102,6 +103,14 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	return nil, err
 }
 
+func drawRequestID() (string, *Error) {
+	var bits [requestIDBytes]byte
+	if _, err := rand.Read(bits[:]); err != nil {
+		return "", invalid(fmt.Errorf("draw a request id: %w", err))
+	}
+	return hex.EncodeToString(bits[:]), nil
+}
+
 func (p *plan) cancel() wire.Request {
 	return wire.Request{Op: wire.Cancel, Key: p.Key, Owner: p.Owner, RequestID: p.RequestID}
 }
@@ -110,11 +119,7 @@ func (c *Client) handOut(ctx context.Context, p plan, reply links.Reply) (_ *Loc
 	if !reply.IsUsableGrant() {
 		return nil, refused(reply.Answer)
 	}
-	leaseID := reply.LeaseID
-	l := &Lock{
-		grantName: grantName{p.Key, reply.Token}, client: c, leaseID: &leaseID,
-		owner: p.Owner, timing: p.timing, final: make(chan struct{}),
-	}
+	l := c.newLock(p, reply.LeaseID, reply.Token, reply.Epoch)
 	grant := renewer.Renewed{SentAt: reply.SentAt, Remaining: reply.Remaining}
 	// After a wait the client doesn't know when the lease began, and a repeated grant may have little
 	// time left. A renewal gives the lease its full time and an exact deadline.
@@ -123,9 +128,7 @@ func (c *Client) handOut(ctx context.Context, p plan, reply links.Reply) (_ *Loc
 			return nil, err
 		}
 	}
-	lockCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	l.ctx, l.cancels = lockCtx, append(l.cancels, cancel)
-	c.keeper.keep(l, grant)
+	l.hold(ctx, grant)
 	return l, nil
 }
 
@@ -135,7 +138,7 @@ func (c *Client) renewFirst(ctx context.Context, l *Lock) (renewer.Renewed, *Err
 	round := c.pool.Start(ctx, l.request(wire.Renew), l.timing.AnswerWithin)
 	defer round.Close()
 	for tries := 1; ctx.Err() == nil; tries++ {
-		switch result := c.renewalResult(round.Try()).(type) {
+		switch result := l.renewalResult(round.Try()).(type) {
 		case renewer.Renewed:
 			return result, nil
 		case renewer.Ended:

@@ -37,18 +37,32 @@ func TestOptionsThatCannotWorkAreRefusedBeforeAnythingIsSent(t *testing.T) {
 	t.Parallel()
 	node, client := scripted(t, usual)
 	with := func(opt kunci.Option) error { return errOf(client.Acquire(background, "r", opt)) }
+	all := func(names []string, opts ...kunci.Option) error {
+		return errOf(client.AcquireAll(background, names, opts...))
+	}
+	// Each of these bytes takes three in a line.
+	bulky := strings.Fields(strings.ReplaceAll("a% b% c% d% e% f%", "%", strings.Repeat("%", 255)))
 	for words, err := range map[string]error{
-		"TTL of 30ns":         with(kunci.TTL(30)),
-		"TryAcquire":          with(kunci.Wait(0)),
-		"out of range":        with(kunci.Wait(math.MaxInt64)),
-		"lock-delay of -1ns":  with(kunci.LockDelay(-1)),
-		"every 0s":            with(kunci.RenewEvery(0)),
-		"0 bytes":             with(kunci.RequestID("")),
-		"at byte 1":           with(kunci.Owner("a\nb")),
-		"257 bytes":           errOf(client.Status(background, strings.Repeat("r", 257))),
-		"isn't UTF-8":         errOf(client.AcquireAll(background, []string{"a", "\xff"})),
-		"leave out RequestID": errOf(client.AcquireAll(background, []string{"a"}, kunci.RequestID("x"))),
-		"leave out Wait":      errOf(client.Election("r", kunci.Wait(time.Second)).Campaign(background)),
+		"TTL of 30ns":        with(kunci.TTL(30)),
+		"TryAcquire":         with(kunci.Wait(0)),
+		"out of range":       with(kunci.Wait(math.MaxInt64)),
+		"lock-delay of -1ns": with(kunci.LockDelay(-1)),
+		"every 0s":           with(kunci.RenewEvery(0)),
+		"0 bytes":            with(kunci.RequestID("")),
+		"at byte 1":          with(kunci.Owner("a\nb")),
+		"257 bytes":          errOf(client.Status(background, strings.Repeat("r", 257))),
+		"isn't UTF-8":        all([]string{"a", "\xff"}),
+		"found 0 resources":  all(nil),
+		"found 17 resources": all(strings.Split("abcdefghijklmnopq", "")),
+		"named twice":        all([]string{"a", "b", "a"}),
+		"is exclusive":       all([]string{"a", "b"}, kunci.Shared()),
+		"shorter names":      all(bulky),
+		"3 of 2 permits":     with(kunci.Permits(3, 2)),
+		"0 of 0 permits":     with(kunci.Permits(0, 0)),
+		"1 of 1000001":       with(kunci.Permits(1, 1_000_001)),
+		"is malformed":       errOf(client.Adopt(background, kunci.Transferred{LeaseID: "[secret]", GrantToken: 1, Token: 1})),
+		"has one leader":     errOf(client.Election("r", kunci.Shared()).Campaign(background)),
+		"leave out Wait":     errOf(client.Election("r", kunci.Wait(time.Second)).Campaign(background)),
 	} {
 		says(t, is(t, err, kunci.ErrInvalid), words)
 	}

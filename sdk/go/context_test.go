@@ -141,35 +141,22 @@ func TestACancelledAcquireOfSeveralKeepsNone(t *testing.T) {
 	ctx, cancel := context.WithCancel(background)
 	result := async(func() error { return errOf(client.AcquireAll(ctx, []string{"b", "a"}, long)) })
 	awaitWaiters(t, client, "b", 1)
+	err := errOf(client.TryAcquire(background, "a"))
+	equal(t, kunci.IsNotFree(is(t, err, kunci.ErrWaitersAhead)), true)
 	cancel()
 	is(t, receive(t, result), context.Canceled)
 	awaitWaiters(t, client, "b", 0)
-	eventually(t, "a is free", func() bool { return !status(t, client, "a").Held })
+	equal(t, status(t, client, "a"), kunci.Status{})
 }
 
-func TestALossDuringTheWaitForOtherLocksEndsIt(t *testing.T) {
-	t.Parallel()
-	server := kuncitest.Start(t)
-	client := server.Client()
-	server.Hold("b")
-	is(t, errOf(client.TryAcquireAll(background, []string{"a", "b"})), kunci.ErrHeld)
-	result := async(func() error { return errOf(client.AcquireAll(background, []string{"a", "b"})) })
-	awaitWaiters(t, client, "b", 1)
-	server.LoseResource("a", kunci.ReasonForced)
-	equal(t, is(t, receive(t, result), kunci.ErrLost).Reason, kunci.ReasonForced)
-}
-
-func TestASetEndsWithAnyOfItsLocksAndReleasesTheOthers(t *testing.T) {
-	t.Parallel()
-	server := kuncitest.Start(t)
-	client := server.Client()
-	set, err := client.AcquireAll(background, []string{"b", "a", "b"})
+func TestALockOnSeveralResourcesEndsWithAnyOfThem(t *testing.T) {
+	server, client := fixture(t)
+	lock, err := client.AcquireAll(background, []string{"b", "a"}, long)
 	equal(t, err, nil)
-	equal(t, set.Check(), nil)
-	equal(t, set.Get("c"), nil)
-	server.Lose(set.Get("b"))
-	for _, err := range []error{context.Cause(set.Context()), set.Check(), set.Release()} {
-		says(t, is(t, err, kunci.ErrLost), "lock on b")
-	}
+	says(t, lock.Resources(), "[a b]")
+	says(t, is(t, errOf(client.TryAcquireAll(background, []string{"b", "A"})), kunci.ErrHeld), "b is held")
+	server.LoseResource("b", kunci.ReasonForced)
+	receive(t, lock.Context().Done())
+	equal(t, is(t, lock.Check(), kunci.ErrLost).Reason, kunci.ReasonForced)
 	equal(t, status(t, client, "a").Held, false)
 }

@@ -15,7 +15,7 @@ import (
 //
 // Do returns body's own error unchanged. It returns [ErrLost] if the lock was lost and body returned
 // nil, or an error that is [context.Canceled] because of the loss. A release that fails doesn't
-// change the result.
+// change the result, and neither does a release or a transfer by body itself.
 func (c *Client) Do(
 	ctx context.Context, resource string, body func(context.Context, *Lock) error, opts ...Option,
 ) error {

@@ -2,8 +2,9 @@
 //
 // [Connect] returns a [Client], and [Client.Do] runs a function under a lock. [Client.Acquire] and
 // [Client.TryAcquire] return the [Lock] itself, [Client.AcquireAll] takes several, and
-// [Client.Election] elects a leader. Package [kunci.example/kunci-client/kuncitest] has a server
-// for tests.
+// [Client.Election] elects a leader. [Shared] and [Permits] let a resource have many holders, and
+// [Lock.Transfer] passes a lock on. Package [kunci.example/kunci-client/kuncitest] has a server for
+// tests.
 //
 // # What holding a lock means
 //

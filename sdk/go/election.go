@@ -25,7 +25,7 @@ type Leader struct {
 }
 
 // Election returns the election for a resource, and sends nothing. [TTL] is how long a leader that
-// died keeps the others waiting. A campaign refuses [Wait] and [RequestID].
+// died keeps the others waiting. A campaign refuses [Wait], [RequestID], [Shared] and [Permits].
 func (c *Client) Election(resource string, opts ...Option) *Election {
 	return &Election{c, resource, slices.Clone(opts)}
 }
@@ -39,6 +39,9 @@ func (e *Election) Campaign(ctx context.Context) (*Lock, error) {
 	}
 	if p.Wait != 0 || p.RequestID != "" {
 		return nil, invalid(errors.New("a campaign asks again until its context ends: leave out Wait and RequestID"))
+	}
+	if p.Kind != nil {
+		return nil, invalid(errors.New("an election has one leader: leave out Shared and Permits"))
 	}
 	ctx, done, err := e.client.life.call(ctx)
 	if err != nil {

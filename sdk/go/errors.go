@@ -18,22 +18,31 @@ type Kind string
 
 // The kinds of errors. A later release may add more.
 const (
-	ErrInvalid     Kind = "invalid"     // a name, a time, an address or a file can't be used
-	ErrHeld        Kind = "held"        // another client holds the resource or waits for it
-	ErrLockDelay   Kind = "lock_delay"  // a lock-delay keeps the resource closed
-	ErrTimedOut    Kind = "timed_out"   // the wait is over, or the context's deadline has passed
-	ErrCancelled   Kind = "cancelled"   // the request or its context was cancelled
-	ErrLeaseEnded  Kind = "lease_ended" // the lease ended before the caller got the lock
-	ErrUncertain   Kind = "uncertain"   // the lock is still held, but renewals don't get through
-	ErrLost        Kind = "lost"        // the lock isn't held any more
-	ErrUnreachable Kind = "unreachable" // no node answered on any connection
-	ErrUnavailable Kind = "unavailable" // nodes answered, but none could decide in time
-	ErrRefused     Kind = "refused"     // a node refused for another reason, which is in Error.Code
-	ErrClosed      Kind = "closed"      // the client is closed
+	ErrInvalid        Kind = "invalid"         // a name, a time, an address or a file can't be used
+	ErrHeld           Kind = "held"            // another client holds the resource or waits for it
+	ErrLockDelay      Kind = "lock_delay"      // a lock-delay or a release keeps the resource closed
+	ErrResourceClosed Kind = "resource_closed" // an operator has closed the resource
+	ErrWaitersAhead   Kind = "waiters_ahead"   // nobody holds it, but a request for several locks waits
+	ErrTimedOut       Kind = "timed_out"       // the wait is over, or the context's deadline has passed
+	ErrCancelled      Kind = "cancelled"       // the request or its context was cancelled
+	ErrLeaseEnded     Kind = "lease_ended"     // the lease ended before the caller got the lock
+	ErrUncertain      Kind = "uncertain"       // the lock is still held, but renewals don't get through
+	ErrLost           Kind = "lost"            // the lock isn't held any more
+	ErrUnreachable    Kind = "unreachable"     // no node answered on any connection
+	ErrUnavailable    Kind = "unavailable"     // nodes answered, but none could decide in time
+	ErrRefused        Kind = "refused"         // a node refused for another reason, which is in Error.Code
+	ErrClosed         Kind = "closed"          // the client is closed
 )
 
 // Error returns the name of the kind.
 func (k Kind) Error() string { return string(k) }
+
+// IsNotFree reports whether err only says that a try would have had to wait: it is [ErrHeld],
+// [ErrLockDelay], [ErrResourceClosed] or [ErrWaitersAhead].
+func IsNotFree(err error) bool {
+	return errors.Is(err, ErrHeld) || errors.Is(err, ErrLockDelay) ||
+		errors.Is(err, ErrResourceClosed) || errors.Is(err, ErrWaitersAhead)
+}
 
 // A Certainty says whether a failed request took effect.
 type Certainty string
@@ -179,6 +188,13 @@ func refused(answer *wire.Answer) *Error {
 		err.Kind, err.Status = ErrHeld, statusOf(answer)
 	case "lock_delay":
 		err.Kind, err.Retry, err.After = ErrLockDelay, RetryAfter, answer.LockDelay
+	case "closed":
+		err.Kind = ErrResourceClosed
+		if answer.LockDelay > 0 {
+			err.Retry, err.After = RetryAfter, answer.LockDelay
+		}
+	case "waiters_ahead":
+		err.Kind = ErrWaitersAhead
 	case "timed_out":
 		err.Kind = ErrTimedOut
 	case "cancelled":

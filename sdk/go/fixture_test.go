@@ -96,11 +96,22 @@ func TestLoseReturnsWhenTheBodyKnows(t *testing.T) {
 	}
 }
 
+func TestLoseEndsOnlyTheGivenOneOfTwoSharedLocks(t *testing.T) {
+	server, client := fixture(t)
+	older, newer := acquire(t, client, "r", kunci.Shared()), acquire(t, client, "r", kunci.Shared())
+	equal(t, newer.Token(), older.Token())
+	server.Lose(newer)
+	equal(t, status(t, client, "r").Token, older.GrantToken())
+	equal(t, older.Check(), nil)
+}
+
 func TestSomebodyElseHoldsAResourceUntilItsRelease(t *testing.T) {
 	server, client := fixture(t)
 	server.Freeze()
 	token := server.HoldAs("r", "rival", time.Minute)
-	want := kunci.Status{Held: true, Holder: "rival", Token: token, Remaining: time.Minute}
+	want := kunci.Status{
+		Held: true, Holder: "rival", Token: token, Remaining: time.Minute, Mode: kunci.ModeExclusive, Holders: 1,
+	}
 	equal(t, is(t, errOf(client.TryAcquire(background, "r")), kunci.ErrHeld).Status, want)
 	server.Release("r")
 	equal(t, status(t, client, "r").Held, false)

@@ -126,7 +126,9 @@ func TestSecretsAreNeverShown(t *testing.T) {
 	client.Close() // package fmt reads fields without a mutex
 	_, err := kunci.Connect(background, kunci.Config{Endpoints: []string{node.address}, AccessToken: leaseID + " x"})
 	var shown strings.Builder
-	for _, value := range []any{config, client, lock, lock.LeaseID(), lock.Context(), is(t, err, kunci.ErrInvalid)} {
+	for _, value := range []any{
+		config, client, lock, lock.LeaseID(), lock.Context(), is(t, err, kunci.ErrInvalid), kunci.Transferred{LeaseID: leaseID},
+	} {
 		fmt.Fprintf(&shown, "%v %+[1]v %#[1]v\n", value)
 		slog.New(slog.NewJSONHandler(&shown, nil)).Info("", "value", value)
 	}

@@ -41,8 +41,8 @@ type keeper struct {
 
 // A grantName is how a node names a lease when it reports its end.
 type grantName struct {
-	resource string
-	token    uint64
+	resource string // the first by name
+	token    uint64 // the lease's own, since shared holders have one epoch
 }
 
 type leaseEnd struct {
@@ -73,15 +73,17 @@ func (k *keeper) keep(l *Lock, grant renewer.Renewed) {
 	k.setTimer(k.client.clock.Now())
 }
 
-// giveUp ends the lock for its release. It returns the loss if that came first.
-func (k *keeper) giveUp(l *Lock) *Error {
+// giveUp ends the lock for its release or transfer. It returns the loss if that came first.
+func (k *keeper) giveUp(l *Lock, reason Reason) *Error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.refresh(l)
-	loss := l.loss
-	l.givenUp = loss == nil
-	k.publish(k.renewer.End(l.key, string(ReasonReleased)))
-	return loss
+	if l.loss != nil {
+		return l.loss
+	}
+	l.givenUp = true
+	k.publish(k.renewer.End(l.key, string(reason)))
+	return nil
 }
 
 // ended takes a node's report that a lease has ended.
@@ -118,13 +120,13 @@ func (k *keeper) renew(l *Lock, round *links.Round) {
 	defer k.renewing.Done()
 	defer round.Close()
 	reply, err := round.Try()
-	k.tell(k.renewer.Told, l, k.client.renewalResult(reply, err))
+	k.tell(k.renewer.Told, l, l.renewalResult(reply, err))
 	if err == nil {
 		return
 	}
 	// An answer that takes longer than the TTL extends nothing.
 	if reply, ok := round.Late(l.timing.TTL); ok {
-		k.tell(k.renewer.ToldLate, l, k.client.renewalResult(reply, nil))
+		k.tell(k.renewer.ToldLate, l, l.renewalResult(reply, nil))
 	}
 }
 
@@ -138,18 +140,19 @@ func (k *keeper) tell(told toldFunc, l *Lock, result renewer.Result) {
 	k.setTimer(now)
 }
 
-// renewalResult says what the outcome of a try means for the lease.
-func (c *Client) renewalResult(reply links.Reply, err error) renewer.Result {
+// renewalResult says what the outcome of a try means for the lease, and notes how many wait.
+func (l *Lock) renewalResult(reply links.Reply, err error) renewer.Result {
 	switch {
 	case err != nil:
 		_, undecided := err.(*links.UndecidedError)
-		return renewer.Failed{Connections: c.pool.Len(), Refused: undecided}
+		return renewer.Failed{Connections: l.client.pool.Len(), Refused: undecided}
 	case reply.Result == wire.Renewed:
+		l.queueLength.Store(int64(reply.Queue))
 		return renewer.Renewed{SentAt: reply.SentAt, Remaining: reply.Remaining, Final: reply.Final}
 	case reply.Ending() != "":
 		return renewer.Ended{Reason: reply.Ending()}
 	default:
-		return renewer.Failed{Connections: c.pool.Len(), Refused: true}
+		return renewer.Failed{Connections: l.client.pool.Len(), Refused: true}
 	}
 }
 

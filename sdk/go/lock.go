@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kunci.example/kunci-client/internal/renewer"
@@ -19,6 +20,8 @@ import (
 // Having this value is no proof that the lock is still held. See the package's documentation.
 type Lock struct {
 	grantName
+	also    []string // the other resources
+	epoch   uint64
 	client  *Client
 	leaseID *string // behind a pointer, which package fmt doesn't follow
 	owner   string
@@ -27,32 +30,66 @@ type Lock struct {
 	ctx     context.Context
 	final   chan struct{}
 
-	releaseOnce  sync.Once
-	awaitRelease func() *Error
+	releaseOnce sync.Once
+	releaseErr  *Error
+	queueLength atomic.Int64
 
 	// The keeper's mutex guards the rest.
 	facts   renewer.Facts
 	loss    *Error
-	givenUp bool                      // Release came before any loss
+	givenUp bool                      // Release or Transfer came before any loss
 	cancels []context.CancelCauseFunc // of the contexts that end with the lock
 	changed chan struct{}             // nil while nobody listens
 }
 
-// Resource returns the name of the locked resource.
+func (c *Client) newLock(p plan, leaseID string, token, epoch uint64) *Lock {
+	l := &Lock{
+		grantName: grantName{p.Key, token}, epoch: epoch, client: c, leaseID: &leaseID,
+		owner: p.Owner, timing: p.timing, final: make(chan struct{}),
+	}
+	if p.Kind != nil {
+		l.also = p.Kind.Also
+	}
+	return l
+}
+
+// hold gives the lock its context, with the values of ctx, and has it renewed from now on.
+func (l *Lock) hold(ctx context.Context, grant renewer.Renewed) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	l.ctx, l.cancels = ctx, append(l.cancels, cancel)
+	l.client.keeper.keep(l, grant)
+}
+
+// Resource returns the name of the locked resource; of several, the first of [Lock.Resources].
 func (l *Lock) Resource() string { return l.resource }
 
-// Owner returns the name under which others see the lock.
+// Resources returns the names of all locked resources, in the order of their bytes.
+func (l *Lock) Resources() []string { return append([]string{l.resource}, l.also...) }
+
+// Owner returns the name under which others see the lock. For an adopted lock it returns the client's
+// owner, while others see the one that the transfer named.
 func (l *Lock) Owner() string { return l.owner }
 
-// Token returns the fencing token: 1 to 2^53-1, and larger than that of every earlier grant. The
-// protected resource remembers the largest token that it has seen, and refuses smaller ones.
-func (l *Lock) Token() uint64 { return l.token }
+// Token returns the fencing token, 1 to 2^53-1. The protected resource remembers the largest token
+// that it has seen, and refuses smaller ones.
+//
+// That of an exclusive lock is larger than that of every earlier grant. With [Shared] or [Permits] it
+// is the epoch: an unbroken run of holders shows the token of its first, so none fences another out.
+func (l *Lock) Token() uint64 { return l.epoch }
+
+// GrantToken returns the lease's own token, by which a [Status], the audit and an operator name it.
+// For an exclusive lock it equals [Lock.Token]. Don't show it to a fence.
+func (l *Lock) GrantToken() uint64 { return l.token }
+
+// QueueLength returns how many requests waited at the last renewal, so that a holder can give way. It
+// is zero before the first renewal. Of several resources, the longest queue counts.
+func (l *Lock) QueueLength() int { return int(l.queueLength.Load()) }
 
 // LeaseID returns the proof of ownership. Anyone who has it can renew and release the lock.
 func (l *Lock) LeaseID() Secret { return Secret(*l.leaseID) }
 
 // String returns the resource and the fencing token.
-func (l *Lock) String() string { return fmt.Sprintf("lock on %q with token %d", l.resource, l.token) }
+func (l *Lock) String() string { return fmt.Sprintf("lock on %q with token %d", l.resource, l.epoch) }
 
 // Context returns a context that is cancelled when the lock is lost or released, also when no node
 // answers. Its [context.Cause] is then an [*Error] of kind [ErrLost], with the [Reason]. It has the

@@ -77,3 +77,13 @@ func TestALockThatWasLostByItsDeadlineIsStillReleased(t *testing.T) {
 	equal(t, is(t, lock.Release(), kunci.ErrLost).Certainty, kunci.Unknown)
 	node.await("R", 1)
 }
+
+func TestALockThatWasLostByItsDeadlineStillStaysClosed(t *testing.T) {
+	t.Parallel()
+	node, client := scripted(t, usual)
+	lock := acquire(t, client, "r")
+	node.clock.leap(time.Hour)
+	is(t, lock.ReleaseAndStayClosed(2*time.Hour), kunci.ErrLost)
+	node.await("R", 1)
+	says(t, node.got("R"), " close=7200 ")
+}

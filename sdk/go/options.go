@@ -24,6 +24,7 @@ type options struct {
 	wait, renewEvery *time.Duration
 	owner            string
 	requestID        *string
+	mode             *wire.Kind
 	try              bool
 }
 
@@ -47,7 +48,7 @@ func LockDelay(d time.Duration) Option { return func(o *options) { o.lockDelay =
 // Renewals come up to a tenth earlier, at random.
 func RenewEvery(d time.Duration) Option { return func(o *options) { o.renewEvery = &d } }
 
-// RequestID sets the id of an acquire of one lock: 1 to 128 bytes. A process that stored the id can
+// RequestID sets the id of an acquire: 1 to 128 bytes. A process that stored the id can
 // ask again after a restart, with the same owner and options, and gets the same lease. Draw it at
 // random for each acquire, as the client does by default, and keep it as secret as a lease id. Don't
 // use an id again after a release or a loss, or in two calls at once: they would share one lease, and
@@ -74,10 +75,10 @@ func (c *Client) plan(resource string, opts []Option) (plan, *Error) {
 		set(&o)
 	}
 	p := plan{Request: wire.Request{
-		Op: wire.Acquire, Key: resource, Owner: o.owner, TTL: o.ttl, Try: o.try, LockDelay: o.lockDelay,
+		Op: wire.Acquire, Key: resource, Owner: o.owner, TTL: o.ttl, Try: o.try, LockDelay: o.lockDelay, Kind: o.mode,
 	}}
 	err := cmp.Or(wire.CheckResource(resource), wire.CheckID("owner", o.owner),
-		checkTime("TTL", o.ttl), checkTime("lock-delay", o.lockDelay))
+		checkTime("TTL", o.ttl), checkTime("lock-delay", o.lockDelay), checkMode(o.mode))
 	if o.requestID != nil {
 		p.RequestID = *o.requestID
 		err = cmp.Or(err, wire.CheckID("request id", p.RequestID))

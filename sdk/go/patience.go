@@ -23,7 +23,7 @@ const (
 	waitedLong = time.Second
 	// pauseMax is the longest pause from a refusal to the next try.
 	pauseMax = time.Second
-	// insistFor is how long a release, a cancel or a status request is repeated.
+	// insistFor is how long a request that doesn't queue, such as a release, is repeated.
 	insistFor = 5 * time.Second
 	// insistAnswerWithin is how long the answer to one of those may take.
 	insistAnswerWithin = time.Second
@@ -135,32 +135,29 @@ func (c *Client) decide(ctx context.Context, request wire.Request, p *patience) 
 	}
 }
 
-// insist sends a request. The caller has to call await, which repeats the request until a node
-// decides it, for 5 s at most.
-func (c *Client) insist(ctx context.Context, request wire.Request) (await func() (links.Reply, *Error)) {
+// insist repeats a request until a node decides it, for 5 s at most.
+func (c *Client) insist(ctx context.Context, request wire.Request) (links.Reply, *Error) {
 	limited, cancel := context.WithTimeout(ctx, insistFor)
+	defer cancel()
 	round := c.pool.Start(limited, request, insistAnswerWithin)
-	return func() (links.Reply, *Error) {
-		defer cancel()
-		defer round.Close()
-		p := newPatience(insistFor)
-		for {
-			reply, err := round.Try()
-			if err == nil {
-				return reply, nil
-			}
-			p.note(err)
-			if _, tryNext := err.(*links.NoAnswerError); !tryNext {
-				round.Again()
-				sleep(limited, wire.Pause)
-			}
-			switch {
-			case limited.Err() == nil:
-			case ctx.Err() != nil:
-				return links.Reply{}, interrupted(ctx, p.certainty)
-			default:
-				return links.Reply{}, p.over()
-			}
+	defer round.Close()
+	p := newPatience(insistFor)
+	for {
+		reply, err := round.Try()
+		if err == nil {
+			return reply, nil
+		}
+		p.note(err)
+		if _, tryNext := err.(*links.NoAnswerError); !tryNext {
+			round.Again()
+			sleep(limited, wire.Pause)
+		}
+		switch {
+		case limited.Err() == nil:
+		case ctx.Err() != nil:
+			return links.Reply{}, interrupted(ctx, p.certainty)
+		default:
+			return links.Reply{}, p.over()
 		}
 	}
 }

@@ -4,7 +4,7 @@ package kunci
 
 import (
 	"context"
-	"sync"
+	"time"
 
 	"kunci.example/kunci-client/internal/wire"
 )
@@ -15,62 +15,73 @@ import (
 //
 // It returns [ErrLost] at once if the lock was lost before. After [ErrUnreachable] or
 // [ErrUnavailable], the lease expires by itself.
-func (l *Lock) Release() error {
-	l.startRelease()
-	return l.awaitRelease().orNil()
-}
+func (l *Lock) Release() error { return l.ReleaseAndStayClosed(0) }
 
-// startRelease sends the release without blocking. The caller has to call l.awaitRelease.
-func (l *Lock) startRelease() {
+// ReleaseAndStayClosed is like [Lock.Release], but the lease keeps others out until d after its grant,
+// as a job needs that must not run again too soon. Tries get [ErrLockDelay] meanwhile. If that time has
+// passed, this is a plain release.
+//
+// If d is beyond the cluster's policy, usually 24 h, a plain release follows and the error is [ErrInvalid].
+func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
 	l.releaseOnce.Do(func() {
-		c := l.client
-		// The task begins first, or a closed client would stop with its last lock. It can fail only
-		// for a lock that is lost.
-		running := c.life.begin()
-		if loss := c.keeper.giveUp(l); loss != nil {
-			// A lease that the cluster may still count as current would keep others waiting.
-			if loss.Certainty == Unknown {
-				c.life.background(func() { c.release(l.request(wire.Release))() })
-			}
-			if running {
-				c.life.end()
-			}
-			l.awaitRelease = func() *Error { return loss }
-			return
-		}
-		await := c.release(l.request(wire.Release))
-		l.awaitRelease = sync.OnceValue(func() *Error {
-			defer c.life.end()
-			return await()
-		})
+		release := l.request(wire.Release)
+		release.Close = d
+		l.releaseErr = l.giveUp(ReasonReleased, release, func() *Error { return l.client.release(release) })
 	})
+	return l.releaseErr.orNil()
 }
 
-// release sends a release. The caller has to call await.
-func (c *Client) release(request wire.Request) (await func() *Error) {
-	resource, awaitReply := request.Key, c.insist(context.Background(), request)
-	return func() *Error {
-		reply, err := awaitReply()
-		switch {
-		case err != nil:
-		case reply.Result == wire.Released:
-			return nil
-		case reply.Ending() != "":
-			return lost(resource, Reason(reply.Ending()), NotApplied)
-		default:
-			err = refused(reply.Answer)
-		}
-		c.warn("a lock wasn't released; its lease runs out", resource, err)
-		return err
+// giveUp ends the lock here, and then calls tell to end its lease at the cluster. For a lock that was
+// lost before, it returns the loss instead, and sends the release if the lease may be left.
+func (l *Lock) giveUp(reason Reason, release wire.Request, tell func() *Error) *Error {
+	c := l.client
+	// The task begins first, or a closed client would stop with its last lock. It can fail only for a
+	// lock that is lost.
+	if c.life.begin() {
+		defer c.life.end()
 	}
+	loss := c.keeper.giveUp(l, reason)
+	if loss == nil {
+		return tell()
+	}
+	if loss.Certainty == Unknown {
+		c.releaseInBackground(release)
+	}
+	return loss
+}
+
+// releaseInBackground is for a lease that the cluster may still count as current, and that would keep
+// others waiting.
+func (c *Client) releaseInBackground(request wire.Request) {
+	c.life.background(func() { c.release(request) })
+}
+
+func (c *Client) release(request wire.Request) *Error {
+	reply, err := c.insist(context.Background(), request)
+	switch {
+	case err != nil:
+	case reply.Result == wire.Released:
+		return nil
+	case reply.Ending() != "":
+		return lost(request.Key, Reason(reply.Ending()), NotApplied)
+	default:
+		err = refused(reply.Answer)
+	}
+	if err.Kind == ErrInvalid && request.Close > 0 {
+		request.Close = 0
+		c.release(request)
+	} else {
+		c.warn("a lock wasn't released; its lease runs out", request.Key, err)
+	}
+	return err
 }
 
 // takeBack cancels a request. With releaseGrant it releases a grant that came first.
 func (c *Client) takeBack(cancel wire.Request, releaseGrant bool) {
-	reply, err := c.insist(context.Background(), cancel)()
+	reply, err := c.insist(context.Background(), cancel)
 	if err != nil {
 		c.warn("a request wasn't cancelled; what it may have been granted runs out", cancel.Key, err)
 	} else if releaseGrant && reply.IsUsableGrant() {
-		c.release(wire.Request{Op: wire.Release, Key: cancel.Key, LeaseID: reply.LeaseID})()
+		c.release(wire.Request{Op: wire.Release, Key: cancel.Key, LeaseID: reply.LeaseID})
 	}
 }

@@ -1,4 +1,4 @@
-// Several locks at once: all or none.
+// Several locks at once: one request, and one lease.
 
 package kunci
 
@@ -6,137 +6,79 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"slices"
-	"sync"
+	"strings"
+	"time"
+
+	"kunci.example/kunci-client/internal/wire"
 )
 
-// A LockSet is several locks that were acquired together. It is safe for concurrent use.
-type LockSet struct {
-	locks  []*Lock
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-}
+const resourcesMax = 16
 
-// AcquireAll waits for the locks on all resources. It takes them in the order of their names, so that
-// two callers never wait for each other. A name that is given twice counts once. [Wait] is the limit
-// for all of them together, and [RequestID] is refused.
+// AcquireAll is like [Client.Acquire] for one exclusive lock on 1 to 16 different resources, in any
+// order. It takes one place in all their queues, and gets all or none. The lock has one token, and is
+// renewed, released and lost as a whole. The request must fit into a line of 4,096 bytes.
 //
-// The error is that of the first lock that wasn't acquired, or [ErrLost] if one was lost during the
-// wait for the others. AcquireAll then releases those that it has, the last first.
-func (c *Client) AcquireAll(ctx context.Context, resources []string, opts ...Option) (*LockSet, error) {
-	plans, err := c.planAll(resources, opts)
+// While the request waits, it blocks each queue in which it is first. So a program that holds one lock
+// and then waits for another can deadlock with it, even in the order of names: ask for all at once.
+func (c *Client) AcquireAll(ctx context.Context, resources []string, opts ...Option) (*Lock, error) {
+	p, err := c.planAll(resources, opts)
 	if err != nil {
 		return nil, err
 	}
-	ctx, done, err := c.life.call(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	set := new(LockSet)
-	set.ctx, set.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	if err = c.fill(ctx, set, plans); err == nil {
-		return set, nil
-	}
-	released := make(chan struct{})
-	c.life.background(func() {
-		defer close(released)
-		set.Release()
-	})
-	select {
-	case <-released:
-	case <-ctx.Done():
-	}
-	return nil, err
+	lock, err := c.acquire(ctx, p)
+	return lock, err.orNil()
 }
 
-// TryAcquireAll is like [Client.AcquireAll], but takes each lock as [Client.TryAcquire] does.
-func (c *Client) TryAcquireAll(ctx context.Context, resources []string, opts ...Option) (*LockSet, error) {
+// TryAcquireAll is like [Client.AcquireAll], but never waits; see [Client.TryAcquire].
+func (c *Client) TryAcquireAll(ctx context.Context, resources []string, opts ...Option) (*Lock, error) {
 	return c.AcquireAll(ctx, resources, trying(opts)...)
 }
 
-func (c *Client) planAll(resources []string, opts []Option) (plans []plan, _ *Error) {
+func (c *Client) planAll(resources []string, opts []Option) (plan, *Error) {
+	resources, err := inOrder(resources)
+	if err != nil {
+		return plan{}, err
+	}
+	p, err := c.plan(resources[0], opts)
+	if err != nil || len(resources) == 1 {
+		return p, err
+	}
+	if p.Kind != nil {
+		return plan{}, invalid(errors.New("a lock on several resources is exclusive: leave out Shared and Permits"))
+	}
+	p.Kind = &wire.Kind{Also: resources[1:]}
+	return p, checkLine(p.Request)
+}
+
+// inOrder checks the resources of one lock, and returns a copy in the order of their bytes.
+func inOrder(resources []string) ([]string, *Error) {
+	if len(resources) == 0 || len(resources) > resourcesMax {
+		return nil, invalid(fmt.Errorf("found %d resources for one lock: expected 1 to %d", len(resources), resourcesMax))
+	}
 	resources = slices.Clone(resources)
 	slices.Sort(resources)
-	for _, resource := range slices.Compact(resources) {
-		p, err := c.plan(resource, opts)
-		if err != nil {
-			return nil, err
+	for i, resource := range resources {
+		if err := wire.CheckResource(resource); err != nil {
+			return nil, invalid(err)
 		}
-		if p.RequestID != "" {
-			return nil, invalid(errors.New("a request id names the acquire of one lock: leave out RequestID"))
+		if i > 0 && resource == resources[i-1] {
+			return nil, invalid(fmt.Errorf("the resource %q is named twice: name each once", resource))
 		}
-		plans = append(plans, p)
 	}
-	return plans, nil
+	return resources, nil
 }
 
-func (c *Client) fill(ctx context.Context, set *LockSet, plans []plan) (err *Error) {
-	ctx, stopWaiting := context.WithCancelCause(ctx)
-	defer stopWaiting(nil)
-	began := c.clock.Now()
-	for i, p := range plans {
-		if i > 0 && !p.spend(c.clock.Now()-began) {
-			return timedOut()
-		}
-		var lock *Lock
-		if lock, err = c.acquire(ctx, p); err != nil {
-			break
-		}
-		set.locks = append(set.locks, lock)
-		lock.cancelAtEnd(set.cancel)
-		lock.cancelAtEnd(stopWaiting)
-	}
-	for _, lock := range set.locks {
-		if loss := lock.look().loss; loss != nil {
-			return lost(lock.resource, loss.Reason, NotApplied)
-		}
-	}
-	return err
-}
-
-// Locks returns the locks in the order of their names.
-func (s *LockSet) Locks() []*Lock { return slices.Clone(s.locks) }
-
-// Get returns the lock on a resource, or nil if the set has none.
-func (s *LockSet) Get(resource string) *Lock {
-	if i := slices.IndexFunc(s.locks, func(l *Lock) bool { return l.resource == resource }); i >= 0 {
-		return s.locks[i]
+// checkLine refuses an acquire whose line may be too long for a node, whatever its tag and the rest of
+// its wait will be.
+func checkLine(longest wire.Request) *Error {
+	longest.RequestID = cmp.Or(longest.RequestID, strings.Repeat("00", requestIDBytes))
+	longest.Wait = wire.TimeMax - time.Millisecond
+	if bytes := len(longest.Append(nil, math.MaxUint64)); bytes > wire.LineBytesMax {
+		return invalid(fmt.Errorf("the names make a request of up to %d bytes: expected at most %d; use fewer or shorter names",
+			bytes, wire.LineBytesMax))
 	}
 	return nil
-}
-
-// Context is like [Lock.Context], and ends as soon as one of the locks is lost or released.
-func (s *LockSet) Context() context.Context { return s.ctx }
-
-// Check returns nil if new work may start under all locks. It returns [ErrLost] if one is lost, and
-// otherwise [ErrUncertain] if one is uncertain.
-func (s *LockSet) Check() (first error) {
-	for _, lock := range s.locks {
-		err := lock.Check()
-		if errors.Is(err, ErrLost) {
-			return err
-		}
-		first = cmp.Or(first, err)
-	}
-	return first
-}
-
-// Release releases all locks, the last first, within 5 s in all. It returns the first error of
-// [Lock.Release] in that order, and releases the others all the same.
-func (s *LockSet) Release() error {
-	defer s.cancel(nil) // no lock ends the context of an empty set
-	errs := make([]error, len(s.locks))
-	var releasing sync.WaitGroup
-	for i := range s.locks {
-		lock := s.locks[len(s.locks)-1-i]
-		lock.startRelease()
-		releasing.Add(1)
-		go func() {
-			defer releasing.Done()
-			errs[i] = lock.Release()
-		}()
-	}
-	releasing.Wait()
-	return cmp.Or(errs...)
 }

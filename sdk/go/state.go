@@ -7,7 +7,7 @@ type State string
 
 // The states of a lock. An uncertain lock is held again when a renewal is answered.
 const (
-	Held      State = "held"      // no other client can have been granted the resource
+	Held      State = "held"      // no lease that conflicts with this one can have been granted
 	Uncertain State = "uncertain" // still held, but renewals don't get through: start no new work
 	Lost      State = "lost"      // not held, and never again; another client may hold the resource
 )
@@ -17,13 +17,14 @@ type Reason string
 
 // The reasons of a loss. A later release may add more.
 const (
-	ReasonDeadline  Reason = "deadline"   // no renewal was answered before the client's own deadline
-	ReasonHoldLimit Reason = "hold_limit" // the policy's limit on the total hold is reached
-	ReasonReleased  Reason = "released"   // the lease was released
-	ReasonExpired   Reason = "expired"    // the cluster says that its time ran out
-	ReasonForced    Reason = "forced"     // an operator ended it
-	ReasonAbandoned Reason = "abandoned"  // the cluster ended it, since its grant reached no client
-	ReasonUnknown   Reason = "unknown"    // it ended long ago, or belongs to another cluster
+	ReasonDeadline    Reason = "deadline"    // no renewal was answered before the client's own deadline
+	ReasonHoldLimit   Reason = "hold_limit"  // the policy's limit on the total hold is reached
+	ReasonReleased    Reason = "released"    // the lease was released
+	ReasonExpired     Reason = "expired"     // the cluster says that its time ran out
+	ReasonForced      Reason = "forced"      // an operator ended it
+	ReasonAbandoned   Reason = "abandoned"   // the cluster ended it, since its grant reached no client
+	ReasonTransferred Reason = "transferred" // it was passed on to another holder
+	ReasonUnknown     Reason = "unknown"     // it ended long ago, or belongs to another cluster
 )
 
 // certainty is Unknown after a loss by the client's own clock, since the cluster may still count the
@@ -49,6 +50,8 @@ func (r Reason) explain() string {
 		return "an operator ended it"
 	case ReasonAbandoned:
 		return "it was ended because its grant had reached nobody in time"
+	case ReasonTransferred:
+		return "it was transferred"
 	default:
 		return "the cluster doesn't know it"
 	}

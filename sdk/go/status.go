@@ -9,14 +9,20 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
-// A Status says whether a resource is held, and by whom.
+// A Status says whether a resource is held, and by whom. Of several holders it names the oldest.
 type Status struct {
 	Held      bool
 	Holder    string        // the owner of the current lease, if Held
-	Token     uint64        // its fencing token
+	Token     uint64        // its own token, as [Lock.GrantToken] returns it
 	Remaining time.Duration // how long it lasts if it isn't renewed
-	LockDelay time.Duration // how long a lock-delay still keeps a free resource closed
+	LockDelay time.Duration // how long a lock-delay or a release still keeps a free resource closed
 	Waiters   int           // the length of the queue
+
+	Mode        Mode // of the current leases, if Held
+	Holders     int  // how many leases there are
+	PermitsUsed int  // with ModePermits: how many are taken
+	PermitsOf   int  // and how many there are
+	Closed      bool // an operator has closed the resource, so it gives no new grants
 }
 
 // Status asks the leader about a resource. A free resource is no error. The error is [ErrUnreachable]
@@ -30,7 +36,7 @@ func (c *Client) Status(ctx context.Context, resource string) (Status, error) {
 		return Status{}, err
 	}
 	defer done()
-	reply, err := c.insist(ctx, wire.Request{Op: wire.Query, Key: resource})()
+	reply, err := c.insist(ctx, wire.Request{Op: wire.Query, Key: resource})
 	if err == nil && !reply.IsUsableStatus() {
 		err = refused(reply.Answer)
 	}
@@ -42,5 +48,8 @@ func (c *Client) Status(ctx context.Context, resource string) (Status, error) {
 }
 
 func statusOf(a *wire.Answer) Status {
-	return Status{a.Held, a.Holder, a.Token, a.Remaining, a.LockDelay, a.Queue}
+	return Status{
+		Held: a.Held, Holder: a.Holder, Token: a.Token, Remaining: a.Remaining, LockDelay: a.LockDelay, Waiters: a.Queue,
+		Mode: Mode(a.Mode), Holders: a.Holders, PermitsUsed: a.PermitsUsed, PermitsOf: a.PermitsOf, Closed: a.Closed,
+	}
 }

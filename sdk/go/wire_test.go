@@ -78,7 +78,7 @@ func written(t *testing.T, r map[string]string) string {
 	}
 	op, known := map[string]wire.Op{
 		"acquire": wire.Acquire, "renew": wire.Renew, "release": wire.Release, "cancel": wire.Cancel,
-		"status": wire.Query, "hello": wire.Hello, "ping": wire.Ping,
+		"status": wire.Query, "hello": wire.Hello, "ping": wire.Ping, "transfer": wire.Transfer,
 	}[r["type"]]
 	tag, err := strconv.ParseUint(r["tag"], 10, 64)
 	if !known || err != nil {
@@ -87,7 +87,16 @@ func written(t *testing.T, r map[string]string) string {
 	request := wire.Request{
 		Op: op, Key: r["resource"], Owner: r["owner"], RequestID: r["request_id"], LeaseID: r["lease_id"],
 		TTL: ms("ttl_ms"), Try: r["wait"] == "try", Wait: ms("wait"), LockDelay: ms("lock_delay_ms"),
-		AccessToken: strings.TrimPrefix(r["access_token"], "none"),
+		AccessToken: strings.TrimPrefix(r["access_token"], "none"), Close: ms("close_ms"), Caller: r["caller"],
+	}
+	switch {
+	case r["mode"] == "shared":
+		request.Kind = &wire.Kind{Shared: true}
+	case r["permits"] != "":
+		request.Kind = new(wire.Kind)
+		fmt.Sscanf(r["permits"], "%d/%d", &request.Kind.Permits, &request.Kind.PermitsOf)
+	case r["also"] != "":
+		request.Kind = &wire.Kind{Also: strings.Split(r["also"], ";")}
 	}
 	return string(request.Append(nil, tag))
 }
@@ -105,7 +114,7 @@ func meaning(line string) map[string]any {
 		}[a.Result],
 		"tag": "", "lease_id": a.LeaseID, "repeated": a.Repeated, "already": a.Repeated, "final": a.Final,
 		"held_ms": a.HeldFor.Milliseconds(), "version": a.Version, "cluster": a.Cluster, "leader": a.Leader,
-		"ending": a.Ending(), "detail": a.Detail,
+		"ending": a.Ending(), "detail": a.Detail, "epoch": a.Epoch,
 	}
 	if a.Tagged {
 		m["tag"] = a.Tag
@@ -123,6 +132,10 @@ func meaning(line string) map[string]any {
 	}
 	m["held"], m["holder"], m["queue"] = status.Held, status.Holder, status.Waiters
 	m["remaining_ms"], m["lock_delay_ms"] = status.Remaining.Milliseconds(), status.LockDelay.Milliseconds()
+	m["mode"], m["holders"], m["closed"] = status.Mode, status.Holders, status.Closed
+	if m["permits_used"], m["permits_of"] = status.PermitsUsed, status.PermitsOf; status.PermitsOf == 0 {
+		m["permits_used"], m["permits_of"] = "", ""
+	}
 	if m["token"] = status.Token; status.Token == 0 {
 		m["token"] = ""
 	}

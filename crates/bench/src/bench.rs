@@ -77,6 +77,7 @@ impl Bench {
             randomness: Arc::new(SystemRandomness),
             owner: Owner::parse(&owner).map_err(|error| BenchError::Begin(error.to_string()))?,
             prefix: format!("bench/{name}/"),
+            mode: plan.mode,
             ttl: plan.ttl,
             stop,
         });
@@ -159,7 +160,7 @@ impl Bench {
 
     fn report(&self, finished: &FinishedRun) -> Report {
         let FinishedRun { timeline, recorder, left_behind } = finished;
-        let Plan { workload, pace, clients, connections, ttl, warm_up, .. } = self.plan;
+        let Plan { workload, mode, pace, clients, connections, ttl, warm_up, .. } = self.plan;
         let (pace, rate) = match pace {
             Pace::Closed => ("closed", None),
             Pace::Open { per_second } => ("open", Some(per_second.get())),
@@ -168,6 +169,7 @@ impl Bench {
         let overload = timeline.overload();
         let report = Report {
             workload: workload.name(),
+            mode: (!mode.is_exclusive()).then(|| mode.to_string()),
             pace,
             rate,
             clients,

@@ -9,7 +9,7 @@ use kunci_client::unstable::api::{CancelAnswer, Cancelled, GrantBody, Proof, Ren
 use kunci_client::unstable::{AcquireOne, Calls, problem};
 use kunci_client::unstable::{Clock, Randomness};
 use kunci_client::{Certainty, Error, ErrorKind};
-use kunci_types::{LeaseId, LockDelay, Owner, RequestId, Ttl};
+use kunci_types::{LeaseId, LockDelay, LockMode, LockSet, Owner, RequestId, Ttl};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
@@ -23,6 +23,7 @@ pub(crate) struct BenchContext {
     pub(crate) owner: Owner,
     /// The prefix of every name, with the `/` at its end.
     pub(crate) prefix: String,
+    pub(crate) mode: LockMode,
     pub(crate) ttl: Duration,
     /// Cancelled to end the run early.
     pub(crate) stop: CancellationToken,
@@ -88,7 +89,7 @@ impl Caller {
         wait: WaitFor,
     ) -> Result<Held, Failed> {
         let acquire = AcquireOne {
-            resource: key.clone(),
+            locks: LockSet::one(key.clone(), self.common.mode),
             owner: self.common.owner.clone(),
             request_id: request_id.clone(),
             ttl: Some(Ttl::from_ms(u64::try_from(self.common.ttl.as_millis()).unwrap_or(u64::MAX))),

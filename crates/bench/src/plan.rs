@@ -2,6 +2,7 @@
 //!
 //! Owns: the choices, their defaults, and which choices exclude each other. Never: talks to a cluster.
 
+use kunci_types::LockMode;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -29,7 +30,8 @@ pub enum Workload {
         /// The number of held locks, over all clients.
         held: u32,
     },
-    /// All clients want one resource. Each holder releases it at once and queues again.
+    /// All clients want one resource. Each holder releases it at once and queues again. Only in this workload do
+    /// shared locks and permits have several holders.
     HandOff,
     /// Each client reads the status of the resources that the clients hold.
     Reads,
@@ -64,6 +66,8 @@ pub enum Pace {
 pub struct Plan {
     /// The workload of the clients.
     pub workload: Workload,
+    /// The mode of every lock.
+    pub mode: LockMode,
     /// The pace.
     pub pace: Pace,
     /// How many operations may be under way at once, from 1 (2 for hand-off) to 65,536.
@@ -134,9 +138,9 @@ pub enum InvalidPlan {
 }
 
 impl Plan {
-    /// A plan with the defaults: 10 s after 2 s of warm-up, a TTL of 30 s, and 16 clients in a closed loop. An open
-    /// loop has as many clients as operations per second, up to 256, so that an answer may take a second before an
-    /// operation is late.
+    /// A plan with the defaults: exclusive locks, 10 s after 2 s of warm-up, a TTL of 30 s, and 16 clients in a closed
+    /// loop. An open loop has as many clients as operations per second, up to 256, so that an answer may take a second
+    /// before an operation is late.
     pub fn new(workload: Workload, pace: Pace) -> Self {
         let clients = match pace {
             Pace::Closed => 16,
@@ -145,6 +149,7 @@ impl Plan {
         let clients = clients.max(min_clients(workload));
         Self {
             workload,
+            mode: LockMode::Exclusive,
             pace,
             clients,
             connections: Self::connections_for(clients),
@@ -186,14 +191,25 @@ impl Plan {
         self.check_turns(per_second.get())
     }
 
+    /// How many clients can hold one resource at once.
+    fn holders_max(&self) -> u64 {
+        match self.mode {
+            LockMode::Exclusive => 1,
+            LockMode::Shared => self.clients.into(),
+            LockMode::Permits(permits) => (permits.total() / permits.count()).min(self.clients.into()),
+        }
+    }
+
     /// Whether every lease has its next operation in time, with a third of it to spare.
     fn check_turns(&self, per_second: u32) -> Result<(), InvalidPlan> {
         let (found, what, operations) = match self.workload {
             Workload::AcquireRelease => (self.clients, "clients", u64::from(self.clients)),
             // Two of three operations use the oldest lease.
             Workload::Mix { held } => (held, "held locks", u64::from(held) * 3 / 2),
-            // The holder has the next turn, and a read needs no lease.
-            Workload::HandOff | Workload::Reads => return Ok(()),
+            // Only holders take turns.
+            Workload::HandOff => (self.clients, "clients", self.holders_max()),
+            // A read needs no lease.
+            Workload::Reads => return Ok(()),
         };
         let every = Duration::from_millis(operations * 1_000 / u64::from(per_second));
         if every <= self.ttl * 2 / 3 {
@@ -266,6 +282,10 @@ mod tests {
         );
         let idle = Plan { clients: 256, ..Plan::new(Workload::AcquireRelease, open(5)) };
         assert!(refusal(idle).starts_with("256 clients at 5 operations a second"));
+        let queued = Plan { workload: Workload::HandOff, ..idle };
+        let permits = |text| LockMode::Permits(kunci_types::Permits::parse(text).unwrap());
+        let modes = [LockMode::Exclusive, permits("2/200"), permits("1/200"), LockMode::Shared];
+        assert_eq!(modes.map(|mode| Plan { mode, ..queued }.check().is_ok()), [true, true, false, false]);
     }
 
     #[test]

@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 pub struct Report {
     /// `acquire-release`, `mix`, `hand-off` or `reads`.
     pub workload: &'static str,
+    /// `shared`, or as in `permits 2/10`; not for exclusive locks.
+    pub mode: Option<String>,
     /// `closed` or `open`.
     pub pace: &'static str,
     /// The planned operations per second; only for an open loop.
@@ -67,7 +69,7 @@ pub enum EndedBy {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct KindReport {
-    /// `acquire`, `renew`, `release`, `status`, or `hand-off`: from a release to the next grant.
+    /// `acquire`, `renew`, `release`, `status`, or `hand-off`: from the release of an exclusive lock to the next grant.
     pub kind: &'static str,
     /// Operations that succeeded.
     pub operations: u64,
@@ -153,6 +155,7 @@ mod tests {
         ];
         let report = Report {
             workload: "mix",
+            mode: None,
             pace: "open",
             rate: Some(400),
             clients: 256,

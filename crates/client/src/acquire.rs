@@ -8,20 +8,21 @@ use crate::clock::Moment;
 use crate::decide;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error};
+use crate::grant::GrantedLease;
 use crate::held::HeldLock;
 use crate::keeper::{KeeperCommand, LeaseNames, OpenRequest, Orders, UnclaimedGrant};
 use crate::links::Round;
 use crate::random;
 use crate::renew;
-use crate::renewer::{Failure, Granted, Renewal};
+use crate::renewer::{Failure, LeaseTime, Renewal};
 use crate::request::{AcquireOne, Request};
 use crate::state::Ending;
 use crate::timing::Timing;
 use crate::wire::PAUSE;
+use kunci_api::GrantBody;
 use kunci_api::native::WaitFor;
-use kunci_api::{GrantBody, parse_lease_id};
 use kunci_process::{sleep, timeout};
-use kunci_types::{FencingToken, LockDelay, Metadata, Owner, RequestId, ResourceName, Ttl};
+use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, Ttl};
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 
@@ -42,7 +43,7 @@ pub(crate) enum Wait {
 
 impl Wait {
     /// The rest of the wait after `waited`; `None` when it is over.
-    pub(crate) fn after(self, waited: Duration) -> Option<Self> {
+    fn after(self, waited: Duration) -> Option<Self> {
         let Self::UpTo(all) = self else { return Some(self) };
         let left = all.saturating_sub(waited);
         (left >= Duration::from_millis(1)).then_some(Self::UpTo(left))
@@ -52,7 +53,7 @@ impl Wait {
 /// The lock to acquire.
 #[derive(Clone, Debug)]
 pub(crate) struct LockSpec {
-    pub(crate) resource: ResourceName,
+    pub(crate) locks: LockSet,
     pub(crate) owner: Owner,
     /// The caller's request id. Without one, each request gets a fresh id.
     pub(crate) request_id: Option<RequestId>,
@@ -129,7 +130,11 @@ pub(crate) async fn grant(core: &Core, wanted: &LockSpec) -> Result<GrantBody, E
     until_closed(core, acquiring).await
 }
 
-async fn until_closed<T>(core: &Core, acquiring: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+/// Runs an acquire, unless the client is closed first.
+pub(crate) async fn until_closed<T>(
+    core: &Core,
+    acquiring: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
     let _under_way = core.acquiring.token();
     // A dropped acquire is cancelled, as if the caller had dropped it.
     let acquired = core.closed.run_until_cancelled(acquiring).await;
@@ -182,7 +187,7 @@ impl<'a> AcquireLoop<'a> {
                 None => random::request_id(&*self.core.randomness)?,
             };
             let request = OpenRequest {
-                resource: self.wanted.resource.clone(),
+                resource: self.wanted.locks.first().clone(),
                 owner: self.wanted.owner.clone(),
                 request_id: request_id.clone(),
                 unclaimed: self.unclaimed,
@@ -200,7 +205,7 @@ impl<'a> AcquireLoop<'a> {
                 Ok(_) => return Err(Error::astray()),
                 Err(error) if self.leaves_unknown => {
                     open.close();
-                    return Err(error.of_request(request_id));
+                    return Err(error.of_request(Some(request_id)));
                 }
                 Err(error) => {
                     if error.certainty() == Certainty::NotApplied {
@@ -226,7 +231,7 @@ impl<'a> AcquireLoop<'a> {
 
     fn request(&self, request_id: &RequestId, wait: Wait) -> Request {
         Request::Acquire(AcquireOne {
-            resource: self.wanted.resource.clone(),
+            locks: self.wanted.locks.clone(),
             owner: self.wanted.owner.clone(),
             request_id: request_id.clone(),
             ttl: self.ttl,
@@ -264,12 +269,9 @@ async fn hand_out(
     grant: &GrantBody,
     sent_at: Moment,
 ) -> Result<Result<HeldLock, Ending>, Error> {
-    let lease_id = parse_lease_id(&grant.lease_id).map_err(|_| Error::astray())?;
-    let token = FencingToken::presented(grant.fencing_token).map_err(|_| Error::astray())?;
-    let lease = LeaseNames { resource: wanted.resource.clone(), lease_id };
-    let timing = wanted.timing;
-    let (mut sent_at, mut remaining, mut is_final) =
-        (sent_at, Duration::from_millis(grant.remaining_ms), false);
+    let lease = GrantedLease::read(wanted.locks.clone(), grant)?;
+    let (timing, remaining) = (wanted.timing, Duration::from_millis(grant.remaining_ms));
+    let mut time = LeaseTime { sent_at, remaining, is_final: false, queue_length: 0 };
     let answered_at = core.clock.now();
     // The client doesn't know when the lease began during the call. After a wait, most of the lease may have passed,
     // and a repeated answer may leave little time too. A renewal gives the lease its full time and an exact deadline.
@@ -277,13 +279,12 @@ async fn hand_out(
     // A server reports the end of a lease on the connection that renews it. An acquire with metadata went over another
     // connection, so the lease is renewed here.
     if !is_sharp || (wanted.metadata.is_some() && !core.links.are_http()) {
-        match sharpen(core, &lease, timing, answered_at).await? {
-            Ok(renewed) => (sent_at, remaining, is_final) = renewed,
+        match sharpen(core, &lease.names(), timing, answered_at).await? {
+            Ok(renewed) => time = renewed,
             Err(ending) => return Ok(Err(ending)),
         }
     }
-    let granted = Granted { timing, sent_at, remaining, is_final, jitter: random::jitter(&*core.randomness) };
-    HeldLock::keep(core, wanted.owner.clone(), (lease, token), granted).map(Ok)
+    HeldLock::keep(core, wanted.owner.clone(), lease, timing, time).map(Ok)
 }
 
 /// Renews at once, and repeats this for as long as the client's patience and the lease last.
@@ -292,14 +293,12 @@ async fn sharpen(
     lease: &LeaseNames,
     timing: Timing,
     answered_at: Moment,
-) -> Result<Result<(Moment, Duration, bool), Ending>, Error> {
+) -> Result<Result<LeaseTime, Ending>, Error> {
     let mut failed: u32 = 0;
     let mut round = Round::default();
     loop {
         match renew::try_once(&core.links, lease, timing.answer_within, &mut round).await {
-            Renewal::Renewed { sent_at, remaining, is_final } => {
-                return Ok(Ok((sent_at, remaining, is_final)));
-            }
+            Renewal::Renewed(time) => return Ok(Ok(time)),
             Renewal::Ended(ending) => return Ok(Err(ending)),
             Renewal::Failed(_) if core.clock.now().since(answered_at) >= timing.ttl.min(core.patience) => {
                 return Err(Error::lost_touch());

@@ -18,6 +18,7 @@
 //! A thread of the client renews the locks. Don't call this module from async code: it would block the thread, so it
 //! panics there.
 
+use crate::adopt::Transferred;
 use crate::client::{Client, ClientBuilder};
 use crate::election::{Election, Leader};
 use crate::error::{Certainty, Error, ErrorKind, Retry};
@@ -25,8 +26,10 @@ use crate::held::HeldLock;
 use crate::lock::LockRequest;
 use crate::state::Loss;
 use crate::status::Status;
+use crate::transfer::NextHolder;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime};
 
 /// A [`Client`] for threads. A clone is another handle to the same client. Dropping the last handle waits until dropped
@@ -91,6 +94,11 @@ impl BlockingClient {
         self.0.client.lock(resource)
     }
 
+    /// The same for several resources, as [`Client::locks`] describes.
+    pub fn locks(&self, resources: impl IntoIterator<Item = impl Into<String>>) -> LockRequest {
+        self.0.client.locks(resources)
+    }
+
     /// Waits for a lock.
     ///
     /// # Errors
@@ -105,6 +113,14 @@ impl BlockingClient {
     /// As [`LockRequest::try_acquire`].
     pub fn try_acquire(&self, lock: LockRequest) -> Result<BlockingLock, Error> {
         self.held(lock.try_acquire())
+    }
+
+    /// Takes over a lease that was transferred.
+    ///
+    /// # Errors
+    /// As [`Client::adopt`].
+    pub fn adopt(&self, transferred: Transferred) -> Result<BlockingLock, Error> {
+        self.held(self.0.client.adopt(transferred))
     }
 
     /// Prepares an election: choose, then [`campaign`](Self::campaign). There is no `run` here, because nothing can stop
@@ -165,8 +181,28 @@ impl BlockingLock {
     /// # Errors
     /// As [`HeldLock::release`].
     pub fn release(self) -> Result<(), Error> {
+        self.end(HeldLock::release)
+    }
+
+    /// Releases the lock, and keeps the resource closed until so long after the grant.
+    ///
+    /// # Errors
+    /// As [`HeldLock::release_and_stay_closed`].
+    pub fn release_and_stay_closed(self, after_grant: Duration) -> Result<(), Error> {
+        self.end(async |lock| lock.release_and_stay_closed(after_grant).await)
+    }
+
+    /// Passes the lock on to another holder.
+    ///
+    /// # Errors
+    /// As [`HeldLock::transfer`].
+    pub fn transfer(self, to: impl Into<NextHolder>) -> Result<Transferred, Error> {
+        self.end(async |lock| lock.transfer(to).await)
+    }
+
+    fn end<T>(self, end: impl AsyncFnOnce(HeldLock) -> Result<T, Error>) -> Result<T, Error> {
         let Self { lock, driver } = self;
-        driver.block_on(lock.release()).unwrap_or_else(|| Err(Error::closed(Certainty::Unknown)))
+        driver.block_on(end(lock)).unwrap_or_else(|| Err(Error::closed(Certainty::Unknown)))
     }
 }
 

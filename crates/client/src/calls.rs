@@ -2,25 +2,29 @@
 //!
 //! Owns: one typed function for each call that a server has. Never: keeps a lease.
 
-use crate::acquire;
+use crate::acquire::{self, as_ms};
 use crate::client::{Client, Core};
 use crate::cluster_calls::ClusterCalls;
 use crate::decide;
 use crate::decision::{Decision, json};
 use crate::error::Error;
 use crate::http::HttpCall;
+use crate::keeper::LeaseNames;
 use crate::lock::LockRequest;
-use crate::request::{AcquireOne, Request, lock_path, with_query};
+use crate::request::{AcquireOne, Request, encode, lock_path, with_query};
+use crate::transfer::NextHolder;
 use crate::trouble::Trouble;
 use crate::watch::Watch;
 use bytes::Bytes;
 use kunci_api::{
-    CancelAnswer, Cancelled, FencingRejection, FencingRejectionBody, FencingRejectionRequest,
-    ForceReleaseBody, ForceReleaseRequest, Forced, GrantBody, HistoryBody, ListBody, PolicyAnswer,
-    PolicyChangeRequest, Proof, QueueBody, ReadyBody, ReleaseBody, RenewBody, Renewed, StatusBody,
+    CancelAnswer, Cancelled, CloseRequest, ClosedBody, ClosuresBody, FencingRejection, FencingRejectionBody,
+    FencingRejectionRequest, ForceReleaseBody, ForceReleaseRequest, Forced, GrantBody, HistoryBody, ListBody,
+    OpenedBody, PolicyAnswer, PolicyChangeRequest, Proof, QueueBody, ReadyBody, ReleaseBody, RenewBody,
+    Renewed, StatusBody,
 };
-use kunci_types::ResourceName;
+use kunci_types::{CloseFor, LeaseId, ResourceName};
 use serde::de::DeserializeOwned;
+use std::time::Duration;
 use tokio::sync::watch::Receiver;
 
 /// The calls of a client. Each call is repeated for as long as the client's patience lasts while no server can decide
@@ -92,8 +96,7 @@ impl Calls {
     /// # Errors
     /// When there is no grant.
     pub async fn acquire(&self, acquire: AcquireOne) -> Result<GrantBody, Error> {
-        let granted = |decision| if let Decision::Granted(grant) = decision { Some(grant) } else { None };
-        self.ask(&Request::Acquire(acquire), granted).await
+        self.ask(&Request::Acquire(acquire), Decision::granted).await
     }
 
     /// Sets a lease back to its full time.
@@ -101,8 +104,7 @@ impl Calls {
     /// # Errors
     /// When the lease isn't the caller's, or no server can decide.
     pub async fn renew(&self, renewed: Renewed) -> Result<RenewBody, Error> {
-        let body = |decision| if let Decision::Renewed(body) = decision { Some(body) } else { None };
-        self.ask(&Request::Renew(renewed), body).await
+        self.ask(&Request::Renew(renewed), Decision::renewed).await
     }
 
     /// Ends a lease.
@@ -110,8 +112,37 @@ impl Calls {
     /// # Errors
     /// When the lease isn't the caller's, or no server can decide.
     pub async fn release(&self, resource: ResourceName, proof: Proof) -> Result<ReleaseBody, Error> {
-        let body = |decision| if let Decision::Released(body) = decision { Some(body) } else { None };
-        self.ask(&Request::Release { resource, proof }, body).await
+        self.ask(&Request::Release { resource, proof, close: None }, Decision::released).await
+    }
+
+    /// The same, and the resource stays closed until so long after the grant.
+    ///
+    /// # Errors
+    /// As [`Calls::release`]. When the time is beyond the policy, the lease goes on.
+    pub async fn release_and_stay_closed(
+        &self,
+        resource: ResourceName,
+        proof: Proof,
+        after_grant: Duration,
+    ) -> Result<ReleaseBody, Error> {
+        let close = Some(CloseFor::from_ms(as_ms(after_grant)));
+        self.ask(&Request::Release { resource, proof, close }, Decision::released).await
+    }
+
+    /// Ends a lease for a new one of another holder, which nobody renews.
+    ///
+    /// # Errors
+    /// When it is refused; then the old lease goes on. When no server decides; then the error has the request id.
+    pub async fn transfer_to(
+        &self,
+        resource: ResourceName,
+        lease_id: LeaseId,
+        to: NextHolder,
+    ) -> Result<GrantBody, Error> {
+        let transfer = to.request(LeaseNames { resource, lease_id }, &*self.core().randomness)?;
+        let request_id = transfer.request_id.clone();
+        let decided = decide::decided(self.core(), &Request::Transfer(transfer)).await;
+        decided.map_err(|error| error.of_request(request_id))?.0.expect(Decision::granted)
     }
 
     /// Takes a request out of the queue, or returns the grant that came first.
@@ -132,7 +163,7 @@ impl Calls {
     /// # Errors
     /// When nobody answers.
     pub async fn status(&self, resource: ResourceName) -> Result<StatusBody, Error> {
-        let body = |decision| if let Decision::Status(body) = decision { Some(body) } else { None };
+        let body = |decision| if let Decision::Status(body) = decision { Some(*body) } else { None };
         self.ask(&Request::Status { resource }, body).await
     }
 
@@ -202,6 +233,38 @@ impl Calls {
     ) -> Result<ForceReleaseBody, Error> {
         let path = format!("{}/force-release", lock_path(resource));
         self.call(HttpCall::post(path, &ForceReleaseRequest::from(forced))).await
+    }
+
+    /// Closes resources for new grants, or replaces the reason and the end of the closure with this id.
+    ///
+    /// # Errors
+    /// When it is refused, or no server can decide.
+    pub async fn close(&self, id: &str, closure: &CloseRequest) -> Result<ClosedBody, Error> {
+        self.call(HttpCall::put(format!("/closures/{}", encode(id)), closure)).await
+    }
+
+    /// Ends a closure.
+    ///
+    /// # Errors
+    /// As [`Calls::close`].
+    pub async fn open(&self, id: &str) -> Result<OpenedBody, Error> {
+        self.call(HttpCall::delete(format!("/closures/{}", encode(id)))).await
+    }
+
+    /// Opens a resource that releases have left closed. Closures and lock-delays go on.
+    ///
+    /// # Errors
+    /// As [`Calls::close`].
+    pub async fn open_resource(&self, resource: &ResourceName) -> Result<OpenedBody, Error> {
+        self.call(HttpCall::post(format!("{}/open", lock_path(resource)), &serde_json::Map::new())).await
+    }
+
+    /// The closures in force.
+    ///
+    /// # Errors
+    /// When nobody answers.
+    pub async fn closures(&self) -> Result<ClosuresBody, Error> {
+        self.get("/closures", &[]).await
     }
 
     /// Tells a node that a protected resource refused a stale token.

@@ -14,12 +14,11 @@ use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::http::{HttpCall, HttpServer};
 use crate::keeper::{self, KeeperCommand, Orders};
 use crate::links::Links;
-use crate::lock::LockRequest;
+use crate::lock::{AskedNames, LockRequest};
 use crate::random::{Randomness, SystemRandomness};
 use crate::release::insist;
 use crate::renewer::Key;
 use crate::request::Request;
-use crate::several::LocksRequest;
 use crate::status::Status;
 use crate::tls::{Tls, TlsFiles};
 use crate::trouble::Troubles;
@@ -114,12 +113,17 @@ impl Client {
 
     /// Prepares a request for a lock on `resource`: 1 to 256 bytes of UTF-8 in NFC.
     pub fn lock(&self, resource: impl AsRef<str>) -> LockRequest {
-        LockRequest::new(self, resource.as_ref())
+        LockRequest::new(self, AskedNames::One(resource.as_ref().to_owned()))
     }
 
-    /// Prepares a request for several locks, all or none.
-    pub fn locks(&self, resources: impl IntoIterator<Item = impl Into<String>>) -> LocksRequest {
-        LocksRequest::new(self, resources)
+    /// Prepares one request for exclusive locks on 1 to 16 different resources, in any order. They are granted, renewed,
+    /// lost and released together, as one [`HeldLock`](crate::HeldLock). Over the native protocol the names must fit
+    /// into one line of 4,096 bytes.
+    ///
+    /// Such requests never deadlock with each other. But while one waits, it holds up the queues in which it is first, so
+    /// a program that holds one lock and then waits for another can deadlock with it: ask for all at once.
+    pub fn locks(&self, resources: impl IntoIterator<Item = impl Into<String>>) -> LockRequest {
+        LockRequest::new(self, AskedNames::Several(resources.into_iter().map(Into::into).collect()))
     }
 
     /// Prepares an election, whose leader is the holder of the lock on `resource`.
@@ -132,8 +136,7 @@ impl Client {
     /// # Errors
     /// When no server answers within 5 s.
     pub async fn status(&self, resource: impl AsRef<str>) -> Result<Status, Error> {
-        let resource =
-            ResourceName::parse(resource.as_ref()).map_err(|error| Error::invalid(error.to_string()))?;
+        let resource = ResourceName::parse(resource.as_ref()).map_err(Error::invalid)?;
         let decision = insist(&self.core.links, &Request::Status { resource }).await?;
         let body = decision.expect(|decision| match decision {
             Decision::Status(body) => Some(body),
@@ -307,9 +310,9 @@ impl ClientBuilder {
     /// When an option is invalid.
     pub fn build(self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Result<Client, Error> {
         let addresses = addresses.into_iter().map(Into::into);
-        let endpoints = Endpoints::new(addresses).map_err(|error| Error::invalid(error.to_string()))?;
+        let endpoints = Endpoints::new(addresses).map_err(Error::invalid)?;
         let owner = self.owner.unwrap_or_else(default_owner);
-        let owner = Owner::parse(&owner).map_err(|error| Error::invalid(error.to_string()))?;
+        let owner = Owner::parse(&owner).map_err(Error::invalid)?;
         let (network, files) = (self.connector, self.tls);
         let is_tls = speaks_tls(&endpoints, &files)?;
         let secret = match self.secret {

@@ -35,6 +35,9 @@ pub(crate) async fn repeat(
     unclaimed: UnclaimedGrant,
 ) -> Result<(Decision, Moment), Error> {
     let links = core.links_for(request);
+    if !links.are_http() {
+        request.check_line_length()?;
+    }
     let within = answer_within(request);
     let mut patience = Patience::new(core.patience);
     let mut round = Round::default();
@@ -100,7 +103,8 @@ pub(crate) async fn repeat(
 /// for the grant.
 fn forestall(core: &Core, request: &Request, decision: &Decision, unclaimed: UnclaimedGrant) {
     let (Request::Acquire(acquire), Decision::Refused(_)) = (request, decision) else { return };
-    let AcquireOne { resource, owner, request_id, .. } = acquire.clone();
+    let AcquireOne { locks, owner, request_id, .. } = acquire.clone();
+    let resource = locks.first().clone();
     // Without a keeper the connections end too, and so do the requests on them.
     let _ = core.orders.send(KeeperCommand::TakeBack(OpenRequest { resource, owner, request_id, unclaimed }));
 }

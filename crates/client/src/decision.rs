@@ -23,7 +23,7 @@ pub(crate) enum Decision {
     /// The request is cancelled, and no grant follows.
     Cancelled(CancelBody),
     /// The status of the resource.
-    Status(StatusBody),
+    Status(Box<StatusBody>),
     /// The body of the answer to a call that only HTTP has.
     Body(Bytes),
     /// It was refused.
@@ -32,7 +32,6 @@ pub(crate) enum Decision {
 
 /// An answer on a connection.
 #[derive(Clone, Debug)]
-#[expect(clippy::large_enum_variant, reason = "it is taken apart where it is received")]
 pub(crate) enum Answered {
     /// A decision.
     Decided(Decision),
@@ -70,7 +69,7 @@ impl Decision {
         }
         Ok(Some(match request {
             Request::Acquire(_) if status == StatusCode::ACCEPTED => return Ok(None),
-            Request::Acquire(_) => Self::Granted(json(&body)?),
+            Request::Acquire(_) | Request::Transfer(_) => Self::Granted(json(&body)?),
             Request::Renew(_) => Self::Renewed(json(&body)?),
             Request::Release { .. } => Self::Released(json(&body)?),
             Request::Status { .. } => Self::Status(json(&body)?),
@@ -80,6 +79,18 @@ impl Decision {
             },
             Request::Call(_) => Self::Body(body),
         }))
+    }
+
+    pub(crate) fn granted(self) -> Option<GrantBody> {
+        if let Self::Granted(body) = self { Some(body) } else { None }
+    }
+
+    pub(crate) fn renewed(self) -> Option<RenewBody> {
+        if let Self::Renewed(body) = self { Some(body) } else { None }
+    }
+
+    pub(crate) fn released(self) -> Option<ReleaseBody> {
+        if let Self::Released(body) = self { Some(body) } else { None }
     }
 
     /// The expected answer, or an error for any other.

@@ -39,7 +39,7 @@ pub enum ErrorKind {
     Invalid,
     /// Another client holds the resource or waits for it, and the request wasn't to wait.
     Held {
-        /// The owner of the current lease.
+        /// The owner of the oldest current lease.
         holder: String,
         /// Its fencing token.
         token: Option<FencingToken>,
@@ -48,15 +48,27 @@ pub enum ErrorKind {
         /// How many wait.
         queue_length: u64,
     },
-    /// A lock-delay keeps the resource closed for this much longer.
+    /// A lock-delay, or a release that stays closed, keeps the resource closed for this much longer.
     LockDelay(Duration),
+    /// An operator has closed the resource.
+    ResourceClosed {
+        /// Why.
+        reason: String,
+        /// How much longer; `None` until it is opened.
+        remaining: Option<Duration>,
+    },
+    /// Nobody holds the resource, but an earlier request for several locks waits for it.
+    WaitersAhead {
+        /// How many wait.
+        queue_length: u64,
+    },
     /// The wait was over before the resource was free.
     TimedOut,
     /// The request was cancelled.
     Cancelled,
     /// The lease has ended. For an acquire: before the caller got the lock.
     LeaseEnded(Ending),
-    /// The lock had been lost before it was released.
+    /// The lock had been lost before it was released or transferred.
     Lost(Loss),
     /// No server could be reached: as many tries as there are connections failed in a row.
     Unreachable,
@@ -82,7 +94,7 @@ struct ErrorDetails {
     detail: String,
     /// The refusal that it comes from.
     problem: Option<Box<Problem>>,
-    /// The acquire that failed.
+    /// The acquire or transfer that failed.
     request_id: Option<RequestId>,
 }
 
@@ -102,14 +114,20 @@ impl Error {
         self
     }
 
-    pub(crate) fn of_request(mut self, request_id: RequestId) -> Self {
-        self.0.request_id = Some(request_id);
+    pub(crate) fn of_request(mut self, request_id: Option<RequestId>) -> Self {
+        self.0.request_id = request_id;
         self
     }
 
     /// Marks the error of a request that changes nothing.
     pub(crate) fn not_applied(mut self) -> Self {
         self.0.certainty = Certainty::NotApplied;
+        self
+    }
+
+    /// Marks the refusal of a request of which an earlier try may have taken effect.
+    pub(crate) fn unknown(mut self) -> Self {
+        self.0.certainty = Certainty::Unknown;
         self
     }
 
@@ -124,6 +142,12 @@ impl Error {
     /// What went wrong.
     pub fn kind(&self) -> &ErrorKind {
         &self.0.kind
+    }
+
+    /// Whether the resource is held, closed or waited for: what a try is refused for, and a wait waits out.
+    pub fn is_not_free(&self) -> bool {
+        use ErrorKind::{Held, LockDelay, ResourceClosed, WaitersAhead};
+        matches!(self.kind(), Held { .. } | LockDelay(_) | ResourceClosed { .. } | WaitersAhead { .. })
     }
 
     /// The code of the server's refusal, as in `docs/errors.md`; `None` when the error doesn't come from one.
@@ -142,8 +166,8 @@ impl Error {
         self.0.retry
     }
 
-    pub(crate) fn invalid(detail: impl Into<String>) -> Self {
-        Self::new(ErrorKind::Invalid, Certainty::NotApplied, Retry::Never, detail)
+    pub(crate) fn invalid(why: impl fmt::Display) -> Self {
+        Self::new(ErrorKind::Invalid, Certainty::NotApplied, Retry::Never, why.to_string())
     }
 
     pub(crate) fn closed(certainty: Certainty) -> Self {
@@ -173,9 +197,14 @@ impl Error {
         };
         let kind = ErrorKind::of(&problem);
         let retry = match (&kind, problem.retry_after_ms) {
-            (ErrorKind::Held { .. } | ErrorKind::TimedOut, _) => Retry::Anytime,
+            (ErrorKind::Held { .. } | ErrorKind::WaitersAhead { .. } | ErrorKind::TimedOut, _) => {
+                Retry::Anytime
+            }
             (ErrorKind::Cancelled | ErrorKind::LeaseEnded(_), _) => Retry::Anytime,
             (ErrorKind::LockDelay(delay), _) => Retry::After(*delay),
+            (ErrorKind::ResourceClosed { remaining, .. }, _) => {
+                remaining.map_or(Retry::Anytime, Retry::After)
+            }
             (_, Some(ms)) => Retry::After(Duration::from_millis(ms)),
             (_, None) => Retry::Never,
         };
@@ -219,6 +248,13 @@ impl ErrorKind {
                 queue_length: problem.queue_length.unwrap_or_default(),
             },
             Code::LockDelay => Self::LockDelay(remaining),
+            Code::Closed => Self::ResourceClosed {
+                reason: problem.reason.clone().unwrap_or_default(),
+                remaining: problem.remaining_ms.map(Duration::from_millis),
+            },
+            Code::WaitersAhead => {
+                Self::WaitersAhead { queue_length: problem.queue_length.unwrap_or_default() }
+            }
             Code::TimedOut => Self::TimedOut,
             Code::Cancelled => Self::Cancelled,
             Code::LeaseEnded | Code::NotHolder => {

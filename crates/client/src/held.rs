@@ -2,13 +2,19 @@
 //!
 //! Owns: the holder's methods, and the release of a lock that is dropped. Never: renews; the keeper does.
 
+use crate::acquire::as_ms;
+use crate::adopt::Transferred;
 use crate::client::Core;
 use crate::error::{Certainty, Error};
-use crate::keeper::{Keep, KeeperCommand, LeaseNames, Orders};
-use crate::renewer::{Granted, Key};
+use crate::grant::GrantedLease;
+use crate::keeper::{Keep, KeeperCommand, Orders};
+use crate::random::{self, Randomness};
+use crate::renewer::{Granted, Key, LeaseTime};
 use crate::shared::Shared;
 use crate::state::{LeaseFacts, Loss, State};
-use kunci_types::{FencingToken, LeaseId, Owner, ResourceName};
+use crate::timing::Timing;
+use crate::transfer::{NextHolder, TransferOrder};
+use kunci_types::{CloseFor, FencingToken, LeaseId, Owner, ResourceName};
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -45,11 +51,12 @@ use tokio_util::sync::CancellationToken;
 #[must_use = "a lock is released when it is dropped"]
 pub struct HeldLock {
     key: Key,
-    lease: LeaseNames,
+    lease: GrantedLease,
     owner: Owner,
-    token: FencingToken,
+    ttl: Duration,
     shared: Arc<Shared>,
     orders: Orders,
+    randomness: Arc<dyn Randomness>,
     is_given_back: bool,
 }
 
@@ -72,20 +79,28 @@ impl HeldLock {
     pub(crate) fn keep(
         core: &Core,
         owner: Owner,
-        (lease, token): (LeaseNames, FencingToken),
-        granted: Granted,
+        lease: GrantedLease,
+        timing: Timing,
+        time: LeaseTime,
     ) -> Result<Self, Error> {
+        let granted = Granted { timing, time, jitter: random::jitter(&*core.randomness) };
         let key = core.next_key();
         let shared = Arc::new(Shared::new(core.clock.clone(), granted.facts()));
-        let keep = Keep { key, lease: lease.clone(), token, granted, shared: shared.clone() };
-        let orders = core.orders.clone();
+        let keep =
+            Keep { key, lease: lease.names(), token: lease.grant_token, granted, shared: shared.clone() };
+        let (orders, randomness) = (core.orders.clone(), core.randomness.clone());
         orders.send(KeeperCommand::Keep(Box::new(keep))).map_err(|_| Error::closed(Certainty::Unknown))?;
-        Ok(Self { key, lease, owner, token, shared, orders, is_given_back: false })
+        Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, randomness, is_given_back: false })
     }
 
-    /// The locked resource.
+    /// The locked resource; of several, the first by name.
     pub fn resource(&self) -> &ResourceName {
-        &self.lease.resource
+        self.lease.locks.first()
+    }
+
+    /// All locked resources, in the order of their names.
+    pub fn resources(&self) -> &[ResourceName] {
+        self.lease.locks.resources()
     }
 
     /// The lease id. It is enough to renew and release the lock, so keep it secret. A job that runs as its own
@@ -94,15 +109,30 @@ impl HeldLock {
         self.lease.lease_id
     }
 
-    /// The owner, as other clients see it.
+    /// The owner, as other clients see it. For an adopted lock it is this client's, whichever the transfer named.
     pub fn owner(&self) -> &Owner {
         &self.owner
     }
 
-    /// The fencing token of this grant: larger than that of every grant before it. The protected resource compares it
-    /// with the largest token so far, and refuses a smaller one.
+    /// The fencing token to send with each access. The protected resource compares it with the largest token so far, and
+    /// refuses a smaller one.
+    ///
+    /// For an exclusive lock it is larger than that of every grant before it. Holders that share a resource have one
+    /// token, the epoch, so that they don't fence each other: that of the first lease of the unbroken run of holders.
     pub fn token(&self) -> FencingToken {
-        self.token
+        self.lease.epoch
+    }
+
+    /// The token of this lease alone, which events, the audit and a forced release name. For an exclusive lock it is
+    /// [`HeldLock::token`].
+    pub fn grant_token(&self) -> FencingToken {
+        self.lease.grant_token
+    }
+
+    /// How many waited at the last renewal, so that a holder can give way; 0 before the first one. Of several resources,
+    /// the longest queue counts.
+    pub fn queue_length(&self) -> u64 {
+        self.shared.queue_length()
     }
 
     /// The state of the lock now.
@@ -173,7 +203,57 @@ impl HeldLock {
     /// # Errors
     /// When the lock had been lost before, or no server confirmed the release; then the lease expires.
     pub async fn release(self) -> Result<(), Error> {
-        self.start_release().await
+        self.end(None).await
+    }
+
+    /// Releases the lock, and keeps the resource closed until so long after the *grant*: for a job that must not run
+    /// again too soon. If that time is over, this is a plain release.
+    ///
+    /// # Errors
+    /// As [`HeldLock::release`]. When the time is beyond the policy (24 h by default), the lock is released plainly, and
+    /// the error is [`ErrorKind::Invalid`](crate::ErrorKind::Invalid).
+    pub async fn release_and_stay_closed(self, after_grant: Duration) -> Result<(), Error> {
+        self.end(Some(CloseFor::from_ms(as_ms(after_grant)))).await
+    }
+
+    /// Passes the lock on to another holder, past the queue, under a new lease id and a larger grant token. This lock is
+    /// lost before the request is sent. The request is repeated as a release is. If this is dropped, the new lease is
+    /// released.
+    ///
+    /// ```
+    /// # include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/doc/node.inc"));
+    /// # fn main() { node::run(async |address| {
+    /// # let client = kunci_client::Client::connect([address]).await?;
+    /// # let successor = client.clone();
+    /// let lock = client.lock("shards/7").acquire().await?;
+    /// let message = serde_json::to_string(&lock.transfer("worker-8").await?)?;
+    ///
+    /// // In the other process:
+    /// let lock = successor.adopt(serde_json::from_str(&message)?).await?;
+    /// # lock.release().await?;
+    /// # Ok(()) }) }
+    /// ```
+    ///
+    /// # Errors
+    /// When the lock had been lost before. When an option is invalid or the transfer is refused; then the lock is
+    /// released. When no server decided; then the old or the new lease expires.
+    pub async fn transfer(mut self, to: impl Into<NextHolder>) -> Result<Transferred, Error> {
+        self.not_lost()?;
+        let to = to.into();
+        let request = to.request(self.lease.names(), &*self.randomness)?;
+        let (reply, transferred) = oneshot::channel();
+        let order = Box::new(TransferOrder { request, locks: self.lease.locks.clone(), reply });
+        self.is_given_back = true;
+        let sent = self.orders.send(KeeperCommand::Transfer { key: self.key, order });
+        sent.map_err(|_| Error::closed(Certainty::NotApplied))?;
+        let new = transferred.await.map_err(|_| Error::closed(Certainty::Unknown))??;
+        Ok(Transferred {
+            resources: new.locks.resources().to_vec(),
+            lease_id: new.lease_id,
+            grant_token: new.grant_token,
+            token: new.epoch,
+            ttl: to.ttl.unwrap_or(self.ttl),
+        })
     }
 
     /// Stops renewing without a release: the lock is free when the lease has expired. This is for work that may go on
@@ -185,18 +265,21 @@ impl HeldLock {
         let _ = self.orders.send(KeeperCommand::Forget { key: self.key });
     }
 
-    /// Starts the release, and returns a future that waits for its confirmation.
-    pub(crate) fn start_release(mut self) -> impl Future<Output = Result<(), Error>> + use<> {
+    /// Releases the lock, and waits for the confirmation unless it was lost.
+    async fn end(mut self, close: Option<CloseFor>) -> Result<(), Error> {
         self.is_given_back = true;
-        let loss = self.shared.loss();
+        let not_lost = self.not_lost();
         let (reply, released) = oneshot::channel();
-        self.give_back(loss.is_none().then_some(reply));
-        async move {
-            match loss {
-                Some(loss @ Loss::Ended(_)) => Err(Error::lost(loss, Certainty::NotApplied)),
-                Some(loss) => Err(Error::lost(loss, Certainty::Unknown)),
-                None => released.await.unwrap_or_else(|_| Err(Error::closed(Certainty::Unknown))),
-            }
+        self.give_back(close, Some(reply));
+        not_lost?;
+        released.await.unwrap_or_else(|_| Err(Error::closed(Certainty::Unknown)))
+    }
+
+    fn not_lost(&self) -> Result<(), Error> {
+        match self.shared.loss() {
+            Some(loss @ Loss::Ended(_)) => Err(Error::lost(loss, Certainty::NotApplied)),
+            Some(loss) => Err(Error::lost(loss, Certainty::Unknown)),
+            None => Ok(()),
         }
     }
 
@@ -216,13 +299,13 @@ impl HeldLock {
     }
 
     /// This neither blocks nor panics, and needs no runtime, because a destructor may run anywhere.
-    fn give_back(&self, reply: Option<oneshot::Sender<Result<(), Error>>>) {
+    fn give_back(&self, close: Option<CloseFor>, reply: Option<oneshot::Sender<Result<(), Error>>>) {
         self.shared.end();
         let order = match self.shared.loss() {
             Some(Loss::Ended(_)) => KeeperCommand::Forget { key: self.key },
             // After the client's own deadline, the server may still count the lease as current. Releasing it spares
             // others the wait.
-            _ => KeeperCommand::Release { key: self.key, lease: self.lease.clone(), reply },
+            _ => KeeperCommand::Release { key: self.key, lease: self.lease.names(), close, reply },
         };
         // Without a keeper the lease expires.
         let _ = self.orders.send(order);
@@ -232,7 +315,7 @@ impl HeldLock {
 impl Drop for HeldLock {
     fn drop(&mut self) {
         if !self.is_given_back {
-            self.give_back(None);
+            self.give_back(None, None);
         }
     }
 }
@@ -240,7 +323,7 @@ impl Drop for HeldLock {
 impl fmt::Debug for HeldLock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut shown = f.debug_struct("HeldLock");
-        shown.field("resource", &self.lease.resource).field("token", &self.token);
+        shown.field("resources", &self.resources()).field("token", &self.token());
         shown.field("state", &self.state()).field("remaining", &self.remaining()).finish()
     }
 }

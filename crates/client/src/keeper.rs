@@ -1,5 +1,5 @@
-//! The one task that keeps all locks of a client: it renews and releases leases, and cancels requests whose callers
-//! have gone.
+//! The one task that keeps all locks of a client: it renews, releases and transfers leases, and cancels requests whose
+//! callers have gone.
 //!
 //! Owns: the work in the background. Never: decides when to renew; the renewer does.
 
@@ -12,9 +12,10 @@ use crate::renewer::{Granted, Key, Renewal, Renewer};
 use crate::shared::Shared;
 use crate::state::{Ending, LeaseEnded, LeaseFacts};
 use crate::timing::Timing;
+use crate::transfer::TransferOrder;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use kunci_types::{FencingToken, LeaseId, Owner, RequestId, ResourceName};
+use kunci_types::{CloseFor, FencingToken, LeaseId, Owner, RequestId, ResourceName};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
@@ -33,7 +34,14 @@ pub(crate) enum KeeperCommand {
     /// Renew a granted lease from now on.
     Keep(Box<Keep>),
     /// Release a lease, and stop renewing it.
-    Release { key: Key, lease: LeaseNames, reply: Option<oneshot::Sender<Result<(), Error>>> },
+    Release {
+        key: Key,
+        lease: LeaseNames,
+        close: Option<CloseFor>,
+        reply: Option<oneshot::Sender<Result<(), Error>>>,
+    },
+    /// Count a lease as lost, and then transfer it.
+    Transfer { key: Key, order: Box<TransferOrder> },
     /// Stop renewing a lease.
     Forget { key: Key },
     /// Cancel a request whose caller has gone.
@@ -109,7 +117,7 @@ struct Keeper {
     ends: FuturesUnordered<BoxFuture<'static, Option<(Key, Ending)>>>,
     /// The end of a lease can be reported before the order to keep it comes. These are such reports, with their times.
     early_ends: VecDeque<(LeaseEnded, Moment)>,
-    /// Releases and cancellations.
+    /// Releases, transfers and cancellations.
     others: FuturesUnordered<BoxFuture<'static, ()>>,
     settling: Vec<oneshot::Sender<()>>,
 }
@@ -160,18 +168,24 @@ impl Keeper {
         match order {
             KeeperCommand::Keep(keep) => self.keep(*keep),
             KeeperCommand::Forget { key } => self.forget(key),
-            KeeperCommand::Release { key, lease, reply } => {
+            KeeperCommand::Release { key, lease, close, reply } => {
                 self.forget(key);
                 let links = self.links.clone();
                 self.others.push(Box::pin(async move {
-                    let released = release::release(&links, &lease).await;
-                    if let Err(error) = &released {
-                        tracing::warn!(resource = %lease.resource, %error, "a lock wasn't released; its lease runs out");
-                    }
+                    let released = release::give_back(&links, &lease, close).await;
                     if let Some(reply) = reply {
                         let _ = reply.send(released);
                     }
                 }));
+            }
+            KeeperCommand::Transfer { key, order } => {
+                if let (Some(facts), Some(kept)) =
+                    (self.renewer.ended(key, Ending::Transferred), self.kept.get(&key))
+                {
+                    kept.shared.publish(facts);
+                }
+                self.forget(key);
+                self.others.push(Box::pin(order.run(self.links.clone())));
             }
             KeeperCommand::TakeBack(request) => {
                 let links = self.links.clone();
@@ -198,7 +212,7 @@ impl Keeper {
         self.kept.insert(key, kept);
         // A report from before the request is about another lease: a rebuilt cluster may use a token again.
         let is_it =
-            |(ended, at): &&(LeaseEnded, Moment)| ended.token == token.get() && *at >= granted.sent_at;
+            |(ended, at): &&(LeaseEnded, Moment)| ended.token == token.get() && *at >= granted.time.sent_at;
         if let Some((ended, _)) = self.early_ends.iter().find(is_it).copied() {
             self.ended_so(key, ended.how);
         }

@@ -133,7 +133,6 @@ async fn late_decision(
 
 /// The outcome of one try.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "it is taken apart where it is returned")]
 pub(crate) enum AttemptOutcome {
     /// A decision, and when its request was sent.
     Decided(Decision, Moment),

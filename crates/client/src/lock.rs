@@ -1,4 +1,4 @@
-//! Requests for one lock.
+//! Requests for a lock.
 //!
 //! Owns: the options of a lock, and their defaults. Never: sends anything before the caller acquires the lock.
 
@@ -7,7 +7,7 @@ use crate::client::{Client, Core};
 use crate::error::{Certainty, Error};
 use crate::held::HeldLock;
 use crate::timing::Timing;
-use kunci_types::{Metadata, Owner, RequestId, ResourceName};
+use kunci_types::{InvalidPermits, LockMode, LockSet, Metadata, Owner, Permits, RequestId, ResourceName};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,26 +20,46 @@ pub(crate) const TTL_DEFAULT: Duration = Duration::from_secs(30);
 #[must_use = "nothing is asked before `acquire`, `try_acquire` or `with`"]
 pub struct LockRequest {
     core: Arc<Core>,
-    resource: String,
-    pub(crate) options: Options,
+    names: AskedNames,
+    /// Numbers that can't work are reported by the acquire, as those of all other options are.
+    mode: Result<LockMode, InvalidPermits>,
+    options: Options,
+}
+
+/// The resources of a request, as the program gave them.
+#[derive(Clone, Debug)]
+pub(crate) enum AskedNames {
+    One(String),
+    Several(Vec<String>),
+}
+
+impl AskedNames {
+    fn locks(&self, mode: LockMode) -> Result<LockSet, Error> {
+        let parse = |name: &String| ResourceName::parse(name).map_err(Error::invalid);
+        match self {
+            Self::One(name) => Ok(LockSet::one(parse(name)?, mode)),
+            Self::Several(names) => {
+                LockSet::new(names.iter().map(parse).collect::<Result<_, _>>()?, mode).map_err(Error::invalid)
+            }
+        }
+    }
 }
 
 /// The options of a lock.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Options {
-    pub(crate) owner: Option<String>,
-    pub(crate) ttl: Option<Duration>,
-    pub(crate) renew_every: Option<Duration>,
-    pub(crate) wait: Option<Duration>,
-    pub(crate) lock_delay: Duration,
-    pub(crate) metadata: Option<String>,
-    pub(crate) request_id: Option<String>,
+struct Options {
+    owner: Option<String>,
+    ttl: Option<Duration>,
+    renew_every: Option<Duration>,
+    wait: Option<Duration>,
+    lock_delay: Duration,
+    metadata: Option<String>,
+    request_id: Option<String>,
 }
 
 impl Options {
-    /// Checks the options for a resource, and fills in the defaults.
-    pub(crate) fn wanted(&self, core: &Core, resource: &str) -> Result<LockSpec, Error> {
-        let invalid = |error: kunci_types::InvalidText| Error::invalid(error.to_string());
+    /// Checks the options, and fills in the defaults.
+    fn wanted(&self, core: &Core, locks: LockSet) -> Result<LockSpec, Error> {
         let ttl = self.ttl.unwrap_or(TTL_DEFAULT);
         let timing = Timing::new(ttl, self.renew_every, core.answer_within);
         let wait = match self.wait {
@@ -52,70 +72,93 @@ impl Options {
             Some(wait) => Wait::UpTo(wait),
         };
         Ok(LockSpec {
-            resource: ResourceName::parse(resource).map_err(invalid)?,
+            locks,
             owner: match &self.owner {
-                Some(owner) => Owner::parse(owner).map_err(invalid)?,
+                Some(owner) => Owner::parse(owner).map_err(Error::invalid)?,
                 None => core.owner.clone(),
             },
-            timing: timing.map_err(|error| Error::invalid(error.to_string()))?,
+            timing: timing.map_err(Error::invalid)?,
             has_ttl: self.ttl.is_some(),
             wait,
             lock_delay: self.lock_delay,
-            metadata: self.metadata.as_deref().map(Metadata::parse).transpose().map_err(invalid)?,
-            request_id: self.request_id.as_deref().map(RequestId::parse).transpose().map_err(invalid)?,
+            metadata: self.metadata.as_deref().map(Metadata::parse).transpose().map_err(Error::invalid)?,
+            request_id: self
+                .request_id
+                .as_deref()
+                .map(RequestId::parse)
+                .transpose()
+                .map_err(Error::invalid)?,
         })
     }
 }
 
-/// The setters that one lock and several share.
-macro_rules! choices {
-    () => {
-        /// How long the lease lasts without renewal: the longest time that others wait for a holder that died. Within
-        /// the cluster's policy, 1 s to 1 h by default. Without it 30 s.
-        pub fn ttl(mut self, ttl: Duration) -> Self {
-            self.options.ttl = Some(ttl);
-            self
-        }
-
-        /// The longest wait, at least 1 ms. By default there is no limit. Use `try_acquire` not to wait.
-        pub fn wait(mut self, wait: Duration) -> Self {
-            self.options.wait = Some(wait);
-            self
-        }
-
-        /// The owner of the lock, for people to read: 1 to 128 bytes. The default is the client's owner.
-        pub fn owner(mut self, owner: impl Into<String>) -> Self {
-            self.options.owner = Some(owner.into());
-            self
-        }
-
-        /// How long the resource stays closed after this lease expires or is ended by force. The default is not at all.
-        pub fn lock_delay(mut self, lock_delay: Duration) -> Self {
-            self.options.lock_delay = lock_delay;
-            self
-        }
-
-        /// A note that is shown with the lock: up to 1 KiB.
-        pub fn metadata(mut self, metadata: impl Into<String>) -> Self {
-            self.options.metadata = Some(metadata.into());
-            self
-        }
-
-        /// How often the lease is renewed, up to a tenth earlier. At most half of the TTL; the default is a third.
-        pub fn renew_every(mut self, renew_every: Duration) -> Self {
-            self.options.renew_every = Some(renew_every);
-            self
-        }
-    };
-}
-pub(crate) use choices;
-
 impl LockRequest {
-    pub(crate) fn new(client: &Client, resource: &str) -> Self {
-        Self { core: client.core().clone(), resource: resource.to_owned(), options: Options::default() }
+    pub(crate) fn new(client: &Client, names: AskedNames) -> Self {
+        Self {
+            core: client.core().clone(),
+            names,
+            mode: Ok(LockMode::Exclusive),
+            options: Options::default(),
+        }
     }
 
-    choices!();
+    /// Holds the resource together with others who hold it shared, as a reader does. The queue is strict: a reader waits
+    /// behind a writer that waits. There is no upgrade: a reader that asks for the exclusive lock waits for itself.
+    pub fn shared(self) -> Self {
+        self.mode(LockMode::Shared)
+    }
+
+    /// Takes `count` of the resource's `total` permits: 1 ≤ `count` ≤ `total` ≤ 1,000,000. While others hold it or wait
+    /// for it shared or with another total, the request is refused with [`Code::OtherMode`](crate::Code::OtherMode).
+    ///
+    /// Permits limit load, and don't protect data: no fence stops a paused holder from being one too many.
+    pub fn permits(mut self, count: u64, total: u64) -> Self {
+        self.mode = Permits::new(count, total).map(LockMode::Permits);
+        self
+    }
+
+    /// The mode as a value, in place of the one chosen before. The default is exclusive.
+    pub fn mode(mut self, mode: LockMode) -> Self {
+        self.mode = Ok(mode);
+        self
+    }
+
+    /// How long the lease lasts without renewal: the longest time that others wait for a holder that died. Within
+    /// the cluster's policy, 1 s to 1 h by default. Without it 30 s.
+    pub fn ttl(mut self, ttl: Duration) -> Self {
+        self.options.ttl = Some(ttl);
+        self
+    }
+
+    /// The longest wait, at least 1 ms. By default there is no limit. Use `try_acquire` not to wait.
+    pub fn wait(mut self, wait: Duration) -> Self {
+        self.options.wait = Some(wait);
+        self
+    }
+
+    /// The owner of the lock, for people to read: 1 to 128 bytes. The default is the client's owner.
+    pub fn owner(mut self, owner: impl Into<String>) -> Self {
+        self.options.owner = Some(owner.into());
+        self
+    }
+
+    /// How long the resource stays closed after this lease expires or is ended by force. The default is not at all.
+    pub fn lock_delay(mut self, lock_delay: Duration) -> Self {
+        self.options.lock_delay = lock_delay;
+        self
+    }
+
+    /// A note that is shown with the lock: up to 1 KiB.
+    pub fn metadata(mut self, metadata: impl Into<String>) -> Self {
+        self.options.metadata = Some(metadata.into());
+        self
+    }
+
+    /// How often the lease is renewed, up to a tenth earlier. At most half of the TTL; the default is a third.
+    pub fn renew_every(mut self, renew_every: Duration) -> Self {
+        self.options.renew_every = Some(renew_every);
+        self
+    }
 
     /// The request id, 1 to 128 bytes, in place of a random one. A request with the same id and owner gets the same
     /// grant or place in the queue, even from another process. So never use one id for two acquires, and keep it as
@@ -154,13 +197,13 @@ impl LockRequest {
     /// ```
     ///
     /// # Errors
-    /// [`ErrorKind::Held`](crate::ErrorKind::Held) when it isn't free; otherwise as [`LockRequest::acquire`].
+    /// When it isn't free, which [`Error::is_not_free`] says; otherwise as [`LockRequest::acquire`].
     pub async fn try_acquire(self) -> Result<HeldLock, Error> {
         acquire::acquire(&self.core, &self.wanted_at_once()?).await
     }
 
     pub(crate) fn wanted(&self) -> Result<LockSpec, Error> {
-        self.options.wanted(&self.core, &self.resource)
+        self.options.wanted(&self.core, self.names.locks(self.mode.map_err(Error::invalid)?)?)
     }
 
     pub(crate) fn wanted_at_once(&self) -> Result<LockSpec, Error> {

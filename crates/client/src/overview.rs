@@ -38,11 +38,13 @@ pub struct LockEvent {
     pub revision: u64,
     /// The kind of event, such as `granted`, `released` or `expired`.
     pub kind: String,
-    /// The resource; an event about the cluster has none.
+    /// The resource; an event about the cluster or about a prefix has none.
     pub resource: Option<String>,
+    /// The prefix that was closed or opened.
+    pub prefix: Option<String>,
     /// The owner of the lock or the wait.
     pub owner: Option<String>,
-    /// The fencing token of the lease.
+    /// The grant token of the lease.
     pub token: Option<FencingToken>,
 }
 
@@ -52,6 +54,7 @@ impl From<EventBody> for LockEvent {
             revision: body.revision,
             kind: body.kind.into_owned(),
             resource: body.resource,
+            prefix: body.prefix,
             owner: body.owner,
             token: body.fencing_token.and_then(|token| FencingToken::presented(token).ok()),
         }
@@ -69,7 +72,7 @@ impl Client {
     /// let listed = client.list("orders/").await?;
     /// assert_eq!(listed[0].resource, "orders/42");
     ///
-    /// client.force_release("orders/42", lock.token(), "its machine is gone").await?;
+    /// client.force_release("orders/42", lock.grant_token(), "its machine is gone").await?;
     /// assert!(client.list("orders/").await?.is_empty());
     /// let history = client.history("orders/42").await?;
     /// assert!(history.iter().any(|event| event.kind == "forced"));
@@ -150,7 +153,8 @@ impl Client {
         LockEvents::begin(self, prefix.into(), Some(revision)).await
     }
 
-    /// Ends the lease with this fencing token, without its holder's proof. Its holder and the history show `reason`.
+    /// Ends the lease with this [grant token](crate::HeldLock::grant_token), without its holder's proof. Its holder and
+    /// the history show `reason`.
     ///
     /// # Errors
     /// When that lease isn't current, or no server can decide.
@@ -160,13 +164,13 @@ impl Client {
         token: FencingToken,
         reason: impl AsRef<str>,
     ) -> Result<(), Error> {
-        let reason = Reason::parse(reason.as_ref()).map_err(|error| Error::invalid(error.to_string()))?;
+        let reason = Reason::parse(reason.as_ref()).map_err(Error::invalid)?;
         Calls::of(self).force_release(&name(resource)?, &Forced { token, reason }).await.map(drop)
     }
 }
 
 fn name(resource: impl AsRef<str>) -> Result<ResourceName, Error> {
-    ResourceName::parse(resource.as_ref()).map_err(|error| Error::invalid(error.to_string()))
+    ResourceName::parse(resource.as_ref()).map_err(Error::invalid)
 }
 
 /// A stream of events. If its server fails, the stream goes on at the next one without a gap.

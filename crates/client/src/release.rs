@@ -3,7 +3,7 @@
 //! Owns: how often and how long this is tried. Never: takes longer than its time limit.
 
 use crate::decision::{Decision, ending};
-use crate::error::{Certainty, Error};
+use crate::error::{Certainty, Error, ErrorKind};
 use crate::keeper::{LeaseNames, OpenRequest, UnclaimedGrant};
 use crate::links::{AttemptOutcome, Links, Round};
 use crate::patience::Patience;
@@ -12,17 +12,40 @@ use crate::state::Loss;
 use crate::wire::PAUSE;
 use kunci_api::{Cancelled, Proof, parse_lease_id};
 use kunci_process::{sleep, timeout};
+use kunci_types::CloseFor;
 use std::time::Duration;
 
-/// How long a release or a cancellation is repeated.
+/// How long a release, a transfer or a cancellation is repeated.
 pub(crate) const BUDGET: Duration = Duration::from_secs(5);
 /// How long the answer to one may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
+/// Releases a lease for its holder. When the resource may not stay closed for so long, the lease is released plainly,
+/// because its holder has let go of it.
+pub(crate) async fn give_back(
+    links: &Links,
+    lease: &LeaseNames,
+    close: Option<CloseFor>,
+) -> Result<(), Error> {
+    let warn = |error: &Error| {
+        tracing::warn!(resource = %lease.resource, %error, "a lock wasn't released; its lease runs out");
+    };
+    match release_with(links, lease, close).await {
+        Err(refused) if close.is_some() && *refused.kind() == ErrorKind::Invalid => {
+            release(links, lease).await.inspect_err(warn).and(Err(refused))
+        }
+        released => released.inspect_err(warn),
+    }
+}
+
 /// Releases a lease; for 5 s at most.
 pub(crate) async fn release(links: &Links, lease: &LeaseNames) -> Result<(), Error> {
+    release_with(links, lease, None).await
+}
+
+async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>) -> Result<(), Error> {
     let proof = Proof::LeaseId(lease.lease_id);
-    let request = Request::Release { resource: lease.resource.clone(), proof };
+    let request = Request::Release { resource: lease.resource.clone(), proof, close };
     match insist(links, &request).await? {
         Decision::Released(_) => Ok(()),
         Decision::Refused(problem) => match ending(&problem) {

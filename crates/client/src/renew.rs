@@ -7,10 +7,10 @@ use crate::decision::{Decision, ending};
 use crate::http::HttpCall;
 use crate::keeper::LeaseNames;
 use crate::links::{AttemptOutcome, Links, Round};
-use crate::renewer::{Failure, Renewal};
+use crate::renewer::{Failure, LeaseTime, Renewal};
 use crate::request::{Request, lock_path};
 use crate::state::Ending;
-use kunci_api::{Proof, ReleaseRequest, Renewed};
+use kunci_api::{EndedRequest, Proof, RenewBody, Renewed};
 use kunci_process::sleep;
 use std::time::Duration;
 
@@ -54,19 +54,22 @@ pub(crate) async fn late(round: &mut Round) -> Option<Renewal> {
 /// The result for the lease; `None` if the decision says nothing about it.
 fn read(decision: &Decision, sent_at: Moment) -> Option<Renewal> {
     match decision {
-        Decision::Renewed(body) => {
-            let remaining = Duration::from_millis(body.remaining_ms);
-            Some(Renewal::Renewed { sent_at, remaining, is_final: body.is_final })
-        }
+        Decision::Renewed(body) => Some(Renewal::Renewed(lease_time(body, sent_at))),
         Decision::Refused(problem) => ending(problem).map(Renewal::Ended),
         _ => None,
     }
 }
 
+/// Reads the answer to a renewal that was sent at `sent_at`.
+pub(crate) fn lease_time(body: &RenewBody, sent_at: Moment) -> LeaseTime {
+    let remaining = Duration::from_millis(body.remaining_ms);
+    LeaseTime { sent_at, remaining, is_final: body.is_final, queue_length: body.queue_length }
+}
+
 /// Waits until a server reports that the lease has ended, and returns how. On native connections the server reports
 /// this unasked; over HTTP a call has to be open.
 pub(crate) async fn ended(links: &Links, lease: &LeaseNames) -> Ending {
-    let proof = ReleaseRequest::from(&Proof::LeaseId(lease.lease_id));
+    let proof = EndedRequest::from(&Proof::LeaseId(lease.lease_id));
     let call = HttpCall::post(format!("{}/ended", lock_path(&lease.resource)), &proof);
     let request = Request::Call(call.within(HELD_OPEN_MAX));
     loop {

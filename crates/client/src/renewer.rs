@@ -18,16 +18,24 @@ pub(crate) type Key = u64;
 /// The most renewals under way at once. A connection carries 4,096 requests at most.
 pub(crate) const ON_THEIR_WAY_MAX: usize = 1_024;
 
-/// A lease that was granted.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Granted {
-    pub(crate) timing: Timing,
+/// What the answer to an acquire or a renewal says of a lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LeaseTime {
     /// The time before the request was sent.
     pub(crate) sent_at: Moment,
     /// The remaining time in the answer.
     pub(crate) remaining: Duration,
     /// Whether the answer said that no renewal extends the lease.
     pub(crate) is_final: bool,
+    /// How many wait; only a renewal says it.
+    pub(crate) queue_length: u64,
+}
+
+/// A lease that was granted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Granted {
+    pub(crate) timing: Timing,
+    pub(crate) time: LeaseTime,
     /// 0 to 1,000, so that leases that began together aren't renewed together.
     pub(crate) jitter: u32,
 }
@@ -42,8 +50,8 @@ impl Granted {
 /// The result of one try to renew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Renewal {
-    /// The lease lasts `remaining` from `sent_at`.
-    Renewed { sent_at: Moment, remaining: Duration, is_final: bool },
+    /// The lease goes on.
+    Renewed(LeaseTime),
     /// The try has no result.
     Failed(Failure),
     /// It has ended.

@@ -2,12 +2,15 @@
 //!
 //! Owns: one form of each request, and its native line and HTTP call. Never: sends one.
 
+use crate::error::Error;
 use crate::http::HttpCall;
-use kunci_api::native::{self, WaitFor};
+use crate::wire;
+use kunci_api::native::{self, LINE_BYTES_MAX, WaitFor};
 use kunci_api::{
-    AcquireArguments, AcquireRequest, CancelRequest, Cancelled, Proof, ReleaseRequest, RenewRequest, Renewed,
+    AcquireArguments, AcquireRequest, AcquireSeveralRequest, CancelRequest, Cancelled, LeaseTransferRequest,
+    Proof, ReleaseArguments, ReleaseRequest, RenewRequest, Renewed, TransferArguments,
 };
-use kunci_types::{LockDelay, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
+use kunci_types::{CloseFor, LockDelay, LockSet, Metadata, Owner, RequestId, ResourceName, Ttl, Wait};
 use std::time::Duration;
 
 /// A server holds a waiting call open for 20 s.
@@ -28,7 +31,11 @@ pub(crate) enum Request {
         resource: ResourceName,
         /// The proof that the lease is the caller's.
         proof: Proof,
+        /// How long after the grant the resource stays closed.
+        close: Option<CloseFor>,
     },
+    /// End a lease for a new one of another owner. It has a request id, so that it can be repeated.
+    Transfer(TransferArguments),
     /// Cancel a request, also one that hasn't reached the server yet.
     Cancel {
         /// The resource.
@@ -48,8 +55,8 @@ pub(crate) enum Request {
 /// Acquires a resource, or queues for it. Because of its request id, it takes effect once, however often it is sent.
 #[derive(Clone, Debug)]
 pub struct AcquireOne {
-    /// The resource.
-    pub resource: ResourceName,
+    /// The resources and their mode.
+    pub locks: LockSet,
     /// The owner of the lease.
     pub owner: Owner,
     /// The request id.
@@ -79,8 +86,23 @@ impl Request {
         match self {
             Self::Acquire(acquire) => acquire.metadata.is_none(),
             Self::Renew(renewed) => matches!(renewed.proof, Proof::LeaseId(_)),
-            Self::Release { .. } | Self::Cancel { .. } | Self::Status { .. } => true,
+            Self::Release { .. } | Self::Transfer(_) | Self::Cancel { .. } | Self::Status { .. } => true,
             Self::Call(_) => false,
+        }
+    }
+
+    /// Refuses names that are too long for one line: a node would close the connection, under all its other requests.
+    pub(crate) fn check_line_length(&self) -> Result<(), Error> {
+        let is_several = matches!(self, Self::Acquire(acquire) if acquire.locks.is_several());
+        let mut line = Vec::new();
+        if is_several && let Some(request) = self.clone().into_line() {
+            wire::write(request, u64::MAX, &mut line);
+        }
+        match line.len() {
+            0..=LINE_BYTES_MAX => Ok(()),
+            bytes => Err(Error::invalid(format!(
+                "the names make a request of {bytes} bytes: expected at most {LINE_BYTES_MAX}; use fewer or shorter names"
+            ))),
         }
     }
 
@@ -91,7 +113,8 @@ impl Request {
         }
         Some(match self {
             Self::Acquire(acquire) => native::Request::Acquire(native::Acquire {
-                key: acquire.resource,
+                key: acquire.locks.first().clone(),
+                locks: acquire.locks,
                 ttl: acquire.ttl,
                 wait: acquire.wait,
                 request_id: Some(acquire.request_id),
@@ -101,7 +124,10 @@ impl Request {
             Self::Renew(Renewed { resource: key, proof: Proof::LeaseId(lease_id), ttl }) => {
                 native::Request::Renew { key, lease_id, ttl }
             }
-            Self::Release { resource: key, proof } => native::Request::Release { key, proof },
+            Self::Release { resource: key, proof, close } => {
+                native::Request::Release { key, proof, close_for: close }
+            }
+            Self::Transfer(transfer) => native::Request::Transfer(transfer),
             Self::Cancel { resource: key, cancelled: Cancelled { owner, request_id } } => {
                 native::Request::Cancel { key, request_id, owner: Some(owner) }
             }
@@ -118,8 +144,12 @@ impl Request {
             Self::Renew(renewed) => {
                 HttpCall::post(post(&renewed.resource, "renew"), &RenewRequest::from(renewed)).heard_late()
             }
-            Self::Release { resource, proof } => {
-                HttpCall::post(post(resource, "release"), &ReleaseRequest::from(proof))
+            Self::Release { resource, proof, close } => {
+                let release = ReleaseArguments { proof: proof.clone(), close_for: *close };
+                HttpCall::post(post(resource, "release"), &ReleaseRequest::from(&release))
+            }
+            Self::Transfer(transfer) => {
+                HttpCall::post(post(&transfer.resource, "transfer"), &LeaseTransferRequest::from(transfer))
             }
             Self::Cancel { resource, cancelled } => {
                 HttpCall::post(post(resource, "cancel"), &CancelRequest::from(cancelled))
@@ -138,6 +168,7 @@ impl AcquireOne {
             WaitFor::AsLongAsAllowed => Wait::UpToMs(longest_wait_ms),
         };
         let asked = AcquireArguments {
+            locks: self.locks.clone(),
             owner: self.owner.clone(),
             request_id: Some(self.request_id.clone()),
             ttl: self.ttl,
@@ -149,8 +180,15 @@ impl AcquireOne {
             Wait::Try => Duration::ZERO,
             Wait::UpToMs(ms) => Duration::from_millis(ms).min(HELD_OPEN),
         };
-        let path = format!("{}/acquire", lock_path(&self.resource));
-        HttpCall::post(path, &AcquireRequest::from(&asked)).within(waits + WAITED_ANSWER_WITHIN)
+        let call = if self.locks.is_several() {
+            HttpCall::post("/acquire", &AcquireSeveralRequest::from(&asked))
+        } else {
+            HttpCall::post(
+                format!("{}/acquire", lock_path(self.locks.first())),
+                &AcquireRequest::from(&asked),
+            )
+        };
+        call.within(waits + WAITED_ANSWER_WITHIN)
     }
 }
 

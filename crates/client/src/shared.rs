@@ -55,6 +55,10 @@ impl Shared {
         self.facts.borrow().is_final
     }
 
+    pub(crate) fn queue_length(&self) -> u64 {
+        self.facts.borrow().queue_length
+    }
+
     pub(crate) fn changes(&self) -> watch::Receiver<LeaseFacts> {
         self.facts.subscribe()
     }

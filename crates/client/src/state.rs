@@ -19,7 +19,7 @@ use std::time::Duration;
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Held: no other client can have been granted the resource.
+    /// Held: no client that it excludes can have been granted the resource.
     Held,
     /// Still held, but renewals don't get through: start no new work.
     Uncertain,
@@ -39,6 +39,8 @@ pub enum Ending {
     Forced,
     /// The server ended it, because its grant reached no client in time.
     Abandoned,
+    /// It was passed on to another holder.
+    Transferred,
     /// The server doesn't know it: it ended long ago, or belongs to another cluster.
     Unknown,
 }
@@ -51,6 +53,7 @@ impl Ending {
             Some(LeaseEnd::Expired) => Self::Expired,
             Some(LeaseEnd::Forced) => Self::Forced,
             Some(LeaseEnd::Abandoned) => Self::Abandoned,
+            Some(LeaseEnd::Transferred) => Self::Transferred,
             None => Self::Unknown,
         }
     }
@@ -63,6 +66,7 @@ impl fmt::Display for Ending {
             Self::Expired => "it has expired",
             Self::Forced => "an operator ended it",
             Self::Abandoned => "it was ended because its grant had reached nobody in time",
+            Self::Transferred => "it was transferred",
             Self::Unknown => "the server doesn't know it",
         })
     }
@@ -105,6 +109,8 @@ pub(crate) struct LeaseFacts {
     pub(crate) failing: bool,
     /// The total-hold limit is near: no renewal extends it any more.
     pub(crate) is_final: bool,
+    /// How many waited at the last renewal.
+    pub(crate) queue_length: u64,
     pub(crate) lost: Option<Loss>,
 }
 

@@ -158,7 +158,8 @@ impl TestServer {
         if let Some(loss) = lock.loss() {
             return Err(TestServerError(format!("expected a held lock on {resource}, but {loss}")));
         }
-        self.lose_resource(resource, how).await?;
+        self.end_lease(json!({ "resource": resource, "fencingToken": lock.grant_token().get() }), how)
+            .await?;
         timeout(WITHIN, lock.lost()).await.map(drop).map_err(|_| {
             TestServerError(format!("the holder of {resource} doesn't hear of its loss: restore the links"))
         })
@@ -166,17 +167,22 @@ impl TestServer {
 
     /// Ends the lease on a held resource as expired, forced or abandoned. Its holder may learn of it after this returns.
     pub async fn lose_resource(&self, resource: &str, how: Ending) -> Result<(), TestServerError> {
+        self.end_lease(json!({ "resource": resource }), how).await
+    }
+
+    async fn end_lease(&self, mut order: Value, how: Ending) -> Result<(), TestServerError> {
         let how = match how {
             Ending::Expired => "expired",
             Ending::Forced => "forced",
             Ending::Abandoned => "abandoned",
-            Ending::Released | Ending::Unknown => {
+            Ending::Released | Ending::Transferred | Ending::Unknown => {
                 return Err(TestServerError(format!(
                     "no lease is lost as {how:?}: use Expired, Forced or Abandoned"
                 )));
             }
         };
-        self.process.post("lose", json!({ "resource": resource, "how": how })).await
+        order["how"] = how.into();
+        self.process.post("lose", order).await
     }
 
     /// These requests take effect, and their answers never come.

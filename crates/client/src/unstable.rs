@@ -24,7 +24,7 @@ pub fn problem(error: &Error) -> Option<&Problem> {
     error.problem()
 }
 
-/// The request id of the failed acquire. A repeated acquire with this id finds out the outcome.
+/// The request id of the failed acquire or transfer. A repeat with this id finds out the outcome.
 pub fn request_id(error: &Error) -> Option<&RequestId> {
     error.request_id()
 }

@@ -563,7 +563,10 @@ async fn times_that_cannot_work_are_refused_before_anything_is_asked() {
 async fn status_shows_what_everybody_may_see() {
     let fake = Fake::three();
     let client = fake.client().await;
-    assert_eq!(client.status("r").await.unwrap(), Status::Free { lock_delay: None, queue_length: 0 });
+    assert_eq!(
+        client.status("r").await.unwrap(),
+        Status::Free { lock_delay: None, queue_length: 0, is_closed: false }
+    );
     fake.taken_by_another("r", s(60));
     let status = client.status("r").await.unwrap();
     assert!(matches!(status, Status::Held { holder, queue_length: 0, .. } if holder == "another"));

@@ -34,6 +34,8 @@ pub(crate) struct ScenarioJudge<'a> {
     errors: BTreeMap<&'a str, String>,
     /// The largest fencing token that a step has looked at.
     largest_token: u64,
+    /// The fields of the answer to the last transfer.
+    transferred: Option<String>,
     nodes: NodeProcesses,
 }
 
@@ -48,9 +50,10 @@ impl<'a> ScenarioJudge<'a> {
     ) -> anyhow::Result<()> {
         let (options, steps) = cluster_options(&scenario.steps)?;
         let nodes = NodeProcesses::form(kunci, options).await.context("form the cluster")?;
-        let (players, proxies, errors) = Default::default();
+        let (players, proxies, errors, transferred) = Default::default();
         let largest_token = options.token_floor;
-        let mut judge = Self { command, room, log, players, proxies, errors, largest_token, nodes };
+        let mut judge =
+            Self { command, room, log, players, proxies, errors, largest_token, transferred, nodes };
         judge.begin(steps).await?;
         for step in steps {
             log.note(step.line);
@@ -91,6 +94,9 @@ impl<'a> ScenarioJudge<'a> {
     async fn ask(&mut self, letter: &'a str, command: &str, within: Duration) -> anyhow::Result<String> {
         let within = within + self.room;
         let answer = self.player(letter)?.ask(command, within).await?;
+        if let Some(fields) = answer.strip_prefix("transferred ") {
+            self.transferred = Some(fields.to_owned());
+        }
         let mut words = answer.split(' ');
         let first = words.next().filter(|word| !word.is_empty()).context("the answer is empty")?;
         let mut field = |name| words.next().and_then(|word| word.strip_prefix(name));

@@ -20,10 +20,9 @@ func (s *Server) Lose(lock *kunci.Lock) {
 func (s *Server) LoseAs(lock *kunci.Lock, how kunci.Reason) {
 	s.t.Helper()
 	if lock.State() == kunci.Lost {
-		// The resource may have another holder by now.
 		s.t.Fatalf("kuncitest: expected a lock that is held: %v", lock.Check())
 	}
-	s.LoseResource(lock.Resource(), how)
+	s.post("lose", fields{"resource": lock.Resource(), "how": how, "fencingToken": lock.GrantToken()})
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
@@ -35,7 +34,7 @@ func (s *Server) LoseAs(lock *kunci.Lock, how kunci.Reason) {
 	}
 }
 
-// LoseResource ends the current lease of a resource, which must have one. It doesn't wait until the
+// LoseResource ends the oldest lease of a resource, which must have one. It doesn't wait until the
 // holder knows.
 func (s *Server) LoseResource(resource string, how kunci.Reason) {
 	s.t.Helper()
@@ -67,11 +66,12 @@ type Op string
 
 // The requests about locks.
 const (
-	Acquire Op = "acquire"
-	Renew   Op = "renew"
-	Release Op = "release"
-	Cancel  Op = "cancel"
-	Status  Op = "status"
+	Acquire  Op = "acquire"
+	Renew    Op = "renew"
+	Release  Op = "release"
+	Transfer Op = "transfer"
+	Cancel   Op = "cancel"
+	Status   Op = "status"
 )
 
 // Next chooses the requests that get a fault.

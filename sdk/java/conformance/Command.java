@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
-import kunci.client.LockOptions;
+import kunci.client.LockRequest;
 
 /** One line of the harness: a verb and its fields. */
 record Command(String verb, Map<String, String> fields) {
@@ -41,9 +41,31 @@ record Command(String verb, Map<String, String> fields) {
     return Duration.ofMillis(Long.parseLong(text(name)));
   }
 
-  <R extends LockOptions<R>> R withTimes(R request) {
-    R timed = fields.containsKey("ttl") ? request.ttl(time("ttl")) : request;
-    return fields.containsKey("wait") ? timed.waitUpTo(time("wait")) : timed;
+  long token(String name) {
+    return Long.parseLong(text(name));
+  }
+
+  boolean has(String name) {
+    return fields.containsKey(name);
+  }
+
+  LockRequest withOptions(LockRequest plain) {
+    LockRequest request = plain;
+    for (String name : fields.keySet()) {
+      request =
+          switch (name) {
+            case "ttl" -> request.ttl(time(name));
+            case "wait" -> request.waitUpTo(time(name));
+            case "id" -> request.requestId(text(name));
+            case "mode" -> request.shared();
+            case "permits" -> {
+              String[] numbers = text(name).split("/");
+              yield request.permits(Integer.parseInt(numbers[0]), Integer.parseInt(numbers[1]));
+            }
+            default -> request;
+          };
+    }
+    return request;
   }
 
   private static String decode(String coded) {

@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Queue;
@@ -30,7 +31,9 @@ import kunci.client.HeldLock;
 import kunci.client.Holder;
 import kunci.client.KunciException;
 import kunci.client.LockRequest;
+import kunci.client.NextHolder;
 import kunci.client.TestClock;
+import kunci.client.Transferred;
 
 /** The player of {@code docs/conformance.md}. It uses only the library's public interface. */
 final class Player {
@@ -80,22 +83,20 @@ final class Player {
       case "connect" -> connect(command);
       case "acquire" -> keep(request(command).acquire());
       case "try" -> request(command).tryAcquire().map(this::keep).orElse("refused");
-      case "all" ->
-          after(
-              () ->
-                  command
-                      .withTimes(client.locks(command.list("keys")))
-                      .acquire()
-                      .forEach(this::keep),
-              "held");
-      case "begin" -> begin(key, request(command).acquireAsync());
+      case "all" -> all(command);
+      case "begin" -> after(() -> acquires.put(key, request(command).acquireAsync()), "begun");
       case "works" -> after(() -> endings.put(key, THREADS.submit(() -> work(command))), "begun");
-      case "ends" -> endings.remove(key).get();
+      case "ends" ->
+          acquires.containsKey(key) ? keep(acquires.remove(key).get()) : endings.remove(key).get();
       case "abandon" -> abandon(acquires.remove(key));
-      case "release" -> after(locks.get(key)::release, "released");
+      case "release" -> release(locks.get(key), command);
+      case "transfer" -> transfer(locks.get(key), command);
+      case "adopt" -> adopt(key, command);
       case "drop" -> drop(locks.remove(key));
       case "state" -> word(locks.get(key).state());
       case "token" -> Long.toString(locks.get(key).token());
+      case "grant_token" -> Long.toString(locks.get(key).grantToken());
+      case "queue" -> Long.toString(locks.get(key).queueLength());
       case "final" -> locks.get(key).isFinal() ? "final" : "renewable";
       case "loses" ->
           locks
@@ -130,8 +131,7 @@ final class Player {
   }
 
   private LockRequest request(Command command) {
-    LockRequest request = command.withTimes(client.lock(command.text("key")));
-    return command.find("id").map(request::requestId).orElse(request);
+    return command.withOptions(client.lock(command.text("key")));
   }
 
   private String keep(HeldLock lock) {
@@ -139,10 +139,37 @@ final class Player {
     return "held";
   }
 
-  private String begin(String key, CompletableFuture<HeldLock> acquire) {
-    acquires.put(key, acquire);
-    endings.put(key, acquire.thenApply(this::keep));
-    return "begun";
+  private String all(Command command) throws InterruptedException {
+    List<String> keys = command.list("keys");
+    locks.put(keys.get(0), command.withOptions(client.locks(keys)).acquire());
+    return "held";
+  }
+
+  private static String release(HeldLock lock, Command command) {
+    if (command.has("close")) {
+      lock.releaseAndStayClosed(command.time("close"));
+    } else {
+      lock.release();
+    }
+    return "released";
+  }
+
+  private static String transfer(HeldLock lock, Command command) {
+    NextHolder to = NextHolder.of(command.text("to"));
+    Transferred lease = lock.transfer(command.has("ttl") ? to.ttl(command.time("ttl")) : to);
+    return "transferred lease=%s grant_token=%s token=%s ttl=%s"
+        .formatted(lease.leaseId(), lease.grantToken(), lease.token(), lease.ttl().toMillis());
+  }
+
+  private String adopt(String key, Command command) {
+    return keep(
+        client.adopt(
+            new Transferred(
+                List.of(key),
+                command.text("lease"),
+                command.token("grant_token"),
+                command.token("token"),
+                command.time("ttl"))));
   }
 
   private static String abandon(CompletableFuture<HeldLock> acquire) {
@@ -165,7 +192,6 @@ final class Player {
           .call(
               lock -> {
                 isEntered.set(true);
-                keep(lock);
                 Thread.sleep(command.number("time"));
                 if (command.find("fails").isPresent()) {
                   throw new IOException("the body's own error");

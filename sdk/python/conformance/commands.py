@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any, NoReturn
 from urllib.parse import unquote
 
-from kunci_client import AsyncHeldLock, HeldLock, KunciError, Refused
+from kunci_client import AsyncHeldLock, HeldLock, KunciError, Refused, Transferred
 
 _CLIENT_OPTIONS = {
     "owner": "owner",
@@ -49,10 +49,27 @@ class Command:
         return {to: self.text(name) for name, to in _CLIENT_OPTIONS.items() if name in self._raw}
 
     def options(self) -> dict[str, Any]:
-        times: dict[str, Any] = {
+        options: dict[str, Any] = {
             name: self.seconds(name) for name in ("ttl", "wait") if name in self._raw
         }
-        return {**times, "request_id": self.text("id")} if "id" in self._raw else times
+        if "id" in self._raw:
+            options["request_id"] = self.text("id")
+        if "mode" in self._raw:
+            options["shared"] = self.text("mode") == "shared"
+        if "permits" in self._raw:
+            options["permits"] = tuple(map(int, self.text("permits").split("/")))
+        if "close" in self._raw:
+            options["close_for"] = self.seconds("close")
+        return options
+
+    def transferred(self) -> Transferred:
+        return Transferred(
+            resources=[self.key],
+            lease_id=self.text("lease"),
+            grant_token=self.number("grant_token"),
+            token=self.number("token"),
+            ttl=self.seconds("ttl"),
+        )
 
 
 class LeapingClock:
@@ -99,6 +116,11 @@ def soak_owners(command: Command) -> list[str]:
 def describe(error: KunciError) -> str:
     kind = error.code if isinstance(error, Refused) else error.kind
     return f"{kind} certainty={error.certainty} retry={error.retry} {error}"
+
+
+def describe_transfer(lease: Transferred) -> str:
+    tokens = f"grant_token={lease.grant_token} token={lease.token}"
+    return f"transferred lease={lease.lease_id} {tokens} ttl={round(lease.ttl * 1_000)}"
 
 
 def say(line: str) -> None:

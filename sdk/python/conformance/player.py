@@ -13,12 +13,15 @@ from commands import (
     LeapingClock,
     OwnError,
     describe,
+    describe_transfer,
     listen,
     say,
     soak_owners,
     soak_resource,
 )
 from kunci_client import Client, HeldLock, KunciError, Loss
+
+Result = HeldLock | str | None
 
 
 class Player:
@@ -27,10 +30,10 @@ class Player:
     def __init__(self) -> None:
         self.clock = LeapingClock()
         self.locks: dict[str, HeldLock] = {}
-        self.begun: dict[str, tuple[Future[str | None], threading.Event]] = {}
+        self.begun: dict[str, tuple[Future[Result], threading.Event]] = {}
         self.leading: set[str] = set()
 
-    def begin(self, command: Command, work: Callable[[threading.Event], str | None]) -> str:
+    def begin(self, command: Command, work: Callable[[threading.Event], Result]) -> str:
         stop = threading.Event()
         self.begun[command.key] = (ThreadPoolExecutor(1).submit(work, stop), stop)
         return "begun"
@@ -39,16 +42,16 @@ class Player:
         work, stop = self.begun.pop(command.key)
         stop.set()
         with suppress(KunciError):
-            if work.result() == "held":
-                self.do_drop(command)
+            if isinstance(lock := work.result(), HeldLock):
+                lock.release()
 
     def do_connect(self, command: Command) -> str:
         endpoints, options = command.text("endpoints"), command.client_options()
         self.client = Client(endpoints, clock=self.clock.now, **options).connect()
         return "connected"
 
-    def do_acquire(self, command: Command, stop: threading.Event | None = None) -> str:
-        self.locks[command.key] = self.client.acquire(command.key, stop=stop, **command.options())
+    def do_acquire(self, command: Command) -> str:
+        self.locks[command.key] = self.client.acquire(command.key, **command.options())
         return "held"
 
     def do_try(self, command: Command) -> str:
@@ -58,11 +61,13 @@ class Player:
 
     def do_all(self, command: Command) -> str:
         keys = command.text("keys").split(",")
-        self.locks.update(self.client.acquire_all(keys, **command.options()))
+        self.locks[keys[0]] = self.client.acquire_all(keys, **command.options())
         return "held"
 
     def do_begin(self, command: Command) -> str:
-        return self.begin(command, lambda stop: self.do_acquire(command, stop))
+        return self.begin(
+            command, lambda stop: self.client.acquire(command.key, stop=stop, **command.options())
+        )
 
     def do_works(self, command: Command) -> str:
         def work(stop: threading.Event) -> str:
@@ -83,15 +88,27 @@ class Player:
 
     def do_ends(self, command: Command) -> str:
         work, _ = self.begun.pop(command.key)
-        return str(work.result())
+        result = work.result()
+        if not isinstance(result, HeldLock):
+            return str(result)
+        self.locks[command.key] = result
+        return "held"
 
     def do_abandon(self, command: Command) -> str:
         self.stop(command)
         return "abandoned"
 
     def do_release(self, command: Command) -> str:
-        self.locks[command.key].release()
+        self.locks[command.key].release(**command.options())
         return "released"
+
+    def do_transfer(self, command: Command) -> str:
+        lock = self.locks[command.key]
+        return describe_transfer(lock.transfer(command.text("to"), **command.options()))
+
+    def do_adopt(self, command: Command) -> str:
+        self.locks[command.key] = self.client.adopt(command.transferred())
+        return "held"
 
     def do_drop(self, command: Command) -> str:
         del self.locks[command.key]
@@ -102,6 +119,12 @@ class Player:
 
     def do_token(self, command: Command) -> str:
         return str(self.locks[command.key].token)
+
+    def do_grant_token(self, command: Command) -> str:
+        return str(self.locks[command.key].grant_token)
+
+    def do_queue(self, command: Command) -> str:
+        return str(self.locks[command.key].queue_length)
 
     def do_final(self, command: Command) -> str:
         return "final" if self.locks[command.key].is_final else "renewable"

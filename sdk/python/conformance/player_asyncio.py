@@ -12,12 +12,15 @@ from commands import (
     LeapingClock,
     OwnError,
     describe,
+    describe_transfer,
     listen,
     say,
     soak_owners,
     soak_resource,
 )
 from kunci_client import AsyncClient, AsyncHeldLock, KunciError, Loss
+
+Result = AsyncHeldLock | str | None
 
 
 class Player:
@@ -26,10 +29,10 @@ class Player:
     def __init__(self) -> None:
         self.clock = LeapingClock()
         self.locks: dict[str, AsyncHeldLock] = {}
-        self.begun: dict[str, asyncio.Task[str | None]] = {}
+        self.begun: dict[str, asyncio.Task[Result]] = {}
         self.leading: set[str] = set()
 
-    def begin(self, command: Command, work: Coroutine[Any, Any, str | None]) -> str:
+    def begin(self, command: Command, work: Coroutine[Any, Any, Result]) -> str:
         self.begun[command.key] = asyncio.create_task(work)
         return "begun"
 
@@ -37,8 +40,8 @@ class Player:
         work = self.begun.pop(command.key)
         work.cancel()
         with suppress(asyncio.CancelledError, KunciError):
-            if await work == "held":
-                await self.do_drop(command)
+            if isinstance(lock := await work, AsyncHeldLock):
+                await lock.release()
 
     async def do_connect(self, command: Command) -> str:
         endpoints, options = command.text("endpoints"), command.client_options()
@@ -56,11 +59,11 @@ class Player:
 
     async def do_all(self, command: Command) -> str:
         keys = command.text("keys").split(",")
-        self.locks.update(await self.client.acquire_all(keys, **command.options()))
+        self.locks[keys[0]] = await self.client.acquire_all(keys, **command.options())
         return "held"
 
     async def do_begin(self, command: Command) -> str:
-        return self.begin(command, self.do_acquire(command))
+        return self.begin(command, self.client.acquire(command.key, **command.options()))
 
     async def do_works(self, command: Command) -> str:
         async def work() -> str:
@@ -81,15 +84,27 @@ class Player:
         return self.begin(command, work())
 
     async def do_ends(self, command: Command) -> str:
-        return str(await self.begun.pop(command.key))
+        result = await self.begun.pop(command.key)
+        if not isinstance(result, AsyncHeldLock):
+            return str(result)
+        self.locks[command.key] = result
+        return "held"
 
     async def do_abandon(self, command: Command) -> str:
         await self.stop(command)
         return "abandoned"
 
     async def do_release(self, command: Command) -> str:
-        await self.locks[command.key].release()
+        await self.locks[command.key].release(**command.options())
         return "released"
+
+    async def do_transfer(self, command: Command) -> str:
+        lock = self.locks[command.key]
+        return describe_transfer(await lock.transfer(command.text("to"), **command.options()))
+
+    async def do_adopt(self, command: Command) -> str:
+        self.locks[command.key] = await self.client.adopt(command.transferred())
+        return "held"
 
     async def do_drop(self, command: Command) -> str:
         del self.locks[command.key]
@@ -100,6 +115,12 @@ class Player:
 
     async def do_token(self, command: Command) -> str:
         return str(self.locks[command.key].token)
+
+    async def do_grant_token(self, command: Command) -> str:
+        return str(self.locks[command.key].grant_token)
+
+    async def do_queue(self, command: Command) -> str:
+        return str(self.locks[command.key].queue_length)
 
     async def do_final(self, command: Command) -> str:
         return "final" if self.locks[command.key].is_final else "renewable"

@@ -123,7 +123,7 @@ async def test_a_lock_works_in_the_clean_up_of_a_cancelled_task(kunci: TestServe
 @on_loop
 async def test_a_loss_passes_through_inner_locks_and_task_groups(kunci: TestServer) -> None:
     client = kunci.async_client()
-    with pytest.raises(LockLost, match="'b'"):
+    with pytest.raises(LockLost, match="'a'"):
         async with client.lock_all(["a", "b"]), client.lock("r"), asyncio.TaskGroup() as group:
             child = group.create_task(forever())
             kunci.lose("b")
@@ -140,6 +140,47 @@ async def test_a_release_inside_the_block_cancels_nothing(kunci: TestServer) -> 
 
 
 @on_loop
+async def test_a_transfer_inside_the_block_cancels_nothing(kunci: TestServer) -> None:
+    client = kunci.async_client()
+    async with client.lock("r") as lock:
+        transferred = await lock.transfer("next")
+    async with await client.adopt(transferred):
+        assert holder(kunci) == "next"
+
+
+@on_loop
+async def test_a_cancelled_transfer_releases_the_new_lease(kunci: TestServer) -> None:
+    lock = await kunci.async_client().acquire("r", ttl=HOUR)
+    task = await begin(lock.transfer("next"))
+    until(lambda: holder(kunci) == "next")
+    await cancel(task)
+    until(lambda: holder(kunci) is None)
+
+
+@on_loop
+async def test_closing_waits_until_a_cancelled_transfer_is_undone(kunci: TestServer) -> None:
+    async with kunci.async_client() as client:
+        lock = await client.acquire("r", ttl=HOUR)
+        kunci.silence_links()
+        await cancel(await begin(lock.transfer("next")))
+        closing = await begin(client.close())
+        kunci.restore_links()
+        await closing
+    assert holder(kunci) is None
+
+
+@on_loop
+async def test_a_cancelled_adoption_can_be_repeated(kunci: TestServer) -> None:
+    async with kunci.async_client() as client:
+        transferred = await (await client.acquire("r", ttl=HOUR)).transfer("next")
+        task = await begin(client.adopt(transferred))
+        until(lambda: client._core.engine and client._core.engine.keeper.leases)
+        await cancel(task)
+    async with await kunci.async_client().adopt(transferred):
+        assert holder(kunci) == "next"
+
+
+@on_loop
 async def test_a_blocked_loop_loses_no_lock(kunci: TestServer) -> None:
     async with kunci.async_client().lock("r", ttl=HOUR) as lock:
         for _ in range(3):
@@ -148,14 +189,14 @@ async def test_a_blocked_loop_loses_no_lock(kunci: TestServer) -> None:
 
 
 @on_loop
-async def test_a_cancelled_wait_leaves_the_queue_and_keeps_no_lock(kunci: TestServer) -> None:
+async def test_a_cancelled_wait_leaves_each_of_its_queues(kunci: TestServer) -> None:
     kunci.hold("r")
     async with kunci.async_client() as client:
         task = await begin(client.acquire_all(["a", "r"], ttl=HOUR))
         until_waiters(kunci, 1)
         await cancel(task)
         until_waiters(kunci, 0)
-        until(lambda: holder(kunci, "a") is None)
+        until_waiters(kunci, 0, "a")
 
 
 @pytest.mark.parametrize("op", ["acquire", "renew"])

@@ -84,16 +84,6 @@ def test_a_try_keeps_nothing_unless_all_is_free(kunci: TestServer) -> None:
     assert holder(kunci, "free") is None
 
 
-def test_a_loss_ends_the_wait_for_the_other_locks(kunci: TestServer) -> None:
-    kunci.hold("r")
-    waiting = on_thread(lambda: kunci.client().acquire_all(["a", "b", "r"], ttl=HOUR))
-    until_waiters(kunci, 1)
-    kunci.lose("b")
-    assert isinstance(waiting.exception(LONG), LockLost)
-    assert holder(kunci, "a") is None
-    until_waiters(kunci, 0)
-
-
 def test_a_stop_event_ends_a_wait_and_leaves_the_queue(kunci: TestServer) -> None:
     kunci.hold("r")
     stop = threading.Event()
@@ -195,7 +185,7 @@ def test_a_lock_that_one_thread_saw_lost_stays_lost(kunci: TestServer) -> None:
 
 def test_a_finalizer_on_the_thread_of_the_library_may_release(kunci: TestServer) -> None:
     lock = kunci.client().acquire("r", ttl=HOUR)
-    lock._leases[0].engine.reactor.post(lock.release)
+    lock._lease.engine.reactor.post(lock.release)
     until(lambda: holder(kunci) is None)
 
 

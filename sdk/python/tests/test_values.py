@@ -2,13 +2,24 @@
 
 import math
 import pickle
+from contextlib import closing
 from datetime import timedelta
 from importlib import metadata, resources
 from typing import Any
 
 import pytest
 
-from kunci_client import Certainty, Client, Closed, Invalid, KunciError, LockLost, Loss, Refused
+from kunci_client import (
+    Certainty,
+    Client,
+    Closed,
+    Invalid,
+    KunciError,
+    LockLost,
+    Loss,
+    Refused,
+    Transferred,
+)
 from kunci_client._clock import SECOND, FasterClock
 from kunci_client._options import want, want_all
 from support import DOCS
@@ -68,14 +79,44 @@ def test_one_name_is_not_taken_for_its_letters() -> None:
         Client(NOWHERE).acquire_all("orders")
 
 
+@pytest.mark.parametrize(
+    ("resources", "options", "message"),
+    [
+        ([], {}, "no resources"),
+        ([str(n) for n in range(17)], {}, "more than 16"),
+        ([str(n).ljust(100, "%") for n in range(16)], {}, "shorter names"),
+        (["a", "b", "a"], {}, "'a' twice"),
+        (["a", "b"], {"shared": True}, "exclusively"),
+        (["a"], {"shared": True, "permits": (1, 2)}, "one of them"),
+        *((["a"], {"permits": bad}, "permits is") for bad in [(0, 2), (3, 2), (1.5, 2), 2]),
+    ],
+)
+def test_a_kind_of_lock_that_cannot_work_is_refused_before_anything_is_sent(
+    resources: list[str], options: dict[str, Any], message: str
+) -> None:
+    with closing(Client(NOWHERE)) as client, pytest.raises(Invalid, match=message):
+        client.acquire_all(resources, **options)
+
+
+def test_an_election_cannot_be_shared() -> None:
+    with pytest.raises(Invalid, match="one leader"):
+        Client(NOWHERE).election("r", shared=True)
+
+
+def test_a_lease_id_from_outside_cannot_add_a_line() -> None:
+    forged = Transferred(resources=["r"], lease_id="x" * 22 + "\nP", grant_token=7, token=7, ttl=30)
+    with closing(Client(NOWHERE)) as client, pytest.raises(Invalid, match="malformed"):
+        client.adopt(forged)
+
+
 def test_a_timedelta_is_as_good_as_seconds() -> None:
     minute = timedelta(minutes=1)
     assert want("r", minute, {"ttl": minute}) == want("r", 60, {"ttl": 60})
 
 
 def test_several_locks_are_ordered_by_their_bytes() -> None:
-    locks = want_all(["🔒", "\uff5e", "a", "B", "a"], None, {})
-    assert [lock.resource for lock in locks] == ["B", "a", "\uff5e", "🔒"]
+    wanted = want_all(["🔒", "\uff5e", "a", "B"], None, {})
+    assert [wanted.resource, *wanted.also] == ["B", "a", "\uff5e", "🔒"]
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ import pytest
 from kunci_client import Retry
 from kunci_client import _wire as wire
 from kunci_client._engine.refusals import ending, error_of, passing, unless_taken
-from kunci_client._options import Wait
+from kunci_client._options import Mode, Wait
 from support import DOCS
 
 TEXT = (DOCS / "wire.txt").read_text(encoding="utf-8")
@@ -43,6 +43,7 @@ def as_text(value: object) -> str:
 
 
 def request(fields: dict[str, str]) -> wire.Request:
+    ttl_ms = int(fields["ttl_ms"]) if "ttl_ms" in fields else None
     match fields:
         case {"type": "acquire", "wait": wait}:
             return wire.acquire(
@@ -52,11 +53,24 @@ def request(fields: dict[str, str]) -> wire.Request:
                 request_id=fields["request_id"],
                 owner=fields["owner"],
                 delay_ms=int(fields["lock_delay_ms"]),
+                mode=mode(fields),
+                also=tuple(fields["also"].split(";")) if "also" in fields else (),
             )
         case {"type": "renew"}:
-            return wire.renew(fields["resource"], fields["lease_id"])
+            return wire.renew(fields["resource"], fields["lease_id"], ttl_ms)
         case {"type": "release"}:
-            return wire.release(fields["resource"], fields["lease_id"])
+            return wire.release(
+                fields["resource"], fields["lease_id"], int(fields.get("close_ms", 0))
+            )
+        case {"type": "transfer"}:
+            return wire.transfer(
+                fields["resource"],
+                fields["lease_id"],
+                ttl_ms=ttl_ms,
+                owner=fields["owner"],
+                caller=fields.get("caller"),
+                request_id=fields["request_id"],
+            )
         case {"type": "cancel", "request_id": request_id, "owner": owner}:
             return wire.cancel(fields["resource"], request_id=request_id, owner=owner)
         case {"type": "status"}:
@@ -66,6 +80,13 @@ def request(fields: dict[str, str]) -> wire.Request:
         case {"type": "ping"}:
             return wire.PING
     pytest.fail("unknown request")
+
+
+def mode(fields: dict[str, str]) -> Mode:
+    if "permits" in fields:
+        k, n = fields["permits"].split("/")
+        return int(k), int(n)
+    return "shared" if "mode" in fields else "exclusive"
 
 
 def meaning(line: bytes) -> dict[str, object]:
@@ -78,12 +99,12 @@ def meaning(line: bytes) -> dict[str, object]:
 
 def record_of(outcome: wire.Outcome) -> dict[str, object]:
     match outcome:
-        case wire.Granted(token, lease_id, ms, is_repeated):
+        case wire.Granted(token, lease_id, ms, is_repeated, epoch):
             assert outcome.is_usable()
-            names = {"token": token, "lease_id": lease_id}
+            names = {"token": token, "epoch": epoch, "lease_id": lease_id}
             return {"type": "granted", **names, "remaining_ms": ms, "repeated": is_repeated}
-        case wire.Renewed(ms, is_final):
-            return {"type": "renewed", "remaining_ms": ms, "final": is_final}
+        case wire.Renewed(ms, is_final, queue):
+            return {"type": "renewed", "remaining_ms": ms, "final": is_final, "queue": queue}
         case wire.Released(is_repeated):
             return {"type": "released", "already": is_repeated}
         case wire.Cancelled():
@@ -98,6 +119,11 @@ def record_of(outcome: wire.Outcome) -> dict[str, object]:
                 "held_ms": outcome.held_ms,
                 "lock_delay_ms": outcome.delay_ms,
                 "queue": outcome.queue,
+                "mode": outcome.mode,
+                "holders": outcome.holders,
+                "permits_used": outcome.permits_used,
+                "permits_of": outcome.permits_of,
+                "closed": outcome.is_closed,
             }
         case wire.Moved(address):
             return {"type": "moved", "leader": address}
@@ -120,8 +146,8 @@ def record_of_refusal(refusal: wire.Refusal) -> dict[str, object]:
             "pause_ms": round(passes.pause * 1_000),
         }
     error = error_of(refusal)
-    # The kinds `held` and `lock_delay` are the `None` of `try_acquire`.
-    kind = error.code
+    # The kinds that say that a lock isn't free are the `None` of `try_acquire`.
+    kind = "resource_closed" if error.code == "closed" else error.code
     try:
         with unless_taken():
             raise error

@@ -10,7 +10,7 @@ import { soak } from "./soak.js";
 
 interface Background {
   readonly stop: AbortController;
-  readonly answer: Promise<string>;
+  readonly answer: Promise<string | HeldLock>;
 }
 
 /** With the argument `worker`, the same scenarios check the other engine. */
@@ -42,15 +42,32 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
     const lock = await client.tryAcquire(command.key, optionsOf(command));
     return lock ? keep(lock) : "refused";
   },
-  all: async (command) => keep(...(await client.acquireAll(command.list("keys"), optionsOf(command)))),
-  begin: (command) =>
-    begin(command.key, (signal) => client.acquire(command.key, { ...optionsOf(command), signal }).then(keep)),
+  async all(command) {
+    const keys = command.list("keys");
+    return keep(await client.acquireAll(keys, optionsOf(command)), keys[0]);
+  },
+  begin: (command) => begin(command.key, (signal) => client.acquire(command.key, { ...optionsOf(command), signal })),
   works: (command) => begin(command.key, (signal) => work(command, signal)),
-  ends: ({ key }) => find(backgrounds, key).answer,
+  ends: ({ key }) => end(key),
   abandon: ({ key }) => stop(key).then(() => "abandoned"),
-  async release({ key }) {
-    await find(locks, key).release();
+  async release(command) {
+    await find(locks, command.key).release({ closeMs: command.numberIf("close") });
     return "released";
+  },
+  async transfer(command) {
+    const options = { ttlMs: command.numberIf("ttl") };
+    const { leaseId, grantToken, token, ttlMs } = await find(locks, command.key).transfer(command.text("to"), options);
+    return `transferred lease=${leaseId} grant_token=${grantToken} token=${token} ttl=${ttlMs}`;
+  },
+  async adopt(command) {
+    const lock = await client.adopt({
+      resources: [command.key],
+      leaseId: command.text("lease"),
+      grantToken: command.number("grant_token"),
+      token: command.number("token"),
+      ttlMs: command.number("ttl"),
+    });
+    return keep(lock);
   },
   async drop({ key }) {
     await using _lock = find(locks, key);
@@ -58,6 +75,8 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
   },
   state: ({ key }) => find(locks, key).state,
   token: ({ key }) => String(find(locks, key).token),
+  grant_token: ({ key }) => String(find(locks, key).grantToken),
+  queue: ({ key }) => String(find(locks, key).queueLength),
   final: ({ key }) => (find(locks, key).isFinal ? "final" : "renewable"),
   async loses(command) {
     const signal = find(signals, command.key);
@@ -89,28 +108,37 @@ const verbs: Record<string, (command: Command) => string | Promise<string>> = {
   soak,
 };
 
-function keep(...held: HeldLock[]): string {
-  for (const lock of held) {
-    locks.set(lock.resource, lock);
-    signals.set(lock.resource, lock.signal);
-  }
+function keep(lock: HeldLock, key = lock.resource): string {
+  locks.set(key, lock);
+  signals.set(key, lock.signal);
   return "held";
 }
 
 function optionsOf(command: Command): AcquireOptions {
-  return { ttlMs: command.numberIf("ttl"), waitMs: command.numberIf("wait"), requestId: command.textIf("id") };
+  const [count, of] = command.textIf("permits")?.split("/") ?? [];
+  return {
+    ttlMs: command.numberIf("ttl"),
+    waitMs: command.numberIf("wait"),
+    requestId: command.textIf("id"),
+    shared: command.textIf("mode") === "shared",
+    permits: count === undefined ? undefined : { count: Number(count), of: Number(of) },
+  };
 }
 
-function begin(key: string, run: (signal: AbortSignal) => Promise<string>): string {
+function begin(key: string, run: (signal: AbortSignal) => Background["answer"]): string {
   const stop = new AbortController();
   backgrounds.set(key, { stop, answer: run(stop.signal).catch(describe) });
   return "begun";
 }
 
+async function end(key: string): Promise<string> {
+  const answer = await find(backgrounds, key).answer;
+  return typeof answer === "string" ? answer : keep(answer);
+}
+
 function stop(key: string): Promise<string> {
-  const background = find(backgrounds, key);
-  background.stop.abort();
-  return background.answer;
+  find(backgrounds, key).stop.abort();
+  return end(key);
 }
 
 async function work(command: Command, signal: AbortSignal): Promise<string> {
@@ -119,7 +147,6 @@ async function work(command: Command, signal: AbortSignal): Promise<string> {
   try {
     return await client.with(command.key, { ...optionsOf(command), signal }, async (lock) => {
       hasEntered = true;
-      keep(lock);
       await sleep(command.number("time"), undefined, { signal: lock.signal });
       if (command.textIf("fails") === "true") throw ownError;
       return "finished";

@@ -8,19 +8,21 @@ import { LoopEngine } from "./engine/loop-engine.js";
 import { WorkerEngine } from "./engine/worker-engine.js";
 import { hasKind, invalid } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
-import { acquireInOrder, type HeldLocks } from "./held-locks.js";
 import type { Holding } from "./holding.js";
 import {
   type Abortable,
   type AcquireOptions,
   type ClientOptions,
   type LeaseOptions,
+  type ModeOptions,
   settingsOf,
   specOf,
+  specOfAll,
   type TryOptions,
 } from "./options.js";
 import { runUnder } from "./scope.js";
 import type { Status } from "./status.js";
+import { grantOf, type Transferred } from "./transferred.js";
 import { checkResource } from "./validate.js";
 
 /**
@@ -83,13 +85,12 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Takes the lock if it is free and nobody waits for it, and returns `null` otherwise.
+   * Takes the lock if it can be granted without a wait, and returns `null` otherwise.
    *
    * @throws {@link KunciError} as {@link acquire} does.
    */
   async tryAcquire(resource: string, options: TryOptions = {}): Promise<HeldLock | null> {
-    const holding = await this.#acquire(once(specOf(resource, options, this.owner)), options).catch(nullIfTaken);
-    return holding && new HeldLock(holding, "program");
+    return this.#try(specOf(resource, options, this.owner), options);
   }
 
   /**
@@ -108,26 +109,45 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Acquires several locks, all or none. They are acquired in the order of their names, so that two clients
-   * never wait for each other. `waitMs` is the limit for all of them together.
+   * Waits for one exclusive lock on 1 to 16 different resources, which are granted at once.
    *
-   * @throws The error of the first lock that wasn't acquired, or {@link LockLostError} when one was lost during
-   * the wait for the others. Those that were acquired are released before, the last first.
+   * The request has the same place in all their queues, so two such requests never wait for each other. It blocks
+   * the queues where it is first, so it can deadlock with a program that holds one lock and then waits for another:
+   * ask for all at once there too.
+   *
+   * @throws {@link KunciError} as {@link acquire} does. The names must fit a request of 4,096 bytes.
    */
-  async acquireAll(resources: Iterable<string>, options: Omit<AcquireOptions, "requestId"> = {}): Promise<HeldLocks> {
-    return this.#acquireAll(this.#specsOf(resources, options), options);
+  async acquireAll(
+    resources: Iterable<string>,
+    options: Omit<AcquireOptions, keyof ModeOptions> = {},
+  ): Promise<HeldLock> {
+    return new HeldLock(await this.#acquire(specOfAll(resources, options, this.owner), options), "program");
   }
 
   /**
-   * Takes several locks if each of them is free, and returns `null` otherwise.
+   * Takes the lock of {@link acquireAll} if each resource is free, and returns `null` otherwise.
    *
    * @throws {@link KunciError} as {@link acquireAll} does.
    */
   async tryAcquireAll(
     resources: Iterable<string>,
-    options: Omit<TryOptions, "requestId"> = {},
-  ): Promise<HeldLocks | null> {
-    return this.#acquireAll(this.#specsOf(resources, options).map(once), options).catch(nullIfTaken);
+    options: Omit<TryOptions, keyof ModeOptions> = {},
+  ): Promise<HeldLock | null> {
+    return this.#try(specOfAll(resources, options, this.owner), options);
+  }
+
+  /**
+   * Renews a lease that {@link HeldLock.transfer} has passed on, and then returns its lock. Adopt it only once. An
+   * adoption that fails releases nothing, and may be repeated.
+   *
+   * @throws {@link KunciError} of the kind `lease_ended` when the lease has ended, or of another when the value is
+   * malformed, the server refuses, or none decides.
+   */
+  async adopt(transferred: Transferred, { signal }: Abortable = {}): Promise<HeldLock> {
+    const grant = grantOf(transferred);
+    const spec = specOfAll(transferred.resources, { ttlMs: transferred.ttlMs }, this.owner);
+    const holding = await this.#core.call(signal, (cancellation) => this.#core.adopt(spec, grant, cancellation));
+    return new HeldLock(holding, "program");
   }
 
   /**
@@ -146,6 +166,7 @@ export class Client implements AsyncDisposable {
    */
   election(resource: string, options: LeaseOptions = {}): Election {
     const spec = { ...specOf(resource, options, this.owner), wait: Infinity, requestId: undefined };
+    if (spec.mode) throw invalid("an election has one leader: leave out shared and permits");
     return new Election(this.#core, spec);
   }
 
@@ -167,22 +188,13 @@ export class Client implements AsyncDisposable {
     return this.#core.call(signal, (cancellation) => this.#core.acquire(spec, cancellation));
   }
 
-  #acquireAll(specs: LockSpec[], { signal }: Abortable): Promise<HeldLocks> {
-    return this.#core.call(signal, (cancellation) => acquireInOrder(this.#core, specs, cancellation));
+  async #try(spec: LockSpec, options: Abortable): Promise<HeldLock | null> {
+    const holding = await this.#acquire({ ...spec, wait: "try" }, options).catch(nullIfTaken);
+    return holding && new HeldLock(holding, "program");
   }
-
-  #specsOf(resources: Iterable<string>, options: AcquireOptions): LockSpec[] {
-    // A string is iterable too, and would lock each of its characters.
-    if (typeof resources === "string") throw invalid("the resources are one string: expected an array of names");
-    return [...new Set([...resources])].map((name) => ({ ...specOf(name, options, this.owner), requestId: undefined }));
-  }
-}
-
-function once(spec: LockSpec): LockSpec {
-  return { ...spec, wait: "try" };
 }
 
 function nullIfTaken(error: unknown): null {
-  if (hasKind(error, "held", "lock_delay")) return null;
+  if (hasKind(error, "held", "lock_delay", "resource_closed", "waiters_ahead")) return null;
   throw error;
 }

@@ -2,11 +2,12 @@
 
 import { Cancellation, onAbort } from "./cancellation.js";
 import type { Clock } from "./clock.js";
-import type { Engine, LockSpec } from "./engine/engine.js";
+import type { Engine, KeptLease, LockSpec } from "./engine/engine.js";
 import { closed } from "./errors.js";
 import { Holding } from "./holding.js";
 import type { Status } from "./status.js";
 import { keepAlive } from "./timers.js";
+import type { GrantNames } from "./wire/answer.js";
 
 export class Core {
   readonly engine: Engine;
@@ -41,16 +42,12 @@ export class Core {
   /** Acquires one lock within a {@link call}. */
   async acquire(spec: LockSpec, cancellation: Cancellation): Promise<Holding> {
     const lease = await this.engine.acquire(spec, cancellation);
-    try {
-      cancellation.throwIfCancelled();
-    } catch (reason) {
-      // The grant under a chosen request id is left for a repeat, which may hold it already.
-      if (spec.requestId === undefined) void this.engine.release(lease.names);
-      else this.engine.forget(lease.names.key);
-      throw reason;
-    }
-    this.#heldCount++;
-    return new Holding(this, lease);
+    return this.#handOut(lease, cancellation, spec.requestId === undefined ? "release" : "leave");
+  }
+
+  /** Adopts a transferred lease within a {@link call}. */
+  async adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<Holding> {
+    return this.#handOut(await this.engine.adopt(spec, grant, cancellation), cancellation, "leave");
   }
 
   status(resource: string, signal: AbortSignal | undefined): Promise<Status> {
@@ -73,6 +70,19 @@ export class Core {
     await this.#endCalls();
     await this.engine.stop();
     await closing;
+  }
+
+  /** A lease that a repeat of the call can get is left when its caller has gone: the repeat may hold it already. */
+  #handOut(lease: KeptLease, cancellation: Cancellation, ifCancelled: "release" | "leave"): Holding {
+    try {
+      cancellation.throwIfCancelled();
+    } catch (reason) {
+      if (ifCancelled === "release") void this.engine.release(lease.names);
+      else this.engine.forget(lease.names.key);
+      throw reason;
+    }
+    this.#heldCount++;
+    return new Holding(this, lease);
   }
 
   async #endCalls(): Promise<void> {

@@ -6,7 +6,8 @@ import type { Ending, Loss } from "./lease/state.js";
  * What went wrong.
  *
  * - `invalid`: a name, a time, an address or a file can't be used, or the cluster's policy forbids a value.
- * - `held`, `lock_delay`: the resource isn't free. `tryAcquire` returns `null` in place of these.
+ * - `held`, `lock_delay`, `resource_closed`, `waiters_ahead`: the resource isn't free. `tryAcquire` returns `null`
+ *   in place of these.
  * - `timed_out`: the wait was over before the resource was free.
  * - `cancelled`: the request, or an earlier one with its id, was cancelled.
  * - `lease_ended`: the lease ended before the caller got the lock.
@@ -21,6 +22,8 @@ export type ErrorKind =
   | "invalid"
   | "held"
   | "lock_delay"
+  | "resource_closed"
+  | "waiters_ahead"
   | "timed_out"
   | "cancelled"
   | "lease_ended"
@@ -106,6 +109,7 @@ const LOSS_IN_WORDS: Record<Loss, string> = {
   expired: "it has expired",
   forced: "an operator ended it",
   abandoned: "it was ended because its grant had reached nobody in time",
+  transferred: "it was transferred",
   unknown: "the server doesn't know it",
 };
 

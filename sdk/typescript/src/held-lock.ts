@@ -1,9 +1,12 @@
 // A held lock, as the program sees it.
 
 import { inspect } from "node:util";
+import { resourcesOf } from "./engine/engine.js";
 import { uncertain, warn } from "./errors.js";
 import type { Holding } from "./holding.js";
 import type { LockState, Loss } from "./lease/state.js";
+import { closeMsOf, type ReleaseOptions, recipientOf, type TransferOptions } from "./options.js";
+import { hideLeaseId, type Transferred } from "./transferred.js";
 
 /** It only warns: the work may still go on, and a release would let another holder in beside it. */
 const forgotten = new FinalizationRegistry<Holding>((holding) => {
@@ -20,13 +23,14 @@ const forgotten = new FinalizationRegistry<Holding>((holding) => {
  * stops at {@link signal}, and sends {@link token} with each write.
  */
 export class HeldLock implements AsyncDisposable {
-  /** The locked resource. */
+  /** The locked resource; of several, the first. */
   readonly resource: string;
-  /** The owner, as other clients see it. */
+  /** The owner, as other clients see it. An adopted lock names the owner of its client. */
   readonly owner: string;
   /**
-   * The fencing token: larger than that of every earlier grant, and at most `Number.MAX_SAFE_INTEGER`, so it is
+   * The fencing token: larger than that of every earlier holder, and at most `Number.MAX_SAFE_INTEGER`, so it is
    * exact. The protected resource remembers the largest token that it has seen, and refuses smaller ones.
+   * An unbroken run of shared holders, or holders of permits, has one token: its fence epoch.
    */
   readonly token: number;
   readonly #holding: Holding;
@@ -37,9 +41,24 @@ export class HeldLock implements AsyncDisposable {
   constructor(holding: Holding, releasedBy: "program" | "scope") {
     this.resource = holding.names.resource;
     this.owner = holding.names.owner;
-    this.token = holding.names.token;
+    this.token = holding.names.epoch;
     this.#holding = holding;
     if (releasedBy === "program") forgotten.register(this, holding, this);
+  }
+
+  /** All locked resources, in the order of their names. */
+  get resources(): string[] {
+    return resourcesOf(this.#holding.names);
+  }
+
+  /** The lease's own token, which operators see. That of an exclusive lock is {@link token}. */
+  get grantToken(): number {
+    return this.#holding.names.token;
+  }
+
+  /** How many requests waited at the last renewal, in the longest of the lock's queues; 0 before the first. */
+  get queueLength(): number {
+    return this.#holding.queueLength;
   }
 
   /** The lease id. It is enough to renew and release the lock, so logs and JSON of this object leave it out. */
@@ -109,12 +128,31 @@ export class HeldLock implements AsyncDisposable {
    * Stops renewing, and waits for 5 s at most until a server confirms the release. A second call has the result
    * of the first.
    *
-   * @throws {@link LockLostError} when the lock had been lost before.
+   * @throws {@link LockLostError} when the lock had been lost or transferred before.
+   * @throws {@link KunciError} of the kind `invalid` when `closeMs` is malformed, and the lock stays held; or when
+   * the policy allows no such time, and the lock was released without it.
    * @throws {@link KunciError} when no server confirmed the release. The lease expires then.
    */
-  async release(): Promise<void> {
+  async release(options?: ReleaseOptions): Promise<void> {
+    const closeMs = options === undefined ? 0 : closeMsOf(options);
     forgotten.unregister(this);
-    await this.#holding.release();
+    await this.#holding.release(closeMs);
+  }
+
+  /**
+   * Passes the lock on to another owner, past the queue. Send the result to who calls {@link Client.adopt}.
+   *
+   * This lock is lost, as `transferred`, before anything is sent, and whatever the answer is. Its scope ends
+   * without an error or a warning.
+   *
+   * @throws {@link LockLostError} when the lock had ended before.
+   * @throws {@link KunciError} when an argument is malformed, and the lock stays held; when a server refused, and
+   * the lease was released; or when none decided within 5 s, and the lease expires.
+   */
+  async transfer(toOwner: string, options: TransferOptions = {}): Promise<Transferred> {
+    const to = recipientOf(toOwner, options);
+    forgotten.unregister(this);
+    return hideLeaseId(await this.#holding.transfer(to));
   }
 
   /**
@@ -130,7 +168,7 @@ export class HeldLock implements AsyncDisposable {
 
   /** @internal */
   [inspect.custom](): string {
-    const { resource, owner, token, state, remainingMs } = this;
-    return `HeldLock ${inspect({ resource, owner, token, state, remainingMs })}`;
+    const { resources, owner, token, state, remainingMs } = this;
+    return `HeldLock ${inspect({ resources, owner, token, state, remainingMs })}`;
   }
 }

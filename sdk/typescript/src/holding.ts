@@ -8,6 +8,8 @@ import type { KeptLease, LeaseNames } from "./engine/engine.js";
 import { LockLostError, messageOf, warn } from "./errors.js";
 import { isEnding, type LockState, type Loss, lossAt, remainingAt, stateAt } from "./lease/state.js";
 import { keepAlive } from "./timers.js";
+import type { Transferred } from "./transferred.js";
+import type { Recipient } from "./wire/request.js";
 
 interface Reading {
   readonly state: LockState;
@@ -21,7 +23,7 @@ export class Holding {
   readonly #core: Core;
   readonly #lease: KeptLease;
   #loss: Loss | undefined;
-  #isReleasedInTime = false;
+  #isEndedInTime = false;
   #release: Promise<void> | undefined;
   // Most locks are released before anybody asks for these, so they are made on demand.
   #error: LockLostError | undefined;
@@ -44,9 +46,13 @@ export class Holding {
     return this.#controller.signal;
   }
 
-  /** Whether the program released the lock while it was still held. */
-  get isReleasedInTime(): boolean {
-    return this.#isReleasedInTime;
+  /** Whether the program released or transferred the lock while it was still held. */
+  get isEndedInTime(): boolean {
+    return this.#isEndedInTime;
+  }
+
+  get queueLength(): number {
+    return this.#lease.queueLength;
   }
 
   /** Reads the clock. A loss that shows here is final, whatever the engine learns a moment later. */
@@ -86,28 +92,41 @@ export class Holding {
     if (!this.signal.aborted) this.#controller?.abort(reason);
   }
 
-  release(): Promise<void> {
+  release(closeMs = 0): Promise<void> {
     const { loss } = this.read();
     if (this.#release) return this.#release;
     if (!loss) {
-      this.#isReleasedInTime = true;
-      this.#release = this.#core.engine.release(this.names);
+      this.#isEndedInTime = true;
+      this.#release = this.#core.engine.release(this.names, closeMs);
       this.#end("released");
       return this.#release;
     }
     // After the client's own deadline the server may still count the lease. A release spares others the wait.
-    if (!isEnding(loss)) void this.#core.engine.release(this.names);
+    if (!isEnding(loss)) void this.#core.engine.release(this.names, closeMs);
     const certainty = isEnding(loss) ? "not_applied" : "unknown";
     this.#release = Promise.reject(new LockLostError(this.names.resource, loss, certainty));
     return this.#release;
   }
 
+  async transfer(to: Recipient): Promise<Transferred> {
+    const { loss } = this.read();
+    if (loss) {
+      // After a loss this rejects, and gives back what the server may still count.
+      await this.release();
+      throw new LockLostError(this.names.resource, loss, "not_applied");
+    }
+    this.#isEndedInTime = true;
+    // The listeners hear of the end first: a worker thread would send the line while they still run.
+    this.#end("transferred");
+    return this.#core.engine.transfer(this.names, to);
+  }
+
   /**
    * Releases at the end of a scope, where an error would hide the program's own. Returns a loss that the
-   * release has met, unless the program has released the lock itself and so has that result.
+   * release has met, unless the program has ended the lock itself and so has that result.
    */
   async leave(): Promise<LockLostError | undefined> {
-    const isFirst = this.#release === undefined;
+    const isFirst = this.#release === undefined && !this.#isEndedInTime;
     try {
       await this.release();
     } catch (error) {

@@ -9,7 +9,8 @@ import { timingOf } from "./lease/timing.js";
 import { parseEndpoints } from "./links/endpoints.js";
 import type { TlsFiles } from "./links/tls.js";
 import type { TestClock } from "./testing/test-clock.js";
-import { checkMs, checkName, checkResource, LABEL_BYTES_MAX } from "./validate.js";
+import { checkMs, checkName, checkResource, checkResources, LABEL_BYTES_MAX } from "./validate.js";
+import type { Mode, Recipient } from "./wire/request.js";
 
 /** The options of a client. */
 export interface ClientOptions {
@@ -75,8 +76,27 @@ export interface LeaseOptions {
   readonly owner?: string | undefined;
 }
 
+/** Some of the permits of a resource. */
+export interface Permits {
+  /** How many: 1 to {@link of}. */
+  readonly count: number;
+  /** How many the resource has: at most 1,000,000. All who hold or wait must name the same number. */
+  readonly of: number;
+}
+
+/** How a resource is held. Without either option the lock is exclusive. */
+export interface ModeOptions {
+  /**
+   * Holds the resource beside other shared holders, as a reader. There is no upgrade: a shared holder that asks
+   * for the exclusive lock waits for itself.
+   */
+  readonly shared?: boolean | undefined;
+  /** Takes some of the resource's permits. No fence counts permits: they limit load, and protect no data. */
+  readonly permits?: Permits | undefined;
+}
+
 /** The options of an acquire that doesn't wait. */
-export interface TryOptions extends LeaseOptions, Abortable {
+export interface TryOptions extends LeaseOptions, ModeOptions, Abortable {
   /**
    * The id by which the cluster knows the request: 1 to 128 bytes. A process that starts again with the same
    * owner and id gets the same grant, or its place in the queue. So keep the id as secret as a lease id, and
@@ -95,9 +115,27 @@ export interface AcquireOptions extends TryOptions {
   readonly waitMs?: number | undefined;
 }
 
+/** The options of a release. */
+export interface ReleaseOptions {
+  /**
+   * Keeps the resource closed until so many milliseconds after the lock's grant, so that a job doesn't run again
+   * too soon. What a shared lock or permits left free stays free. The default is 0.
+   */
+  readonly closeMs?: number | undefined;
+}
+
+/** The options of a transfer. */
+export interface TransferOptions {
+  /** The TTL of the new lease, in milliseconds. The default is that of the old one. */
+  readonly ttlMs?: number | undefined;
+  /** With access control, the caller who gets the lease. The default is the one who transfers it. */
+  readonly caller?: string | undefined;
+}
+
 const ENDPOINTS_DEFAULT = "127.0.0.1:7400";
 const PATIENCE_MS_DEFAULT = 5_000;
 const TTL_MS_DEFAULT = 30_000;
+const PERMITS_MAX = 1_000_000;
 
 /** @internal */
 export function settingsOf(options: ClientOptions): Settings {
@@ -123,10 +161,7 @@ export function settingsOf(options: ClientOptions): Settings {
 
 /** @internal */
 export function specOf(resource: string, options: AcquireOptions, clientOwner: string): LockSpec {
-  // Other libraries take a TTL or a signal in this place, and here it would have no effect.
-  if (typeof options !== "object" || options === null || options instanceof AbortSignal) {
-    throw invalid("the options of the lock are a single value: expected an object, such as { ttlMs, signal }");
-  }
+  checkObject("the lock", options, "ttlMs, signal");
   const { ttlMs = TTL_MS_DEFAULT, waitMs = Infinity, lockDelayMs = 0, renewEveryMs, owner, requestId } = options;
   if (waitMs < 1) throw invalid(`waitMs is ${waitMs}: expected at least 1; use tryAcquire to not wait at all`);
   return {
@@ -140,7 +175,52 @@ export function specOf(resource: string, options: AcquireOptions, clientOwner: s
     }),
     wait: waitMs === Infinity ? waitMs : checkMs("waitMs", waitMs),
     lockDelayMs: checkMs("lockDelayMs", lockDelayMs),
+    mode: modeOf(options),
+    also: undefined,
   };
+}
+
+/** @internal */
+export function specOfAll(resources: Iterable<string>, options: AcquireOptions, clientOwner: string): LockSpec {
+  const [first, ...also] = checkResources(resources);
+  const spec = specOf(first, options, clientOwner);
+  if (also.length === 0) return spec;
+  if (spec.mode) throw invalid("several resources are locked exclusively: leave out shared and permits");
+  return { ...spec, also };
+}
+
+/** @internal */
+export function closeMsOf(options: ReleaseOptions): number {
+  checkObject("the release", options, "closeMs");
+  return checkMs("closeMs", options.closeMs ?? 0);
+}
+
+/** @internal */
+export function recipientOf(owner: string, options: TransferOptions): Recipient {
+  checkObject("the transfer", options, "ttlMs, caller");
+  const { caller, ttlMs } = options;
+  return {
+    owner: checkName("the owner", owner, LABEL_BYTES_MAX),
+    caller: caller === undefined ? undefined : checkName("the caller", caller, LABEL_BYTES_MAX),
+    // A TTL that `adopt` would refuse is refused while the lock is still held.
+    ttlMs:
+      ttlMs === undefined ? undefined : timingOf({ ttlMs: checkMs("ttlMs", ttlMs), clockStepMs: CLOCK_STEP_MS }).ttlMs,
+  };
+}
+
+/** Other libraries take a time or a signal in the place of options, and here it would have no effect. */
+function checkObject(what: string, options: object, example: string): void {
+  if (typeof options === "object" && options !== null && !(options instanceof AbortSignal)) return;
+  throw invalid(`the options of ${what} are a single value: expected an object, such as { ${example} }`);
+}
+
+function modeOf({ shared = false, permits }: ModeOptions): Mode | undefined {
+  if (typeof shared !== "boolean") throw invalid(`shared is of type ${typeof shared}: expected true or false`);
+  if (permits === undefined) return shared ? "shared" : undefined;
+  if (shared) throw invalid("both shared and permits are set: use one of them");
+  const { count, of } = { ...permits };
+  if ([count, of].every(Number.isInteger) && count >= 1 && count <= of && of <= PERMITS_MAX) return { count, of };
+  throw invalid(`permits are ${count} of ${of}: expected { count, of } with 1 <= count <= of <= ${PERMITS_MAX}`);
 }
 
 function tlsFilesOf({ ca, certificate, key }: ClientOptions): TlsFiles | undefined {

@@ -31,7 +31,7 @@ export async function runUnder<T>(
 }
 
 function throwIfLost(holding: Holding): void {
-  const lost = holding.isReleasedInTime ? undefined : holding.error();
+  const lost = holding.isEndedInTime ? undefined : holding.error();
   if (lost) throw lost;
 }
 

@@ -1,30 +1,42 @@
 // The status of a resource, as the cluster reports it.
 
+import type { Permits } from "./options.js";
+
 /** Whether a resource is held, and by whom. */
 export type Status = HeldStatus | FreeStatus;
 
-/** The status of a resource that a client holds. */
+/** The status of a resource that is held. Of several leases it names the oldest. */
 export interface HeldStatus {
   /** Tells this status from a {@link FreeStatus}. */
   readonly held: true;
   /** The owner of the current lease. */
   readonly holder: string;
-  /** The fencing token of the current lease. */
+  /** The current lease's own token, as in {@link HeldLock.grantToken}. */
   readonly token: number;
   /** How long the lease lasts if it isn't renewed, in milliseconds. */
   readonly remainingMs: number;
   /** How long ago the lease was granted, in milliseconds. */
   readonly heldMs: number;
+  /** How the resource is held: `exclusive`, `shared` or `permits`. */
+  readonly mode: string;
+  /** How many leases it has. */
+  readonly holderCount: number;
+  /** In the mode `permits`: how many are taken, and of how many. */
+  readonly permits: Permits | undefined;
   /** How many requests wait. */
   readonly queueLength: number;
+  /** Whether an operator has closed the resource, so that it gives no new grants. */
+  readonly isClosed: boolean;
 }
 
 /** The status of a resource that nobody holds. */
 export interface FreeStatus {
   /** Tells this status from a {@link HeldStatus}. */
   readonly held: false;
-  /** How long a lock-delay still keeps the resource closed, in milliseconds; 0 without one. */
+  /** How long a lock-delay or a release with `closeMs` still keeps the resource closed, in milliseconds, or 0. */
   readonly lockDelayMs: number;
-  /** How many requests wait: for the end of the lock-delay, or without a connection. */
+  /** How many requests wait: for the resource to open, for other resources, or without a connection. */
   readonly queueLength: number;
+  /** Whether an operator has closed the resource, so that it gives no new grants. */
+  readonly isClosed: boolean;
 }

@@ -5,6 +5,7 @@ import { invalid } from "./errors.js";
 export const RESOURCE_BYTES_MAX = 256;
 /** The bound of owners and request ids. */
 export const LABEL_BYTES_MAX = 128;
+const RESOURCES_MAX = 16;
 
 const FAULTS = [
   [/\p{Cc}/u, "a control character"],
@@ -15,6 +16,20 @@ const FAULTS = [
 
 export function checkResource(name: string): string {
   return checkName("the resource name", name, RESOURCE_BYTES_MAX);
+}
+
+/** Returns the names of one request, in the order of their UTF-8 as the server has them. */
+export function checkResources(resources: Iterable<string>): [string, ...string[]] {
+  // A string is iterable too, and would lock each of its characters.
+  if (typeof resources === "string") throw invalid("the resources are one string: expected an array of names");
+  const names = [...resources].map(checkResource);
+  const [first, ...others] = names.sort((one, other) => Buffer.compare(Buffer.from(one), Buffer.from(other)));
+  if (first === undefined || names.length > RESOURCES_MAX) {
+    throw invalid(`found ${names.length} resources: expected 1 to ${RESOURCES_MAX}`);
+  }
+  const twice = others.find((name, index) => name === names[index]);
+  if (twice) throw invalid(`found the resource ${twice} twice: name each one once`);
+  return [first, ...others];
 }
 
 export function checkName(what: string, name: string, bytesMax: number): string {
@@ -36,4 +51,13 @@ export function checkMs(what: string, ms: number): number {
   if (typeof ms === "number" && ms >= 0 && ms <= Number.MAX_SAFE_INTEGER) return Math.floor(ms);
   const found = typeof ms === "number" ? ms : `of type ${typeof ms}`;
   throw invalid(`${what} is ${found}: expected a number of milliseconds from 0 to 2^53 - 1`);
+}
+
+export function isLeaseId(text: string): boolean {
+  return typeof text === "string" && /^[\w-]{22}$/.test(text);
+}
+
+/** A token that a number can't hold exactly is refused, never rounded. */
+export function isToken(token: number): boolean {
+  return Number.isSafeInteger(token) && token > 0;
 }

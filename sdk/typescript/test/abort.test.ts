@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client } from "../src/index.js";
 import { TestServer } from "../src/testing.js";
 import { fakeNode, GRANT, type Script } from "./support/fake-node.js";
-import { ENGINES, until, untilFree, untilQueue } from "./support/helpers.js";
+import { ENGINES, until, untilQueue } from "./support/helpers.js";
 
 const reason = new Error("the caller has gone");
 const isReason = (error: unknown) => error === reason;
@@ -84,7 +84,7 @@ for (const renewOn of ENGINES) {
     }
   });
 
-  test(`an abort of several locks releases those that were acquired (${renewOn})`, async (t) => {
+  test(`an abort of several locks leaves each of their queues (${renewOn})`, async (t) => {
     const server = await TestServer.forTest(t);
     const [client, controller] = [await server.client({ renewOn }), new AbortController()];
     await server.hold("b");
@@ -92,7 +92,7 @@ for (const renewOn of ENGINES) {
     await untilQueue(client, "b", 1);
     controller.abort(reason);
     await assert.rejects(acquiring, isReason);
-    await Promise.all([untilFree(client, "a"), untilQueue(client, "b", 0)]);
+    await Promise.all([untilQueue(client, "a", 0), untilQueue(client, "b", 0)]);
   });
 }
 
@@ -116,7 +116,7 @@ test("calls share one listener on a signal, and leave none", async (t) => {
   const { signal } = new AbortController();
   const calls = Array.from({ length: 30 }, () => [
     client.with("r", { signal }, () => nextTurn()),
-    client.acquireAll(["a", "b"], { signal }).then((locks) => locks.release()),
+    client.acquireAll(["a", "b"], { signal }).then((lock) => lock.release()),
     client.election("r").run(() => nextTurn(), { signal }),
     assert.rejects(client.status("r", { signal }), { code: "forbidden" }),
   ]);

@@ -40,13 +40,40 @@ test("names and times that can't work are refused before any request", async (t)
     await assert.rejects(client.acquireAll(["a", name]), INVALID);
     await assert.rejects(client.status(name), INVALID);
   }
-  for (const option of ["ttlMs", "waitMs", "renewEveryMs", "lockDelayMs", "owner", "requestId"]) {
+  for (const option of ["ttlMs", "waitMs", "renewEveryMs", "lockDelayMs", "owner", "requestId", "shared", "permits"]) {
     for (const value of [-1, NaN, 1e300, "", null])
       await assert.rejects(client.acquire("r", { [option]: value }), INVALID);
   }
   await assert.rejects(client.acquireAll("orders"), INVALID);
   await assert.rejects(client.with("r", {}, undefined as never), INVALID);
   assert.deepEqual(node.heard("A"), []);
+});
+
+test("kinds of locks that can't work are refused before any request", async (t) => {
+  const node = await fakeNode(t);
+  const client = await node.client();
+  const names = (length: number, pad = 1) => Array.from({ length }, (_, index) => String(index).padEnd(pad, "%"));
+  const shared = { shared: true, ttlMs: 30_000 };
+  await assert.rejects(client.acquireAll([]), { ...INVALID, message: /0 resources/ });
+  await assert.rejects(client.acquireAll(names(17)), { ...INVALID, message: /17 resources/ });
+  await assert.rejects(client.acquireAll(names(16, 100)), { ...INVALID, message: /shorter names/ });
+  await assert.rejects(client.acquireAll(["a", "b", "a"]), { ...INVALID, message: /a twice/ });
+  await assert.rejects(client.acquireAll(["a", "b"], shared), INVALID);
+  await assert.rejects(client.acquire("r", { ...shared, permits: { count: 1, of: 2 } }), INVALID);
+  for (const count of [0, 1.5, 3]) await assert.rejects(client.acquire("r", { permits: { count, of: 2 } }), INVALID);
+  assert.throws(() => client.election("r", shared), INVALID);
+  const good = { resources: ["r"], leaseId: LEASE_ID, grantToken: 7, token: 7, ttlMs: 30_000 };
+  for (const name of Object.keys(good)) await assert.rejects(client.adopt({ ...good, [name]: undefined }), INVALID);
+  await assert.rejects(client.adopt({ ...good, leaseId: `${LEASE_ID}\nP` }), INVALID);
+  assert.deepEqual([...node.heard("A"), ...node.heard("N")], []);
+});
+
+test("a malformed transfer or release leaves the lock held", async (t) => {
+  await using lock = await (await (await fakeNode(t)).client()).acquire("r");
+  await assert.rejects(lock.transfer(""), INVALID);
+  await assert.rejects(lock.transfer("next", { ttlMs: 1 }), INVALID);
+  await assert.rejects(lock.release(600_000 as never), INVALID);
+  assert.equal(lock.state, "held");
 });
 
 test("a TTL or a signal in place of the options of a lock is refused", async (t) => {

@@ -71,7 +71,8 @@ test("a forgotten lock is reported, and stays held", async (t) => {
 test("a listener that throws stops no renewal", async () => {
   const source = `
     const server = await (await import("kunci-client/testing")).TestServer.start();
-    const [one, other] = await (await server.client()).acquireAll(["a", "b"], { ttlMs: 300_000 });
+    const client = await server.client();
+    const [one, other] = await Promise.all(["a", "b"].map((name) => client.acquire(name, { ttlMs: 300_000 })));
     process.once("uncaughtException", ({ message }) => console.log(message));
     one.signal.onabort = () => { throw new Error("thrown"); };
     await server.lose(one);

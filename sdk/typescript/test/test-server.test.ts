@@ -68,7 +68,7 @@ test("a try during a lock-delay gives no lock", async (t) => {
   await server.freeze();
   await server.lose(await client.acquire("r", { lockDelayMs: 60_000 }), "forced");
   assert.equal(await client.tryAcquire("r"), null);
-  assert.deepEqual(await client.status("r"), { held: false, lockDelayMs: 60_000, queueLength: 0 });
+  assert.deepEqual(await client.status("r"), { held: false, lockDelayMs: 60_000, queueLength: 0, isClosed: false });
 });
 
 test("answers are refused, delayed and dropped, and the journal has them", async (t) => {

@@ -12,6 +12,7 @@ const OPS: Record<string, string> = {
   acquire: "A",
   renew: "N",
   release: "R",
+  transfer: "X",
   cancel: "C",
   status: "Q",
   hello: "H",
@@ -53,13 +54,18 @@ function record(text: string): Record<string, string> {
 }
 
 function write(values: Record<string, string>): string {
+  const [count, of] = values.permits?.split("/").map(Number) ?? [];
   const request = {
     op: OPS[values.type ?? ""],
     resource: values.resource,
     owner: values.owner,
     requestId: values.request_id,
     leaseId: values.lease_id,
-    ttlMs: Number(values.ttl_ms),
+    ttlMs: values.ttl_ms && Number(values.ttl_ms),
+    mode: count ? { count, of } : values.mode,
+    also: values.also?.split(";"),
+    closeMs: Number(values.close_ms ?? 0),
+    caller: values.caller,
     wait: values.wait === "try" ? "try" : Number(values.wait?.replace("forever", "Infinity")),
     lockDelayMs: Number(values.lock_delay_ms),
     accessToken: values.access_token === "none" ? undefined : values.access_token,
@@ -95,7 +101,12 @@ function read(text: string): Record<string, unknown> {
 }
 
 function valuesOf(outcome: Outcome): Record<string, unknown> {
-  if (outcome.type === "status") return { type: "status", ...outcome.status };
+  if (outcome.type === "status") {
+    const { status } = outcome;
+    const { holderCount, permits } = status.held ? status : { holderCount: 0, permits: undefined };
+    const counts = { holders: holderCount, permits_used: permits?.count, permits_of: permits?.of };
+    return { type: "status", ...status, ...counts, closed: status.isClosed };
+  }
   if (outcome.type !== "refused") return { ...outcome };
   if (pauseOf(outcome) !== undefined) return { ...outcome, type: "passing", pause_ms: pauseOf(outcome) };
   const error = errorOf(outcome);

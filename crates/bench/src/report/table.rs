@@ -26,6 +26,7 @@ fn title(report: &Report) -> String {
         Some(rate) => format!("open loop at {rate} per second"),
         None => "closed loop".to_owned(),
     };
+    let mode = report.mode.as_ref().map(|mode| format!(", {mode}")).unwrap_or_default();
     let held = report.held.map(|held| format!(", {held} locks held")).unwrap_or_default();
     let stopped = match report.ended_by {
         EndedBy::Duration => "",
@@ -33,7 +34,7 @@ fn title(report: &Report) -> String {
     };
     let cluster = report.cluster.as_deref().unwrap_or("unknown");
     format!(
-        "{}, {pace}: {} clients on {} connections{held}, {:.1} s after {:.1} s of warm-up{stopped}\n\
+        "{}{mode}, {pace}: {} clients on {} connections{held}, {:.1} s after {:.1} s of warm-up{stopped}\n\
          cluster {cluster} at {}",
         report.workload,
         report.clients,
@@ -121,6 +122,12 @@ mod tests {
              5 operations began more than 1 ms late, which is in their latency\n\
              3 locks couldn't be given back; they run out within 30 s"
         );
+    }
+
+    #[test]
+    fn the_title_names_a_mode_that_is_not_exclusive() {
+        let shared = Report { mode: Some("shared".to_owned()), ..report() };
+        assert!(table(&shared).starts_with("mix, shared, open loop"));
     }
 
     #[test]

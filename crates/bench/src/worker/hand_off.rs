@@ -93,7 +93,8 @@ impl Worker for HandOff {
     async fn turn(&mut self, recorder: &Recorder, start: Moment) -> Result<(), Failed> {
         let Some(held) = &self.held else { return Ok(()) };
         // A repeated release says nothing about when the next holder could have it.
-        if !self.is_repeated {
+        // Nor does that of one holder among several, which needn't be the cause of the next grant.
+        if !self.is_repeated && self.caller.common.mode.is_exclusive() {
             self.hot.releases(start);
         }
         let released = noted(recorder, Kind::Release, start, self.caller.release(held).await);

@@ -45,7 +45,6 @@ pub(crate) enum CallError {
 
 /// The message to a caller that waits for an answer.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "it is taken apart where it is received")]
 pub(super) enum LinkOutcome {
     /// The answer.
     Answered(Answered),

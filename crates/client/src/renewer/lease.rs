@@ -2,7 +2,7 @@
 //!
 //! Owns: the effect of each event on the lease. Never: another lease.
 
-use super::{Failure, Granted, Renewal};
+use super::{Failure, Granted, LeaseTime, Renewal};
 use crate::clock::Moment;
 use crate::state::{LeaseFacts, Loss};
 use crate::timing::Timing;
@@ -23,7 +23,8 @@ pub(super) struct Lease {
 
 impl Lease {
     pub(super) fn new(granted: &Granted) -> Self {
-        let Granted { timing, sent_at, remaining, is_final, jitter } = *granted;
+        let Granted { timing, time: LeaseTime { sent_at, remaining, is_final, queue_length }, jitter } =
+            *granted;
         // Up to a tenth earlier.
         let renew_every = timing.renew_every - timing.renew_every / 10_000 * jitter.min(1_000);
         let deadline = deadline(timing, sent_at, remaining);
@@ -32,6 +33,7 @@ impl Lease {
             doubt_at: (!is_final).then(|| sent_at.plus(timing.doubt_after()).min(deadline)),
             failing: false,
             is_final,
+            queue_length,
             lost: None,
         };
         // A repeated grant has less than its TTL left, and is renewed sooner.
@@ -77,8 +79,8 @@ impl Lease {
     pub(super) fn answered(&mut self, renewal: Renewal, now: Moment) {
         match renewal {
             // A lost lease stays lost, even if a good answer comes late.
-            Renewal::Renewed { .. } if now >= self.facts.deadline => self.time_passed(now),
-            Renewal::Renewed { sent_at, remaining, is_final } => self.renewed(sent_at, remaining, is_final),
+            Renewal::Renewed(_) if now >= self.facts.deadline => self.time_passed(now),
+            Renewal::Renewed(time) => self.renewed(time),
             Renewal::Failed(_) => {}
             Renewal::Ended(ending) => self.facts.lost = Some(Loss::Ended(ending)),
         }
@@ -94,10 +96,12 @@ impl Lease {
         self.facts.failing |= is_round;
     }
 
-    fn renewed(&mut self, sent_at: Moment, remaining: Duration, is_final: bool) {
+    fn renewed(&mut self, time: LeaseTime) {
+        let LeaseTime { sent_at, remaining, is_final, queue_length } = time;
         // The server never shortens a lease, so the later of two deadlines is right.
         self.facts.deadline = self.facts.deadline.max(deadline(self.timing, sent_at, remaining));
         self.facts.is_final |= is_final;
+        self.facts.queue_length = queue_length;
         self.facts.failing = false;
         let doubt_at = sent_at.plus(self.timing.doubt_after()).min(self.facts.deadline);
         self.facts.doubt_at =

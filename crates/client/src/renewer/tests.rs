@@ -153,9 +153,12 @@ impl PlayLine {
         let timing = self.timing().unwrap();
         Granted {
             timing,
-            sent_at: self.time("sent").map_or(now, Moment::at),
-            remaining: self.time("remaining").unwrap_or(timing.ttl),
-            is_final: self.has("final"),
+            time: LeaseTime {
+                sent_at: self.time("sent").map_or(now, Moment::at),
+                remaining: self.time("remaining").unwrap_or(timing.ttl),
+                is_final: self.has("final"),
+                queue_length: 0,
+            },
             jitter: self.value("jitter").map_or(0, |jitter| jitter.parse().unwrap()),
         }
     }
@@ -163,11 +166,12 @@ impl PlayLine {
     fn renewal(&self) -> Renewal {
         let connections = || self.value("connections").unwrap().parse().unwrap();
         match self.words[1] {
-            "renewed" => Renewal::Renewed {
+            "renewed" => Renewal::Renewed(LeaseTime {
                 sent_at: Moment::at(self.time("sent").unwrap()),
                 remaining: self.time("remaining").unwrap(),
                 is_final: self.has("final"),
-            },
+                queue_length: 0,
+            }),
             "unanswered" => Renewal::Failed(Failure::NoAnswer { connections: connections() }),
             "refused" => Renewal::Failed(Failure::Refused { connections: connections() }),
             "ended" => Renewal::Ended(Ending::read(self.value("how"))),

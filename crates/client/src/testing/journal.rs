@@ -42,6 +42,8 @@ pub enum RequestKind {
     Renew,
     /// End a lease.
     Release,
+    /// Pass a lease on.
+    Transfer,
     /// Leave the queue.
     Cancel,
     /// Read the status of a resource.

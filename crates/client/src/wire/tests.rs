@@ -2,9 +2,13 @@
 
 use super::*;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
+use crate::grant::GrantedLease;
+use crate::status::{Sharing, Status};
 use kunci_api::native::{Acquire, WaitFor};
-use kunci_api::{Proof, parse_lease_id};
-use kunci_types::{LockDelay, Owner, RequestId, ResourceName, Ttl};
+use kunci_api::{ListedBody, Proof, TransferArguments, parse_lease_id};
+use kunci_types::{
+    CallerName, CloseFor, LockDelay, LockMode, LockSet, Owner, Permits, RequestId, ResourceName, Ttl,
+};
 
 const LINES: &str = include_str!("../../../../docs/wire.txt");
 
@@ -42,7 +46,11 @@ fn pairs(first: &str, second: &str) -> Vec<(&'static str, &'static str)> {
 }
 
 fn value<'a>(record: &'a str, name: &str) -> &'a str {
-    record.split(" | ").find_map(|part| part.strip_prefix(name)?.strip_prefix('=')).unwrap()
+    optional(record, name).unwrap()
+}
+
+fn optional<'a>(record: &'a str, name: &str) -> Option<&'a str> {
+    record.split(" | ").find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
 }
 
 fn bytes(line: &str) -> Vec<u8> {
@@ -55,16 +63,30 @@ fn bytes(line: &str) -> Vec<u8> {
     bytes
 }
 
+fn locks(record: &str) -> LockSet {
+    let also = optional(record, "also").into_iter().flat_map(|names| names.split(';'));
+    let names = also.chain([value(record, "resource")]).map(|name| ResourceName::parse(name).unwrap());
+    let mode = match (optional(record, "mode"), optional(record, "permits")) {
+        (Some("shared"), _) => LockMode::Shared,
+        (_, Some(permits)) => LockMode::Permits(Permits::parse(permits).unwrap()),
+        _ => LockMode::Exclusive,
+    };
+    LockSet::new(names.collect(), mode).unwrap()
+}
+
 fn request(record: &str) -> Request {
     let text = |name| value(record, name);
     let key = || ResourceName::parse(text("resource")).unwrap();
     let lease_id = || parse_lease_id(text("lease_id")).unwrap();
     let request_id = || RequestId::parse(text("request_id")).unwrap();
     let owner = || Some(Owner::parse(text("owner")).unwrap());
+    let ms = |name| optional(record, name).map(|ms| ms.parse().unwrap());
+    let ttl = ms("ttl_ms").map(Ttl::from_ms);
     match record.split(" | ").next().unwrap() {
         "acquire" => Request::Acquire(Acquire {
             key: key(),
-            ttl: Some(Ttl::from_ms(text("ttl_ms").parse().unwrap())),
+            locks: locks(record),
+            ttl,
             wait: match text("wait") {
                 "try" => WaitFor::Once,
                 "forever" => WaitFor::AsLongAsAllowed,
@@ -74,8 +96,20 @@ fn request(record: &str) -> Request {
             owner: owner(),
             lock_delay: LockDelay::from_ms(text("lock_delay_ms").parse().unwrap()),
         }),
-        "renew" => Request::Renew { key: key(), lease_id: lease_id(), ttl: None },
-        "release" => Request::Release { key: key(), proof: Proof::LeaseId(lease_id()) },
+        "renew" => Request::Renew { key: key(), lease_id: lease_id(), ttl },
+        "release" => Request::Release {
+            key: key(),
+            proof: Proof::LeaseId(lease_id()),
+            close_for: ms("close_ms").map(CloseFor::from_ms),
+        },
+        "transfer" => Request::Transfer(TransferArguments {
+            resource: key(),
+            lease_id: lease_id(),
+            to_owner: owner().unwrap(),
+            to_caller: optional(record, "caller").map(|name| CallerName::parse(name).unwrap()),
+            ttl,
+            request_id: Some(request_id()),
+        }),
         "cancel" => Request::Cancel { key: key(), request_id: request_id(), owner: owner() },
         "status" => Request::Status { key: key() },
         "hello" => hello(Some(text("access_token")).filter(|token| *token != "none").map(Secret::new)),
@@ -86,17 +120,24 @@ fn request(record: &str) -> Request {
 
 fn meaning(outcome: Outcome) -> String {
     match outcome {
-        Outcome::Granted(body) => format!(
-            "granted | token={} | lease_id={} | remaining_ms={} | repeated={}",
-            body.fencing_token, body.lease_id, body.remaining_ms, body.repeated
-        ),
+        Outcome::Granted(body) => {
+            let lease = GrantedLease::read(locks("resource=r"), &body).unwrap();
+            format!(
+                "granted | token={} | epoch={} | lease_id={} | remaining_ms={} | repeated={}",
+                lease.grant_token, lease.epoch, body.lease_id, body.remaining_ms, body.repeated
+            )
+        }
         Outcome::Renewed(body) => {
-            format!("renewed | remaining_ms={} | final={}", body.remaining_ms, body.is_final)
+            format!(
+                "renewed | remaining_ms={} | final={} | queue={}",
+                body.remaining_ms, body.is_final, body.queue_length
+            )
         }
         Outcome::Released(body) => format!("released | already={}", body.already),
         Outcome::Cancelled { .. } => "cancelled".to_owned(),
         Outcome::Status(body) => format!(
-            "status | held={} | holder={} | token={} | remaining_ms={} | held_ms={} | lock_delay_ms={} | queue={}",
+            "status | {} | held={} | holder={} | token={} | remaining_ms={} | held_ms={} | lock_delay_ms={} | queue={}",
+            holders(body.status.clone()),
             body.status.held,
             or_none(body.status.holder),
             or_none(body.status.fencing_token),
@@ -116,6 +157,18 @@ fn meaning(outcome: Outcome) -> String {
         }
         Outcome::Refused(problem) => refusal(&problem),
     }
+}
+
+fn holders(listed: ListedBody) -> String {
+    let (holders, sharing, is_closed) = match Status::read(listed).unwrap() {
+        Status::Free { is_closed, .. } => return format!("holders=0 | closed={is_closed}"),
+        Status::Held { holders, sharing, is_closed, .. } => (holders, sharing, is_closed),
+    };
+    let mode = match sharing {
+        Sharing::Permits { used, of } => format!("permits | permits_used={used} | permits_of={of}"),
+        other => format!("{other:?} | permits_used=none | permits_of=none").to_lowercase(),
+    };
+    format!("holders={holders} | closed={is_closed} | mode={mode}")
 }
 
 fn refusal(problem: &Problem) -> String {
@@ -140,6 +193,8 @@ fn refusal(problem: &Problem) -> String {
         }
         ErrorKind::LeaseEnded(how) => format!("lease_ended | ending={how:?}").to_lowercase(),
         ErrorKind::LockDelay(_) => "lock_delay".to_owned(),
+        ErrorKind::ResourceClosed { .. } => "resource_closed".to_owned(),
+        ErrorKind::WaitersAhead { .. } => "waiters_ahead".to_owned(),
         ErrorKind::TimedOut => "timed_out".to_owned(),
         ErrorKind::Refused(_) => "refused".to_owned(),
         other => format!("{other:?}").to_lowercase(),

@@ -1,5 +1,5 @@
-// A real node for the examples in the documentation, which include this file: `node::run(async |address| ..)`.
-#[allow(dead_code)]
+// A real node for the examples in the documentation and for tests, which include this file: `node::run(async |address| ..)`.
+#[allow(dead_code, reason = "an example calls only one of the two")]
 mod node {
     use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
     use kunci_server::http::{HttpServer, HttpLimits};
@@ -10,7 +10,7 @@ mod node {
     type Done = Result<(), Box<dyn std::error::Error>>;
 
     /// Runs an example against a node of its own.
-    pub fn run(example: impl AsyncFnOnce(String) -> Done) {
+    pub(crate) fn run(example: impl AsyncFnOnce(String) -> Done) {
         runtime().block_on(async {
             let (address, _data) = start().await;
             example(address).await.unwrap();
@@ -18,7 +18,7 @@ mod node {
     }
 
     /// The same for an example that isn't async.
-    pub fn run_beside(example: impl FnOnce(String) -> Done) {
+    pub(crate) fn run_beside(example: impl FnOnce(String) -> Done) {
         let runtime = runtime();
         let (address, _data) = runtime.block_on(start());
         example(address).unwrap();

@@ -5,7 +5,7 @@ use super::node::refused;
 use kunci_api::native::{Acquire, Answer, Outcome, Request, Subject, Tag, WaitFor};
 use kunci_api::{
     CancelBody, Code, GrantBody, ListedBody, Problem, Proof, ReleaseBody, RenewBody, StatusBody,
-    lease_id_text,
+    TransferArguments, lease_id_text,
 };
 use kunci_types::{LeaseId, ResourceName};
 use std::collections::{BTreeMap, VecDeque};
@@ -114,7 +114,8 @@ impl Table {
             Request::Renew { key, lease_id, ttl } => {
                 reply.send(table.renew(&key, lease_id, ttl.map(|ttl| lasting(Some(ttl)))));
             }
-            Request::Release { key, proof } => reply.send(table.release(&key, &proof)),
+            Request::Release { key, proof, .. } => reply.send(table.release(&key, &proof)),
+            Request::Transfer(transfer) => reply.send(table.transfer(&transfer)),
             Request::Cancel { key, request_id, .. } => reply.send(table.cancel(&key, request_id.as_str())),
             Request::Status { key } => reply.send(table.status(&key)),
             Request::Hello(_) | Request::Ping => {}
@@ -171,6 +172,8 @@ impl Table {
             acquired: true,
             lease_id: lease_id_text(&lease.lease_id),
             fencing_token: lease.token,
+            mode: None,
+            fence_epoch: None,
             expires_at: None,
             remaining_ms: in_ms(lease.ends_at - Instant::now()),
             request_id: lease.request_id.clone(),
@@ -237,6 +240,7 @@ impl Table {
                     renewed: true,
                     new_expires_at: None,
                     remaining_ms: in_ms(lease.ends_at - now),
+                    queue_length: 0,
                     is_final: final_after.is_some(),
                     revision: None,
                 })
@@ -254,6 +258,20 @@ impl Table {
         match self.ended(*lease_id) {
             Outcome::Refused(problem) if problem.reason.as_deref() == Some("released") => released(true),
             outcome => outcome,
+        }
+    }
+
+    fn transfer(&mut self, transfer: &TransferArguments) -> Outcome {
+        let (resource, request_id) =
+            (transfer.resource.as_str(), transfer.request_id.as_ref().unwrap().as_str());
+        match self.held.get(resource) {
+            Some(new) if new.request_id == request_id => self.granted(resource, true).unwrap(),
+            Some(old) if old.lease_id == transfer.lease_id => {
+                self.leases.insert(lease_id_text(&old.lease_id), "transferred");
+                self.grant(resource, transfer.to_owner.as_str(), request_id, old.ttl);
+                self.granted(resource, false).unwrap()
+            }
+            _ => self.ended(transfer.lease_id),
         }
     }
 
@@ -291,7 +309,7 @@ impl Table {
                 ..ListedBody::default()
             },
         };
-        Outcome::Status(StatusBody { status, revision: None })
+        Outcome::Status(Box::new(StatusBody { status, holders: Vec::new(), revision: None }))
     }
 }
 

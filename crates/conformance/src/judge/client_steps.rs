@@ -35,8 +35,12 @@ impl<'a> ScenarioJudge<'a> {
             [verb @ ("begin" | "works" | "campaigns" | "state"), key] => {
                 (format!("{verb} key={key}{fields}"), AT_ONCE)
             }
-            [verb @ ("release" | "drop" | "abandon" | "resigns"), key] => {
-                (format!("{verb} key={key}"), RELEASED_WITHIN)
+            [verb @ ("release" | "transfer" | "drop" | "abandon" | "resigns"), key] => {
+                (format!("{verb} key={key}{fields}"), RELEASED_WITHIN)
+            }
+            ["adopt", key] => {
+                let fields = self.transferred.as_ref().context("nothing was transferred")?;
+                (format!("adopt key={key} {fields}"), wait)
             }
             ["closes"] => ("closes".to_owned(), RELEASED_WITHIN),
             ["leaps", time] => (format!("leaps time={}", seconds(time)?.as_millis()), AT_ONCE),
@@ -58,8 +62,8 @@ impl<'a> ScenarioJudge<'a> {
                 self.connect(letter, ConnectOptions { to: step.field("to"), with: step.field("with") }).await
             }
             ["error"] => self.errors.remove(letter).context("the client has reported no error"),
-            ["token", key] => self.token(letter, key).await,
-            [verb @ ("final" | "role"), key, ref time @ ..] => {
+            [verb @ ("token" | "grant_token"), key] => self.token(letter, verb, key).await,
+            [verb @ ("final" | "role" | "queue"), key, ref time @ ..] => {
                 let within = time.first().map_or(Ok(SETTLES_WITHIN), |time| seconds(time))?;
                 until_ok(within + self.room, async || {
                     let found = self.ask(letter, &format!("{verb} key={key}"), AT_ONCE).await?;
@@ -72,10 +76,13 @@ impl<'a> ScenarioJudge<'a> {
                 Ok(if took_turns(&notes, count.parse()?) { "in turn".to_owned() } else { notes })
             }
             ["holds", count] => {
-                let keys: Vec<String> =
-                    (0..count.parse()?).map(|index: usize| format!("many/{index}")).collect();
-                let command = format!("all keys={}{}", keys.join(","), player_fields(step)?);
-                self.ask(letter, &command, 2 * SETUP_WITHIN).await
+                let fields = player_fields(step)?;
+                for index in 0..count.parse::<usize>()? {
+                    let found =
+                        self.ask(letter, &format!("acquire key=many/{index}{fields}"), ENDS_WITHIN).await?;
+                    ensure!(found == "held", "found `{found}` for lock {index}");
+                }
+                Ok("held".to_owned())
             }
             ["lost", "of", count] => {
                 let mut lost = 0;
@@ -101,9 +108,14 @@ impl<'a> ScenarioJudge<'a> {
     }
 
     /// Compares a client's token with the cluster's as text, and then with the tokens before it.
-    async fn token(&mut self, letter: &'a str, key: &str) -> anyhow::Result<String> {
-        let told = self.ask(letter, &format!("token key={key}"), AT_ONCE).await?;
-        let granted = self.nodes.operator.status(key).await?["fencingToken"].to_string();
+    async fn token(&mut self, letter: &'a str, verb: &str, key: &str) -> anyhow::Result<String> {
+        let told = self.ask(letter, &format!("{verb} key={key}"), AT_ONCE).await?;
+        let status = self.nodes.operator.status(key).await?;
+        let of_several = match verb {
+            "token" => status.get("fenceEpoch"),
+            _ => status["holders"].as_array().and_then(|holders| holders.last()?.get("fencingToken")),
+        };
+        let granted = of_several.unwrap_or(&status["fencingToken"]).to_string();
         ensure!(told == granted, "the client has the token {told}, and the cluster has granted {granted}");
         let token: u64 = told.parse()?;
         let found = match token.cmp(&self.largest_token) {
@@ -119,7 +131,7 @@ impl<'a> ScenarioJudge<'a> {
 /// A step's fields as a player takes them: times are milliseconds.
 fn player_fields(step: &ScriptStep) -> anyhow::Result<String> {
     let field = |&(name, value): &(&str, &str)| match name {
-        "ttl" | "wait" | "time" => Ok(format!(" {name}={}", seconds(value)?.as_millis())),
+        "ttl" | "wait" | "time" | "close" => Ok(format!(" {name}={}", seconds(value)?.as_millis())),
         _ => Ok(format!(" {name}={value}")),
     };
     step.fields.iter().map(field).collect()

@@ -21,7 +21,7 @@ impl ScenarioJudge<'_> {
     pub(super) async fn world_step(&mut self, step: &ScriptStep<'_>) -> anyhow::Result<String> {
         let operator = &mut self.nodes.operator;
         match step.words[..] {
-            ["holder" | "waiters" | "grants" | "locks", ..] => {
+            ["holder" | "holders" | "waiters" | "grants" | "locks", ..] => {
                 return until_ok(SETTLES_WITHIN + self.room, async || {
                     let found = self.look(&step.words).await?;
                     step.check(&found).map(|()| found)
@@ -30,6 +30,10 @@ impl ScenarioJudge<'_> {
             }
             ["pass", time] => sleep(seconds(time)?).await,
             ["operator", "ends", resource] => operator.force_release(resource).await?,
+            ["operator", "closes", resource] => {
+                drop(operator.run(&format!("close {resource} --reason conformance")).await?);
+            }
+            ["operator", "opens", resource] => drop(operator.run(&format!("open {resource}")).await?),
             ["policy"] => drop(operator.insist(step.line).await?),
             ["token", "bad"] => fs::write(self.nodes.file(TOKEN_FILE), UNKNOWN_TOKEN)?,
             ["token", "new"] => operator.rotate_token().await?,
@@ -60,6 +64,10 @@ impl ScenarioJudge<'_> {
         Ok(match words {
             ["holder", resource] => {
                 operator.status(resource).await?["holder"].as_str().unwrap_or("nobody").to_owned()
+            }
+            ["holders", resource] => {
+                let status = operator.status(resource).await?;
+                status["holderCount"].as_u64().unwrap_or(u64::from(status["held"] == true)).to_string()
             }
             ["waiters", resource] => operator.status(resource).await?["queueLength"].to_string(),
             ["grants", resource] => operator.grants(resource).await?.to_string(),
@@ -106,7 +114,8 @@ impl ScenarioJudge<'_> {
                     "acquire" => "A A ",
                     "renew" => "N N ",
                     "release" => "R R ",
-                    _ => bail!("found `{operation}`, expected acquire, renew or release"),
+                    "transfer" => "A X ",
+                    _ => bail!("found `{operation}`, expected acquire, renew, release or transfer"),
                 };
                 self.change(&[letter], |faults| faults.drops = Some(head))
             }

@@ -42,7 +42,7 @@ func answer(word string, err error) string {
 		log.Fatalf("expected a *kunci.Error: %v", err)
 	}
 	kind := string(failure.Kind)
-	if failure.Kind == kunci.ErrRefused {
+	if failure.Kind == kunci.ErrRefused || failure.Kind == kunci.ErrResourceClosed {
 		kind = failure.Code
 	}
 	return fmt.Sprintf("%s certainty=%s retry=%s %v", kind, failure.Certainty, failure.Retry, err)
@@ -66,7 +66,13 @@ func parse(line string) command {
 func (c command) text(name string) string { return must(url.PathUnescape(c.fields[name])) }
 func (c command) number(name string) int  { return must(strconv.Atoi(c.fields[name])) }
 
+func (c command) token(name string) uint64 { return must(strconv.ParseUint(c.fields[name], 10, 64)) }
+
+// time returns zero for a field that is left out.
 func (c command) time(name string) time.Duration {
+	if c.fields[name] == "" {
+		return 0
+	}
 	return time.Duration(c.number(name)) * time.Millisecond
 }
 
@@ -84,6 +90,11 @@ func (c command) options() (opts []kunci.Option) {
 			opts = append(opts, kunci.TTL(c.time(name)))
 		case "wait":
 			opts = append(opts, kunci.Wait(c.time(name)))
+		case "mode":
+			opts = append(opts, kunci.Shared())
+		case "permits":
+			count, total, _ := strings.Cut(c.text(name), "/")
+			opts = append(opts, kunci.Permits(must(strconv.Atoi(count)), must(strconv.Atoi(total))))
 		case "id":
 			opts = append(opts, kunci.RequestID(c.text(name)))
 		}

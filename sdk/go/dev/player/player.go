@@ -37,7 +37,7 @@ func (s *slot) keep(lock *kunci.Lock, err error) (string, error) {
 	if err == nil {
 		s.lock.Store(lock)
 	}
-	if errors.Is(err, kunci.ErrHeld) {
+	if kunci.IsNotFree(err) {
 		return "refused", nil
 	}
 	return "held", err
@@ -82,19 +82,21 @@ func (p *player) play(c command) (word string, err error) {
 	case "try":
 		return s.keep(p.client.TryAcquire(ctx, key, c.options()...))
 	case "all":
-		set, err := p.client.AcquireAll(ctx, c.list("keys"), c.options()...)
-		if err == nil {
-			for _, lock := range set.Locks() {
-				p.slot(lock.Resource()).lock.Store(lock)
-			}
-		}
-		return "held", err
+		keys := c.list("keys")
+		return p.slot(keys[0]).keep(p.client.AcquireAll(ctx, keys, c.options()...))
+	case "adopt":
+		return s.keep(p.client.Adopt(ctx, kunci.Transferred{
+			Resources: []string{key}, LeaseID: kunci.Secret(c.text("lease")),
+			GrantToken: c.token("grant_token"), Token: c.token("token"), TTL: c.time("ttl"),
+		}))
 	case "begin":
-		return s.begin(func(ctx context.Context) (string, error) {
-			return s.keep(p.client.Acquire(ctx, key, c.options()...))
-		})
+		ctx, cancel := context.WithCancel(ctx)
+		acquire := sync.OnceValues(func() (*kunci.Lock, error) { return p.client.Acquire(ctx, key, c.options()...) })
+		go acquire()
+		s.cancel, s.wait = cancel, func() (string, error) { return s.keep(acquire()) }
+		return "begun", nil
 	case "works":
-		return s.begin(func(ctx context.Context) (string, error) { return p.work(ctx, c, s) })
+		return s.begin(func(ctx context.Context) (string, error) { return p.work(ctx, c) })
 	case "campaigns":
 		return s.begin(func(ctx context.Context) (string, error) { return "", p.campaign(ctx, c, s) })
 	case "leader":
@@ -134,7 +136,14 @@ func (s *slot) play(c command) (string, error) {
 	case "role":
 		return choose(s.leads.Load(), "leader", "candidate"), nil
 	case "release":
+		if c.time("close") > 0 {
+			return "released", lock.ReleaseAndStayClosed(c.time("close"))
+		}
 		return "released", lock.Release()
+	case "transfer":
+		next, err := lock.Transfer(kunci.NextHolder{Owner: c.text("to"), TTL: c.time("ttl")})
+		return fmt.Sprintf("transferred lease=%s grant_token=%d token=%d ttl=%d",
+			string(next.LeaseID), next.GrantToken, next.Token, next.TTL.Milliseconds()), err
 	case "drop":
 		defer lock.Release()
 		return "dropped", nil
@@ -142,6 +151,10 @@ func (s *slot) play(c command) (string, error) {
 		return string(lock.State()), nil
 	case "token":
 		return fmt.Sprint(lock.Token()), nil
+	case "grant_token":
+		return fmt.Sprint(lock.GrantToken()), nil
+	case "queue":
+		return fmt.Sprint(lock.QueueLength()), nil
 	case "final":
 		return choose(lock.IsFinal(), "final", "renewable"), nil
 	case "loses":
@@ -156,11 +169,10 @@ func (s *slot) play(c command) (string, error) {
 	}
 }
 
-func (p *player) work(ctx context.Context, c command, s *slot) (string, error) {
+func (p *player) work(ctx context.Context, c command) (string, error) {
 	own, entered := errors.New("the body's own error"), false
-	err := p.client.Do(ctx, c.text("key"), func(ctx context.Context, lock *kunci.Lock) error {
+	err := p.client.Do(ctx, c.text("key"), func(ctx context.Context, _ *kunci.Lock) error {
 		entered = true
-		s.lock.Store(lock)
 		return cmp.Or(sleep(ctx, c.time("time")), choose(c.text("fails") == "true", own, nil))
 	}, c.options()...)
 	switch {

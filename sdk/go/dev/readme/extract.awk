@@ -3,7 +3,7 @@
 BEGIN {
 	tests = out "/readme_test.go"
 	print "package main" > tests
-	print "import (\"context\"; \"errors\"; \"fmt\"; \"testing\"; \"time\")" > tests
+	print "import (\"context\"; \"encoding/json\"; \"errors\"; \"fmt\"; \"testing\"; \"time\")" > tests
 	print "import (kunci \"kunci.example/kunci-client\"; \"kunci.example/kunci-client/kuncitest\")" > tests
 	print "func TestTheProgramRuns(t *testing.T) { t.Setenv(\"KUNCI_ENDPOINTS\", kuncitest.Start(t).Endpoint); main() }" > tests
 }

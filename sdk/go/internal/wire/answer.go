@@ -42,12 +42,17 @@ type Answer struct {
 	Tag    uint64
 	Tagged bool
 
-	Token                         uint64
+	Token, Epoch                  uint64 // the lease's own, and what a fence is shown
 	LeaseID, Holder               string
 	Remaining, HeldFor, LockDelay time.Duration
 	Queue                         int
 	Held, Final                   bool
 	Repeated                      bool // an earlier call was granted the lease, or released it
+
+	Mode                            string
+	Holders, PermitsUsed, PermitsOf int
+	Closed                          bool
+	InTheWay                        string // of the resources of a refused acquire
 
 	Version         uint64
 	Cluster, Leader string
@@ -63,17 +68,22 @@ func (a *Answer) IsAbout(r *Request) bool {
 	return a.Op == r.Op && a.Key == r.Key || a.Op == noOp && a.Result == Refused
 }
 
-// IsUsableGrant reports whether the answer is a grant whose fencing token and lease id can be ones.
+// IsUsableGrant reports whether the answer is a grant whose tokens and lease id can be ones.
 func (a *Answer) IsUsableGrant() bool {
-	return a.Result == Granted && a.hasToken() && len(a.LeaseID) == leaseIDBytes
+	return a.Result == Granted && IsLease(a.LeaseID, a.Token, a.Epoch)
+}
+
+// IsLease reports whether the values can be those of a lease.
+func IsLease(leaseID string, token, epoch uint64) bool {
+	return len(leaseID) == leaseIDBytes && isToken(token) && isToken(epoch)
 }
 
 // IsUsableStatus reports whether the answer is a status that names the holder, if there is one.
 func (a *Answer) IsUsableStatus() bool {
-	return a.Result == Status && (!a.Held || a.Holder != "" && a.hasToken())
+	return a.Result == Status && (!a.Held || a.Holder != "" && isToken(a.Token))
 }
 
-func (a *Answer) hasToken() bool { return 1 <= a.Token && a.Token <= tokenMax }
+func isToken(n uint64) bool { return 1 <= n && n <= tokenMax }
 
 // Passing reports whether the answer is a refusal that decides nothing, so that the same request is
 // sent again after [Answer.Pause].
@@ -82,7 +92,8 @@ func (a *Answer) Passing() bool {
 	case "no_leader", "no_quorum", "overloaded", "storage_low", "peer_unreachable", "not_enabled", "superseded":
 		return true
 	case "invalid", "out_of_policy", "tls_required", "unauthenticated", "forbidden", "held", "lock_delay",
-		"timed_out", "cancelled", "lease_ended", "not_holder", "request_id_reused", "over_limit", "rate_limited":
+		"timed_out", "cancelled", "lease_ended", "not_holder", "request_id_reused", "over_limit", "rate_limited",
+		"other_mode", "closed", "waiters_ahead":
 		return false
 	default:
 		// This is outcome_unknown, or a code of a later version.
@@ -106,7 +117,7 @@ func (a *Answer) Ending() string {
 }
 
 func isEnding(word string) bool {
-	return word == "released" || word == "expired" || word == "forced" || word == "abandoned"
+	return word == "released" || word == "expired" || word == "forced" || word == "abandoned" || word == "transferred"
 }
 
 // Explain returns a refusal in words for people.
@@ -116,7 +127,7 @@ func (a *Answer) Explain() string {
 		return a.Code + ": " + a.Detail
 	case a.Code == "held":
 		return fmt.Sprintf("%s is held by %q under fencing token %d for another %v",
-			a.Key, a.Holder, a.Token, a.Remaining)
+			cmp.Or(a.InTheWay, a.Key), a.Holder, a.Token, a.Remaining)
 	case a.Code == "timed_out":
 		return "the wait was over before " + a.Key + " was free"
 	case a.Code == "cancelled":

@@ -17,7 +17,7 @@ const (
 // CheckResource says why a text can't be the name of a resource.
 func CheckResource(name string) error { return checkName("resource name", name, resourceBytesMax) }
 
-// CheckID says why a text can't be an owner or a request id. The error calls it what.
+// CheckID says why a text can't be an owner, a caller or a request id. The error calls it what.
 func CheckID(what, id string) error { return checkName(what, id, idBytesMax) }
 
 func checkName(what, text string, bytesMax int) error {

@@ -59,7 +59,7 @@ func (p *parser) subject(a *Answer) {
 		p.rest = p.rest[:i]
 	}
 	op := p.next()
-	if p.check(len(op) == 1 && strings.Contains("ANRCQHP?", op), "the operation"); p.fault != "" {
+	if p.check(len(op) == 1 && strings.Contains("ANRXCQHP?", op), "the operation"); p.fault != "" {
 		return
 	}
 	if a.Op = Op(op[0]); a.Op.hasKey() {
@@ -73,10 +73,10 @@ func (p *parser) fields(a *Answer) {
 	case Granted:
 		p.require("token", "lease", "ttl_ms")
 		a.Token, a.LeaseID, a.Remaining = p.number("token"), p.text("lease"), p.time("ttl_ms")
-		a.Repeated = p.is("repeated", "true")
+		a.Epoch, a.Repeated = cmp.Or(p.number("epoch"), a.Token), p.is("repeated", "true")
 	case Renewed:
 		p.require("ttl_ms")
-		a.Remaining, a.Final = p.time("ttl_ms"), p.is("final", "true")
+		a.Remaining, a.Final, a.Queue = p.time("ttl_ms"), p.is("final", "true"), p.count("queue")
 	case Released:
 		a.Repeated = p.is("already", "true")
 	case Status:
@@ -104,15 +104,19 @@ func (p *parser) fields(a *Answer) {
 	case 'H':
 		p.check(a.Op == Acquire, "the result")
 		p.require("holder", "token", "ttl_ms")
-		a.Result, a.Code, a.Held = Refused, "held", true
+		a.Result, a.Code, a.Held, a.InTheWay = Refused, "held", true, p.text("resource")
 		p.status(a)
 	}
 }
 
 func (p *parser) status(a *Answer) {
 	p.require("queue")
-	a.Holder, a.Token, a.Queue = p.text("holder"), p.number("token"), int(min(p.number("queue"), math.MaxInt))
+	a.Holder, a.Token, a.Queue = p.text("holder"), p.number("token"), p.count("queue")
 	a.Remaining, a.HeldFor, a.LockDelay = p.time("ttl_ms"), p.time("held_ms"), p.time("delay_ms")
+	a.PermitsUsed, a.PermitsOf, a.Closed = p.count("permits_used"), p.count("permits_of"), p.is("closed", "true")
+	if a.Held {
+		a.Mode, a.Holders = cmp.Or(p.text("mode"), "exclusive"), max(p.count("holders"), 1)
+	}
 }
 
 func (p *parser) refusal(a *Answer) {
@@ -122,7 +126,7 @@ func (p *parser) refusal(a *Answer) {
 	if _, ok := p.find("retry_ms"); ok {
 		a.RetryAfter = max(p.time("retry_ms"), time.Millisecond)
 	}
-	// A refused renewal or release has its reason in place of the code.
+	// A refused renewal, release or transfer has its reason in place of the code.
 	if isEnding(a.Code) {
 		a.Code, a.reason = "lease_ended", a.Code
 	} else if a.Code == "unknown_lease" || a.Code == "proof_not_allowed" {
@@ -167,6 +171,8 @@ func (p *parser) number(name string) uint64 {
 	}
 	return 0
 }
+
+func (p *parser) count(name string) int { return int(min(p.number(name), math.MaxInt)) }
 
 func (p *parser) time(name string) time.Duration {
 	return time.Duration(min(p.number(name), uint64(TimeMax/time.Millisecond))) * time.Millisecond

@@ -25,13 +25,14 @@ type Op byte
 
 // The requests of a client.
 const (
-	Acquire Op = 'A'
-	Renew   Op = 'N'
-	Release Op = 'R'
-	Cancel  Op = 'C'
-	Query   Op = 'Q'
-	Hello   Op = 'H'
-	Ping    Op = 'P'
+	Acquire  Op = 'A'
+	Renew    Op = 'N'
+	Release  Op = 'R'
+	Transfer Op = 'X'
+	Cancel   Op = 'C'
+	Query    Op = 'Q'
+	Hello    Op = 'H'
+	Ping     Op = 'P'
 
 	noOp Op = '?' // in an answer: the line is about no request, or the node couldn't read it
 )
@@ -43,12 +44,23 @@ type Request struct {
 	Op  Op
 	Key string // the resource
 
-	Owner, RequestID string        // Acquire, Cancel
-	TTL, LockDelay   time.Duration // Acquire
+	Owner, RequestID string        // Acquire, Cancel, Transfer
+	TTL              time.Duration // Acquire; Renew and Transfer: zero keeps that of the lease
+	LockDelay        time.Duration // Acquire
 	Try              bool          // Acquire: don't wait at all
 	Wait             time.Duration // Acquire without Try: at least 1 ms, or zero for no limit
-	LeaseID          string        // Renew, Release
+	Kind             *Kind         // Acquire: nil for one exclusive lock
+	LeaseID          string        // Renew, Release, Transfer
+	Close            time.Duration // Release: until how long after the grant the resource stays closed
+	Caller           string        // Transfer: empty for the client's own
 	AccessToken      string        // Hello
+}
+
+// A Kind says how an acquire differs from that of one exclusive lock. It does so in one way only.
+type Kind struct {
+	Shared             bool
+	Permits, PermitsOf int
+	Also               []string // the resources besides the key
 }
 
 // Append appends the request's line, with its end.
@@ -67,11 +79,22 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 		}
 		b = appendText(b, " req=", r.RequestID)
 		b = appendText(b, " owner=", r.Owner)
-		if r.LockDelay >= time.Millisecond {
-			b = appendSeconds(b, " delay=", r.LockDelay)
-		}
-	case Renew, Release:
+		b = appendSecondsIfAny(b, " delay=", r.LockDelay)
+		b = r.Kind.append(b)
+	case Renew:
 		b = appendText(b, " ", r.LeaseID)
+		b = appendSecondsIfAny(b, " ", r.TTL)
+	case Release:
+		b = appendText(b, " ", r.LeaseID)
+		b = appendSecondsIfAny(b, " close=", r.Close)
+	case Transfer:
+		b = appendText(b, " ", r.LeaseID)
+		b = appendSecondsIfAny(b, " ", r.TTL)
+		b = appendText(b, " owner=", r.Owner)
+		if r.Caller != "" {
+			b = appendText(b, " caller=", r.Caller)
+		}
+		b = appendText(b, " req=", r.RequestID)
 	case Cancel:
 		b = appendText(b, " ", r.RequestID)
 		b = appendText(b, " owner=", r.Owner)
@@ -85,6 +108,23 @@ func (r *Request) Append(b []byte, tag uint64) []byte {
 	return append(b, '\n')
 }
 
+func (k *Kind) append(b []byte) []byte {
+	switch {
+	case k == nil:
+	case k.Shared:
+		b = append(b, " mode=shared"...)
+	case k.PermitsOf > 0:
+		b = strconv.AppendInt(append(b, " permits="...), int64(k.Permits), 10)
+		b = strconv.AppendInt(append(b, '/'), int64(k.PermitsOf), 10)
+	default:
+		prefix := " also="
+		for _, resource := range k.Also {
+			b, prefix = appendText(b, prefix, resource), ","
+		}
+	}
+	return b
+}
+
 func appendText(b []byte, prefix, text string) []byte {
 	const digits = "0123456789ABCDEF"
 	b = append(b, prefix...)
@@ -96,6 +136,13 @@ func appendText(b []byte, prefix, text string) []byte {
 		}
 	}
 	return b
+}
+
+func appendSecondsIfAny(b []byte, prefix string, d time.Duration) []byte {
+	if d < time.Millisecond {
+		return b
+	}
+	return appendSeconds(b, prefix, d)
 }
 
 func appendSeconds(b []byte, prefix string, d time.Duration) []byte {

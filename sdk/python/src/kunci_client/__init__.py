@@ -7,7 +7,7 @@ library, so a blocked caller or event loop loses no lock. Times are seconds or `
 
 from ._async.client import AsyncClient
 from ._async.election import AsyncElection
-from ._async.held import AsyncFlag, AsyncHeldLock, AsyncHeldLocks
+from ._async.held import AsyncFlag, AsyncHeldLock
 from ._errors import (
     Cancelled,
     Certainty,
@@ -29,7 +29,8 @@ from ._state import Loss, State
 from ._status import Holder, Status
 from ._sync.client import Client
 from ._sync.election import Election
-from ._sync.held import Flag, HeldLock, HeldLocks
+from ._sync.held import Flag, HeldLock
+from ._transferred import Transferred
 
 __version__ = "0.1.0"
 
@@ -38,7 +39,6 @@ __all__ = [
     "AsyncElection",
     "AsyncFlag",
     "AsyncHeldLock",
-    "AsyncHeldLocks",
     "Cancelled",
     "Certainty",
     "Client",
@@ -48,7 +48,6 @@ __all__ = [
     "Election",
     "Flag",
     "HeldLock",
-    "HeldLocks",
     "Holder",
     "Invalid",
     "KunciError",
@@ -63,6 +62,7 @@ __all__ = [
     "State",
     "Status",
     "TimedOut",
+    "Transferred",
     "Unavailable",
     "Unreachable",
 ]

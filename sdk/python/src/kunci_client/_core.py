@@ -4,15 +4,16 @@ import sys
 from functools import partial
 
 from ._engine import reactor
-from ._engine.acquire import acquire_all, campaign
+from ._engine.acquire import acquire, adopt, campaign
 from ._engine.engine import Engine
 from ._engine.job import CloseJob, Job, RequestJob
 from ._engine.lease import Lease
 from ._engine.status import status
 from ._errors import Closed
 from ._names import check_resource
-from ._options import Settings, Wanted
+from ._options import Settings, Wait, Wanted, want_all
 from ._status import Status
+from ._transferred import Transferred
 
 
 class Core:
@@ -34,13 +35,18 @@ class Core:
     def connect(self) -> Job[None]:
         return RequestJob(self._open_engine(), lambda engine: engine.links.connect())
 
-    def acquire(self, locks: list[Wanted]) -> Job[list[Lease]]:
+    def acquire(self, wanted: Wanted) -> Job[Lease]:
         engine = self._open_engine()
-        return RequestJob(engine, partial(acquire_all, locks), engine.discard)
+        return RequestJob(engine, partial(acquire, wanted), engine.discard)
 
-    def campaign(self, wanted: Wanted) -> Job[list[Lease]]:
+    def campaign(self, wanted: Wanted) -> Job[Lease]:
         engine = self._open_engine()
         return RequestJob(engine, partial(campaign, wanted), engine.discard)
+
+    def adopt(self, transferred: Transferred) -> Job[Lease]:
+        wanted = want_all(transferred.resources, Wait.TRY, {"ttl": transferred.ttl})
+        engine = self._open_engine()
+        return RequestJob(engine, partial(adopt, wanted, transferred), engine.discard)
 
     def status(self, resource: str) -> Job[Status]:
         return RequestJob(self._open_engine(), partial(status, check_resource(resource)))

@@ -1,14 +1,18 @@
 """The rules for names and addresses. A text that breaks them is refused, never rewritten."""
 
+import os
 import re
 import unicodedata
 from collections.abc import Iterable
+from itertools import islice, pairwise
 
 from ._errors import Invalid
 
 RESOURCE_BYTES_MAX = 256
 ID_BYTES_MAX = 128
 
+_RESOURCES_MAX = 16
+_REQUEST_ID_BYTES = 16
 _CONTROL_OR_SURROGATE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
 _ADDRESS = re.compile(r"(?:\[([0-9a-fA-F:.]+)\]|([\w.-]{1,253})):(\d{1,5})", re.ASCII)
 _EXPECTED = "expected host:port, such as 127.0.0.1:7400 or [::1]:7400"
@@ -29,6 +33,25 @@ def check_name(what: str, text: str, bytes_max: int) -> str:
 
 def check_resource(text: str) -> str:
     return check_name("the resource name", text, RESOURCE_BYTES_MAX)
+
+
+def check_resources(resources: Iterable[str]) -> tuple[str, ...]:
+    """Returns the names of one request in their order, or raises `Invalid`."""
+    if isinstance(resources, str):
+        raise TypeError("resources is one string: expected a collection of names")
+    # The order of code points is the order of their UTF-8 bytes.
+    names = sorted(map(check_resource, islice(resources, _RESOURCES_MAX + 1)))
+    if not 1 <= len(names) <= _RESOURCES_MAX:
+        found = f"more than {_RESOURCES_MAX}" if names else "no"
+        raise Invalid(f"found {found} resources: expected 1 to {_RESOURCES_MAX}")
+    for name, following in pairwise(names):
+        if name == following:
+            raise Invalid(f"found the resource {name!r} twice: name each one once")
+    return tuple(names)
+
+
+def new_request_id() -> str:
+    return os.urandom(_REQUEST_ID_BYTES).hex()
 
 
 def split_address(address: str) -> tuple[str, int]:

@@ -5,12 +5,12 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import timedelta
 from enum import Enum, auto
 from pathlib import Path
-from typing import NamedTuple, TypeAlias, TypedDict
+from typing import Literal, NamedTuple, TypeAlias, TypedDict
 
 from ._clock import MS, SECOND, system_clock
 from ._credentials import AccessToken, Tls
 from ._errors import Invalid
-from ._names import ID_BYTES_MAX, check_endpoints, check_name, check_resource
+from ._names import ID_BYTES_MAX, check_endpoints, check_name, check_resource, check_resources
 from ._timing import Timing, timing_of
 
 Duration: TypeAlias = float | timedelta
@@ -20,6 +20,7 @@ _TTL_DEFAULT = 30.0
 _PATIENCE_DEFAULT = 5.0
 # No policy allows a longer time.
 _SECONDS_MAX = 366 * 24 * 3_600
+_PERMITS_MAX = 1_000_000
 
 
 class ClientOptions(TypedDict, total=False):
@@ -55,6 +56,12 @@ class LockOptions(TypedDict, total=False):
     """How long the resource stays closed after the lease expires or is forced. Default: 0."""
     renew_every: Duration | None
     """How often the lease is renewed: 10 ms to half of the TTL. Default: a third of the TTL."""
+    shared: bool
+    """Whether to hold the resource beside other shared holders, as a reader. There is no upgrade:
+    a shared holder that asks for the exclusive lock waits for itself. Default: exclusive."""
+    permits: tuple[int, int] | None
+    """`(k, n)` takes k of the resource's n permits, with 1 <= k <= n <= 1,000,000. All who hold or
+    wait must name the same n. No fence counts permits: they limit load, and protect no data."""
 
 
 class Settings:
@@ -84,6 +91,10 @@ class Wait(Enum):
     NO_LIMIT = auto()
 
 
+# A pair is k of n permits.
+Mode: TypeAlias = Literal["exclusive", "shared"] | tuple[int, int]
+
+
 class Wanted(NamedTuple):
     """A lock to acquire, with checked options."""
 
@@ -93,6 +104,17 @@ class Wanted(NamedTuple):
     lock_delay: int
     owner: str | None
     request_id: str | None
+    mode: Mode
+    # The other resources of a request for several, whose names all come after `resource`.
+    also: tuple[str, ...] = ()
+
+
+class Recipient(NamedTuple):
+    """The checked arguments of a transfer."""
+
+    owner: str
+    caller: str | None
+    ttl: int | None
 
 
 def want(
@@ -112,17 +134,39 @@ def want(
         nanoseconds("lock_delay", options.get("lock_delay", 0)),
         _optional_id("the owner", options.get("owner")),
         _optional_id("the request id", request_id),
+        _check_mode(options),
     )
 
 
 def want_all(
-    resources: Iterable[str], wait: Wait | Duration | None, options: LockOptions
-) -> list[Wanted]:
-    """Checks several locks, and puts them in the order that all clients use."""
-    if isinstance(resources, str):
-        raise TypeError("resources is one string: expected a collection of names")
-    # The order of code points is the order of their UTF-8 bytes.
-    return [want(resource, wait, options) for resource in sorted(set(resources))]
+    resources: Iterable[str],
+    wait: Wait | Duration | None,
+    options: LockOptions,
+    request_id: str | None = None,
+) -> Wanted:
+    """Checks the options for one lock on several resources."""
+    names = check_resources(resources)
+    wanted = want(names[0], wait, options, request_id)._replace(also=names[1:])
+    if wanted.also and wanted.mode != "exclusive":
+        raise Invalid("several resources are locked exclusively: leave out shared and permits")
+    return wanted
+
+
+def want_to_lead(resource: str, options: LockOptions) -> Wanted:
+    """Checks the options of an election."""
+    wanted = want(resource, None, options)
+    if wanted.mode != "exclusive":
+        raise Invalid("an election has one leader: leave out shared and permits")
+    return wanted
+
+
+def recipient(owner: str, caller: str | None, ttl: Duration | None) -> Recipient:
+    return Recipient(
+        check_name("the owner", owner, ID_BYTES_MAX),
+        _optional_id("the caller", caller),
+        # A TTL that `adopt` would refuse is refused while the lock is still held.
+        None if ttl is None else timing_of(nanoseconds("ttl", ttl)).ttl,
+    )
 
 
 def seconds(duration: Duration) -> float:
@@ -146,6 +190,18 @@ def _check_wait(wait: Wait | Duration | None) -> Wait | int:
     if (limit := nanoseconds("wait", wait)) == 0:
         raise Invalid("wait is below 1 ms: use try_acquire not to wait, or None for no limit")
     return limit
+
+
+def _check_mode(options: LockOptions) -> Mode:
+    match options.get("permits"):
+        case None:
+            return "shared" if options.get("shared") else "exclusive"
+        case _ if options.get("shared"):
+            raise Invalid("found both shared and permits: use one of them")
+        case (int(k), int(n)) if 1 <= k <= n <= _PERMITS_MAX:
+            return k, n
+        case found:
+            raise Invalid(f"permits is {found}: expected (k, n), 1 <= k <= n <= {_PERMITS_MAX}")
 
 
 def _optional_id(what: str, text: str | None) -> str | None:

@@ -25,6 +25,7 @@ class Term(NamedTuple):
     sent_at: int
     remaining: int
     is_final: bool = False
+    queue_length: int = 0
 
 
 class Failure(NamedTuple):

@@ -8,7 +8,7 @@ class State(StrEnum):
     """Whether a lock is held."""
 
     HELD = "held"
-    """No other client can have been granted the resource."""
+    """No other client can have been granted what this lock excludes."""
     UNCERTAIN = "uncertain"
     """The lock is still held, but renewals don't get through. Start no new work."""
     LOST = "lost"
@@ -30,6 +30,8 @@ class Loss(StrEnum):
     """The server ended the lease, because its grant reached no client in time."""
     RELEASED = "released"
     """The lock was released, by its holder or by a program that has its lease id."""
+    TRANSFERRED = "transferred"
+    """The lock was passed on, by its holder or by a program that has its lease id."""
     UNKNOWN = "unknown"
     """The server doesn't know the lease: it ended long ago, or belongs to another cluster."""
     FORKED = "forked"
@@ -46,6 +48,7 @@ EXPLANATIONS = {
     Loss.FORCED: "an operator ended it",
     Loss.ABANDONED: "its grant had reached nobody in time",
     Loss.RELEASED: "it was released",
+    Loss.TRANSFERRED: "it was transferred",
     Loss.UNKNOWN: "the server doesn't know it",
     Loss.FORKED: "it belongs to the parent of this forked process",
 }

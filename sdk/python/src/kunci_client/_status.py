@@ -5,12 +5,12 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Holder:
-    """The current lease of a resource, as every client may see it."""
+    """A current lease of a resource, as every client may see it."""
 
     owner: str
     """The owner of the lease."""
     token: int
-    """Its fencing token."""
+    """Its own token, as in `HeldLock.grant_token`."""
     remaining: float
     """The seconds that it lasts if it isn't renewed."""
 
@@ -20,8 +20,16 @@ class Status:
     """Whether a resource was held at the moment of the answer, and by whom."""
 
     holder: Holder | None
-    """The current lease, or `None` when nobody holds the resource."""
+    """The oldest current lease, or `None` when nobody holds the resource."""
+    mode: str | None
+    """How the resource is held: `exclusive`, `shared` or `permits`; `None` when it isn't."""
+    holder_count: int
+    """The number of current leases."""
+    permits: tuple[int, int] | None
+    """In the mode `permits`: how many are taken, and of how many."""
     queue_length: int
     """The number of waiters."""
     lock_delay: float
-    """The seconds for which a lock-delay still keeps the resource closed."""
+    """The seconds for which a lock-delay, or a release with `close_for`, still keeps it closed."""
+    is_closed: bool
+    """Whether an operator has closed the resource, so that it gives no new grants."""

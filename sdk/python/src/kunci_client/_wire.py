@@ -9,15 +9,16 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 from urllib.parse import unquote_to_bytes
 
-from ._options import Wait
+from ._options import Mode, Wait
 
 LINE_BYTES_MAX = 4_096
 TOKEN_MAX = 2**53 - 1
-LEASE_ENDS = frozenset({"released", "expired", "forced", "abandoned"})
+LEASE_ENDS = frozenset({"released", "expired", "forced", "abandoned", "transferred"})
 
 _VERSION = 2
+_TAG_MAX = 2**64 - 1
 _RESULTS = frozenset("ARNCQTHMWPLE")
-_OPS_WITH_KEY = frozenset("ANRCQ")
+_OPS_WITH_KEY = frozenset("ANRCQX")
 _OPS_WITHOUT_KEY = frozenset("HP?")
 _RESERVED = re.compile(r"[\x00-\x20\x7f%=#,]")
 _BADLY_CODED = re.compile(r"[\x00-\x20\x7f=#,]|%(?![0-9a-fA-F]{2})")
@@ -33,6 +34,10 @@ class Request:
     def line(self, tag: int) -> bytes:
         return f"{self.text} #{tag}\n".encode()
 
+    def bytes_max(self) -> int:
+        """Returns the length of the line with the longest tag, without its line feed."""
+        return len(self.line(_TAG_MAX)) - 1
+
 
 PING = Request(None, "P")
 
@@ -43,20 +48,51 @@ def hello(access_token: str | None) -> Request:
 
 
 def acquire(
-    resource: str, *, ttl_ms: int, wait_ms: Wait | int, request_id: str, owner: str, delay_ms: int
+    resource: str,
+    *,
+    ttl_ms: int,
+    wait_ms: Wait | int,
+    request_id: str,
+    owner: str,
+    delay_ms: int,
+    mode: Mode,
+    also: tuple[str, ...],
 ) -> Request:
     wait = _seconds(wait_ms) if isinstance(wait_ms, int) else "try" if wait_ms is Wait.TRY else "0"
-    names = f"req={_encode(request_id)} owner={_encode(owner)}"
-    delay = f" delay={_seconds(delay_ms)}" if delay_ms else ""
-    return Request(resource, f"A {_encode(resource)} {_seconds(ttl_ms)} {wait} {names}{delay}")
+    named = f"req={_encode(request_id)} owner={_encode(owner)}"
+    if delay_ms:
+        named += f" delay={_seconds(delay_ms)}"
+    if mode != "exclusive":
+        named += f" mode={mode}" if isinstance(mode, str) else f" permits={mode[0]:d}/{mode[1]:d}"
+    if also:
+        named += f" also={','.join(map(_encode, also))}"
+    return Request(resource, f"A {_encode(resource)} {_seconds(ttl_ms)} {wait} {named}")
 
 
-def renew(resource: str, lease_id: str) -> Request:
-    return Request(resource, f"N {_encode(resource)} {lease_id}")
+def renew(resource: str, lease_id: str, ttl_ms: int | None = None) -> Request:
+    ttl = "" if ttl_ms is None else f" {_seconds(ttl_ms)}"
+    return Request(resource, f"N {_encode(resource)} {lease_id}{ttl}")
 
 
-def release(resource: str, lease_id: str) -> Request:
-    return Request(resource, f"R {_encode(resource)} {lease_id}")
+def release(resource: str, lease_id: str, close_ms: int = 0) -> Request:
+    close = f" close={_seconds(close_ms)}" if close_ms else ""
+    return Request(resource, f"R {_encode(resource)} {lease_id}{close}")
+
+
+def transfer(
+    resource: str,
+    lease_id: str,
+    *,
+    ttl_ms: int | None,
+    owner: str,
+    caller: str | None,
+    request_id: str,
+) -> Request:
+    ttl = "" if ttl_ms is None else f" {_seconds(ttl_ms)}"
+    to = f"owner={_encode(owner)}" + ("" if caller is None else f" caller={_encode(caller)}")
+    return Request(
+        resource, f"X {_encode(resource)} {lease_id}{ttl} {to} req={_encode(request_id)}"
+    )
 
 
 def cancel(resource: str, *, request_id: str, owner: str) -> Request:
@@ -73,16 +109,21 @@ class Granted:
     lease_id: str = field(repr=False)
     ttl_ms: int
     is_repeated: bool
+    # What a fence is shown.
+    epoch: int
 
     def is_usable(self) -> bool:
-        """Says whether the token is within its bounds, and the lease id may go into a line."""
-        return 0 < self.token <= TOKEN_MAX and _LEASE_ID.fullmatch(self.lease_id) is not None
+        """Says whether the tokens are within their bounds, and the lease id may go into a line."""
+        return 0 < self.epoch <= self.token <= TOKEN_MAX and bool(
+            _LEASE_ID.fullmatch(self.lease_id)
+        )
 
 
 @dataclass(slots=True)
 class Renewed:
     ttl_ms: int
     is_final: bool
+    queue: int
 
 
 @dataclass(slots=True)
@@ -106,6 +147,11 @@ class Listed:
     held_ms: int | None
     delay_ms: int | None
     queue: int
+    mode: str | None
+    holders: int
+    permits_used: int | None
+    permits_of: int | None
+    is_closed: bool
 
 
 @dataclass(slots=True)
@@ -203,6 +249,9 @@ class _Fields(dict[str, str]):
     def number_if(self, name: str) -> int | None:
         return self.number(name) if name in self else None
 
+    def number_or(self, name: str, default: int) -> int:
+        return self.number(name) if name in self else default
+
     def flag(self, name: str) -> bool:
         return self.get(name) == "true"
 
@@ -211,11 +260,13 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
     match result:
         case "A":
             token, lease_id = fields.number("token"), fields.text("lease")
-            return Granted(token, lease_id, fields.number("ttl_ms"), fields.flag("repeated"))
+            epoch = fields.number_or("epoch", token)
+            return Granted(token, lease_id, fields.number("ttl_ms"), fields.flag("repeated"), epoch)
         case "R":
             return Released(fields.flag("already"))
         case "N":
-            return Renewed(fields.number("ttl_ms"), fields.flag("final"))
+            queue = fields.number_or("queue", 0)
+            return Renewed(fields.number("ttl_ms"), fields.flag("final"), queue)
         case "C":
             return Refusal("cancelled") if op == "A" else Cancelled()
         case "T" if op == "A":
@@ -247,6 +298,11 @@ def _listed(fields: _Fields, *, is_held: bool) -> Listed:
         held_ms=fields.number_if("held_ms"),
         delay_ms=fields.number_if("delay_ms"),
         queue=fields.number("queue"),
+        mode=fields.text_if("mode") or ("exclusive" if is_held else None),
+        holders=fields.number_or("holders", 1 if is_held else 0),
+        permits_used=fields.number_if("permits_used"),
+        permits_of=fields.number_if("permits_of"),
+        is_closed=fields.flag("closed"),
     )
 
 

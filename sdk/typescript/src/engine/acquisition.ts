@@ -1,18 +1,18 @@
 // One acquire, from the first try to a lease that the caller can rely on. It leaves no request behind.
 
-import { randomFillSync } from "node:crypto";
 import type { Cancellation } from "../cancellation.js";
 import { KunciError, leaseEnded, timedOut, wrongAnswer } from "../errors.js";
 import { deadlineOf, type Term } from "../lease/lease.js";
 import type { Links } from "../links/links.js";
 import { type Decided, Round } from "../links/round.js";
 import { steadyNow } from "../timers.js";
-import type { Grant } from "../wire/answer.js";
+import type { GrantNames } from "../wire/answer.js";
 import { errorOf, PAUSE_MS } from "../wire/refusal.js";
-import type { Wait } from "../wire/request.js";
+import { checkLength, type Wait } from "../wire/request.js";
 import type { KeptLease, LockSpec, Settings } from "./engine.js";
 import { type Keeper, renewalOf } from "./keeper.js";
 import { Patience } from "./patience.js";
+import { randomRequestId } from "./request-id.js";
 
 /** How long the answer to a try may take. A server refuses one that it couldn't propose within 2 s. */
 const ANSWER_WITHIN_MS = 2_000;
@@ -20,7 +20,6 @@ const ANSWER_WITHIN_MS = 2_000;
 const WAITED_ANSWER_WITHIN_MS = 5_000;
 /** A try that took this long has reached a server. */
 const WAITED_LONG_MS = 1_000;
-const REQUEST_ID_BYTES = 16;
 
 export interface AcquireContext {
   readonly settings: Settings;
@@ -53,6 +52,13 @@ export class Acquisition {
     }
   }
 
+  /** Keeps a transferred lease, whose first renewal was answered with `renewed`. */
+  async adopt(grant: GrantNames, renewed: Term): Promise<KeptLease> {
+    const term = this.#isExact(renewed) ? renewed : await this.#renewAtOnce(grant);
+    if (term instanceof KunciError) throw term;
+    return this.#context.keeper.keep(this.#spec, grant, term);
+  }
+
   /** Returns whether a refusal ends only its request id, and not the wait as a whole. */
   #mayBeginAnew({ kind }: KunciError): boolean {
     const { wait, requestId } = this.#spec;
@@ -64,8 +70,19 @@ export class Acquisition {
   /** Asks under one request id. Returns the lease or the server's refusal, and throws if there is neither. */
   async #ask(wait: Wait): Promise<KeptLease | KunciError> {
     const { links, keeper, settings } = this.#context;
-    const { resource, owner, timing, lockDelayMs, requestId = randomRequestId() } = this.#spec;
-    const request = { op: "A", resource, owner, requestId, ttlMs: timing.ttlMs, wait, lockDelayMs } as const;
+    const { resource, owner, timing, lockDelayMs, mode, also, requestId = randomRequestId() } = this.#spec;
+    const request = {
+      op: "A",
+      resource,
+      owner,
+      requestId,
+      ttlMs: timing.ttlMs,
+      wait,
+      lockDelayMs,
+      mode,
+      also,
+    } as const;
+    if (also) checkLength(request);
     const round = new Round(links, request, wait === "try" ? ANSWER_WITHIN_MS : wait + WAITED_ANSWER_WITHIN_MS);
     const patience = new Patience(settings.patienceMs);
     let lease: KeptLease | undefined;
@@ -125,7 +142,7 @@ export class Acquisition {
   }
 
   /** Gives the lease its full time and an exact deadline, or returns how it has ended. */
-  async #renewAtOnce({ leaseId }: Grant): Promise<Term | KunciError> {
+  async #renewAtOnce({ leaseId }: GrantNames): Promise<Term | KunciError> {
     const { links, settings } = this.#context;
     const { resource, timing } = this.#spec;
     const giveUpAt = steadyNow() + Math.min(timing.ttlMs, settings.patienceMs);
@@ -151,19 +168,8 @@ export class Acquisition {
 }
 
 /** Returns what is left of a wait, or throws when it is over. */
-export function restOf(wait: Wait, waitedMs: number): Wait {
+function restOf(wait: Wait, waitedMs: number): Wait {
   if (wait === "try") return wait;
   if (wait - waitedMs < 1) throw timedOut();
   return Math.floor(wait - waitedMs);
-}
-
-/** One call into the system's generator serves many acquires. */
-const randomPool = Buffer.alloc(256 * REQUEST_ID_BYTES);
-let randomAt = 0;
-
-function randomRequestId(): string {
-  if (randomAt === 0) randomFillSync(randomPool);
-  const id = randomPool.toString("base64url", randomAt, randomAt + REQUEST_ID_BYTES);
-  randomAt = (randomAt + REQUEST_ID_BYTES) % randomPool.length;
-  return id;
 }

@@ -6,7 +6,9 @@ import type { LeaseFacts } from "../lease/state.js";
 import type { Timing } from "../lease/timing.js";
 import type { LinkSettings } from "../links/links.js";
 import type { Status } from "../status.js";
-import type { Wait } from "../wire/request.js";
+import type { Transferred } from "../transferred.js";
+import type { GrantNames } from "../wire/answer.js";
+import type { Mode, Recipient, Wait } from "../wire/request.js";
 
 /** The checked options of a client. */
 export interface Settings extends LinkSettings {
@@ -24,21 +26,30 @@ export interface LockSpec {
   readonly timing: Timing;
   readonly wait: Wait;
   readonly lockDelayMs: number;
+  readonly mode: Mode | undefined;
+  /** The other resources of a lock on several. Their names come after that of `resource`. */
+  readonly also: readonly string[] | undefined;
 }
 
-export interface LeaseNames {
+export interface LeaseNames extends GrantNames {
   /** The id of the lease within its client. */
   readonly key: number;
   readonly resource: string;
+  readonly also: LockSpec["also"];
   readonly owner: string;
-  readonly leaseId: string;
-  readonly token: number;
+  readonly ttlMs: number;
+}
+
+export function resourcesOf({ resource, also = [] }: LeaseNames): string[] {
+  return [resource, ...also];
 }
 
 /** A lease that the engine renews. */
 export interface KeptLease {
   readonly names: LeaseNames;
   readonly facts: LeaseFacts;
+  /** How many waited at the last renewal. */
+  readonly queueLength: number;
   /** The engine calls this when the state may have changed. It must not call back into the engine. */
   onChange?: () => void;
 }
@@ -48,9 +59,13 @@ export interface Engine {
   connected(): Promise<void>;
   /** After an error or a cancellation, the engine takes the request back in the background. */
   acquire(spec: LockSpec, cancellation: Cancellation): Promise<KeptLease>;
+  /** Renews a transferred lease, and keeps it. An error releases nothing. */
+  adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<KeptLease>;
   status(resource: string, cancellation: Cancellation): Promise<Status>;
   /** Stops renewing a lease, and releases it within 5 s. The caller may ignore the promise. */
-  release(names: LeaseNames): Promise<void>;
+  release(names: LeaseNames, closeMs?: number): Promise<void>;
+  /** Stops renewing a lease, and transfers it within 5 s. After a refusal it releases the lease. */
+  transfer(names: LeaseNames, to: Recipient): Promise<Transferred>;
   /** Stops renewing a lease. */
   forget(key: number): void;
   /** Waits for the releases and cancellations that are under way. */

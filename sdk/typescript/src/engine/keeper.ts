@@ -9,15 +9,16 @@ import type { Links } from "../links/links.js";
 import { type Attempt, Round } from "../links/round.js";
 import { Tasks } from "../tasks.js";
 import { startTimer } from "../timers.js";
-import type { Grant, LeaseEnded } from "../wire/answer.js";
+import type { GrantNames, LeaseEnded } from "../wire/answer.js";
 import { endingOf } from "../wire/refusal.js";
-import type { KeptLease, LockSpec } from "./engine.js";
+import { type KeptLease, type LockSpec, resourcesOf } from "./engine.js";
 
 /** Timers stand still during a suspend, so the clock is read this often while a lock is held. */
 const TICK_MS = 250;
 
 interface Kept extends KeptLease {
   facts: LeaseFacts;
+  queueLength: number;
   readonly timing: Timing;
   /** All renewals of the lease, from the first one on. */
   round?: Round;
@@ -36,11 +37,12 @@ export class Keeper {
     this.#links = links;
   }
 
-  keep({ resource, owner, timing }: LockSpec, { leaseId, token }: Grant, term: Term): KeptLease {
+  keep({ resource, also, owner, timing }: LockSpec, { leaseId, token, epoch }: GrantNames, term: Term): KeptLease {
     const key = ++this.#lastKey;
-    const { sentAt, remainingMs, isFinal } = term;
+    const { sentAt, remainingMs, isFinal, queueLength = 0 } = term;
     const facts = this.#renewer.keep(key, { sentAt, remainingMs, isFinal, timing, jitter: Math.random() * 1_000 });
-    const kept = { names: { key, resource, owner, leaseId, token }, facts, timing };
+    const names = { key, resource, also, owner, leaseId, token, epoch, ttlMs: timing.ttlMs };
+    const kept = { names, facts, queueLength, timing };
     this.#kept.set(key, kept);
     this.#setTimer();
     return kept;
@@ -58,7 +60,8 @@ export class Keeper {
     const byToken = new Map(reports.map((report) => [report.token, report]));
     for (const [key, { names }] of this.#kept) {
       const report = byToken.get(names.token);
-      if (report?.resource === names.resource) this.#publish(key, this.#renewer.ended(key, report.how));
+      if (!report || !resourcesOf(names).includes(report.resource)) continue;
+      this.#publish(key, this.#renewer.ended(key, report.how));
     }
   }
 
@@ -83,6 +86,7 @@ export class Keeper {
     kept.round ??= this.#roundOf(kept);
     kept.round.beginAnew();
     const renewal = renewalOf(await kept.round.attempt(), this.#links.count);
+    this.#noteQueue(key, renewal);
     this.#publish(key, this.#renewer.told(key, renewal, this.#links.clock.now()));
   }
 
@@ -90,9 +94,17 @@ export class Keeper {
     const round = new Round(this.#links, { op: "N", resource, leaseId }, timing.answerWithinMs);
     round.onLate = (decided) => {
       const renewal = renewalOf(decided, this.#links.count);
+      this.#noteQueue(key, renewal);
       this.#publish(key, this.#renewer.toldLate(key, renewal, this.#links.clock.now()));
     };
     return round;
+  }
+
+  #noteQueue(key: number, renewal: Renewal): void {
+    const kept = this.#kept.get(key);
+    if (!kept || renewal.type !== "renewed" || renewal.queueLength === kept.queueLength) return;
+    kept.queueLength = renewal.queueLength ?? 0;
+    kept.onChange?.();
   }
 
   #publish(key: number, facts: LeaseFacts | undefined): void {

@@ -1,23 +1,25 @@
-// The engine on the current thread's event loop. It owns the calls with a fixed time: release, cancel, status.
+// The engine on the current thread's event loop. It owns the calls with a fixed time, such as a release.
 
 import { setImmediate } from "node:timers";
 import { Cancellation } from "../cancellation.js";
 import type { Clock } from "../clock.js";
-import { closed, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
+import { closed, KunciError, LockLostError, messageOf, warn, wrongAnswer } from "../errors.js";
 import { Links } from "../links/links.js";
 import { Round } from "../links/round.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
 import { keepAlive, TimeLimit } from "../timers.js";
-import type { LeaseEnded, Outcome } from "../wire/answer.js";
+import type { Transferred } from "../transferred.js";
+import type { GrantNames, LeaseEnded, Outcome } from "../wire/answer.js";
 import { endingOf, errorOf, PAUSE_MS } from "../wire/refusal.js";
-import type { LockRequest } from "../wire/request.js";
+import type { LeaseProof, LockRequest, Recipient } from "../wire/request.js";
 import { type AcquireContext, Acquisition } from "./acquisition.js";
-import type { Engine, KeptLease, LeaseNames, LockSpec, Settings } from "./engine.js";
+import { type Engine, type KeptLease, type LeaseNames, type LockSpec, resourcesOf, type Settings } from "./engine.js";
 import { Keeper } from "./keeper.js";
 import { Patience } from "./patience.js";
+import { randomRequestId } from "./request-id.js";
 
-/** How long a release, a cancel or a status is repeated. */
+/** How long a release, a transfer, an adoption, a cancel or a status is repeated. */
 const BUDGET_MS = 5_000;
 /** How long the answer to one of them may take. */
 const ANSWER_WITHIN_MS = 1_000;
@@ -44,15 +46,29 @@ export class LoopEngine implements Engine, AcquireContext {
     return new Acquisition(this, spec, cancellation).run();
   }
 
+  async adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<KeptLease> {
+    const request = { op: "N", resource: spec.resource, leaseId: grant.leaseId, ttlMs: spec.timing.ttlMs } as const;
+    const sentAt = this.links.clock.now();
+    // Unlike an acquirer, this caller may lack the right to renew, and has to be told so.
+    const outcome = await this.#insist(request, cancellation);
+    if (outcome.type !== "renewed") throw outcome.type === "refused" ? errorOf(outcome) : wrongAnswer();
+    return new Acquisition(this, spec, cancellation).adopt(grant, { ...outcome, sentAt });
+  }
+
   async status(resource: string, cancellation: Cancellation): Promise<Status> {
     const outcome = await this.#insist({ op: "Q", resource }, cancellation);
     if (outcome.type === "status") return outcome.status;
     throw outcome.type === "refused" ? errorOf(outcome) : wrongAnswer();
   }
 
-  release(names: LeaseNames): Promise<void> {
+  release(names: LeaseNames, closeMs = 0): Promise<void> {
     this.forget(names.key);
-    return this.#background.add(keepAlive(this.#release(names)));
+    return this.#background.add(keepAlive(this.#release(names, closeMs)));
+  }
+
+  transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
+    this.forget(names.key);
+    return this.#background.add(keepAlive(this.#transfer(names, to)));
   }
 
   takeBack(spec: LockSpec, requestId: string): void {
@@ -87,12 +103,38 @@ export class LoopEngine implements Engine, AcquireContext {
     if (this.#reports.push(report) === 1) setImmediate(() => this.keeper.ended(this.#reports.splice(0)));
   }
 
-  async #release({ resource, leaseId }: Pick<LeaseNames, "resource" | "leaseId">): Promise<void> {
-    const outcome = await this.#insist({ op: "R", resource, leaseId });
+  async #release({ resource, leaseId }: LeaseProof, closeMs = 0): Promise<void> {
+    const outcome = await this.#insist({ op: "R", resource, leaseId, closeMs });
     if (outcome.type === "released") return;
-    if (outcome.type !== "refused") throw wrongAnswer();
-    const how = endingOf(outcome);
-    throw how ? new LockLostError(resource, how, "not_applied") : errorOf(outcome);
+    const error = failureOf(resource, outcome);
+    // The policy allows no such time. The lease goes on, and nobody renews it.
+    if (closeMs > 0 && error.kind === "invalid") await this.#release({ resource, leaseId });
+    throw error;
+  }
+
+  async #transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
+    const { resource, leaseId } = names;
+    const outcome = await this.#insist({ op: "X", resource, leaseId, ...to, requestId: randomRequestId() });
+    if (outcome.type === "granted") {
+      return {
+        resources: resourcesOf(names),
+        leaseId: outcome.leaseId,
+        grantToken: outcome.token,
+        token: outcome.epoch,
+        // The answer has what is left of the TTL, which is less after a repeat.
+        ttlMs: to.ttlMs ?? names.ttlMs,
+      };
+    }
+    const error = failureOf(resource, outcome);
+    if (error instanceof LockLostError) throw error;
+    try {
+      await this.#release(names);
+    } catch (failure) {
+      // Only a release that succeeds shows that no earlier try without an answer has taken effect.
+      const message = `${error.message}; the release after that has failed too: ${messageOf(failure)}`;
+      throw new KunciError(message, { ...error, certainty: "unknown" });
+    }
+    throw error;
   }
 
   async #takeBack({ resource, owner, requestId: chosenId }: LockSpec, requestId: string): Promise<void> {
@@ -131,4 +173,11 @@ export class LoopEngine implements Engine, AcquireContext {
       round.end();
     }
   }
+}
+
+/** Returns the error for a release or a transfer that a server didn't carry out. */
+function failureOf(resource: string, outcome: Outcome): KunciError {
+  if (outcome.type !== "refused") return wrongAnswer();
+  const how = endingOf(outcome);
+  return how ? new LockLostError(resource, how, "not_applied") : errorOf(outcome);
 }

@@ -2,6 +2,8 @@
 
 import { type ErrorFields, KunciError, LockLostError } from "../errors.js";
 import type { Loss } from "../lease/state.js";
+import type { GrantNames } from "../wire/answer.js";
+import type { Recipient } from "../wire/request.js";
 import type { LeaseNames, LockSpec, Settings } from "./engine.js";
 
 export interface WorkerData {
@@ -13,8 +15,10 @@ export interface WorkerData {
 export type Order =
   | { readonly type: "connected" | "settled" | "wake" | "renewed" }
   | { readonly type: "acquire"; readonly spec: LockSpec }
+  | { readonly type: "adopt"; readonly spec: LockSpec; readonly grant: GrantNames }
   | { readonly type: "status"; readonly resource: string }
-  | { readonly type: "release"; readonly names: LeaseNames };
+  | { readonly type: "release"; readonly names: LeaseNames; readonly closeMs: number }
+  | { readonly type: "transfer"; readonly names: LeaseNames; readonly to: Recipient };
 
 export type ToWorker =
   | { readonly type: "order"; readonly id: number; readonly order: Order }
@@ -29,7 +33,7 @@ export type FromWorker =
   /** The leases with new facts. The worker sends the next such message only after this one was `seen`. */
   | { readonly type: "changed"; readonly keys: number[] };
 
-/** The value of the reply to an acquire. */
+/** The value of the reply to an acquire or an adoption. */
 export interface SharedLease {
   readonly names: LeaseNames;
   readonly memory: SharedArrayBuffer;

@@ -2,9 +2,10 @@
 // here what the worker thread has renewed or lost meanwhile.
 
 import { ENDINGS, type LeaseFacts, type Loss } from "../lease/state.js";
+import type { KeptLease } from "./engine.js";
 
 const LOSSES: readonly (Loss | undefined)[] = [undefined, "deadline", "hold_limit", "client_gone", ...ENDINGS];
-const CELL = { deadline: 0, doubtAt: 1, isFailing: 2, isFinal: 3, lost: 4 } as const;
+const CELL = { deadline: 0, doubtAt: 1, isFailing: 2, isFinal: 3, lost: 4, queueLength: 5 } as const;
 const BYTES = Object.keys(CELL).length * BigInt64Array.BYTES_PER_ELEMENT;
 
 /**
@@ -20,13 +21,18 @@ export class SharedFacts {
     this.#cells = new BigInt64Array(memory);
   }
 
-  write(facts: LeaseFacts): void {
+  write({ facts, queueLength }: KeptLease): void {
     const store = (cell: number, value: number | boolean) => Atomics.store(this.#cells, cell, BigInt(value));
     store(CELL.lost, LOSSES.indexOf(facts.lost));
     store(CELL.deadline, Math.floor(facts.deadline));
     store(CELL.doubtAt, Math.floor(facts.doubtAt));
     store(CELL.isFailing, facts.isFailing);
     store(CELL.isFinal, facts.isFinal);
+    store(CELL.queueLength, queueLength);
+  }
+
+  get queueLength(): number {
+    return Number(Atomics.load(this.#cells, CELL.queueLength));
   }
 
   read(): LeaseFacts {

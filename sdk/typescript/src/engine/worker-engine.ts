@@ -7,6 +7,9 @@ import type { LeaseFacts } from "../lease/state.js";
 import type { Status } from "../status.js";
 import { Tasks } from "../tasks.js";
 import { keepAlive } from "../timers.js";
+import type { Transferred } from "../transferred.js";
+import type { GrantNames } from "../wire/answer.js";
+import type { Recipient } from "../wire/request.js";
 import type { Engine, KeptLease, LeaseNames, LockSpec } from "./engine.js";
 import {
   type FromWorker,
@@ -54,13 +57,22 @@ export class WorkerEngine implements Engine {
     }
   }
 
+  async adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<KeptLease> {
+    return this.#keep(await this.#orderUntil({ type: "adopt", spec, grant }, cancellation));
+  }
+
   status(resource: string, cancellation: Cancellation): Promise<Status> {
     return this.#orderUntil({ type: "status", resource }, cancellation);
   }
 
-  release(names: LeaseNames): Promise<void> {
+  release(names: LeaseNames, closeMs = 0): Promise<void> {
     this.#leases.delete(names.key);
-    return this.#background.add(this.#order({ type: "release", names }));
+    return this.#background.add(this.#order({ type: "release", names, closeMs }));
+  }
+
+  transfer(names: LeaseNames, to: Recipient): Promise<Transferred> {
+    this.#leases.delete(names.key);
+    return this.#background.add(this.#order({ type: "transfer", names, to }));
   }
 
   forget(key: number): void {
@@ -92,6 +104,9 @@ export class WorkerEngine implements Engine {
     const isGone = () => this.#whyGone !== undefined;
     const lease = {
       names,
+      get queueLength(): number {
+        return shared.queueLength;
+      },
       get facts(): LeaseFacts {
         const facts = shared.read();
         return isGone() && !facts.lost ? { ...facts, lost: "client_gone" } : facts;

@@ -65,10 +65,14 @@ function carryOut(order: Order, cancellation: Cancellation): Promise<unknown> {
   switch (order.type) {
     case "acquire":
       return engine.acquire(order.spec, cancellation).then(share);
+    case "adopt":
+      return engine.adopt(order.spec, order.grant, cancellation).then(share);
     case "status":
       return engine.status(order.resource, cancellation);
     case "release":
-      return engine.release(order.names);
+      return engine.release(order.names, order.closeMs);
+    case "transfer":
+      return engine.transfer(order.names, order.to);
     default:
       return engine[order.type]();
   }
@@ -76,9 +80,9 @@ function carryOut(order: Order, cancellation: Cancellation): Promise<unknown> {
 
 function share(lease: KeptLease): SharedLease {
   const shared = new SharedFacts();
-  shared.write(lease.facts);
+  shared.write(lease);
   lease.onChange = () => {
-    shared.write(lease.facts);
+    shared.write(lease);
     changedKeys.add(lease.names.key);
     postChanges();
   };

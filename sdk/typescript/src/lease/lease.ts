@@ -9,6 +9,8 @@ export interface Term {
   readonly sentAt: number;
   readonly remainingMs: number;
   readonly isFinal: boolean;
+  /** Only the answer to a renewal has it. */
+  readonly queueLength?: number;
 }
 
 export interface Granted extends Term {

@@ -3,7 +3,7 @@
 /**
  * Whether a lock is held.
  *
- * - `held`: no other client can have been granted the resource.
+ * - `held`: no other client can have been granted what this lock excludes.
  * - `uncertain`: it is still held, but renewals don't get through. Start no new work.
  * - `lost`: it isn't held any more, and never again. A released lock has this state too.
  */
@@ -11,9 +11,9 @@ export type LockState = "held" | "uncertain" | "lost";
 
 /**
  * How a lease ended on the server: its holder `released` it, it `expired`, an operator `forced` its end, it was
- * `abandoned` because its grant reached no client in time, or it is `unknown` to the server.
+ * `abandoned` because its grant reached no client in time, it was `transferred`, or it is `unknown` to the server.
  */
-export type Ending = "released" | "expired" | "forced" | "abandoned" | "unknown";
+export type Ending = "released" | "expired" | "forced" | "abandoned" | "transferred" | "unknown";
 
 /**
  * Why a lock was lost: an {@link Ending}, or one of the client's own reasons.
@@ -24,7 +24,7 @@ export type Ending = "released" | "expired" | "forced" | "abandoned" | "unknown"
  */
 export type Loss = Ending | "deadline" | "hold_limit" | "client_gone";
 
-export const ENDINGS: readonly Ending[] = ["released", "expired", "forced", "abandoned", "unknown"];
+export const ENDINGS: readonly Ending[] = ["released", "expired", "forced", "abandoned", "transferred", "unknown"];
 
 /** All facts about one lease. Times are readings of the client's clock. */
 export interface LeaseFacts {

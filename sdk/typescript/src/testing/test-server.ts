@@ -84,12 +84,12 @@ export class TestServer implements AsyncDisposable {
     await this.#process.control("clock", { frozen: false });
   }
 
-  /** Ends the lease of a lock or of a resource. Given a lock, it resolves once the holder knows. */
+  /** Ends the lease of a lock, or the oldest of a resource. Given a lock, it resolves once the holder knows. */
   async lose(target: HeldLock | string, how: "expired" | "forced" | "abandoned" = "expired"): Promise<void> {
     if (typeof target === "string") {
       await this.#process.control("lose", { resource: target, how });
     } else if (target.state !== "lost") {
-      await this.lose(target.resource, how);
+      await this.#process.control("lose", { resource: target.resource, how, fencingToken: target.grantToken });
       await inTime(`the holder of ${target.resource} to hear of its loss`, target.lost());
     }
   }

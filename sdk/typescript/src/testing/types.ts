@@ -20,7 +20,7 @@ export type TestContext =
     };
 
 /** A kind of request. */
-export type Operation = "acquire" | "renew" | "release" | "cancel" | "status";
+export type Operation = "acquire" | "renew" | "release" | "transfer" | "cancel" | "status";
 
 /** Which requests of an operation a fault meets. */
 export interface AnswerFilter {

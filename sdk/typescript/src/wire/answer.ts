@@ -2,13 +2,20 @@
 
 import { type Ending, isEnding } from "../lease/state.js";
 import type { Status } from "../status.js";
+import { isLeaseId } from "../validate.js";
 import { decode, Fields, malformed, wholeNumber } from "./fields.js";
 import type { Refusal } from "./refusal.js";
 
-export interface Grant {
-  readonly type: "granted";
+export interface GrantNames {
+  /** The lease's own token. */
   readonly token: number;
+  /** What a fence is shown. */
+  readonly epoch: number;
   readonly leaseId: string;
+}
+
+export interface Grant extends GrantNames {
+  readonly type: "granted";
   readonly remainingMs: number;
   readonly isRepeated: boolean;
 }
@@ -33,7 +40,7 @@ export type Outcome =
   | Welcome
   | LeaseEnded
   | Refusal
-  | { readonly type: "renewed"; readonly remainingMs: number; readonly isFinal: boolean }
+  | { readonly type: "renewed"; readonly remainingMs: number; readonly isFinal: boolean; readonly queueLength: number }
   | { readonly type: "released"; readonly isRepeated: boolean }
   | { readonly type: "status"; readonly status: Status }
   | { readonly type: "moved"; readonly leader: string }
@@ -53,14 +60,11 @@ interface Result {
   read(fields: Fields, op: string): Outcome;
 }
 
-const LOCK_OPS = "ANRCQ";
+const LOCK_OPS = "ANRCQX";
 
 const RESULTS: Record<string, Result> = {
-  A: { ops: "AC", read: grant },
-  N: {
-    ops: "N",
-    read: (fields) => ({ type: "renewed", remainingMs: fields.number("ttl_ms"), isFinal: fields.flag("final") }),
-  },
+  A: { ops: "ACX", read: grant },
+  N: { ops: "N", read: renewed },
   R: { ops: "R", read: (fields) => ({ type: "released", isRepeated: fields.flag("already") }) },
   C: {
     ops: "AC",
@@ -95,16 +99,36 @@ export function parseAnswer(line: string): Answer | undefined {
 function grant(fields: Fields): Grant {
   const leaseId = fields.text("lease");
   // The lease id goes into later requests as it is.
-  if (!/^[\w-]{22}$/.test(leaseId)) return malformed("lease");
+  if (!isLeaseId(leaseId)) return malformed("lease");
   const remainingMs = fields.number("ttl_ms");
-  return { type: "granted", token: fields.token(), leaseId, remainingMs, isRepeated: fields.flag("repeated") };
+  const token = fields.token();
+  const epoch = fields.tokenIf("epoch") ?? token;
+  return { type: "granted", token, epoch, leaseId, remainingMs, isRepeated: fields.flag("repeated") };
+}
+
+function renewed(fields: Fields): Outcome {
+  const queueLength = fields.numberIf("queue") ?? 0;
+  return { type: "renewed", remainingMs: fields.number("ttl_ms"), isFinal: fields.flag("final"), queueLength };
 }
 
 function status(fields: Fields): Status {
   const held = fields.text("held");
-  if (held === "true") return { held: true, ...currentLease(fields), heldMs: fields.numberIf("held_ms") ?? 0 };
-  if (held !== "false") return malformed("held");
-  return { held: false, lockDelayMs: fields.numberIf("delay_ms") ?? 0, queueLength: fields.number("queue") };
+  const isClosed = fields.flag("closed");
+  if (held === "false") {
+    const lockDelayMs = fields.numberIf("delay_ms") ?? 0;
+    return { held: false, lockDelayMs, queueLength: fields.number("queue"), isClosed };
+  }
+  if (held !== "true") return malformed("held");
+  const of = fields.numberIf("permits_of");
+  return {
+    held: true,
+    ...currentLease(fields),
+    heldMs: fields.numberIf("held_ms") ?? 0,
+    mode: fields.textIf("mode") ?? "exclusive",
+    holderCount: fields.numberIf("holders") ?? 1,
+    permits: of === undefined ? undefined : { count: fields.number("permits_used"), of },
+    isClosed,
+  };
 }
 
 function currentLease(fields: Fields): NonNullable<Refusal["current"]> {

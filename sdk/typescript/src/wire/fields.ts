@@ -1,5 +1,6 @@
 // The values in the line of an answer. Only those that are asked for are read: a later version may have more.
 
+import { isToken } from "../validate.js";
 import { BadAnswer } from "./lines.js";
 
 /** The `name=value` fields of a line. */
@@ -28,10 +29,13 @@ export class Fields {
     return raw === undefined ? undefined : wholeNumber(name, raw);
   }
 
-  /** Returns the fencing token. One that a number can't hold exactly is refused, never rounded. */
   token(): number {
-    const token = this.number("token");
-    return token > 0 && Number.isSafeInteger(token) ? token : malformed("token");
+    return this.tokenIf("token") ?? malformed("token");
+  }
+
+  tokenIf(name: string): number | undefined {
+    const token = this.numberIf(name);
+    return token === undefined || isToken(token) ? token : malformed(name);
   }
 
   flag(name: string): boolean {

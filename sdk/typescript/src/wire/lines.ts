@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 
-const LINE_BYTES_MAX = 4_096;
+export const LINE_BYTES_MAX = 4_096;
 const LF = 0x0a;
 const CR = 0x0d;
 const EMPTY: Buffer = Buffer.alloc(0);

@@ -16,19 +16,24 @@ export interface Refusal {
   /** When to ask again. */
   readonly retryMs?: number | undefined;
   /** The lease for which a try was refused. */
-  readonly current?: Omit<HeldStatus, "held" | "heldMs">;
+  readonly current?: Pick<HeldStatus, "holder" | "token" | "remainingMs" | "queueLength">;
 }
 
 const CODES: readonly (readonly [ErrorKind, string])[] = [
   ["invalid", "invalid out_of_policy"],
   ["held", "held"],
   ["lock_delay", "lock_delay"],
+  ["resource_closed", "closed"],
+  ["waiters_ahead", "waiters_ahead"],
   ["timed_out", "timed_out"],
   ["cancelled", "cancelled"],
   // A refused renewal or release has its reason in place of the code.
-  ["lease_ended", "lease_ended released expired forced abandoned not_holder unknown_lease proof_not_allowed"],
+  [
+    "lease_ended",
+    "lease_ended released expired forced abandoned transferred not_holder unknown_lease proof_not_allowed",
+  ],
   ["unavailable", "no_leader no_quorum overloaded storage_low peer_unreachable not_enabled superseded"],
-  ["refused", "tls_required unauthenticated forbidden request_id_reused over_limit rate_limited"],
+  ["refused", "tls_required unauthenticated forbidden other_mode request_id_reused over_limit rate_limited"],
 ];
 
 const KINDS = new Map(CODES.flatMap(([kind, codes]) => codes.split(" ").map((code) => [code, kind])));
@@ -61,6 +66,7 @@ export function errorOf(refusal: Refusal): KunciError {
   if (kind === "held" || kind === "timed_out" || kind === "cancelled" || kind === "lease_ended") {
     return new KunciError(detailOf(refusal), { kind, code, certainty, retry: "anytime" });
   }
-  const retry = retryMs === undefined ? "never" : "after";
+  const withoutTime = kind === "resource_closed" || kind === "waiters_ahead" ? "anytime" : "never";
+  const retry = retryMs === undefined ? withoutTime : "after";
   return new KunciError(`${code}: ${detailOf(refusal)}`, { kind, code, certainty, retry, retryAfterMs: retryMs });
 }

@@ -6,7 +6,8 @@ use crate::command::PlayerCommand;
 use crate::words;
 use anyhow::{Context, bail};
 use kunci_client::unstable::MovableClock;
-use kunci_client::{Client, Error, ErrorKind, HeldLock, LockRequest, LocksRequest};
+use kunci_client::{Client, Error, ErrorKind, HeldLock, LockRequest, NextHolder, State, States};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 use std::sync::{Arc, mpsc};
@@ -24,6 +25,8 @@ pub(crate) struct PlayerLocks {
     client: Client,
     clock: Arc<MovableClock>,
     held: BTreeMap<String, HeldLock>,
+    /// A transfer consumes its lock, and this is how other tasks go on seeing its state.
+    transferred: BTreeMap<String, States>,
     tasks: BTreeMap<String, JoinHandle<Result<TaskEnd, Error>>>,
     /// An election has one strong reference, and its body a second one for as long as it runs.
     elections: BTreeMap<String, Weak<()>>,
@@ -43,31 +46,36 @@ impl PlayerLocks {
             builder = builder.access_token_file(file);
         }
         let client = builder.connect(command.text("endpoints")?.split(',')).await?;
-        Ok(Self { client, clock, held: BTreeMap::new(), tasks: BTreeMap::new(), elections: BTreeMap::new() })
+        let (held, transferred, tasks, elections) = Default::default();
+        Ok(Self { client, clock, held, transferred, tasks, elections })
     }
 
     pub(crate) async fn answer(&mut self, command: &PlayerCommand) -> anyhow::Result<String> {
-        let key = command.optional("key").unwrap_or_default();
+        let first_of_all = command.optional("keys").and_then(|keys| keys.split(',').next());
+        let key = command.optional("key").or(first_of_all).unwrap_or_default();
         let word = match command.verb.as_str() {
-            "acquire" => self.keep([self.request(command)?.acquire().await?]),
-            "try" => self.keep([self.request(command)?.try_acquire().await?]),
-            "all" => {
-                let request = self.client.locks(command.text("keys")?.split(','));
-                let request = command.set_time("ttl", request, LocksRequest::ttl)?;
-                self.keep(command.set_time("wait", request, LocksRequest::wait)?.acquire().await?)
-            }
+            "acquire" | "all" => self.keep(key, self.request(command)?.acquire().await?),
+            "try" => self.keep(key, self.request(command)?.try_acquire().await?),
+            "transfer" => return self.transfer(key, command).await,
+            "adopt" => self.keep(key, self.adopt(key, command).await?),
             "begin" | "works" | "campaigns" => self.begin(key, command).map(|()| "begun")?,
             "ends" => match self.tasks.remove(key).context("nothing was begun")?.await?? {
-                TaskEnd::Held(lock) => self.keep([lock]),
+                TaskEnd::Held(lock) => self.keep(key, lock),
                 TaskEnd::Word(word) => word,
             },
             "abandon" => self.cancel(key).await.map(|()| "abandoned")?,
             "resigns" => self.cancel(key).await.map(|()| "resigned")?,
-            "release" => {
-                self.held.remove(key).context("no such lock")?.release().await.map(|()| "released")?
+            "release" if command.optional("close").is_some() => {
+                self.take(key)?.release_and_stay_closed(command.time("close")?).await.map(|()| "released")?
             }
-            "drop" => self.held.remove(key).map(|_| "dropped").context("no such lock")?,
-            "state" => words::state(self.lock(key)?.state()),
+            "release" => self.take(key)?.release().await.map(|()| "released")?,
+            "drop" => self.take(key).map(|_| "dropped")?,
+            "state" => words::state(match self.transferred.get_mut(key) {
+                Some(states) => states.next().await.unwrap_or(State::Lost),
+                None => self.lock(key)?.state(),
+            }),
+            "queue" => return Ok(self.lock(key)?.queue_length().to_string()),
+            "grant_token" => return Ok(self.lock(key)?.grant_token().to_string()),
             "token" => return Ok(self.lock(key)?.token().to_string()),
             "final" if self.lock(key)?.is_final() => "final",
             "final" => "renewable",
@@ -95,17 +103,54 @@ impl PlayerLocks {
     }
 
     fn request(&self, command: &PlayerCommand) -> anyhow::Result<LockRequest> {
-        let mut request =
-            command.set_time("ttl", self.client.lock(command.text("key")?), LockRequest::ttl)?;
+        let mut request = match command.optional("keys") {
+            Some(keys) => self.client.locks(keys.split(',')),
+            None => self.client.lock(command.text("key")?),
+        };
+        if command.optional("mode") == Some("shared") {
+            request = request.shared();
+        }
+        if let Some(permits) = command.optional("permits") {
+            let (count, total) = permits.split_once('/').context("expected permits such as 2/10")?;
+            request = request.permits(count.parse()?, total.parse()?);
+        }
         if let Some(id) = command.optional("id") {
             request = request.request_id(id);
         }
+        let request = command.set_time("ttl", request, LockRequest::ttl)?;
         command.set_time("wait", request, LockRequest::wait)
     }
 
-    fn keep(&mut self, locks: impl IntoIterator<Item = HeldLock>) -> &'static str {
-        self.held.extend(locks.into_iter().map(|lock| (lock.resource().as_str().to_owned(), lock)));
+    async fn transfer(&mut self, key: &str, command: &PlayerCommand) -> anyhow::Result<String> {
+        let to = command.set_time("ttl", NextHolder::new(command.text("to")?), NextHolder::ttl)?;
+        let lock = self.take(key)?;
+        self.transferred.insert(key.to_owned(), lock.states());
+        let sent = serde_json::to_value(lock.transfer(to).await?)?;
+        let lease = sent["leaseId"].as_str().context("the lease id is no text")?;
+        let (grant_token, token, ttl) = (&sent["grantToken"], &sent["token"], &sent["ttlMs"]);
+        Ok(format!("transferred lease={lease} grant_token={grant_token} token={token} ttl={ttl}"))
+    }
+
+    async fn adopt(&self, key: &str, command: &PlayerCommand) -> anyhow::Result<HeldLock> {
+        let number = |name| anyhow::Ok(command.text(name)?.parse::<u64>()?);
+        let sent = json!({
+            "resources": [key],
+            "leaseId": command.text("lease")?,
+            "grantToken": number("grant_token")?,
+            "token": number("token")?,
+            "ttlMs": number("ttl")?,
+        });
+        Ok(self.client.adopt(serde_json::from_value(sent)?).await?)
+    }
+
+    fn keep(&mut self, key: &str, lock: HeldLock) -> &'static str {
+        self.transferred.remove(key);
+        self.held.insert(key.to_owned(), lock);
         "held"
+    }
+
+    fn take(&mut self, key: &str) -> anyhow::Result<HeldLock> {
+        self.held.remove(key).context("no such lock")
     }
 
     fn lock(&self, key: &str) -> anyhow::Result<&HeldLock> {

@@ -20,6 +20,7 @@ pub(crate) fn loss(loss: Loss) -> &'static str {
         Loss::Ended(Ending::Expired) => "expired",
         Loss::Ended(Ending::Forced) => "forced",
         Loss::Ended(Ending::Abandoned) => "abandoned",
+        Loss::Ended(Ending::Transferred) => "transferred",
         Loss::Ended(Ending::Unknown) => "unknown",
         _ => "other",
     }
@@ -27,7 +28,7 @@ pub(crate) fn loss(loss: Loss) -> &'static str {
 
 pub(crate) fn error(error: &Error) -> String {
     let kind = match error.kind() {
-        ErrorKind::Held { .. } | ErrorKind::LockDelay(_) => return "refused".to_owned(),
+        _ if error.is_not_free() => return "refused".to_owned(),
         ErrorKind::Invalid => "invalid",
         ErrorKind::TimedOut => "timed_out",
         ErrorKind::Cancelled => "cancelled",

@@ -6,10 +6,20 @@ from typing import Self, Unpack
 
 from .._core import Core
 from .._engine.refusals import unless_taken
-from .._options import ClientOptions, Duration, LockOptions, Settings, Wait, want, want_all
+from .._options import (
+    ClientOptions,
+    Duration,
+    LockOptions,
+    Settings,
+    Wait,
+    want,
+    want_all,
+    want_to_lead,
+)
 from .._status import Status
+from .._transferred import Transferred
 from .election import AsyncElection
-from .held import AsyncHeldLock, AsyncHeldLocks, take
+from .held import AsyncHeldLock, take
 
 
 class AsyncClient:
@@ -93,19 +103,19 @@ class AsyncClient:
             TimedOut: The wait is over.
             KunciError: An argument is invalid, a server refused, or none could decide.
         """
-        job = self._core.acquire([want(resource, wait, options, request_id)])
-        return await take(AsyncHeldLock, job)
+        job = self._core.acquire(want(resource, wait, options, request_id))
+        return await take(job)
 
     async def try_acquire(
         self, resource: str, *, request_id: str | None = None, **options: Unpack[LockOptions]
     ) -> AsyncHeldLock | None:
-        """Takes a lock if it is free and nobody waits for it, and otherwise returns `None`.
+        """Takes a lock if it can be granted without a wait, and otherwise returns `None`.
 
         Keep the result: a dropped lock is released. Arguments and errors are those of `acquire`.
         """
-        job = self._core.acquire([want(resource, Wait.TRY, options, request_id)])
+        job = self._core.acquire(want(resource, Wait.TRY, options, request_id))
         with unless_taken():
-            return await take(AsyncHeldLock, job)
+            return await take(job)
         return None
 
     @asynccontextmanager
@@ -114,37 +124,56 @@ class AsyncClient:
         resources: Iterable[str],
         *,
         wait: Duration | None = None,
+        request_id: str | None = None,
         **options: Unpack[LockOptions],
-    ) -> AsyncIterator[AsyncHeldLocks]:
-        """Holds the locks of `acquire_all` during an `async with` block, as `lock` holds one."""
-        async with await self.acquire_all(resources, wait=wait, **options) as locks:
-            yield locks
+    ) -> AsyncIterator[AsyncHeldLock]:
+        """Holds the lock of `acquire_all` during an `async with` block, as `lock` does."""
+        async with await self.acquire_all(
+            resources, wait=wait, request_id=request_id, **options
+        ) as lock:
+            yield lock
 
     async def acquire_all(
         self,
         resources: Iterable[str],
         *,
         wait: Duration | None = None,
+        request_id: str | None = None,
         **options: Unpack[LockOptions],
-    ) -> AsyncHeldLocks:
-        """Waits for several locks, all or none. `wait` is the limit for all of them together.
+    ) -> AsyncHeldLock:
+        """Waits for one exclusive lock on 1 to 16 different resources, which are granted at once.
 
-        They are acquired in the order of their names, so two clients never wait for each other.
+        The request has the same place in all their queues, so two such requests never wait for
+        each other. It blocks the queues where it is first, so it can deadlock with a program that
+        holds one lock and then waits for another: ask for all at once there too.
 
-        Raises:
-            LockLost: One lock was lost during the wait for the others.
-            KunciError: As for `acquire`.
+        Arguments and errors are those of `acquire`. The names must fit a request of 4,096 bytes.
         """
-        return await take(AsyncHeldLocks, self._core.acquire(want_all(resources, wait, options)))
+        return await take(self._core.acquire(want_all(resources, wait, options, request_id)))
 
     async def try_acquire_all(
-        self, resources: Iterable[str], **options: Unpack[LockOptions]
-    ) -> AsyncHeldLocks | None:
-        """Takes several locks if each is free, and otherwise keeps none and returns `None`."""
-        job = self._core.acquire(want_all(resources, Wait.TRY, options))
+        self,
+        resources: Iterable[str],
+        *,
+        request_id: str | None = None,
+        **options: Unpack[LockOptions],
+    ) -> AsyncHeldLock | None:
+        """Takes the lock of `acquire_all` if each resource is free, or else returns `None`."""
+        job = self._core.acquire(want_all(resources, Wait.TRY, options, request_id))
         with unless_taken():
-            return await take(AsyncHeldLocks, job)
+            return await take(job)
         return None
+
+    async def adopt(self, transferred: Transferred) -> AsyncHeldLock:
+        """Renews a lease that `AsyncHeldLock.transfer` has passed on, and then returns its lock.
+
+        Only one client may adopt it. An adoption that fails releases nothing, and may be repeated.
+
+        Raises:
+            LeaseEnded: The lease has ended.
+            KunciError: The value is malformed, a server refused, or none could decide.
+        """
+        return await take(self._core.adopt(transferred))
 
     async def status(self, resource: str) -> Status:
         """Returns the holder of a resource, and the length of its queue.
@@ -156,7 +185,7 @@ class AsyncClient:
 
     def election(self, resource: str, **options: Unpack[LockOptions]) -> AsyncElection:
         """Returns the election whose leader is the holder of `resource`. It sends nothing yet."""
-        return AsyncElection(self._core, want(resource, None, options))
+        return AsyncElection(self._core, want_to_lead(resource, options))
 
     async def close(self) -> None:
         """Ends waiting calls with `Closed`, and waits up to 10 s for releases and cancellations.

@@ -25,7 +25,7 @@ class AsyncElection:
         Raises:
             KunciError: An error that can't be retried. The campaign goes on after all others.
         """
-        return await take(AsyncHeldLock, self._core.campaign(self._wanted))
+        return await take(self._core.campaign(self._wanted))
 
     async def leader(self) -> Holder | None:
         """Returns the leader's owner and token, or `None`. It fails as `AsyncClient.status`."""

@@ -5,14 +5,16 @@ import contextvars
 from collections.abc import Callable
 from functools import partial
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Self
 
-from .._engine.job import Job
-from .._engine.lease import Lease, first_loss, watching
+from .._engine.job import Job, TransferJob
+from .._engine.lease import PASSED_ON, Lease
 from .._engine.reactor import call_on
-from .._errors import Certainty, KunciError, LockLost
-from .._held import BaseFlag, Holding, OneLock, SeveralLocks
+from .._errors import Certainty, KunciError
+from .._held import BaseFlag, Holding
+from .._options import Duration, nanoseconds, recipient
 from .._state import Loss, State
+from .._transferred import Transferred
 
 
 class AsyncFlag(BaseFlag):
@@ -25,7 +27,7 @@ class AsyncFlag(BaseFlag):
         """
         changed = asyncio.Event()
         wake = partial(call_on, asyncio.get_running_loop(), changed.set)
-        with watching(self._holding._leases, wake):
+        with self._holding._lease.watching(wake):
             while (verdict := self._verdict()) is None:
                 await changed.wait()
                 changed.clear()
@@ -35,11 +37,11 @@ class AsyncFlag(BaseFlag):
 class _Body:
     """Cancels the current task at a loss, and counts cancellations as `asyncio.timeout` does."""
 
-    def __init__(self, holding: "_AsyncHolding") -> None:
+    def __init__(self, holding: "AsyncHeldLock") -> None:
         task = asyncio.current_task()
         if task is None:
             raise RuntimeError("a lock's block needs a task that it can cancel: run it in one")
-        self._task = task
+        self._task, self._lease = task, holding._lease
         self._cancelling_before = task.cancelling()
         self._is_running, self._is_cancelled = True, False
         self._unwatch = holding.on_lost(self._cancel)
@@ -51,12 +53,19 @@ class _Body:
         return self._is_cancelled and self._task.uncancel() <= self._cancelling_before
 
     def _cancel(self, _: Loss) -> None:
-        # The block may have ended while this call was on its way to the loop.
-        if self._is_running:
+        # The block may have ended while this call was on its way to the loop. And a body that
+        # transfers its lock has to get the result.
+        if self._is_running and self._lease.ending() is not PASSED_ON:
             self._is_cancelled = self._task.cancel()
 
 
-class _AsyncHolding(Holding):
+class AsyncHeldLock(Holding):
+    """A lock that is renewed until it is released or lost, also while the event loop is blocked.
+
+    As an asynchronous context manager it acts as `AsyncClient.lock` does. A lock that is dropped
+    without a release is released in the background, with a `RuntimeWarning`.
+    """
+
     _body: _Body | None = None
 
     @property
@@ -82,7 +91,7 @@ class _AsyncHolding(Holding):
     def on_lost(self, callback: Callable[[Loss], object]) -> Callable[[], None]:
         """Has the running loop call `callback` once with the reason when the lock is lost.
 
-        The callback is a plain function. The holder's own release doesn't call it.
+        The callback is a plain function. A transfer calls it; the holder's own release doesn't.
 
         Returns:
             A function that takes the callback back, unless the loop has it already.
@@ -90,17 +99,48 @@ class _AsyncHolding(Holding):
         loop, context = asyncio.get_running_loop(), contextvars.copy_context()
         return self._at_loss(lambda loss: call_on(loop, partial(context.run, callback, loss)))
 
-    async def release(self) -> None:
+    async def release(self, *, close_for: Duration = 0) -> None:
         """Releases the lock, and waits up to 5 s for the server. A second release sends nothing.
 
         If the task is cancelled meanwhile, the release goes on in the background.
 
+        Args:
+            close_for: The resource stays closed until so long after the lock's grant, so that a
+                job doesn't run again too soon. What a shared lock or permits left free stays free.
+
         Raises:
-            LockLost: The lock had been lost before.
+            LockLost: The lock had been lost or transferred before.
+            Invalid: `close_for` is no `Duration`, and the lock stays held. Or the policy allows no
+                such time, and the lock was released without it.
             KunciError: No server confirmed the release. The lease isn't renewed, and expires.
         """
-        if job := self._begin_release():
-            await job.wait_async()
+        await self._begin_release(nanoseconds("close_for", close_for)).wait_async()
+
+    async def transfer(
+        self, to_owner: str, *, ttl: Duration | None = None, caller: str | None = None
+    ) -> Transferred:
+        """Passes the lock on, past the queue. Send the result to who calls `AsyncClient.adopt`.
+
+        This lock is lost, as `transferred`, before anything is sent, and whatever the answer is.
+        Its block ends without an error. After a cancellation the lease is released.
+
+        Args:
+            to_owner: The owner of the new lease: 1 to 128 bytes.
+            ttl: The TTL of the new lease. Default: that of this one.
+            caller: With access control, the caller who gets the lease. Default: this one.
+
+        Raises:
+            LockLost: The lock had ended before.
+            KunciError: An argument is malformed, and the lock stays held. Or a server refused, and
+                the lease was released. Or none decided within 5 s, and the lease expires.
+        """
+        job = TransferJob(self._lease, recipient(to_owner, caller, ttl))
+        try:
+            self._end(PASSED_ON)
+            return await job.wait_async()
+        except BaseException:
+            job.abandon()
+            raise
 
     async def __aenter__(self) -> Self:
         if self._body is not None:
@@ -119,44 +159,23 @@ class _AsyncHolding(Holding):
         was_stopped = body is not None and body.leave()
         if isinstance(error, GeneratorExit):
             # A coroutine that is being closed must not await.
-            self._release_in_background()
+            self._begin_release().abandon()
             return
         try:
             await self.release()
         except KunciError as failure:
-            # Any other failure was logged, and doesn't undo the work.
-            if isinstance(failure, LockLost) and error is None:
+            if self._spoils_block(failure) and error is None:
                 failure.certainty = Certainty.UNKNOWN
                 raise
         is_own = was_stopped and isinstance(error, asyncio.CancelledError)
-        if is_own and (lost := first_loss(self._leases, Certainty.UNKNOWN)):
-            raise lost from error
+        if is_own and (loss := self._lease.loss()):
+            raise self._lease.lost_by(loss, Certainty.UNKNOWN) from error
 
 
-class AsyncHeldLock(_AsyncHolding, OneLock):
-    """A lock that is renewed until it is released or lost, also while the event loop is blocked.
-
-    As an asynchronous context manager it acts as `AsyncClient.lock` does. A lock that is dropped
-    without a release is released in the background, with a `RuntimeWarning`.
-    """
-
-
-class AsyncHeldLocks(_AsyncHolding, SeveralLocks[AsyncHeldLock]):
-    """Several locks, as a mapping from resource to `AsyncHeldLock`, and as a context manager.
-
-    They count as lost when one is lost, and are released in reverse order.
-    """
-
-    _lock_type = AsyncHeldLock
-
-
-Held = TypeVar("Held", AsyncHeldLock, AsyncHeldLocks)
-
-
-async def take(kind: type[Held], job: Job[list[Lease]]) -> Held:
-    """Awaits an acquire. The job answers for the leases until a held lock does."""
+async def take(job: Job[Lease]) -> AsyncHeldLock:
+    """Awaits an acquire. The job answers for the lease until a held lock does."""
     try:
-        return kind(await job.wait_async())
+        return AsyncHeldLock(await job.wait_async())
     except BaseException:
         job.abandon()
         raise

@@ -4,69 +4,57 @@ However an acquire ends, it leaves no request behind: one that a server may know
 """
 
 import asyncio
-import os
 
 from .. import _wire as wire
 from .._clock import MS, SECOND
-from .._errors import Certainty, KunciError, LeaseEnded, Retry, TimedOut, Unreachable
+from .._errors import Certainty, Invalid, KunciError, LeaseEnded, Retry, TimedOut, Unreachable
 from .._log import warn
+from .._names import new_request_id
 from .._options import Wait, Wanted
 from .._renewer import Failure, Term
 from .._state import Loss
-from .decide import Patience, decide
+from .._timing import Timing
+from .._transferred import Transferred
+from .decide import Patience, decide, insist
 from .engine import Engine
 from .keeper import renew_once
-from .lease import Lease, first_loss
+from .lease import Lease
 from .refusals import PAUSE, astray, error_of, timed_out
 from .tries import Tries
 
-_REQUEST_ID_BYTES = 16
 # A candidate asks again after this time, even if a server names a longer one.
 _CAMPAIGN_PAUSE_MAX = 60.0
 
 
-async def acquire_all(locks: list[Wanted], engine: Engine) -> list[Lease]:
-    """Acquires the locks in their order under one deadline, all or none."""
-    if len(locks) == 1:
-        return [await _acquire(locks[0], engine)]
-    task = asyncio.current_task()
-    assert task is not None
-    held: list[Lease] = []
-    is_stopped = False
-
-    def stop_at_loss() -> None:
-        nonlocal is_stopped
-        if not is_stopped and any(lease.facts.loss for lease in held):
-            is_stopped = task.cancel()
-
-    began_at = engine.clock()
-    try:
-        try:
-            for wanted in locks:
-                wait = _rest_of(wanted.wait, engine.clock() - began_at if held else 0)
-                held.append(await _acquire(wanted._replace(wait=wait), engine))
-                held[-1].watchers.add(stop_at_loss)
-        except asyncio.CancelledError:
-            if not is_stopped or task.uncancel():
-                raise
-        finally:
-            for lease in held:
-                lease.watchers.discard(stop_at_loss)
-        if lost := first_loss(held, Certainty.NOT_APPLIED):
-            raise lost
-    except BaseException as error:
-        releases = engine.give_back(held)
-        if releases and isinstance(error, KunciError):
-            await asyncio.wait(releases)
-        raise
-    return held
+async def adopt(wanted: Wanted, transferred: Transferred, engine: Engine) -> Lease:
+    """Keeps a transferred lease. A failure releases nothing, so that the caller can try again."""
+    ttl_ms = wanted.timing.ttl // MS
+    grant = wire.Granted(
+        transferred.grant_token,
+        transferred.lease_id,
+        ttl_ms,
+        is_repeated=False,
+        epoch=transferred.token,
+    )
+    if not grant.is_usable():
+        raise Invalid("the lease id or a token is malformed: expected the values of a transfer")
+    request = wire.renew(wanted.resource, grant.lease_id, ttl_ms)
+    sent_at = engine.clock()
+    # Unlike an acquirer, this caller may lack the right to renew, and has to be told so.
+    outcome = await insist(engine.links, request)
+    if not isinstance(outcome, wire.Renewed):
+        raise error_of(outcome)
+    term = Term(sent_at, outcome.ttl_ms * MS, outcome.is_final, outcome.queue)
+    if not _is_exact(term, wanted.timing, engine):
+        term = await _renew_at_once(request, wanted.timing, engine)
+    return engine.keeper.keep(wanted, grant, term, is_repeatable=True)
 
 
-async def campaign(wanted: Wanted, engine: Engine) -> list[Lease]:
+async def campaign(wanted: Wanted, engine: Engine) -> Lease:
     """Acquires a lock, through every error that may be retried."""
     while True:
         try:
-            return [await _acquire(wanted, engine)]
+            return await acquire(wanted, engine)
         except KunciError as error:
             if error.retry is Retry.NEVER:
                 raise
@@ -74,8 +62,8 @@ async def campaign(wanted: Wanted, engine: Engine) -> list[Lease]:
             await asyncio.sleep(min(max(error.retry_after, PAUSE), _CAMPAIGN_PAUSE_MAX))
 
 
-async def _acquire(wanted: Wanted, engine: Engine) -> Lease:
-    """Acquires one lock, as soon as the client may ask for it."""
+async def acquire(wanted: Wanted, engine: Engine) -> Lease:
+    """Acquires a lock, as soon as the client may ask for it."""
     if wanted.wait is Wait.TRY:
         return await _ask(wanted, engine)
     waited = 0
@@ -126,7 +114,7 @@ def _rest_of(wait: Wait | int, waited: int) -> Wait | int:
 async def _request(wanted: Wanted, wait: Wait | int, engine: Engine) -> Lease:
     """Asks under one request id."""
     resource, owner = wanted.resource, wanted.owner or engine.owner
-    request_id = wanted.request_id or os.urandom(_REQUEST_ID_BYTES).hex()
+    request_id = wanted.request_id or new_request_id()
     request = wire.acquire(
         resource,
         ttl_ms=wanted.timing.ttl // MS,
@@ -134,7 +122,14 @@ async def _request(wanted: Wanted, wait: Wait | int, engine: Engine) -> Lease:
         request_id=request_id,
         owner=owner,
         delay_ms=wanted.lock_delay // MS,
+        mode=wanted.mode,
+        also=wanted.also,
     )
+    if wanted.also and (size := request.bytes_max()) > wire.LINE_BYTES_MAX:
+        raise Invalid(
+            f"the names make a request of {size} bytes, and {wire.LINE_BYTES_MAX} fit: "
+            "use fewer or shorter names"
+        )
     patience = Patience(engine.patience)
     try:
         decision = await decide(engine.links, request, wait, patience)
@@ -155,20 +150,21 @@ async def _hand_out(wanted: Wanted, grant: wire.Granted, sent_at: int, engine: E
     term, timing = Term(sent_at, grant.ttl_ms * MS), wanted.timing
     # The client doesn't know when the lease began during a wait, and a repeated answer may leave
     # little time. A renewal gives the lease its full time and an exact deadline.
-    if engine.clock() - sent_at > timing.margin or term.remaining < timing.ttl // 2:
-        term = await _renew_at_once(wanted, grant, engine)
-    lease = engine.keeper.keep(wanted, grant, term)
-    if isinstance(lease, Loss):
-        raise LeaseEnded(lease)
-    return lease
+    if not _is_exact(term, timing, engine):
+        term = await _renew_at_once(wire.renew(wanted.resource, grant.lease_id), timing, engine)
+    return engine.keeper.keep(wanted, grant, term, is_repeatable=wanted.request_id is not None)
 
 
-async def _renew_at_once(wanted: Wanted, grant: wire.Granted, engine: Engine) -> Term:
+def _is_exact(term: Term, timing: Timing, engine: Engine) -> bool:
+    return engine.clock() - term.sent_at <= timing.margin and term.remaining >= timing.ttl // 2
+
+
+async def _renew_at_once(request: wire.Request, timing: Timing, engine: Engine) -> Term:
     """Repeats a renewal for as long as the client's patience and the lease last."""
-    links, timing = engine.links, wanted.timing
+    links = engine.links
     give_up_at = links.loop.time() + min(timing.ttl / SECOND, engine.patience)
     failed = 0
-    with Tries(links, wire.renew(wanted.resource, grant.lease_id)) as tries:
+    with Tries(links, request) as tries:
         while True:
             renewal = await renew_once(links, tries, timing)
             if isinstance(renewal, Loss):

@@ -15,7 +15,7 @@ from .links import Links
 from .refusals import PAUSE, Passing, describe, unreachable
 from .tries import Decision, Tries
 
-# How long a release, a cancellation or a status request is repeated, and one answer may take.
+# How long a release, transfer, cancellation or status request is repeated, and an answer may take.
 _INSIST_FOR = 5.0
 _INSIST_ANSWER_WITHIN = 1.0
 # A server refuses a try-once that it couldn't propose within 2 s.

@@ -11,13 +11,15 @@ from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from .._errors import KunciError
-from .._options import Settings, Wanted
-from .._state import OWN_LOSSES
+from .._options import Recipient, Settings, Wanted
+from .._state import OWN_LOSSES, Loss
+from .._transferred import Transferred
 from .keeper import Keeper
 from .lease import Lease
 from .links import Links
 from .reactor import Reactor
 from .release import cancel, release
+from .transfer import transfer
 
 T = TypeVar("T")
 
@@ -52,26 +54,36 @@ class Engine:
         task.add_done_callback(self._forget)
         return task
 
-    def give_back(self, leases: list[Lease]) -> list[asyncio.Task[KunciError | None]]:
-        """Starts to release leases, the last first. Returns the releases worth waiting for."""
-        releases = []
-        for lease in reversed(leases):
-            if lease.is_given_back:
-                continue
-            lease.is_given_back = True
-            lease.end()
-            # The cancelled renewals withdraw their calls before the release's task begins.
-            self.keeper.forget(lease)
-            if lease.is_repeatable:
-                self.keeper.renounce(lease)
-            loss = lease.loss()
-            # After the client's own deadline, a release spares others the wait for the server's.
-            if self._stopping is None and (loss is None or loss in OWN_LOSSES):
-                task = self._start_chore(release(self.links, lease.resource, lease))
-                if loss is None:
-                    releases.append(task)
+    def give_back(self, lease: Lease, close_for: int = 0) -> asyncio.Task[KunciError | None] | None:
+        """Starts to release a lease. Returns the release if it is worth waiting for."""
+        if lease.is_given_back:
+            return None
+        self._stop_keeping(lease)
+        if lease.is_repeatable:
+            self.keeper.renounce(lease, Loss.RELEASED)
+        loss, task = lease.loss(), None
+        # After the client's own deadline, a release spares others the wait for the server's.
+        if self._stopping is None and (loss is None or loss in OWN_LOSSES):
+            task = self._start_chore(release(self.links, lease.resource, lease, close_for))
         self.settle()
-        return releases
+        return task if loss is None else None
+
+    def pass_on(
+        self,
+        lease: Lease,
+        to: Recipient,
+        on_done: Callable[[asyncio.Task[Transferred | KunciError]], None],
+    ) -> None:
+        """Starts to transfer a lease that is still kept."""
+        self._stop_keeping(lease)
+        if lease.is_repeatable:
+            self.keeper.renounce(lease, Loss.TRANSFERRED)
+        self._start_chore(transfer(self.links, lease, to), on_done)
+
+    def discard_transferred(self, lease: Transferred) -> None:
+        """Starts to release the new lease of a transfer whose caller has gone."""
+        if self._stopping is None:
+            self._start_chore(release(self.links, lease.resources[0], lease))
 
     def take_back(self, wanted: Wanted, request_id: str) -> None:
         """Starts to cancel a request, and to release its grant if there is one.
@@ -88,14 +100,13 @@ class Engine:
 
         self._start_chore(chore())
 
-    def discard(self, leases: list[Lease]) -> None:
-        """Gives up leases that never reached their caller, by the rule of `take_back`."""
-        for lease in leases:
-            if lease.is_repeatable:
-                lease.is_given_back = True
-                lease.end()
-                self.keeper.forget(lease)
-        self.give_back(leases)
+    def discard(self, lease: Lease) -> None:
+        """Gives up a lease that never reached its caller, by the rule of `take_back`."""
+        if lease.is_repeatable:
+            self._stop_keeping(lease)
+            self.settle()
+        else:
+            self.give_back(lease)
 
     def close(self, on_settled: Callable[[], None] | None = None) -> None:
         """Ends the requests, and calls back when the chores are done."""
@@ -116,10 +127,22 @@ class Engine:
         elif self._stopping is None or self._stopping.done():
             self._tell_closers()
 
-    def _start_chore(self, chore: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def _stop_keeping(self, lease: Lease) -> None:
+        lease.is_given_back = True
+        lease.end()
+        # The cancelled renewals withdraw their calls before a task that starts later begins.
+        self.keeper.forget(lease)
+
+    def _start_chore(
+        self,
+        chore: Coroutine[Any, Any, T],
+        on_done: Callable[[asyncio.Task[T]], None] | None = None,
+    ) -> asyncio.Task[T]:
         """Starts work that `close` waits for."""
         task = self.reactor.start_chore(chore)
         self._chores.add(task)
+        if on_done is not None:
+            task.add_done_callback(on_done)
         task.add_done_callback(self._forget)
         return task
 

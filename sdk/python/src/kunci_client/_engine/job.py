@@ -12,8 +12,10 @@ from functools import partial
 from typing import Any, Generic, TypeVar
 
 from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry
+from .._options import Recipient
+from .._transferred import Transferred
 from .engine import Engine
-from .lease import Lease, first_loss
+from .lease import GIVEN_BACK, PASSED_ON, Lease
 
 T = TypeVar("T")
 
@@ -143,38 +145,81 @@ class RequestJob(Job[T]):
 
 
 class ReleaseJob(Job[None]):
-    """The release of leases. If it is abandoned, it goes on in the background."""
+    """The release of a lease. If it is abandoned, it goes on in the background."""
 
     _value = None
 
-    def __init__(self, engine: Engine, leases: list[Lease]) -> None:
-        super().__init__(engine)
-        self._leases = leases
-        self._unfinished = 0
+    def __init__(self, lease: Lease, close_for: int) -> None:
+        super().__init__(lease.engine)
+        self._lease, self._close_for = lease, close_for
 
     def result_unawaited(self) -> None:
-        if lost := first_loss(self._leases):
+        if lost := self._lost():
             raise lost
 
+    def _lost(self) -> LockLost | None:
+        end = self._lease.ending()
+        return None if end is None or end is GIVEN_BACK else self._lease.lost_by(end.reason)
+
     def _start(self) -> None:
-        self._error = first_loss(self._leases)
-        for release in self._engine.give_back(self._leases):
-            self._unfinished += 1
+        self._error = self._lost()
+        if release := self._engine.give_back(self._lease, self._close_for):
             release.add_done_callback(self._finish)
-        if not self._unfinished:
+        else:
             self._wake()
 
     def _finish(self, release: asyncio.Task[KunciError | None]) -> None:
-        error = release.exception() or release.result()
-        # A loss matters more to the caller than a lease that runs out.
-        if self._error is None or isinstance(error, LockLost):
-            self._error = error
-        self._unfinished -= 1
-        if not self._unfinished:
-            self._wake()
+        self._error = release.exception() or release.result()
+        self._wake()
 
     def _abandon(self) -> None:
-        self._engine.give_back(self._leases)
+        self._engine.give_back(self._lease, self._close_for)
+
+
+class TransferJob(Job[Transferred]):
+    """The transfer of a lease. If it is abandoned, the old lease or the new one is released."""
+
+    def __init__(self, lease: Lease, to: Recipient) -> None:
+        super().__init__(lease.engine)
+        self._lease, self._to = lease, to
+        self._is_abandoned = self._has_value = False
+
+    def result_unawaited(self) -> Transferred:
+        if self._engine.reactor.needs_this_thread():
+            raise RuntimeError("a finalizer may release a lock, but not transfer it")
+        raise self._lost()
+
+    def _lost(self) -> LockLost:
+        lease = self._lease
+        return lease.lost_by(lease.facts.loss or (lease.ending() or PASSED_ON).reason)
+
+    def _start(self) -> None:
+        lease = self._lease
+        # Another thread's release or transfer, or a loss, may have come first.
+        if lease.ending() is PASSED_ON and lease.key in self._engine.keeper.leases:
+            self._engine.pass_on(lease, self._to, self._finish)
+        else:
+            self._error = self._lost()
+            self._wake()
+
+    def _finish(self, transfer: asyncio.Task[Transferred | KunciError]) -> None:
+        result = transfer.exception() or transfer.result()
+        if isinstance(result, Transferred):
+            self._value, self._has_value = result, True
+            self._undo_if_abandoned()
+        else:
+            self._error = result
+        self._wake()
+
+    def _abandon(self) -> None:
+        if not self._is_abandoned:
+            self._is_abandoned = True
+            self._engine.give_back(self._lease)
+            self._undo_if_abandoned()
+
+    def _undo_if_abandoned(self) -> None:
+        if self._is_abandoned and self._has_value:
+            self._engine.discard_transferred(self._value)
 
 
 class CloseJob(Job[None]):

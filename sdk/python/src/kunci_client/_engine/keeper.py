@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from .. import _wire as wire
 from .._clock import MS, SECOND
+from .._errors import LeaseEnded
 from .._log import warn
 from .._options import Wanted
 from .._renewer import JITTER_MAX, Failure, Renewal, Renewer, Term
@@ -37,39 +38,43 @@ class Keeper:
         self._renewer = Renewer()
         self.leases: dict[int, Lease] = {}
         self._keys = itertools.count()
-        # Acquires with the same request id share a grant.
-        self._by_grant: dict[tuple[str, int], list[Lease]] = {}
+        # The leases by their own tokens. Acquires with the same request id share a grant.
+        self._by_grant: dict[int, list[Lease]] = {}
         self._renewals: dict[int, set[asyncio.Task[None]]] = {}
         # The report of an end may be read together with its grant, before the lease is kept.
-        self._early_ends: OrderedDict[tuple[str, int], tuple[int, Loss]] = OrderedDict()
+        self._early_ends: OrderedDict[int, tuple[int, str, Loss]] = OrderedDict()
         self._renounced: deque[str] = deque(maxlen=_RENOUNCED_MAX)
         self._timer: asyncio.TimerHandle | None = None
         # The module's generator belongs to the program, which may have seeded it.
         self._random = random.Random()
 
-    def keep(self, wanted: Wanted, grant: wire.Granted, term: Term) -> Lease | Loss:
-        """Begins to renew a lease, or returns how it has ended since `term` began."""
-        if wanted.request_id and grant.lease_id in self._renounced:
-            return Loss.RELEASED
-        name = (wanted.resource, grant.token)
-        if early := self._early_ends.pop(name, None):
-            heard_at, loss = early
+    def keep(
+        self, wanted: Wanted, grant: wire.Granted, term: Term, *, is_repeatable: bool
+    ) -> Lease:
+        """Begins to renew a lease, or raises if it has ended since `term` began."""
+        if is_repeatable and grant.lease_id in self._renounced:
+            raise LeaseEnded(Loss.RELEASED)
+        if early := self._early_ends.pop(grant.token, None):
+            heard_at, resource, loss = early
             # An older report is from an earlier cluster, which had the same tokens.
-            if heard_at >= term.sent_at:
-                return loss
+            if heard_at >= term.sent_at and resource in (wanted.resource, *wanted.also):
+                raise LeaseEnded(loss)
         key, jitter = next(self._keys), int(self._random.random() * JITTER_MAX)
         lease = self.leases[key] = Lease(
             engine=self._engine,
             key=key,
             resource=wanted.resource,
+            also=wanted.also,
             owner=wanted.owner or self._engine.owner,
-            token=grant.token,
+            token=grant.epoch,
+            grant_token=grant.token,
             lease_id=grant.lease_id,
             timing=wanted.timing,
             facts=self._renewer.keep(key, wanted.timing, term, jitter),
-            is_repeatable=wanted.request_id is not None,
+            queue_length=term.queue_length,
+            is_repeatable=is_repeatable,
         )
-        self._by_grant.setdefault(name, []).append(lease)
+        self._by_grant.setdefault(grant.token, []).append(lease)
         self._set_timer()
         return lease
 
@@ -78,10 +83,9 @@ class Keeper:
         if self.leases.pop(lease.key, None) is None:
             return
         self._renewer.forget(lease.key)
-        name = (lease.resource, lease.token)
-        self._by_grant[name].remove(lease)
-        if not self._by_grant[name]:
-            del self._by_grant[name]
+        self._by_grant[lease.grant_token].remove(lease)
+        if not self._by_grant[lease.grant_token]:
+            del self._by_grant[lease.grant_token]
         for renewal in self._renewals.pop(lease.key, ()):
             renewal.cancel()
         lease.notify()
@@ -90,24 +94,23 @@ class Keeper:
     def lose(self, lease: Lease, loss: Loss) -> None:
         self._publish(lease, self._renewer.ended(lease.key, loss))
 
-    def renounce(self, released: Lease) -> None:
-        """Ends a grant for each acquire that shares it, now or later, before its release is sent.
+    def renounce(self, ended: Lease, how: Loss) -> None:
+        """Ends a grant for each call that shares it, now or later, before its end is sent.
 
-        That release may take effect at any time, and no server reports a release.
+        That request may take effect at any time, and no server reports a release.
         """
-        self._renounced.append(released.lease_id)
-        for lease in self._by_grant.get((released.resource, released.token), []).copy():
-            if lease.lease_id == released.lease_id:
-                self.lose(lease, Loss.RELEASED)
+        self._renounced.append(ended.lease_id)
+        for lease in self._by_grant.get(ended.grant_token, []).copy():
+            if lease.lease_id == ended.lease_id:
+                self.lose(lease, how)
 
     def on_ended(self, ended: wire.Ended) -> None:
         """Notes a server's report that a lease has ended."""
-        name, loss = (ended.resource, ended.token), ending(ended) or Loss.UNKNOWN
-        if name in self._by_grant:
-            for lease in self._by_grant[name].copy():
+        loss = ending(ended) or Loss.UNKNOWN
+        for lease in self._by_grant.get(ended.token, []).copy():
+            if ended.resource in lease.resources:
                 self.lose(lease, loss)
-            return
-        self._early_ends[name] = (self._clock(), loss)
+        self._early_ends[ended.token] = (self._clock(), ended.resource, loss)
         if len(self._early_ends) > _EARLY_ENDS_MAX:
             self._early_ends.popitem(last=False)
 
@@ -141,15 +144,19 @@ class Keeper:
         links, renewer = self._engine.links, self._renewer
         with Tries(links, wire.renew(lease.resource, lease.lease_id)) as tries:
             renewal = await renew_once(links, tries, lease.timing)
-            self._publish(lease, renewer.told(lease.key, renewal, self._clock()))
-            self._set_timer()
+            self._note(lease, renewal, renewer.told(lease.key, renewal, self._clock()))
             if not isinstance(renewal, Failure):
                 return
             with suppress(TimeoutError):
                 async with asyncio.timeout(LATE_ANSWER_WITHIN):
                     if (decision := await tries.late()) and (late := _read(decision)):
-                        self._publish(lease, renewer.told_late(lease.key, late, self._clock()))
-                        self._set_timer()
+                        self._note(lease, late, renewer.told_late(lease.key, late, self._clock()))
+
+    def _note(self, lease: Lease, renewal: Renewal, facts: Facts | None) -> None:
+        if isinstance(renewal, Term):
+            lease.queue_length = renewal.queue_length
+        self._publish(lease, facts)
+        self._set_timer()
 
     def _publish(self, lease: Lease, facts: Facts | None) -> None:
         if facts is None:
@@ -178,5 +185,5 @@ async def renew_once(links: Links, tries: Tries, timing: Timing) -> Renewal:
 def _read(decision: Decision) -> Term | Loss | None:
     outcome = decision.outcome
     if isinstance(outcome, wire.Renewed):
-        return Term(decision.sent_at, outcome.ttl_ms * MS, outcome.is_final)
+        return Term(decision.sent_at, outcome.ttl_ms * MS, outcome.is_final, outcome.queue)
     return ending(outcome)

@@ -4,7 +4,7 @@ It has no lock, so neither an interrupt nor a fork can leave it locked. Each cha
 operation on a built-in object.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
@@ -25,7 +25,8 @@ class End(NamedTuple):
     is_by_holder: bool = False
 
 
-_GIVEN_BACK = End(Loss.RELEASED, is_by_holder=True)
+GIVEN_BACK = End(Loss.RELEASED, is_by_holder=True)
+PASSED_ON = End(Loss.TRANSFERRED, is_by_holder=True)
 
 
 @dataclass(slots=True, eq=False, repr=False, kw_only=True)
@@ -33,21 +34,29 @@ class Lease:
     engine: "Engine"
     key: int
     resource: str
+    also: tuple[str, ...]
     owner: str
+    # What a fence is shown, and the lease's own token, by which servers name it.
     token: int
+    grant_token: int
     lease_id: str
     timing: Timing
     facts: Facts
-    # The caller chose the request id, so another acquire can get the same grant.
+    queue_length: int
+    # The caller has the request id or a `Transferred`, so another call can get the same grant.
     is_repeatable: bool
-    # The engine sets this when the release begins.
+    # The engine sets this when the release or the transfer begins.
     is_given_back: bool = False
     # The engine calls these after each change. They are the library's own, and never block.
     watchers: set[Callable[[], object]] = field(default_factory=set)
     # Two threads may end a lease at the same time. The first entry counts.
     _ends: list[End] = field(default_factory=list)
 
-    def end(self, end: End = _GIVEN_BACK) -> None:
+    @property
+    def resources(self) -> tuple[str, ...]:
+        return self.resource, *self.also
+
+    def end(self, end: End = GIVEN_BACK) -> None:
         if not self._ends:
             self._ends.append(end)
 
@@ -72,28 +81,21 @@ class Lease:
         return self._ends[0] if self._ends else None
 
     def loss(self) -> Loss | None:
-        """Returns why the lease ended, unless it lasts or its holder released it."""
+        """Returns why the lease ended, unless it lasts or its holder ended it."""
         end = self.ending()
         return None if end is None or end.is_by_holder else end.reason
+
+    def lost_by(self, reason: Loss, certainty: Certainty | None = None) -> LockLost:
+        return LockLost(self.resource, self.token, reason, certainty)
 
     def notify(self) -> None:
         for watcher in self.watchers.copy():
             watcher()
 
-
-def first_loss(leases: Iterable[Lease], certainty: Certainty | None = None) -> LockLost | None:
-    for lease in leases:
-        if loss := lease.loss():
-            return LockLost(lease.resource, lease.token, loss, certainty)
-    return None
-
-
-@contextmanager
-def watching(leases: list[Lease], watcher: Callable[[], object]) -> Iterator[None]:
-    try:
-        for lease in leases:
-            lease.watchers.add(watcher)
-        yield
-    finally:
-        for lease in leases:
-            lease.watchers.discard(watcher)
+    @contextmanager
+    def watching(self, watcher: Callable[[], object]) -> Iterator[None]:
+        try:
+            self.watchers.add(watcher)
+            yield
+        finally:
+            self.watchers.discard(watcher)

@@ -23,14 +23,15 @@ PAUSE = 0.2
 
 NO_LEADER = {"no_leader", "no_quorum"}
 _PASSING = NO_LEADER | {"overloaded", "storage_low", "peer_unreachable", "not_enabled"}
-_DECIDING = {
+# A try-once finds that its resource isn't free.
+_TAKEN = {"held", "lock_delay", "closed", "waiters_ahead"}
+_DECIDING = _TAKEN | {
     "invalid",
     "out_of_policy",
     "tls_required",
     "unauthenticated",
     "forbidden",
-    "held",
-    "lock_delay",
+    "other_mode",
     "timed_out",
     "cancelled",
     "lease_ended",
@@ -90,10 +91,9 @@ def error_of(outcome: wire.Outcome) -> KunciError:
             return Cancelled("the server cancelled the request", code=code, retry=Retry.ANYTIME)
         case "invalid" | "out_of_policy":
             return Invalid(message, code=code)
-        case "held":
-            return Refused(message, code=code, retry=Retry.ANYTIME)
-        case "lock_delay":
-            return Refused(message, code=code, retry=(outcome.delay_ms or 0) / 1_000)
+        case _ if code in _TAKEN:
+            after = Retry.ANYTIME if outcome.delay_ms is None else outcome.delay_ms / 1_000
+            return Refused(message, code=code, retry=after)
     retry = Retry.NEVER if outcome.retry_ms is None else outcome.retry_ms / 1_000
     certainty = Certainty.UNKNOWN if outcome.may_be_applied else Certainty.NOT_APPLIED
     return Refused(message, code=code, certainty=certainty, retry=retry)
@@ -105,7 +105,7 @@ def unless_taken() -> Iterator[None]:
     try:
         yield
     except Refused as error:
-        if error.code not in ("held", "lock_delay"):
+        if error.code not in _TAKEN:
             raise
 
 

@@ -26,4 +26,12 @@ def _read(found: wire.Outcome) -> Status:
             raise astray()
         remaining = (found.ttl_ms or 0) / 1_000
         holder = Holder(owner=found.holder, token=found.token, remaining=remaining)
-    return Status(holder=holder, queue_length=found.queue, lock_delay=(found.delay_ms or 0) / 1_000)
+    return Status(
+        holder=holder,
+        mode=found.mode,
+        holder_count=found.holders,
+        permits=(found.permits_used or 0, found.permits_of) if found.permits_of else None,
+        queue_length=found.queue,
+        lock_delay=(found.delay_ms or 0) / 1_000,
+        is_closed=found.is_closed,
+    )

@@ -7,10 +7,20 @@ from typing import Self, Unpack
 
 from .._core import Core
 from .._engine.refusals import unless_taken
-from .._options import ClientOptions, Duration, LockOptions, Settings, Wait, want, want_all
+from .._options import (
+    ClientOptions,
+    Duration,
+    LockOptions,
+    Settings,
+    Wait,
+    want,
+    want_all,
+    want_to_lead,
+)
 from .._status import Status
+from .._transferred import Transferred
 from .election import Election
-from .held import HeldLock, HeldLocks, take
+from .held import HeldLock, take
 
 
 class Client:
@@ -95,19 +105,19 @@ class Client:
             Cancelled: `stop` is set.
             KunciError: An argument is invalid, a server refused, or none could decide.
         """
-        job = self._core.acquire([want(resource, wait, options, request_id)])
-        return take(HeldLock, job, stop)
+        job = self._core.acquire(want(resource, wait, options, request_id))
+        return take(job, stop)
 
     def try_acquire(
         self, resource: str, *, request_id: str | None = None, **options: Unpack[LockOptions]
     ) -> HeldLock | None:
-        """Takes a lock if it is free and nobody waits for it, and otherwise returns `None`.
+        """Takes a lock if it can be granted without a wait, and otherwise returns `None`.
 
         Keep the result: a dropped lock is released. Arguments and errors are those of `acquire`.
         """
-        job = self._core.acquire([want(resource, Wait.TRY, options, request_id)])
+        job = self._core.acquire(want(resource, Wait.TRY, options, request_id))
         with unless_taken():
-            return take(HeldLock, job)
+            return take(job)
         return None
 
     @contextmanager
@@ -116,39 +126,58 @@ class Client:
         resources: Iterable[str],
         *,
         wait: Duration | None = None,
+        request_id: str | None = None,
         stop: threading.Event | None = None,
         **options: Unpack[LockOptions],
-    ) -> Iterator[HeldLocks]:
-        """Holds the locks of `acquire_all` during a `with` block, as `lock` holds one."""
-        with self.acquire_all(resources, wait=wait, stop=stop, **options) as locks:
-            yield locks
+    ) -> Iterator[HeldLock]:
+        """Holds the lock of `acquire_all` during a `with` block, as `lock` does."""
+        with self.acquire_all(
+            resources, wait=wait, request_id=request_id, stop=stop, **options
+        ) as lock:
+            yield lock
 
     def acquire_all(
         self,
         resources: Iterable[str],
         *,
         wait: Duration | None = None,
+        request_id: str | None = None,
         stop: threading.Event | None = None,
         **options: Unpack[LockOptions],
-    ) -> HeldLocks:
-        """Waits for several locks, all or none. `wait` is the limit for all of them together.
+    ) -> HeldLock:
+        """Waits for one exclusive lock on 1 to 16 different resources, which are granted at once.
 
-        They are acquired in the order of their names, so two clients never wait for each other.
+        The request has the same place in all their queues, so two such requests never wait for
+        each other. It blocks the queues where it is first, so it can deadlock with a program that
+        holds one lock and then waits for another: ask for all at once there too.
 
-        Raises:
-            LockLost: One lock was lost during the wait for the others.
-            KunciError: As for `acquire`.
+        Arguments and errors are those of `acquire`. The names must fit a request of 4,096 bytes.
         """
-        return take(HeldLocks, self._core.acquire(want_all(resources, wait, options)), stop)
+        return take(self._core.acquire(want_all(resources, wait, options, request_id)), stop)
 
     def try_acquire_all(
-        self, resources: Iterable[str], **options: Unpack[LockOptions]
-    ) -> HeldLocks | None:
-        """Takes several locks if each is free, and otherwise keeps none and returns `None`."""
-        job = self._core.acquire(want_all(resources, Wait.TRY, options))
+        self,
+        resources: Iterable[str],
+        *,
+        request_id: str | None = None,
+        **options: Unpack[LockOptions],
+    ) -> HeldLock | None:
+        """Takes the lock of `acquire_all` if each resource is free, or else returns `None`."""
+        job = self._core.acquire(want_all(resources, Wait.TRY, options, request_id))
         with unless_taken():
-            return take(HeldLocks, job)
+            return take(job)
         return None
+
+    def adopt(self, transferred: Transferred) -> HeldLock:
+        """Renews a lease that `HeldLock.transfer` has passed on, and then returns its lock.
+
+        Only one client may adopt it. An adoption that fails releases nothing, and may be repeated.
+
+        Raises:
+            LeaseEnded: The lease has ended.
+            KunciError: The value is malformed, a server refused, or none could decide.
+        """
+        return take(self._core.adopt(transferred))
 
     def status(self, resource: str) -> Status:
         """Returns the holder of a resource, and the length of its queue.
@@ -160,7 +189,7 @@ class Client:
 
     def election(self, resource: str, **options: Unpack[LockOptions]) -> Election:
         """Returns the election whose leader is the holder of `resource`. It sends nothing yet."""
-        return Election(self._core, want(resource, None, options))
+        return Election(self._core, want_to_lead(resource, options))
 
     def close(self) -> None:
         """Ends waiting calls with `Closed`, and waits up to 10 s for releases and cancellations.

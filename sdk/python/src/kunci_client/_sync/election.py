@@ -26,7 +26,7 @@ class Election:
             Cancelled: `stop` is set.
             KunciError: An error that can't be retried. The campaign goes on after all others.
         """
-        return take(HeldLock, self._core.campaign(self._wanted), stop)
+        return take(self._core.campaign(self._wanted), stop)
 
     def leader(self) -> Holder | None:
         """Returns the leader's owner and token, or `None`. It fails as `Client.status` does."""

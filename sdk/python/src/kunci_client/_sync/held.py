@@ -8,15 +8,16 @@ from contextlib import suppress
 from functools import partial
 from queue import Empty, SimpleQueue
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Self
 
-from .._engine.job import SIGNALS_EVERY, Job
-from .._engine.lease import Lease, watching
-from .._errors import Certainty, KunciError, LockLost
-from .._held import BaseFlag, Holding, OneLock, SeveralLocks
+from .._engine.job import SIGNALS_EVERY, Job, TransferJob
+from .._engine.lease import PASSED_ON, Lease
+from .._errors import Certainty, KunciError
+from .._held import BaseFlag, Holding
 from .._log import warn
-from .._options import Duration, seconds
+from .._options import Duration, nanoseconds, recipient, seconds
 from .._state import Loss, State
+from .._transferred import Transferred
 
 
 class Flag(BaseFlag):
@@ -29,14 +30,20 @@ class Flag(BaseFlag):
         """
         until = math.inf if timeout is None else time.monotonic() + seconds(timeout)
         changes: SimpleQueue[None] = SimpleQueue()
-        with watching(self._holding._leases, partial(changes.put, None)):
+        with self._holding._lease.watching(partial(changes.put, None)):
             while (verdict := self._verdict()) is None and (left := until - time.monotonic()) > 0:
                 with suppress(Empty):
                     changes.get(timeout=min(left, SIGNALS_EVERY))
         return bool(verdict)
 
 
-class _BlockingHolding(Holding):
+class HeldLock(Holding):
+    """A lock that is renewed until it is released or lost. Any thread may use it.
+
+    As a context manager it ends as `Client.lock` does. A lock that is dropped without a release
+    is released in the background, with a `RuntimeWarning`.
+    """
+
     @property
     def held(self) -> Flag:
         """Set while new work may start. `while lock.held.wait():` pauses while it is uncertain."""
@@ -61,27 +68,59 @@ class _BlockingHolding(Holding):
         """Calls `callback` once with the reason when the lock is lost, or now if it is lost.
 
         The callback has a daemon thread of its own, so it may block, raise and use the client.
-        The holder's own release doesn't call it, and neither does a fork.
+        A transfer calls it. The holder's own release doesn't, and neither does a fork.
 
         Returns:
             A function that takes the callback back.
         """
         return self._at_loss(partial(_call_on_new_thread, callback))
 
-    def release(self) -> None:
+    def release(self, *, close_for: Duration = 0) -> None:
         """Releases the lock, and waits up to 5 s for the server. A second release sends nothing.
 
         After a `KeyboardInterrupt` the release goes on in the background.
 
+        Args:
+            close_for: The resource stays closed until so long after the lock's grant, so that a
+                job doesn't run again too soon. What a shared lock or permits left free stays free.
+
         Raises:
-            LockLost: The lock had been lost before.
+            LockLost: The lock had been lost or transferred before.
+            Invalid: `close_for` is no `Duration`, and the lock stays held. Or the policy allows no
+                such time, and the lock was released without it.
             KunciError: No server confirmed the release. The lease isn't renewed, and expires.
         """
+        closed = nanoseconds("close_for", close_for) if close_for else 0
         try:
-            if job := self._begin_release():
-                job.wait()
+            self._begin_release(closed).wait()
         except BaseException:
-            self._release_in_background()
+            self._begin_release(closed).abandon()
+            raise
+
+    def transfer(
+        self, to_owner: str, *, ttl: Duration | None = None, caller: str | None = None
+    ) -> Transferred:
+        """Passes the lock on, past the queue. Send the result to who calls `Client.adopt`.
+
+        This lock is lost, as `transferred`, before anything is sent, and whatever the answer is.
+        Its block ends without an error. After a `KeyboardInterrupt` the lease is released.
+
+        Args:
+            to_owner: The owner of the new lease: 1 to 128 bytes.
+            ttl: The TTL of the new lease. Default: that of this one.
+            caller: With access control, the caller who gets the lease. Default: this one.
+
+        Raises:
+            LockLost: The lock had ended before.
+            KunciError: An argument is malformed, and the lock stays held. Or a server refused, and
+                the lease was released. Or none decided within 5 s, and the lease expires.
+        """
+        job = TransferJob(self._lease, recipient(to_owner, caller, ttl))
+        try:
+            self._end(PASSED_ON)
+            return job.wait()
+        except BaseException:
+            job.abandon()
             raise
 
     def __enter__(self) -> Self:
@@ -97,36 +136,15 @@ class _BlockingHolding(Holding):
         try:
             self.release()
         except KunciError as failure:
-            # Any other failure was logged, and doesn't undo the work.
-            if error is None and isinstance(failure, LockLost):
+            if error is None and self._spoils_block(failure):
                 failure.certainty = Certainty.UNKNOWN
                 raise
 
 
-class HeldLock(_BlockingHolding, OneLock):
-    """A lock that is renewed until it is released or lost. Any thread may use it.
-
-    As a context manager it ends as `Client.lock` does. A lock that is dropped without a release
-    is released in the background, with a `RuntimeWarning`.
-    """
-
-
-class HeldLocks(_BlockingHolding, SeveralLocks[HeldLock]):
-    """Several locks, as a mapping from resource to `HeldLock`, and as a context manager.
-
-    They count as lost when one is lost, and are released in reverse order.
-    """
-
-    _lock_type = HeldLock
-
-
-Held = TypeVar("Held", HeldLock, HeldLocks)
-
-
-def take(kind: type[Held], job: Job[list[Lease]], stop: threading.Event | None = None) -> Held:
-    """Waits for an acquire. The job answers for the leases until a held lock does."""
+def take(job: Job[Lease], stop: threading.Event | None = None) -> HeldLock:
+    """Waits for an acquire. The job answers for the lease until a held lock does."""
     try:
-        return kind(job.wait(stop))
+        return HeldLock(job.wait(stop))
     except BaseException:
         job.abandon()
         raise

@@ -19,7 +19,7 @@ from .._sync.held import Flag, HeldLock
 from ._clock import MovableClock
 from ._process import WITHIN, ServerProcess, TestServerError
 
-Operation: TypeAlias = Literal["acquire", "renew", "release", "cancel", "status"]
+Operation: TypeAlias = Literal["acquire", "renew", "release", "transfer", "cancel", "status"]
 """A kind of request."""
 
 
@@ -101,18 +101,18 @@ class TestServer:
         lock: HeldLock | AsyncHeldLock | str,
         how: Literal["expired", "forced", "abandoned"] = "expired",
     ) -> None:
-        """Ends the lease of a lock or a resource. Given a lock, it waits until the holder knows."""
+        """Ends a resource's oldest lease, or ends a lock and waits until its holder knows."""
         if isinstance(lock, str):
             self._process.post("lose", resource=lock, how=how)
             return
         if lock.lost:
             # Another client may hold the resource by now.
             raise TestServerError(f"{lock!r} can't be lost again: expected a held lock")
-        self._process.post("lose", resource=lock.resource, how=how)
+        self._process.post("lose", resource=lock.resource, how=how, fencingToken=lock.grant_token)
         if not Flag(lock, lambda state: state is State.LOST).wait(WITHIN):
             raise TestServerError(f"{lock!r} hasn't heard of its loss: restore the links first")
         # The engine has told all other watchers once it takes its next order.
-        _run_on(lock._leases[0].engine, lambda _: None)
+        _run_on(lock._lease.engine, lambda _: None)
 
     def drop_answers(self, op: Operation, *, count: int = 1, resource: str | None = None) -> None:
         """Applies the next `count` such requests, for `resource` if given, and answers none."""
@@ -219,4 +219,5 @@ def _run_on(engine: Engine, action: Callable[[Engine], object]) -> None:
 
 def _wind_up(engine: Engine) -> None:
     engine.close()
-    engine.give_back(list(engine.keeper.leases.values()))
+    for lease in list(engine.keeper.leases.values()):
+        engine.give_back(lease)

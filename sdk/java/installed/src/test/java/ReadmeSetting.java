@@ -28,6 +28,10 @@ abstract class ReadmeSetting {
       largest = token;
     }
 
+    void read(long token) {
+      assertTrue(token >= largest, "a read came with a stale token");
+    }
+
     void compact() {
       LockAssert.assertLocked();
     }

@@ -1,6 +1,5 @@
 package kunci.client;
 
-import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 
@@ -38,21 +37,27 @@ final class Acquisition {
   }
 
   void begin() {
+    if (wanted.resources().size() > 1) {
+      checkLine();
+    }
     ask(wait);
     core.trackAcquire(result, this::cleanUp);
   }
 
+  /** Refuses names that may be too long for one line, whatever the tag and the rest of the wait. */
+  private void checkLine() {
+    Wait longest = new Wait.UpTo(Nanos.FOREVER - Nanos.MILLI);
+    int bytes = wanted.request(longest).line(Long.MAX_VALUE).length;
+    if (bytes > AnswerLine.BYTES_MAX) {
+      throw Errors.invalid(
+          "the names make a request of up to %s bytes: expected at most %s; use fewer or shorter names"
+              .formatted(bytes, AnswerLine.BYTES_MAX));
+    }
+  }
+
   private void ask(Wait left) {
     askedAt = Loop.now();
-    String requestId = Objects.requireNonNullElseGet(wanted.requestId(), Names::freshRequestId);
-    open =
-        new Request.Acquire(
-            wanted.resource(),
-            wanted.timing().ttl(),
-            left,
-            requestId,
-            wanted.owner(),
-            wanted.lockDelay());
+    open = wanted.request(left);
     round = new Asking(core, open, this::decided, this::fail).round;
     round.tryNext();
   }
@@ -74,7 +79,7 @@ final class Acquisition {
     Timing timing = wanted.timing();
     long remaining = Nanos.ofMillis(grant.ttlMs());
     if (core.clock.now() - sentAt <= timing.margin() && remaining >= timing.ttl() / 2) {
-      handOut(grant, new Renewal.Renewed(sentAt - Clock.RESOLUTION, remaining, false));
+      handOut(grant, new Renewal.Renewed(sentAt - Clock.RESOLUTION, remaining, false, 0));
       return;
     }
     // The client doesn't know when the lease began during the call. A renewal gives the lease its

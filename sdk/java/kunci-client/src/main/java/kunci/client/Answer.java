@@ -15,9 +15,11 @@ sealed interface Answer {
     return this instanceof Refused refused && refused.code.equals("unauthenticated");
   }
 
-  record Granted(long token, Secret leaseId, long ttlMs, boolean isRepeated) implements Answer {}
+  /** The token is the lease's own, and the epoch is what a fence is shown. */
+  record Granted(long token, long epoch, Secret leaseId, long ttlMs, boolean isRepeated)
+      implements Answer {}
 
-  record Renewed(long ttlMs, boolean isFinal) implements Answer {}
+  record Renewed(long ttlMs, boolean isFinal, long queueLength) implements Answer {}
 
   record Released(boolean wasAlready) implements Answer {}
 
@@ -43,7 +45,8 @@ sealed interface Answer {
     public Optional<Loss> ending() {
       return switch (code) {
         case "lease_ended" -> Optional.of(Loss.read(texts.getOrDefault("reason", "")));
-        case "expired", "released", "forced", "abandoned" -> Optional.of(Loss.read(code));
+        case "expired", "released", "forced", "abandoned", "transferred" ->
+            Optional.of(Loss.read(code));
         case "not_holder", "unknown_lease", "proof_not_allowed" -> Optional.of(Loss.UNKNOWN);
         default -> Optional.empty();
       };

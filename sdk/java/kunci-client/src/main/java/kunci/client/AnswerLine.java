@@ -10,7 +10,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.regex.Pattern;
 
 /**
  * An answer and the tag of its request, as read from a line. Fields that a later version adds are
@@ -20,7 +19,6 @@ record AnswerLine(OptionalLong tag, Answer answer) {
   static final int BYTES_MAX = 4_096;
 
   private static final long TOKEN_MAX = (1L << 53) - 1;
-  private static final Pattern LEASE_ID = Pattern.compile("[\\w-]{22}");
   private static final List<String> REFUSAL_TEXTS = List.of("detail", "reason", "holder");
   private static final List<String> REFUSAL_NUMBERS =
       List.of("retry_ms", "delay_ms", "min_ms", "max_ms", "token", "ttl_ms", "queue");
@@ -36,7 +34,7 @@ record AnswerLine(OptionalLong tag, Answer answer) {
       return Optional.empty();
     }
     String[] words = Coding.utf8("its text", bytes, end).split(" ", -1);
-    if (words[1].length() != 1 || !"ANRCQHP?".contains(words[1])) {
+    if (words[1].length() != 1 || !"ANRXCQHP?".contains(words[1])) {
       throw bad("the operation");
     }
     String last = words[words.length - 1];
@@ -48,6 +46,10 @@ record AnswerLine(OptionalLong tag, Answer answer) {
         new AnswerLine(tag, answer(result, words[1].equals("A"), new Fields(words))));
   }
 
+  static boolean isToken(long number) {
+    return number >= 1 && number <= TOKEN_MAX;
+  }
+
   private static Answer answer(char result, boolean isOfAcquire, Fields fields)
       throws ProtocolException {
     if ((result == 'T' || result == 'H') && !isOfAcquire) {
@@ -56,8 +58,14 @@ record AnswerLine(OptionalLong tag, Answer answer) {
     return switch (result) {
       case 'A' ->
           new Answer.Granted(
-              fields.token(), fields.leaseId(), fields.number("ttl_ms"), fields.flag("repeated"));
-      case 'N' -> new Answer.Renewed(fields.number("ttl_ms"), fields.flag("final"));
+              fields.token("token"),
+              fields.epoch(),
+              fields.leaseId(),
+              fields.number("ttl_ms"),
+              fields.flag("repeated"));
+      case 'N' ->
+          new Answer.Renewed(
+              fields.number("ttl_ms"), fields.flag("final"), fields.numberOr("queue", 0));
       case 'R' -> new Answer.Released(fields.flag("already"));
       case 'C' ->
           isOfAcquire ? fields.refusal("cancelled", Certainty.NOT_APPLIED) : new Answer.Cancelled();
@@ -74,7 +82,8 @@ record AnswerLine(OptionalLong tag, Answer answer) {
               fields.number("version"), fields.textIfAny("cluster"), fields.textIfAny("leader"));
       case 'P' -> new Answer.Pong();
       case 'L' ->
-          new Answer.Ended(fields.text("key"), fields.token(), Loss.read(fields.text("reason")));
+          new Answer.Ended(
+              fields.text("key"), fields.token("token"), Loss.read(fields.text("reason")));
       default -> throw bad("the result");
     };
   }
@@ -106,25 +115,33 @@ record AnswerLine(OptionalLong tag, Answer answer) {
       return Coding.number(name, Objects.requireNonNullElse(raw(name), ""));
     }
 
+    long numberOr(String name, long absent) throws ProtocolException {
+      return raw(name) == null ? absent : number(name);
+    }
+
     Duration timeOrZero(String name) throws ProtocolException {
-      return raw(name) == null ? Duration.ZERO : Duration.ofMillis(number(name));
+      return Duration.ofMillis(numberOr(name, 0));
     }
 
     boolean flag(String name) {
       return "true".equals(raw(name));
     }
 
-    long token() throws ProtocolException {
-      long token = number("token");
-      if (token < 1 || token > TOKEN_MAX) {
-        throw bad("token");
+    long token(String name) throws ProtocolException {
+      long token = number(name);
+      if (!isToken(token)) {
+        throw bad(name);
       }
       return token;
     }
 
+    long epoch() throws ProtocolException {
+      return token(raw("epoch") == null ? "token" : "epoch");
+    }
+
     Secret leaseId() throws ProtocolException {
       String text = text("lease");
-      if (!LEASE_ID.matcher(text).matches()) {
+      if (!Names.isLeaseId(text)) {
         throw bad("lease");
       }
       return new Secret(text);
@@ -136,11 +153,23 @@ record AnswerLine(OptionalLong tag, Answer answer) {
             case "true" ->
                 Optional.of(
                     new Holder(
-                        text("holder"), token(), timeOrZero("ttl_ms"), timeOrZero("held_ms")));
+                        text("holder"),
+                        token("token"),
+                        timeOrZero("ttl_ms"),
+                        timeOrZero("held_ms")));
             case "false" -> Optional.empty();
             default -> throw bad("held");
           };
-      return new Status(holder, timeOrZero("delay_ms"), number("queue"));
+      String mode = textIfAny("mode").orElse("exclusive");
+      return new Status(
+          holder,
+          holder.flatMap(any -> Mode.read(mode)),
+          holder.isEmpty() ? 0 : numberOr("holders", 1),
+          numberOr("permits_used", 0),
+          numberOr("permits_of", 0),
+          timeOrZero("delay_ms"),
+          flag("closed"),
+          number("queue"));
     }
 
     Answer refusal(String code, Certainty certainty) throws ProtocolException {

@@ -1,6 +1,8 @@
 package kunci.client;
 
 import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
 
 /** The options of a lock as the caller gave them, unchecked. Null leaves one to the library. */
 record Choices(
@@ -9,12 +11,29 @@ record Choices(
     String owner,
     Duration lockDelay,
     Duration renewEvery,
-    String requestId) {
+    String requestId,
+    Claim claim) {
   static final Choices DEFAULT =
-      new Choices(Duration.ofSeconds(30), null, null, Duration.ZERO, null, null);
+      new Choices(Duration.ofSeconds(30), null, null, Duration.ZERO, null, null, Claim.EXCLUSIVE);
 
   /** A lock to acquire, checked. Without a request id, each request gets a fresh one. */
-  record Wanted(String resource, String owner, String requestId, Timing timing, long lockDelay) {
+  record Wanted(
+      List<String> resources,
+      Claim claim,
+      String owner,
+      String requestId,
+      Timing timing,
+      long lockDelay) {
+    /** The first resource by name, which stands for all in later requests. */
+    String resource() {
+      return resources.get(0);
+    }
+
+    Request.Acquire request(Wait wait) {
+      String id = Objects.requireNonNullElseGet(requestId, Names::freshRequestId);
+      return new Request.Acquire(resources, claim, timing.ttl(), wait, id, owner, lockDelay);
+    }
+
     /** Whether another call, even of another process, may hold the same grant. */
     boolean mayBeRepeated() {
       return requestId != null;
@@ -22,37 +41,51 @@ record Choices(
   }
 
   Choices withTtl(Duration value) {
-    return new Choices(value, waitUpTo, owner, lockDelay, renewEvery, requestId);
+    return new Choices(value, waitUpTo, owner, lockDelay, renewEvery, requestId, claim);
   }
 
   Choices withWait(Duration value) {
-    return new Choices(ttl, value, owner, lockDelay, renewEvery, requestId);
+    return new Choices(ttl, value, owner, lockDelay, renewEvery, requestId, claim);
   }
 
   Choices withOwner(String value) {
-    return new Choices(ttl, waitUpTo, value, lockDelay, renewEvery, requestId);
+    return new Choices(ttl, waitUpTo, value, lockDelay, renewEvery, requestId, claim);
   }
 
   Choices withLockDelay(Duration value) {
-    return new Choices(ttl, waitUpTo, owner, value, renewEvery, requestId);
+    return new Choices(ttl, waitUpTo, owner, value, renewEvery, requestId, claim);
   }
 
   Choices withRenewEvery(Duration value) {
-    return new Choices(ttl, waitUpTo, owner, lockDelay, value, requestId);
+    return new Choices(ttl, waitUpTo, owner, lockDelay, value, requestId, claim);
   }
 
   Choices withRequestId(String value) {
-    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, value);
+    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, value, claim);
   }
 
-  Wanted check(String resource, String clientOwner) {
-    long lease = Nanos.of("ttl", ttl);
+  Choices withClaim(Claim value) {
+    return new Choices(ttl, waitUpTo, owner, lockDelay, renewEvery, requestId, value);
+  }
+
+  Wanted check(List<String> resources, String clientOwner) {
+    claim.check();
+    if (resources.size() > 1 && !claim.equals(Claim.EXCLUSIVE)) {
+      throw Errors.invalid(
+          "a lock on several resources is exclusive: leave out shared and permits");
+    }
     return new Wanted(
-        Names.resource(resource),
+        Names.resources(resources),
+        claim,
         owner == null ? clientOwner : Names.owner(owner),
         requestId == null ? null : Names.requestId(requestId),
-        Timing.of(lease, renewEvery == null ? lease / 3 : Nanos.of("renewEvery", renewEvery)),
+        checkTiming(),
         Nanos.of("lockDelay", lockDelay));
+  }
+
+  Timing checkTiming() {
+    long lease = Nanos.of("ttl", ttl);
+    return Timing.of(lease, renewEvery == null ? lease / 3 : Nanos.of("renewEvery", renewEvery));
   }
 
   Wait checkWait() {

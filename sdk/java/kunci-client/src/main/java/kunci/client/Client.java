@@ -45,12 +45,41 @@ public final class Client implements AutoCloseable {
    *     space at its ends
    */
   public LockRequest lock(String resource) {
-    return new LockRequest(core, Objects.requireNonNull(resource, "resource"), Choices.DEFAULT);
+    return locks(List.of(Objects.requireNonNull(resource, "resource")));
   }
 
-  /** Describes a request for several locks, all or none. A repeated name counts once. */
-  public LocksRequest locks(Collection<String> resources) {
-    return new LocksRequest(core, List.copyOf(resources), Choices.DEFAULT);
+  /**
+   * Describes a request for one exclusive lock on several resources. It takes one place in all
+   * their queues, and gets all or none. The lock has one token, and is renewed, released and lost
+   * as a whole.
+   *
+   * <p>While the request waits, it blocks each queue in which it is first. So a program that holds
+   * one lock and then waits for another can deadlock with it, even in the order of names: ask for
+   * all at once.
+   *
+   * @param resources 1 to 16 different names in any order, which fit into a request of 4,096 bytes
+   */
+  public LockRequest locks(Collection<String> resources) {
+    return new LockRequest(core, List.copyOf(resources), Choices.DEFAULT);
+  }
+
+  /**
+   * Takes over a lease that {@link HeldLock#transfer} returned. It renews the lease first, since
+   * nothing else tells how long it lasts. That takes 5 s at most, and an interrupt doesn't end it.
+   *
+   * @throws KunciException {@link ErrorKind#LEASE_ENDED} when the lease is over. No error releases
+   *     it, so it may be adopted again
+   */
+  public HeldLock adopt(Transferred lease) {
+    return Futures.join(core.adopt(lease));
+  }
+
+  /**
+   * Does the same as {@link #adopt} without blocking. Cancelling the future leaves the lease for
+   * another call, or to expire.
+   */
+  public CompletableFuture<HeldLock> adoptAsync(Transferred lease) {
+    return Futures.relay(core.adopt(lease), core.workers, HeldLock::stopRenewing);
   }
 
   /**

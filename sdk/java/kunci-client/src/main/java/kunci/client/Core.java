@@ -113,6 +113,11 @@ final class Core {
                 }));
   }
 
+  CompletableFuture<HeldLock> adopt(Transferred lease) {
+    Objects.requireNonNull(lease, "lease");
+    return submit(result -> Transfers.adopt(this, lease, result));
+  }
+
   /** Keeps the loop running until the result is there, and fails the result if the loop fails. */
   <T> CompletableFuture<T> track(CompletableFuture<T> result) {
     underWay.add(result);

@@ -2,9 +2,13 @@ package kunci.client;
 
 import java.util.Objects;
 import java.util.OptionalLong;
+import java.util.Set;
 
 /** Makes the errors that several parts of the client share. */
 final class Errors {
+  /** The codes of a try that would have had to wait. */
+  private static final Set<String> TAKEN = Set.of("held", "lock_delay", "closed", "waiters_ahead");
+
   private Errors() {}
 
   static KunciException invalid(String message) {
@@ -64,10 +68,17 @@ final class Errors {
         "the server answered something else than what was asked; check that client and server fit");
   }
 
+  /** The same for a request of a holder, to whom the end of the lease is a loss. */
+  static KunciException ofHolder(String resource, Answer answer) {
+    return answer
+        .ending()
+        .<KunciException>map(how -> new LockLostException(resource, how))
+        .orElseGet(() -> of(answer));
+  }
+
   /** Whether an error only says that a try found the resource taken. */
   static boolean isTaken(Throwable error) {
-    return error instanceof KunciException e
-        && e.code().filter(code -> code.equals("held") || code.equals("lock_delay")).isPresent();
+    return error instanceof KunciException e && e.code().filter(TAKEN::contains).isPresent();
   }
 
   /** The text of a failure of the system, which may have no message. */
@@ -84,14 +95,16 @@ final class Errors {
           case "invalid", "out_of_policy" -> ErrorKind.INVALID;
           default -> refused.ending().isPresent() ? ErrorKind.LEASE_ENDED : ErrorKind.REFUSED;
         };
-    if (code.equals("held") || (kind != ErrorKind.INVALID && kind != ErrorKind.REFUSED)) {
+    if (kind != ErrorKind.INVALID && kind != ErrorKind.REFUSED) {
       return new KunciException(kind, refused.certainty(), Retry.ANYTIME, 0, code, refused.words());
     }
-    OptionalLong after = refused.time(code.equals("lock_delay") ? "delay_ms" : "retry_ms");
+    boolean isTaken = TAKEN.contains(code);
+    OptionalLong after = refused.time(isTaken ? "delay_ms" : "retry_ms");
+    Retry withoutTime = isTaken ? Retry.ANYTIME : Retry.NEVER;
     return new KunciException(
         kind,
         refused.certainty(),
-        after.isPresent() ? Retry.AFTER : Retry.NEVER,
+        after.isPresent() ? Retry.AFTER : withoutTime,
         after.orElse(0),
         code,
         code + ": " + refused.words());

@@ -1,6 +1,7 @@
 package kunci.client;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -23,22 +24,47 @@ public final class HeldLock implements AutoCloseable {
   private final AtomicBoolean isGivenBack = new AtomicBoolean();
   private final CompletableFuture<Void> released = new CompletableFuture<>();
 
+  /** The thread that began a transfer, or null. */
+  volatile Thread transferredBy;
+
   HeldLock(Core core, Holding holding) {
     this.core = core;
     this.holding = holding;
   }
 
-  /** Returns the locked resource. */
+  /** Returns the locked resource; of several, the first of {@link #resources}. */
   public String resource() {
     return holding.resource;
   }
 
+  /** Returns all locked resources, in the order of their names' bytes. */
+  public List<String> resources() {
+    return holding.resources;
+  }
+
   /**
-   * Returns the fencing token, which is larger than that of every earlier grant: 1 to
-   * 2<sup>53</sup> − 1.
+   * Returns the fencing token: 1 to 2<sup>53</sup> − 1. That of an exclusive lock is larger than
+   * that of every earlier grant. For a shared lock or permits it is the epoch: an unbroken run of
+   * holders shows the token of its first, so none fences another out.
    */
   public long token() {
+    return holding.epoch;
+  }
+
+  /**
+   * Returns the lease's own token, by which a status, the audit and an operator name it. For an
+   * exclusive lock it equals {@link #token}. Don't show it to a fence.
+   */
+  public long grantToken() {
     return holding.token;
+  }
+
+  /**
+   * Returns how many requests waited at the last renewal, so that a holder can give way. It is zero
+   * before the first renewal. Of several resources, the longest queue counts.
+   */
+  public long queueLength() {
+    return holding.queueLength;
   }
 
   /** Returns the lease id. It is enough to renew and release the lock, so keep it secret. */
@@ -46,7 +72,10 @@ public final class HeldLock implements AutoCloseable {
     return holding.leaseId.reveal();
   }
 
-  /** Returns the owner, as others see it. */
+  /**
+   * Returns the owner, as others see it. For an adopted lock it is the client's owner, while others
+   * see the one that the transfer named.
+   */
   public String owner() {
     return holding.owner;
   }
@@ -175,15 +204,61 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Releases the lock unless that was done. A release that no server confirms is only logged,
-   * because the work under the lock was protected.
+   * Does the same as {@link #release}, but the lease keeps others out until so long after its
+   * grant, as a job needs that must not run again too soon. If that time has passed, this is a
+   * plain release.
+   *
+   * @throws KunciException also when the time is beyond the policy (24 h by default); then the kind
+   *     is {@link ErrorKind#INVALID}, and a plain release has followed
+   */
+  public void releaseAndStayClosed(Duration afterGrant) {
+    Futures.join(giveBack(afterGrant));
+  }
+
+  /**
+   * Does the same as {@link #releaseAndStayClosed}, with a future like that of {@link
+   * #releaseAsync}.
+   */
+  public CompletableFuture<Void> releaseAndStayClosedAsync(Duration afterGrant) {
+    return Futures.relay(giveBack(afterGrant).copy(), core.workers, unwanted -> {});
+  }
+
+  /**
+   * Passes the lock on, ahead of all waiters, as a new lease with a larger {@link #grantToken}. The
+   * policy's limit on the total hold still counts from the first grant.
+   *
+   * <p>The lock is lost with {@link Loss#TRANSFERRED} before the request is sent, so end the work
+   * under it first. {@link #close} then does nothing, and a body of {@link LockRequest#call} that
+   * transfers its own lock isn't interrupted. The request is repeated for 5 s, as a release is.
+   *
+   * @return what the next holder passes to {@link Client#adopt}
+   * @throws LockLostException when the lock was lost or released before
+   * @throws KunciException when the transfer failed. The old lease is then released; after {@link
+   *     Certainty#UNKNOWN} there may be a new one, which expires. Only a next holder that the
+   *     client itself refuses leaves the lock held
+   */
+  public Transferred transfer(NextHolder to) {
+    return Futures.join(passOn(to));
+  }
+
+  /**
+   * Does the same as {@link #transfer} without blocking. Cancelling the future doesn't stop the
+   * transfer, whose lease then expires.
+   */
+  public CompletableFuture<Transferred> transferAsync(NextHolder to) {
+    return Futures.relay(passOn(to).copy(), core.workers, unwanted -> {});
+  }
+
+  /**
+   * Releases the lock unless it was released or transferred. A release that no server confirms is
+   * only logged, because the work under the lock was protected.
    *
    * @throws LockLostException when the lock was lost before, so that the work may have overlapped
    *     with another holder's
    */
   @Override
   public void close() {
-    if (!isGivenBack()) {
+    if (!isGivenBack.get()) {
       throwIfLost(giveBack());
     }
   }
@@ -193,24 +268,47 @@ public final class HeldLock implements AutoCloseable {
     return "HeldLock[resource=" + resource() + ", token=" + token() + ", state=" + state() + "]";
   }
 
-  boolean isGivenBack() {
-    return isGivenBack.get();
-  }
-
   /**
    * Ends a lock that reached no caller. A lease that a repeat may hold is only no longer renewed.
    */
   void discard() {
     if (holding.mayBeRepeated) {
-      holding.giveUp();
-      core.loop.offer(() -> core.keeper.forget(holding));
+      stopRenewing();
     } else {
       giveBack();
     }
   }
 
+  /** Ends the lock, and leaves its lease for another call. */
+  void stopRenewing() {
+    holding.giveUp();
+    core.loop.offer(() -> core.keeper.forget(holding));
+  }
+
+  private CompletableFuture<Transferred> passOn(NextHolder to) {
+    Request.Transfer request;
+    try {
+      request = to.request(holding);
+    } catch (KunciException invalid) {
+      return CompletableFuture.failedFuture(invalid);
+    }
+    transferredBy = Thread.currentThread();
+    Loss before = holding.passOn();
+    // This settles later releases. It sends one only for a lock that was lost by the client's
+    // clock.
+    giveBack();
+    return before != null
+        ? CompletableFuture.failedFuture(new LockLostException(resource(), before))
+        : core.submitEvenIfClosed(result -> Transfers.transfer(core, holding, request, result));
+  }
+
+  private CompletableFuture<Void> giveBack() {
+    return giveBack(Duration.ZERO);
+  }
+
   /** Starts the release once, from any thread. */
-  CompletableFuture<Void> giveBack() {
+  private CompletableFuture<Void> giveBack(Duration closed) {
+    long close = closed.isNegative() ? 0 : Nanos.of("afterGrant", closed);
     if (isGivenBack.compareAndSet(false, true)) {
       Loss before = holding.giveUp();
       if (before != null) {
@@ -220,14 +318,14 @@ public final class HeldLock implements AutoCloseable {
       // others the wait.
       if (before == null || !before.isServersWord()) {
         Futures.forward(
-            core.submitEvenIfClosed(done -> core.keeper.release(holding, done)), released);
+            core.submitEvenIfClosed(done -> core.keeper.release(holding, close, done)), released);
       }
     }
     return released;
   }
 
   /** Waits for a release, and reports only a loss. */
-  static void throwIfLost(CompletableFuture<Void> release) {
+  private static void throwIfLost(CompletableFuture<Void> release) {
     try {
       Futures.join(release);
     } catch (LockLostException e) {

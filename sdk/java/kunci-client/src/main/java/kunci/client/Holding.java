@@ -1,6 +1,7 @@
 package kunci.client;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -15,8 +16,10 @@ import java.util.concurrent.atomic.AtomicReference;
 final class Holding {
   final long key;
   final String resource;
+  final List<String> resources;
   final String owner;
   final long token;
+  final long epoch;
   final Secret leaseId;
   final Timing timing;
   final boolean mayBeRepeated;
@@ -30,6 +33,9 @@ final class Holding {
   /** When the holder's own limit ends the lock. Only the keeper sets it. */
   volatile long endsAt = Long.MAX_VALUE;
 
+  /** How many waited at the last renewal. */
+  volatile long queueLength;
+
   private final Clock clock;
   private final AtomicReference<Facts> facts;
   private final AtomicReference<CountDownLatch> nextChange =
@@ -38,10 +44,12 @@ final class Holding {
   Holding(long key, Choices.Wanted wanted, Answer.Granted grant, Clock clock, Facts first) {
     this.key = key;
     this.resource = wanted.resource();
+    this.resources = wanted.resources();
     this.owner = wanted.owner();
     this.timing = wanted.timing();
     this.mayBeRepeated = wanted.mayBeRepeated();
     this.token = grant.token();
+    this.epoch = grant.epoch();
     this.leaseId = grant.leaseId();
     this.clock = clock;
     this.facts = new AtomicReference<>(first);
@@ -94,6 +102,12 @@ final class Holding {
     signalChange();
   }
 
+  void noteQueue(Renewal renewal) {
+    if (renewal instanceof Renewal.Renewed renewed) {
+      queueLength = renewed.queueLength();
+    }
+  }
+
   void lose(Loss loss) {
     end(loss, Optional.of(loss));
   }
@@ -102,6 +116,12 @@ final class Holding {
   Loss giveUp() {
     Loss before = loss();
     return before != null ? before : end(Loss.RELEASED, Optional.empty());
+  }
+
+  /** Does the same as {@link #giveUp} for a transfer, which listeners hear of as a loss. */
+  Loss passOn() {
+    Loss before = loss();
+    return before != null ? before : end(Loss.TRANSFERRED, Optional.of(Loss.TRANSFERRED));
   }
 
   private Facts factsAt(long now) {

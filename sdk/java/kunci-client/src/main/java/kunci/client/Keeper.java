@@ -61,15 +61,16 @@ final class Keeper {
         renewer.keep(
             key, wanted.timing(), time, ThreadLocalRandom.current().nextInt(Lease.JITTER_MAX + 1));
     HeldLock lock = new HeldLock(core, new Holding(key, wanted, grant, core.clock, facts));
+    lock.holding.noteQueue(time);
     kept.put(key, new Kept(lock, garbage));
     publish(new Renewer.Change(key, facts));
     wake();
     return lock;
   }
 
-  void release(Holding holding, CompletableFuture<Void> done) {
+  void release(Holding holding, long close, CompletableFuture<Void> done) {
     forget(holding);
-    Releases.release(core, new Request.Release(holding.resource, holding.leaseId), done);
+    Releases.release(core, new Request.Release(holding.resource, holding.leaseId, close), done);
   }
 
   /** See {@link HeldLock#keepBetween}. */
@@ -106,7 +107,8 @@ final class Keeper {
     kept.values().stream()
         .map(lock -> lock.holding)
         .filter(
-            holding -> holding.token == ended.token() && holding.resource.equals(ended.resource()))
+            holding ->
+                holding.token == ended.token() && holding.resources.contains(ended.resource()))
         .toList()
         .forEach(holding -> toldLate(holding, new Renewal.Ended(ended.how())));
   }
@@ -149,7 +151,7 @@ final class Keeper {
 
   private void endAtBound(Holding holding) {
     holding.lose(Loss.HOLD_LIMIT);
-    release(holding, core.track(new CompletableFuture<>()));
+    release(holding, 0, core.track(new CompletableFuture<>()));
   }
 
   private void renew(Kept lock) {
@@ -201,11 +203,13 @@ final class Keeper {
   }
 
   private void told(Holding holding, Renewal renewal) {
+    holding.noteQueue(renewal);
     renewer.told(holding.key, renewal, core.clock.now()).ifPresent(this::publish);
     wake();
   }
 
   private void toldLate(Holding holding, Renewal renewal) {
+    holding.noteQueue(renewal);
     renewer.toldLate(holding.key, renewal, core.clock.now()).ifPresent(this::publish);
     wake();
   }
@@ -221,8 +225,9 @@ final class Keeper {
       holding.publish(change.facts());
     }
     Loss loss = holding.loss();
-    boolean isBeingReleased = loss == Loss.RELEASED && change.facts().lost() == null;
-    if (loss == null || isBeingReleased) {
+    boolean isBeingGivenUp =
+        (loss == Loss.RELEASED || loss == Loss.TRANSFERRED) && change.facts().lost() == null;
+    if (loss == null || isBeingGivenUp) {
       return;
     }
     if (core.clock.now() >= holding.endsAt) {

@@ -60,4 +60,9 @@ public sealed class KunciException extends RuntimeException
   public Duration retryAfter() {
     return retryAfter;
   }
+
+  KunciException withUnknownOutcome() {
+    return new KunciException(
+        kind, Certainty.UNKNOWN, retry, retryAfter.toNanos(), code, getMessage());
+  }
 }

@@ -8,20 +8,16 @@ public final class LockLostException extends KunciException {
   private final Loss reason;
 
   LockLostException(String resource, Loss reason) {
-    this(resource, reason, reason.isServersWord() ? Certainty.NOT_APPLIED : Certainty.UNKNOWN);
-  }
-
-  LockLostException(String resource, Loss reason, Certainty certainty) {
     super(
         ErrorKind.LOST,
-        certainty,
+        reason.isServersWord() ? Certainty.NOT_APPLIED : Certainty.UNKNOWN,
         Retry.NEVER,
         "the lock on " + resource + " is lost: " + reason.words);
     this.resource = resource;
     this.reason = reason;
   }
 
-  /** Returns the resource of the lock. */
+  /** Returns the resource of the lock; of several, the first by name. */
   public String resource() {
     return resource;
   }

@@ -1,25 +1,86 @@
 package kunci.client;
 
+import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 
 /**
- * A request for one lock. No error, interrupt or cancellation leaves a lock behind: the client
- * cancels the request on the server, and releases a grant that came first, unless the caller chose
- * the {@link #requestId}.
+ * A request for a lock on one resource or several. It is immutable: each option returns a new one,
+ * and each can be acquired many times.
+ *
+ * <p>No error, interrupt or cancellation leaves a lock behind: the client cancels the request on
+ * the server, and releases a grant that came first, unless the caller chose the {@link #requestId}.
  *
  * <p>Locks aren't reentrant: a second request for the same resource waits like any other.
  */
-public final class LockRequest extends LockOptions<LockRequest> {
+public final class LockRequest {
   private final Core core;
-  private final String resource;
+  private final List<String> resources;
+  private final Choices choices;
 
-  LockRequest(Core core, String resource, Choices choices) {
-    super(choices);
+  LockRequest(Core core, List<String> resources, Choices choices) {
     this.core = core;
-    this.resource = resource;
+    this.resources = resources;
+    this.choices = choices;
+  }
+
+  /**
+   * Sets how long the lease lasts without a renewal, which is the longest time that others wait for
+   * a holder that died. The default is 30 s; the default policy allows 1 s to 1 h.
+   */
+  public LockRequest ttl(Duration ttl) {
+    return with(choices.withTtl(Objects.requireNonNull(ttl, "ttl")));
+  }
+
+  /** Limits the wait: from 1 ms to the policy's longest wait. By default there is no limit. */
+  public LockRequest waitUpTo(Duration wait) {
+    return with(choices.withWait(Objects.requireNonNull(wait, "wait")));
+  }
+
+  /** Names the owner, for people: 1 to 128 bytes. The default is the client's owner. */
+  public LockRequest owner(String owner) {
+    return with(choices.withOwner(Objects.requireNonNull(owner, "owner")));
+  }
+
+  /**
+   * Keeps the resource closed for this long after the lease expires or is ended by force. The
+   * default is zero; the default policy allows up to 60 s.
+   */
+  public LockRequest lockDelay(Duration delay) {
+    return with(choices.withLockDelay(Objects.requireNonNull(delay, "delay")));
+  }
+
+  /** Sets how often the lease is renewed: 10 ms to half of the TTL. The default is a third. */
+  public LockRequest renewEvery(Duration interval) {
+    return with(choices.withRenewEvery(Objects.requireNonNull(interval, "interval")));
+  }
+
+  /**
+   * Asks for a lock that other shared holders may have at the same time, as readers do. It replaces
+   * {@link #permits}. The queue stays in order: a reader behind a waiting writer waits.
+   *
+   * <p>There is no upgrade: a shared holder that asks for the exclusive lock waits for itself.
+   */
+  public LockRequest shared() {
+    return with(choices.withClaim(Claim.SHARED));
+  }
+
+  /**
+   * Asks for some of a resource's permits. It replaces {@link #shared}. While anybody holds or
+   * waits with another total, or as a shared holder, the request is refused with the code {@code
+   * other_mode}.
+   *
+   * <p>Permits limit load, and don't protect data: no fence stops a paused holder whose permits
+   * have gone to another.
+   *
+   * @param count 1 to the total
+   * @param total how many permits the resource has: 1,000,000 at most
+   */
+  public LockRequest permits(int count, int total) {
+    return with(choices.withClaim(new Claim.Permits(count, total)));
   }
 
   /**
@@ -60,7 +121,8 @@ public final class LockRequest extends LockOptions<LockRequest> {
    * Takes the lock if it is free and nobody waits for it. It waits only for a server's answer, and
    * an interrupt doesn't end that.
    *
-   * @return the lock, or nothing when the resource is held or closed by a lock-delay
+   * @return the lock, or nothing when the request would have to wait: for a holder, an earlier
+   *     waiter, a lock-delay or a closure
    * @throws KunciException when no server can decide, or an option is invalid
    */
   public Optional<HeldLock> tryAcquire() {
@@ -97,9 +159,8 @@ public final class LockRequest extends LockOptions<LockRequest> {
     new Scope(acquire()).run(body);
   }
 
-  @Override
-  LockRequest with(Choices changed) {
-    return new LockRequest(core, resource, changed);
+  private LockRequest with(Choices changed) {
+    return new LockRequest(core, resources, changed);
   }
 
   CompletableFuture<HeldLock> start() {
@@ -109,7 +170,8 @@ public final class LockRequest extends LockOptions<LockRequest> {
   private CompletableFuture<HeldLock> start(Supplier<Wait> wait) {
     return core.submit(
         result ->
-            new Acquisition(core, choices.check(resource, core.owner), wait.get(), result).begin());
+            new Acquisition(core, choices.check(resources, core.owner), wait.get(), result)
+                .begin());
   }
 
   private CompletableFuture<Optional<HeldLock>> startTry() {

@@ -2,7 +2,7 @@ package kunci.client;
 
 /** Whether a lock is held. */
 public enum LockState {
-  /** No other client can have been granted the resource. */
+  /** No lease that conflicts with this one can have been granted. */
   HELD,
   /** The lock is still held, but renewals don't get through. Start no new work. */
   UNCERTAIN,

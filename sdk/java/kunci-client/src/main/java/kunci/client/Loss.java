@@ -14,6 +14,8 @@ public enum Loss {
   ABANDONED("it was ended because its grant had reached nobody in time"),
   /** The lease was released, by this program or by another with its lease id. */
   RELEASED("it was released"),
+  /** The lock was passed on, by this program or by another with its lease id. */
+  TRANSFERRED("it was transferred"),
   /** The server doesn't know the lease: it ended long ago, or belongs to another cluster. */
   UNKNOWN("the server doesn't know it"),
   /** The thread that renewed the lease has failed, for instance for lack of memory. */
@@ -32,6 +34,7 @@ public enum Loss {
       case "forced" -> FORCED;
       case "abandoned" -> ABANDONED;
       case "released" -> RELEASED;
+      case "transferred" -> TRANSFERRED;
       default -> UNKNOWN;
     };
   }

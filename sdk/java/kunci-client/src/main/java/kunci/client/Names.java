@@ -11,19 +11,46 @@ import java.text.Normalizer;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.Comparator;
+import java.util.List;
+import java.util.regex.Pattern;
 
-/** The rules for resources, owners and request ids. A name is refused, never rewritten. */
+/** The rules for resources, owners, callers and ids. A name is refused, never rewritten. */
 final class Names {
   /** The order of several locks. {@link String#compareTo} differs from it beyond U+FFFF. */
-  static final Comparator<String> BY_BYTES =
+  private static final Comparator<String> BY_BYTES =
       Comparator.comparing(name -> name.getBytes(UTF_8), Arrays::compareUnsigned);
 
+  private static final int RESOURCES_MAX = 16;
+  private static final Pattern LEASE_ID = Pattern.compile("[\\w-]{22}");
   private static final SecureRandom RANDOM = new SecureRandom();
 
   private Names() {}
 
   static String resource(String text) {
     return check("resource name", text, 256);
+  }
+
+  /** Checks the resources of one lock, and returns them in the order of their bytes. */
+  static List<String> resources(List<String> texts) {
+    if (texts.isEmpty() || texts.size() > RESOURCES_MAX) {
+      throw Errors.invalid(
+          "found " + texts.size() + " resources for one lock: expected 1 to " + RESOURCES_MAX);
+    }
+    for (int i = 0; i < texts.size(); i++) {
+      String name = resource(texts.get(i));
+      if (texts.indexOf(name) < i) {
+        throw Errors.invalid("the resource " + name + " is named twice: name each once");
+      }
+    }
+    return texts.size() == 1 ? texts : texts.stream().sorted(BY_BYTES).toList();
+  }
+
+  static boolean isLeaseId(String text) {
+    return LEASE_ID.matcher(text).matches();
+  }
+
+  static String caller(String text) {
+    return check("caller", text, 128);
   }
 
   static String owner(String text) {

@@ -11,6 +11,13 @@ final class Releases {
     send(core, request, done);
   }
 
+  /** Does the same with a future of its own, for which a close waits. */
+  static CompletableFuture<Void> release(Core core, Request.Release request) {
+    CompletableFuture<Void> done = core.track(new CompletableFuture<>());
+    release(core, request, done);
+    return done;
+  }
+
   /**
    * Cancels a request that nobody waits for, and releases its grant if that came first and nobody
    * can repeat the request.
@@ -37,15 +44,16 @@ final class Releases {
         request,
         done,
         decided -> {
-          Answer answer = decided.answer();
-          if (answer instanceof Answer.Released) {
+          if (decided.answer() instanceof Answer.Released) {
             done.complete(null);
+            return;
+          }
+          KunciException error = Errors.ofHolder(request.resource(), decided.answer());
+          if (error.kind() == ErrorKind.INVALID && request.close() > 0) {
+            release(core, new Request.Release(request.resource(), request.leaseId()))
+                .whenComplete((none, logged) -> done.completeExceptionally(error));
           } else {
-            done.completeExceptionally(
-                answer
-                    .ending()
-                    .<KunciException>map(how -> new LockLostException(request.resource(), how))
-                    .orElseGet(() -> Errors.of(answer)));
+            done.completeExceptionally(error);
           }
         });
   }
@@ -53,7 +61,10 @@ final class Releases {
   private static void warnAtFailure(Core core, String resource, CompletableFuture<Void> done) {
     done.whenComplete(
         (none, error) -> {
-          if (error != null && !(error instanceof LockLostException)) {
+          // After an invalid release a plain one has followed, which warns for itself.
+          if (error instanceof KunciException e
+              && e.kind() != ErrorKind.LOST
+              && e.kind() != ErrorKind.INVALID) {
             core.workers.warn(
                 "a lease of " + resource + " may last until it expires: " + error.getMessage());
           }

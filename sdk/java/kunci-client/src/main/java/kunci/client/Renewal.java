@@ -3,7 +3,8 @@ package kunci.client;
 /** The result of one try to renew. */
 sealed interface Renewal {
   /** The lease lasts {@code remaining} from {@code sentAt}. */
-  record Renewed(long sentAt, long remaining, boolean isFinal) implements Renewal {}
+  record Renewed(long sentAt, long remaining, boolean isFinal, long queueLength)
+      implements Renewal {}
 
   /** One of so many connections gave no answer, or none yet. */
   record NoAnswer(int connections) implements Renewal {}
@@ -19,7 +20,8 @@ sealed interface Renewal {
         return new Renewed(
             decided.sentAt() - Clock.RESOLUTION,
             Nanos.ofMillis(renewed.ttlMs()),
-            renewed.isFinal());
+            renewed.isFinal(),
+            renewed.queueLength());
       }
       return decided.answer().ending().<Renewal>map(Ended::new).orElse(new Refused(connections));
     }

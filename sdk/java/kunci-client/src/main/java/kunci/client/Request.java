@@ -4,7 +4,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static kunci.client.Coding.encode;
 import static kunci.client.Coding.seconds;
 
+import java.util.List;
 import java.util.OptionalLong;
+import java.util.stream.Collectors;
 
 /** A request of the native protocol, and its line. */
 sealed interface Request {
@@ -16,15 +18,37 @@ sealed interface Request {
   }
 
   record Acquire(
-      String resource, long ttl, Wait queue, String requestId, String owner, long lockDelay)
+      List<String> resources,
+      Claim claim,
+      long ttl,
+      Wait queue,
+      String requestId,
+      String owner,
+      long lockDelay)
       implements Request {
+    String resource() {
+      return resources.get(0);
+    }
+
     @Override
     public String text() {
       String limit = queue instanceof Wait.UpTo upTo ? seconds(upTo.nanos()) : "0";
       String wait = queue instanceof Wait.Try ? "try" : limit;
       String names = "req=" + encode(requestId) + " owner=" + encode(owner);
       String delay = lockDelay < Nanos.MILLI ? "" : " delay=" + seconds(lockDelay);
-      return String.join(" ", "A", encode(resource), seconds(ttl), wait, names) + delay;
+      return String.join(" ", "A", encode(resource()), seconds(ttl), wait, names)
+          + delay
+          + claim.field()
+          + also();
+    }
+
+    private String also() {
+      return resources.size() == 1
+          ? ""
+          : resources.stream()
+              .skip(1)
+              .map(Coding::encode)
+              .collect(Collectors.joining(",", " also=", ""));
     }
   }
 
@@ -37,10 +61,33 @@ sealed interface Request {
     }
   }
 
-  record Release(String resource, Secret leaseId) implements Request {
+  /** The resource stays closed until {@code close} after the grant. */
+  record Release(String resource, Secret leaseId, long close) implements Request {
+    Release(String resource, Secret leaseId) {
+      this(resource, leaseId, 0);
+    }
+
     @Override
     public String text() {
-      return "R " + encode(resource) + " " + leaseId.reveal();
+      String text = "R " + encode(resource) + " " + leaseId.reveal();
+      return close < Nanos.MILLI ? text : text + " close=" + seconds(close);
+    }
+  }
+
+  /** The caller may be null. */
+  record Transfer(
+      String resource,
+      Secret leaseId,
+      OptionalLong ttl,
+      String owner,
+      String caller,
+      String requestId)
+      implements Request {
+    @Override
+    public String text() {
+      String lease = leaseId.reveal() + (ttl.isEmpty() ? "" : " " + seconds(ttl.getAsLong()));
+      String to = "owner=" + encode(owner) + (caller == null ? "" : " caller=" + encode(caller));
+      return String.join(" ", "X", encode(resource), lease, to, "req=" + encode(requestId));
     }
   }
 

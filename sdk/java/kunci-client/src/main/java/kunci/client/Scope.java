@@ -42,7 +42,7 @@ final class Scope {
 
   <T, E extends Exception> T call(LockedFunction<T, E> body) throws E, InterruptedException {
     try (lock) {
-      lock.onLost(loss -> stop(new LockLostException(lock.resource(), loss)));
+      lock.onLost(this::lost);
       enclosing = INNERMOST.get();
       INNERMOST.set(this);
       try {
@@ -78,6 +78,13 @@ final class Scope {
       }
     } finally {
       guard.unlock();
+    }
+  }
+
+  /** A body that has transferred its lock still has to send the lease on. */
+  private void lost(Loss loss) {
+    if (loss != Loss.TRANSFERRED || lock.transferredBy != thread) {
+      stop(new LockLostException(lock.resource(), loss));
     }
   }
 

@@ -167,4 +167,21 @@ class BrokenServerTest {
       return assertThrows(KunciException.class, client.lock("r")::tryAcquire);
     }
   }
+
+  @Test
+  void aRefusedRepeatDoesNotDenyATransferThatHappened() throws Exception {
+    FakeNode.Script script =
+        line ->
+            switch (line.charAt(0)) {
+              case 'X' -> "E X r code=rate_limited applied=no";
+              case 'R' -> "E R r code=transferred applied=no";
+              default -> FakeNode.usual(line);
+            };
+    try (FakeNode node = new FakeNode(script);
+        Client client = Client.connect(node.endpoint());
+        HeldLock lock = client.lock("r").acquire()) {
+      var error = assertThrows(KunciException.class, () -> lock.transfer(NextHolder.of("green")));
+      assertEquals(Certainty.UNKNOWN, error.certainty());
+    }
+  }
 }

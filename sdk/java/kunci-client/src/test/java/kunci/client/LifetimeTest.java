@@ -51,10 +51,10 @@ class LifetimeTest {
   @Test
   void aCloseEndsWaitsAndLaterRequests() throws Exception {
     var one = client.lock("busy").acquireAsync();
-    var several = client.locks(List.of("a", "busy2")).acquireAsync();
+    var several = client.locks(List.of("c", "busy2")).acquireAsync();
     eventually(() -> node.count("A busy2") > 0);
     client.close();
-    assertTrue(node.count("R a") > 0);
+    assertTrue(node.count("C busy2") > 0);
     for (var request : List.of(one, several, client.statusAsync("r"))) {
       assertEquals(
           ErrorKind.CLOSED, assertThrows(KunciException.class, () -> Futures.join(request)).kind());

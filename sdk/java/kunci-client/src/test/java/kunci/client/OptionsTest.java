@@ -7,9 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
@@ -42,13 +42,30 @@ class OptionsTest {
   }
 
   @Test
+  void kindsOfLocksThatCannotWorkAreRefused() {
+    try (Client client = Client.builder().build(NOBODY)) {
+      List<String> seventeen = List.of("abcdefghijklmnopq".split(""));
+      // Each of these bytes takes three in a line.
+      List<String> bulky = IntStream.range(0, 6).mapToObj(i -> i + "%".repeat(255)).toList();
+      for (List<String> bad :
+          List.of(List.<String>of(), List.of("a", "b", "a"), seventeen, bulky)) {
+        invalid(client.locks(bad)::acquire);
+      }
+      invalid(client.locks(List.of("a", "b")).shared()::acquire);
+      invalid(client.lock("r").permits(3, 2)::acquire);
+      invalid(client.lock("r").permits(0, 0)::acquire);
+      invalid(client.lock("r").permits(1, 1_000_001)::acquire);
+      invalid(
+          () -> client.adopt(new Transferred(List.of("r"), "x\nP", 1, 1, Duration.ofSeconds(30))));
+    }
+  }
+
+  @Test
   void severalLocksAreOrderedByBytesAsInTheOtherLibraries() throws Exception {
     try (FakeNode node = new FakeNode(FakeNode::usual);
         Client client = Client.connect(node.endpoint());
-        HeldLocks locks = client.locks(List.of("🔒", "\uff21", "z", "z")).acquire()) {
-      List<String> names = new ArrayList<>();
-      locks.forEach(lock -> names.add(lock.resource()));
-      assertEquals(List.of("z", "\uff21", "🔒"), names);
+        HeldLock locks = client.locks(List.of("🔒", "\uff21", "z")).acquire()) {
+      assertEquals(List.of("z", "\uff21", "🔒"), locks.resources());
       assertFalse(locks.toString().contains(FakeNode.LEASE));
     }
   }

@@ -120,7 +120,8 @@ class RenewerTest {
           new Renewal.Renewed(
               step.time("sent", now),
               step.time("remaining", step.time("ttl", 0)),
-              step.words.contains("final"));
+              step.words.contains("final"),
+              0);
       switch (verb) {
         case "keep" ->
             facts.put(key, renewer.keep(key, step.timing(), time, step.number("jitter")));

@@ -44,19 +44,30 @@ class WireTest {
   private static String write(String[] parts) {
     Map<String, String> values = Vectors.named(parts);
     String resource = values.get("resource");
+    Secret leaseId = new Secret(values.get("lease_id"));
+    OptionalLong ttl = Stream.ofNullable(values.get("ttl_ms")).mapToLong(Vectors::time).findAny();
     Request request =
         switch (parts[0]) {
           case "acquire" ->
               new Request.Acquire(
-                  resource,
-                  time(values.get("ttl_ms")),
+                  List.of((resource + ";" + values.getOrDefault("also", "")).split(";")),
+                  claimOf(values),
+                  ttl.orElseThrow(),
                   waitOf(values.get("wait")),
                   values.get("request_id"),
                   values.get("owner"),
                   time(values.get("lock_delay_ms")));
-          case "renew" ->
-              new Request.Renew(resource, new Secret(values.get("lease_id")), OptionalLong.empty());
-          case "release" -> new Request.Release(resource, new Secret(values.get("lease_id")));
+          case "renew" -> new Request.Renew(resource, leaseId, ttl);
+          case "release" ->
+              new Request.Release(resource, leaseId, time(values.getOrDefault("close_ms", "0")));
+          case "transfer" ->
+              new Request.Transfer(
+                  resource,
+                  leaseId,
+                  ttl,
+                  values.get("owner"),
+                  values.get("caller"),
+                  values.get("request_id"));
           case "cancel" ->
               new Request.Cancel(resource, values.get("request_id"), values.get("owner"));
           case "status" -> new Request.Query(resource);
@@ -69,6 +80,14 @@ class WireTest {
           default -> throw new AssertionError("unknown request " + parts[0]);
         };
     return new String(request.line(Long.parseLong(values.get("tag"))), UTF_8);
+  }
+
+  private static Claim claimOf(Map<String, String> values) {
+    if (values.containsKey("permits")) {
+      String[] numbers = values.get("permits").split("/");
+      return new Claim.Permits(Integer.parseInt(numbers[0]), Integer.parseInt(numbers[1]));
+    }
+    return values.containsKey("mode") ? Claim.SHARED : Claim.EXCLUSIVE;
   }
 
   private static Wait waitOf(String word) {
@@ -109,6 +128,8 @@ class WireTest {
           "granted",
           "token",
           it.token(),
+          "epoch",
+          it.epoch(),
           "lease_id",
           it.leaseId().reveal(),
           "remaining_ms",
@@ -116,7 +137,15 @@ class WireTest {
           "repeated",
           it.isRepeated());
     } else if (answer instanceof Answer.Renewed it) {
-      return Map.of("type", "renewed", "remaining_ms", it.ttlMs(), "final", it.isFinal());
+      return Map.of(
+          "type",
+          "renewed",
+          "remaining_ms",
+          it.ttlMs(),
+          "final",
+          it.isFinal(),
+          "queue",
+          it.queueLength());
     } else if (answer instanceof Answer.Released it) {
       return Map.of("type", "released", "already", it.wasAlready());
     } else if (answer instanceof Answer.Queried it) {
@@ -149,6 +178,13 @@ class WireTest {
     found.put("held_ms", status.holder().map(Holder::heldFor));
     found.put("lock_delay_ms", status.lockDelay());
     found.put("queue", status.queueLength());
+    found.put("mode", status.mode());
+    found.put("holders", status.holders());
+    found.put("closed", status.isClosed());
+    if (status.permitsOf() > 0) {
+      found.put("permits_used", status.permitsUsed());
+      found.put("permits_of", status.permitsOf());
+    }
     return found;
   }
 
@@ -169,8 +205,9 @@ class WireTest {
     Map<String, Object> found = new HashMap<>(refused.numbers());
     found.putAll(refused.texts());
     found.put("type", "error");
-    // Programs see the kinds held and lock_delay as an empty result of tryAcquire.
-    found.put("kind", Errors.isTaken(error) ? error.code() : error.kind());
+    // Programs see the kinds of a lock that isn't free as an empty result of tryAcquire.
+    String taken = refused.code().equals("closed") ? "resource_closed" : refused.code();
+    found.put("kind", Errors.isTaken(error) ? taken : error.kind());
     found.put("code", error.code());
     found.put("certainty", error.certainty());
     found.put("retry", error.retry() == Retry.AFTER ? error.retryAfter() : error.retry());

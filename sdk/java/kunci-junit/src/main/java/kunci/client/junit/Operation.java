@@ -8,6 +8,8 @@ public enum Operation {
   RENEW,
   /** A release. */
   RELEASE,
+  /** A transfer. */
+  TRANSFER,
   /** The cancel of an acquire. */
   CANCEL,
   /** A question for the status. */

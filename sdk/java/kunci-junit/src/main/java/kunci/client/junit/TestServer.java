@@ -107,13 +107,17 @@ public final class TestServer implements AutoCloseable {
     lose(lock, Loss.EXPIRED);
   }
 
-  /** Does the same as {@link #lose(String, Loss)}, and returns once the holder knows. */
+  /**
+   * Does the same as {@link #lose(String, Loss)} to the lease of a lock, and returns once the
+   * holder knows.
+   */
   public void lose(HeldLock lock, Loss how) {
     if (lock.state() == LockState.LOST) {
-      throw new IllegalStateException(
-          lock + " has ended before, and its resource may have another holder");
+      throw new IllegalStateException(lock + " has ended before: expected a lock that is held");
     }
-    lose(lock.resource(), how);
+    process.post(
+        "lose",
+        Map.of("resource", lock.resource(), "how", word(how), "fencingToken", lock.grantToken()));
     // A release by the holder in the meantime cancels the future, and ends the wait as well.
     lock.lost().exceptionally(released -> how).completeOnTimeout(how, 1, TimeUnit.SECONDS).join();
     try {
@@ -127,12 +131,15 @@ public final class TestServer implements AutoCloseable {
     throw new IllegalStateException(lock + " is still held: expected a lock of this server");
   }
 
-  /** Lets the lease on a resource expire now. */
+  /** Lets the oldest lease on a resource expire now. */
   public void lose(String resource) {
     lose(resource, Loss.EXPIRED);
   }
 
-  /** Ends the lease on a resource now, as {@code EXPIRED}, {@code FORCED} or {@code ABANDONED}. */
+  /**
+   * Ends the oldest lease on a resource now, as {@code EXPIRED}, {@code FORCED} or {@code
+   * ABANDONED}.
+   */
   public void lose(String resource, Loss how) {
     process.post("lose", Map.of("resource", resource, "how", word(how)));
   }

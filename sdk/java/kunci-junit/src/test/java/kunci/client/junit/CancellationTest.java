@@ -14,7 +14,6 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import kunci.client.HeldLock;
-import kunci.client.LockLostException;
 import org.junit.jupiter.api.Test;
 
 /** Callers that give up, and callbacks that misbehave. */
@@ -73,23 +72,14 @@ class CancellationTest extends WithServer {
   }
 
   @Test
-  void cancellingSeveralLocksReleasesTheFirstOnes() throws Exception {
+  void cancellingSeveralLocksLeavesEveryQueue() throws Exception {
     kunci.hold("r");
     var locks = client.locks(List.of("r", "a")).ttl(HOUR).acquireAsync();
     awaitWaiters(1);
+    assertTrue(client.lock("a").tryAcquire().isEmpty());
     locks.cancel(true);
     awaitWaiters(0);
-    eventually(() -> !client.status("a").isHeld());
-  }
-
-  @Test
-  void aLossEndsTheWaitForTheOtherLocks() throws Exception {
-    kunci.hold("r");
-    var locks = client.locks(List.of("r", "a")).acquireAsync();
-    awaitWaiters(1);
-    kunci.lose("a");
-    assertInstanceOf(LockLostException.class, errorOf(locks));
-    awaitWaiters(0);
+    client.lock("a").tryAcquire().orElseThrow().release();
   }
 
   @Test

@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.locks.LockSupport;
 import kunci.client.HeldLock;
-import kunci.client.HeldLocks;
 import kunci.client.LockLostException;
 import kunci.client.Loss;
 import org.junit.jupiter.api.Test;
@@ -85,9 +84,9 @@ class ScopeTest extends WithServer {
   }
 
   @Test
-  void oneLostLockOfSeveralIsReportedAndTheOthersAreReleased() throws Exception {
-    HeldLocks locks = client.locks(List.of("r", "s")).tryAcquire().orElseThrow();
-    kunci.lose(locks.get("s"));
+  void aLockOnSeveralResourcesEndsWithAnyOfThem() throws Exception {
+    HeldLock locks = client.locks(List.of("r", "s")).tryAcquire().orElseThrow();
+    kunci.lose("s");
     assertEquals(Loss.EXPIRED, locks.lost().get());
     assertThrows(LockLostException.class, locks::check);
     assertThrows(LockLostException.class, locks::close);

@@ -175,4 +175,14 @@ class TestServerTest extends WithServer {
             .getMessage()
             .contains("KUNCI_BIN"));
   }
+
+  @Test
+  void loseEndsOnlyTheGivenOneOfTwoSharedLocks() throws Exception {
+    HeldLock older = request.shared().acquire();
+    HeldLock newer = request.shared().acquire();
+    assertEquals(older.token(), newer.token());
+    kunci.lose(newer);
+    assertEquals(older.grantToken(), client.status("r").holder().orElseThrow().token());
+    older.check();
+  }
 }

@@ -24,9 +24,11 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * while the task runs, and released when this time is over, even if the task hangs. When the
  * process ends, the lease expires at most a second later than that.
  *
- * <p><b>lockAtLeastFor.</b> The lease is extended to this time before the task starts, so it holds
- * even if the process ends. A time beyond the policy's longest TTL (1 h by default) needs the
- * process until the rest fits into one lease.
+ * <p><b>lockAtLeastFor.</b> The lock is released when the task ends, and the cluster keeps the
+ * resource closed for the rest of this time, without the process. A time beyond the policy's {@code
+ * closeMsMax} (24 h by default) is logged, and the lock is free at once. In case the process dies
+ * during the task, a lease that is shorter than this time is extended first, as far as the policy's
+ * longest TTL allows.
  *
  * <p>No lock outlasts the policy's limit on the total hold (24 h by default). ShedLock can't stop a
  * task, so a task that is cut off from the cluster for longer than the TTL goes on without its
@@ -66,6 +68,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
   @Override
   public Optional<SimpleLock> lock(LockConfiguration times) {
     Duration longest = Collections.max(List.of(times.getLockAtMostFor(), TTL_MIN));
+    Instant askedAt = ClockProvider.now();
     Optional<HeldLock> lock =
         client
             .lock(prefix + times.getName())
@@ -73,7 +76,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
             .tryAcquire();
     Optional<SimpleLock> taken = Optional.empty();
     try {
-      taken = lock.flatMap(held -> bounded(held, times));
+      taken = lock.flatMap(held -> bounded(held, askedAt, times));
       return taken;
     } finally {
       if (taken.isEmpty()) {
@@ -82,40 +85,43 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
     }
   }
 
-  private static Optional<SimpleLock> bounded(HeldLock held, LockConfiguration times) {
+  private static Optional<SimpleLock> bounded(
+      HeldLock held, Instant askedAt, LockConfiguration times) {
+    // ShedLock's clock is a wall clock, and may have been set back.
+    Instant now = ClockProvider.now();
+    Duration atLeast =
+        Collections.min(
+            List.of(between(now, times.getLockAtLeastUntil()), times.getLockAtLeastFor()));
+    // The cluster counts from the grant, which came after the asking, so it never opens too early.
+    Duration closedFor = atLeast.isZero() ? Duration.ZERO : between(askedAt, now).plus(atLeast);
     try {
-      held.keepBetween(
-          until(times.getLockAtLeastUntil(), times.getLockAtLeastFor()), times.getLockAtMostFor());
-      return Optional.of(new TaskLock(held, times));
+      held.keepBetween(atLeast, times.getLockAtMostFor());
+      return Optional.of(new TaskLock(held, askedAt, closedFor, times));
     } catch (LockLostException e) {
       return Optional.empty();
     }
   }
 
-  /** The rest of a time by ShedLock's clock, which is a wall clock and may have been set back. */
-  private static Duration until(Instant end, Duration whole) {
-    Duration rest = Duration.between(ClockProvider.now(), end);
-    return rest.isNegative() ? Duration.ZERO : Collections.min(List.of(rest, whole));
+  private static Duration between(Instant start, Instant end) {
+    return end.isBefore(start) ? Duration.ZERO : Duration.between(start, end);
   }
 
   private static final class TaskLock extends AbstractSimpleLock {
     private final HeldLock held;
+    private final Instant askedAt;
+    private final Duration closedFor;
 
-    TaskLock(HeldLock held, LockConfiguration times) {
+    TaskLock(HeldLock held, Instant askedAt, Duration closedFor, LockConfiguration times) {
       super(times);
       this.held = held;
+      this.askedAt = askedAt;
+      this.closedFor = closedFor;
     }
 
     @Override
     protected void doUnlock() {
-      Duration rest =
-          until(lockConfiguration.getLockAtLeastUntil(), lockConfiguration.getLockAtLeastFor());
       try {
-        if (rest.isZero()) {
-          held.close();
-        } else {
-          held.keepBetween(rest, rest);
-        }
+        held.releaseAndStayClosed(closedFor);
       } catch (KunciException e) {
         // ShedLock unlocks in a finally block, where an exception would hide the task's own.
         System.getLogger("kunci.client")
@@ -127,7 +133,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
 
     @Override
     protected Optional<SimpleLock> doExtend(LockConfiguration times) {
-      return bounded(held, times);
+      return bounded(held, askedAt, times);
     }
   }
 }

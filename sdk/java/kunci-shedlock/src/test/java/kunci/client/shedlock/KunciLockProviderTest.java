@@ -16,6 +16,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.function.BooleanSupplier;
 import kunci.client.Client;
 import kunci.client.KunciException;
+import kunci.client.Status;
 import kunci.client.junit.KunciExtension;
 import kunci.client.junit.Operation;
 import kunci.client.junit.TestServer;
@@ -54,13 +55,13 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
 
   @Override
   protected void assertLocked(String name) {
-    assertTrue(client.status("shedlock/" + name).isHeld());
+    assertTrue(isLocked(name));
   }
 
   /** The release at a bound runs in the background. No lease can expire during this wait. */
   @Override
   protected void assertUnlocked(String name) {
-    eventually(() -> !client.status("shedlock/" + name).isHeld());
+    eventually(() -> !isLocked(name));
   }
 
   /** Moves the clocks in small steps, with a round trip in each, so that renewals get through. */
@@ -126,15 +127,12 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
   @Test
   void theLeaseCoversLockAtLeastForBeforeTheTaskStarts() {
     execute(ofMinutes(30), ofMinutes(10), () -> assertEquals(ofMinutes(10), lease()));
-    assertEquals(ofMinutes(10), lease());
   }
 
   @Test
-  void aLockAtLeastForBeyondTheLongestTtlIsReachedByRenewals() {
-    execute(ofMinutes(300), ofMinutes(200), () -> {});
-    assertEquals(ofMinutes(60), lease());
-    advance(ofSeconds(4));
-    eventually(() -> lease().equals(ofMinutes(60)));
+  void theClusterKeepsLockAtLeastForEvenBeyondTheLongestTtl() {
+    execute(ofMinutes(300), ofMinutes(200), () -> advance(ofSeconds(1)));
+    assertEquals(ofMinutes(200).minusSeconds(1), closedFor());
   }
 
   @Test
@@ -147,8 +145,14 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
 
   @Test
   void aRunningTaskExtendsBothTimes() {
-    execute(ofSeconds(5), ZERO, () -> LockExtender.extendActiveLock(ofMinutes(9), ofMinutes(2)));
-    assertEquals(ofMinutes(2), lease());
+    execute(
+        ofSeconds(5),
+        ZERO,
+        () -> {
+          advance(ofSeconds(1));
+          LockExtender.extendActiveLock(ofMinutes(9), ofMinutes(2));
+        });
+    assertEquals(ofMinutes(2), closedFor());
   }
 
   @Test
@@ -178,6 +182,15 @@ class KunciLockProviderTest extends AbstractExtensibleLockProviderIntegrationTes
   private void execute(Duration atMost, Duration atLeast, Runnable task) {
     new DefaultLockingTaskExecutor(provider)
         .executeWithLock(task, lockConfig("job", atMost, atLeast));
+  }
+
+  private boolean isLocked(String name) {
+    Status status = client.status("shedlock/" + name);
+    return status.isHeld() || !status.lockDelay().isZero();
+  }
+
+  private Duration closedFor() {
+    return client.status("shedlock/job").lockDelay();
   }
 
   /** How long the lock would last if this process ended now. */

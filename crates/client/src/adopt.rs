@@ -1,0 +1,100 @@
+//! Taking over a lease that was transferred.
+//!
+//! Owns: the value that goes from the old holder to the new one. Never: hands out a lock before it was renewed, because
+//! nobody knows how long that value was under way.
+
+use crate::acquire::{as_ms, until_closed};
+use crate::client::Client;
+use crate::decide;
+use crate::decision::Decision;
+use crate::error::Error;
+use crate::grant::GrantedLease;
+use crate::held::HeldLock;
+use crate::renew;
+use crate::request::Request;
+use crate::timing::Timing;
+use kunci_api::{Proof, Renewed, lease_id_text, parse_lease_id};
+use kunci_types::{FencingToken, LeaseId, LockSet, ResourceName, Ttl};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// A lease on its way from [`HeldLock::transfer`] to [`Client::adopt`]. Nobody renews it meanwhile.
+///
+/// Send it in any format of serde, and to one holder only. Keep it secret: `Debug` hides the lease id, and serde doesn't.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "PlainTransferred", try_from = "PlainTransferred")]
+#[must_use = "the lease expires unless it is adopted"]
+pub struct Transferred {
+    /// The locked resources.
+    pub resources: Vec<ResourceName>,
+    /// The id of the new lease.
+    pub lease_id: LeaseId,
+    /// As [`HeldLock::grant_token`].
+    pub grant_token: FencingToken,
+    /// As [`HeldLock::token`].
+    pub token: FencingToken,
+    /// How long the new lease lasts without renewal.
+    pub ttl: Duration,
+}
+
+impl Client {
+    /// Takes over a lease that was transferred: renews it at once, and from then on as any other lock. See
+    /// [`HeldLock::transfer`] for an example.
+    ///
+    /// # Errors
+    /// [`ErrorKind::LeaseEnded`](crate::ErrorKind::LeaseEnded) when it is too late. After any other error, or if this is
+    /// dropped, the lease isn't released, and can still be adopted until it expires.
+    pub async fn adopt(&self, transferred: Transferred) -> Result<HeldLock, Error> {
+        let core = self.core();
+        let Transferred { resources, lease_id, grant_token, token, ttl } = transferred;
+        let locks = LockSet::several(resources).map_err(Error::invalid)?;
+        let timing = Timing::new(ttl, None, core.answer_within).map_err(Error::invalid)?;
+        let request = Request::Renew(Renewed {
+            resource: locks.first().clone(),
+            proof: Proof::LeaseId(lease_id),
+            ttl: Some(Ttl::from_ms(as_ms(ttl))),
+        });
+        let (decision, sent_at) = until_closed(core, decide::decided(core, &request)).await?;
+        let time = renew::lease_time(&decision.expect(Decision::renewed)?, sent_at);
+        let lease = GrantedLease { locks, lease_id, grant_token, epoch: token };
+        HeldLock::keep(core, core.owner.clone(), lease, timing, time)
+    }
+}
+
+/// [`Transferred`] as texts and numbers.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PlainTransferred {
+    resources: Vec<String>,
+    lease_id: String,
+    grant_token: u64,
+    token: u64,
+    ttl_ms: u64,
+}
+
+impl From<Transferred> for PlainTransferred {
+    fn from(transferred: Transferred) -> Self {
+        Self {
+            resources: transferred.resources.iter().map(|name| name.as_str().to_owned()).collect(),
+            lease_id: lease_id_text(&transferred.lease_id),
+            grant_token: transferred.grant_token.get(),
+            token: transferred.token.get(),
+            ttl_ms: as_ms(transferred.ttl),
+        }
+    }
+}
+
+impl TryFrom<PlainTransferred> for Transferred {
+    type Error = Error;
+
+    fn try_from(plain: PlainTransferred) -> Result<Self, Error> {
+        let resources = plain.resources.iter().map(|name| ResourceName::parse(name));
+        Ok(Self {
+            resources: resources.collect::<Result<_, _>>().map_err(Error::invalid)?,
+            lease_id: parse_lease_id(&plain.lease_id).map_err(Error::invalid)?,
+            grant_token: FencingToken::presented(plain.grant_token).map_err(Error::invalid)?,
+            token: FencingToken::presented(plain.token).map_err(Error::invalid)?,
+            ttl: Duration::from_millis(plain.ttl_ms),
+        })
+    }
+}
