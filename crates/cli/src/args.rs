@@ -5,9 +5,12 @@
 mod bench;
 mod cluster;
 mod dashed;
+mod elect;
 mod endpoints;
 mod exec;
+mod lock;
 mod proof;
+mod scope;
 mod security;
 mod top;
 
@@ -17,13 +20,16 @@ pub(crate) use cluster::{
     ReplaceArgs, TransferArgs, VoterWaitArgs,
 };
 pub(crate) use dashed::with_plain_lease_ids;
+pub(crate) use elect::ElectArgs;
 pub(crate) use endpoints::{AskArgs, EndpointsArgs};
 pub(crate) use exec::ExecArgs;
-pub(crate) use proof::ProofArgs;
+pub(crate) use lock::{LeaseArgs, LockArgs, ModeArgs, WaitArguments, Waiting};
+pub(crate) use proof::{LeaseIdArgs, ProofArgs};
+pub(crate) use scope::ClosureScopeArgs;
 pub(crate) use security::{SecurityArgs, TOKEN, TOKEN_FILE, VARIABLES};
 pub(crate) use top::TopArgs;
 
-use crate::duration::{parse, parse_positive, parse_wait};
+use crate::duration::{parse, parse_positive};
 use crate::exit::CODES;
 use crate::output::Form;
 use crate::server::{ConfigArgs, ServerArgs};
@@ -31,10 +37,14 @@ use crate::test_server::TestServerArgs;
 use crate::verbs::access::AccessArgs;
 use crate::verbs::audit::AuditArgs;
 use crate::verbs::cert::CertArgs;
+use crate::verbs::close::CloseArgs;
+use crate::verbs::closures::ClosuresArgs;
 use crate::verbs::fence::FenceArgs;
 use crate::verbs::history::HistoryArgs;
 use crate::verbs::login::{LoginArgs, LogoutArgs, WhoAmIArgs};
+use crate::verbs::open::OpenArgs;
 use crate::verbs::policy::PolicyArgs;
+use crate::verbs::transfer::TransferLeaseArgs;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
@@ -54,6 +64,8 @@ pub(crate) struct Cli {
 pub(crate) enum Verb {
     /// Run a command while holding a lock.
     Exec(ExecArgs),
+    /// Take part in an election, and tell a program beside this one whether it leads.
+    Elect(ElectArgs),
     /// Get a lock, waiting for it if need be.
     #[command(after_help = CODES)]
     Acquire(AcquireArgs),
@@ -63,6 +75,8 @@ pub(crate) enum Verb {
     /// Give a lock back.
     #[command(after_help = CODES)]
     Release(ReleaseArgs),
+    /// Pass a lock on to another owner, past the queue.
+    Transfer(TransferLeaseArgs),
     /// Take a waiting request out of the queue.
     #[command(after_help = CODES)]
     Cancel(CancelArgs),
@@ -90,6 +104,12 @@ pub(crate) enum Verb {
     /// minutes with one of an hour. The next in the queue has the lock meanwhile, so let what it protects compare fencing tokens.
     #[command(after_help = CODES)]
     ForceRelease(ForceReleaseArgs),
+    /// Stop new grants of a resource or a prefix, as an operator.
+    Close(CloseArgs),
+    /// Let a closed resource or prefix be granted again.
+    Open(OpenArgs),
+    /// List what operators have closed.
+    Closures(ClosuresArgs),
     /// Show the limits that apply to all clients, or change them.
     Policy(PolicyArgs),
     /// Run a node.
@@ -144,6 +164,10 @@ impl Verb {
             Self::History(args) => args.ask.form(),
             Self::Watch(args) => args.ask.form(),
             Self::ForceRelease(args) => args.ask.form(),
+            Self::Transfer(args) => args.ask.form(),
+            Self::Close(args) => args.ask.form(),
+            Self::Open(args) => args.ask.form(),
+            Self::Closures(args) => args.ask.form(),
             Self::Policy(args) => args.ask.form(),
             Self::Cluster(args) => args.ask().form(),
             Self::Config(args) => args.form(),
@@ -155,7 +179,7 @@ impl Verb {
             Self::Repair(RepairArgs { json: true, .. })
             | Self::Top(TopArgs { json: true, .. })
             | Self::Bench(BenchArgs { json: true, .. }) => Form::Json,
-            // `exec` passes on the output of its command, and `dev-cluster` that of its nodes.
+            // `exec` and `elect` pass on the output of their commands, and `dev-cluster` that of its nodes.
             _ => Form::Human,
         }
     }
@@ -169,62 +193,9 @@ pub(crate) struct PatienceArgs {
     pub(crate) patience: Duration,
 }
 
-/// Waiting for a lock. Without either option: as long as it takes.
-#[derive(Debug, Args)]
-pub(crate) struct Waiting {
-    /// Wait for at most this long, such as 500ms, 30s, 1m. Without --wait and --try: as long as it takes.
-    #[arg(long, value_parser = parse_wait, value_name = "DURATION", conflicts_with = "once")]
-    wait: Option<Duration>,
-    /// Ask once; don't wait.
-    #[arg(long = "try")]
-    once: bool,
-}
-
-/// What to do when a lock isn't free.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum WaitArguments {
-    /// Be refused.
-    Try,
-    /// Queue for this long.
-    UpTo(Duration),
-    /// Queue as long as it takes.
-    NoLimit,
-}
-
-impl Waiting {
-    /// What the options mean together.
-    pub(crate) fn wait(&self) -> WaitArguments {
-        match (self.once, self.wait) {
-            (true, _) => WaitArguments::Try,
-            (false, Some(wait)) => WaitArguments::UpTo(wait),
-            (false, None) => WaitArguments::NoLimit,
-        }
-    }
-}
-
-/// What an acquire may carry.
-#[derive(Debug, Args)]
-pub(crate) struct LockArgs {
-    /// The holder's name, for people to read; it proves nothing. Without it: host name and process id.
-    #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
-    pub(crate) owner: Option<String>,
-    /// How long nobody gets the lock after the lease has expired or was ended by an operator.
-    #[arg(long, value_parser = parse, value_name = "DURATION")]
-    pub(crate) lock_delay: Option<Duration>,
-    /// A note for people who look at the lock; at most 1 KiB.
-    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
-    pub(crate) metadata: Option<String>,
-    /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
-    #[arg(long, default_value = "10s", value_parser = parse, value_name = "DURATION")]
-    pub(crate) patience: Duration,
-}
-
 /// `kunci acquire`.
 #[derive(Debug, Args)]
 pub(crate) struct AcquireArgs {
-    /// The resource, such as orders/42.
-    #[arg(value_parser = NonEmptyStringValueParser::new())]
-    pub(crate) resource: String,
     /// How long the lease lasts without renewal. Without it: the default of the policy.
     #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) ttl: Option<Duration>,
@@ -265,6 +236,10 @@ pub(crate) struct ReleaseArgs {
     pub(crate) resource: String,
     #[command(flatten)]
     pub(crate) proof: ProofArgs,
+    /// Keep the resource closed until this long after the grant, so that a job doesn't run again too soon. If the policy
+    /// allows less, nothing is released. `kunci open` ends it early.
+    #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
+    pub(crate) at_least: Option<Duration>,
     #[command(flatten)]
     pub(crate) retry: PatienceArgs,
     #[command(flatten)]
@@ -346,6 +321,7 @@ pub(crate) struct ForceReleaseArgs {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) resource: String,
     /// The fencing token of the lease to end, so that no later lease is ended by mistake; `kunci status` shows it.
+    /// Other holders of the resource keep their leases. A lease on several resources ends for all of them.
     #[arg(long, value_name = "N")]
     pub(crate) token: u64,
     /// The reason, for the audit log.

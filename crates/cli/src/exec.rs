@@ -3,8 +3,7 @@
 //! Owns: the order acquire, start, supervise, release, and the exit code. Never: lets the command run without the lock,
 //! or releases the lock while a process of the command runs.
 
-mod at_least;
-mod environment;
+mod checks;
 mod fence_postgres;
 mod guard;
 mod help;
@@ -16,14 +15,16 @@ mod taking;
 mod tree;
 
 use crate::args::ExecArgs;
+use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
+use crate::grace::Settings;
+use crate::names;
 use crate::output::Output;
 use crate::signals::Signals;
-use environment::Environment;
 pub(crate) use help::{CODES, LONG_HELP};
-use keeper::{Keeper, Settings, StopReason};
+use keeper::{Keeper, StopReason};
 use kunci_api::Code;
-use kunci_client::unstable::{BootClock, Clock as _, Moment};
+use kunci_types::LockSet;
 use lookup::{CommandLookup, look_up};
 use std::io;
 use std::time::Duration;
@@ -42,20 +43,23 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
     let settings = Settings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
     let target = args.cluster.target()?;
     is_there(args)?;
-    let options = args.fence_postgres.then(fence_postgres::inherited).transpose()?;
+    let locks = args.lock.locks()?;
+    let options = args.fence_postgres.then(|| fence_postgres::inherited(&locks)).transpose()?;
     let mut signals = Signals::catch_all().map_err(|error| {
         Failure::new(Exit::Unavailable, format!("catch signals: {error}; nothing was started"))
     })?;
-    let lock = match taking::take(args, &target, settings, &mut signals, output).await {
+    let lock = match taking::take(args, &locks, &target, settings, &mut signals, output).await {
         Ok(lock) => lock,
         Err(NotTaken::Interrupted(signal)) => return Ok(Exit::Signal(signal.as_raw())),
-        Err(NotTaken::Refused(failure)) => return refused(args, failure, output),
+        Err(NotTaken::Refused(failure)) => return refused(args, &locks, failure, output),
         Err(NotTaken::Lost(failure)) => return Err(failure),
     };
-    let granted_by = BootClock.now();
-    let mut environment = Environment::new(&lock, &target, args);
+    let mut environment = Environment::new(&lock.held, args.lock.first(), &target);
+    if args.pass_access_token {
+        environment.pass_access_token(&target);
+    }
     if let Some(existing) = options {
-        let options = fence_postgres::options(&existing, lock.resource(), lock.held.token().get());
+        let options = fence_postgres::options(&existing, args.lock.first(), lock.held.token().get());
         environment.set(fence_postgres::VARIABLE, options);
     }
     let tree = match Tree::start(&args.command, &environment, signals.inherited()) {
@@ -67,8 +71,7 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
     };
     let keeper = Keeper::new(settings);
     let supervisor = Supervisor { tree, keeper, settings, lock, signals, output };
-    let keep_until = args.at_least.map(|at_least| granted_by.plus(at_least));
-    Ok(conclude(supervisor.run().await, keep_until, output).await)
+    Ok(conclude(supervisor.run().await, args.at_least, output).await)
 }
 
 /// Refuses a command that a shell couldn't start either, before the server is asked for the lock.
@@ -94,13 +97,13 @@ fn cannot_start(args: &ExecArgs, error: &io::Error) -> Failure {
 }
 
 /// The exit code and the message when the lock wasn't granted.
-fn refused(args: &ExecArgs, failure: Failure, output: &Output) -> Result<Exit, Failure> {
-    let exit = not_acquired(&failure);
+fn refused(args: &ExecArgs, locks: &LockSet, failure: Failure, output: &Output) -> Result<Exit, Failure> {
+    let (exit, resources) = (not_acquired(&failure), names::list(locks.resources()));
     if exit == Exit::Busy && args.skip_ok {
-        output.say(&format!("{}: {failure}; the command was skipped", args.resource));
+        output.say(&format!("{resources}: {failure}; the command was skipped"));
         return Ok(Exit::Done);
     }
-    let text = format!("{}: {failure}; the command was not started", args.resource);
+    let text = format!("{resources}: {failure}; the command was not started");
     Err(Failure { exit, text, ..failure })
 }
 
@@ -108,9 +111,15 @@ fn refused(args: &ExecArgs, failure: Failure, output: &Output) -> Result<Exit, F
 fn not_acquired(failure: &Failure) -> Exit {
     match failure.exit {
         Exit::Refused => match failure.code {
-            Some(Code::Held | Code::TimedOut | Code::LockDelay | Code::Cancelled | Code::LeaseEnded) => {
-                Exit::Busy
-            }
+            Some(
+                Code::Held
+                | Code::TimedOut
+                | Code::LockDelay
+                | Code::Closed
+                | Code::WaitersAhead
+                | Code::Cancelled
+                | Code::LeaseEnded,
+            ) => Exit::Busy,
             _ => Exit::NotAllowed,
         },
         Exit::Unknown => Exit::Unavailable,
@@ -118,23 +127,24 @@ fn not_acquired(failure: &Failure) -> Exit {
     }
 }
 
-/// Releases the lock after the command has ended, or keeps it for `--at-least`, and chooses the exit code.
-async fn conclude(outcome: Outcome, keep_until: Option<Moment>, output: &Output) -> Exit {
-    let Outcome { lock, ended, lost, processes_left, mut signals } = outcome;
-    let keep_until = keep_until.filter(|until| BootClock.now() < *until);
+/// Releases the lock after the command has ended, and chooses the exit code.
+async fn conclude(outcome: Outcome, at_least: Option<Duration>, output: &Output) -> Exit {
+    let Outcome { lock, ended, lost, processes_left } = outcome;
+    // After a failure another machine may try at once.
+    let at_least = at_least.filter(|_| ended == Some(CommandEnd::Code(0)));
     match (&lost, processes_left) {
         (_, ProcessesLeft::Yes) => {
             output.say(&format!(
                 "a process of the command still runs, so the lock on {} isn't given back; its lease ends by itself",
-                lock.resource()
+                lock.resources()
             ));
             lock.leave();
         }
-        // The lease was released, has expired or was ended by an operator: there is nothing to release.
+        // The lease was released or transferred, has expired or was ended by an operator: there is nothing to release.
         (Some(StopReason::Ended(_)), ProcessesLeft::No) => {}
         (Some(_), ProcessesLeft::No) => lock.give_back(RELEASE_AFTER_LOSS, output).await,
-        (None, ProcessesLeft::No) => match keep_until {
-            Some(until) => at_least::keep(lock, until, &mut signals, output).await,
+        (None, ProcessesLeft::No) => match at_least {
+            Some(at_least) => lock.give_back_closed(at_least, output).await,
             None => lock.give_back(RELEASE_MAX, output).await,
         },
     }
@@ -157,9 +167,12 @@ mod tests {
     /// C73, C90: each way of not getting the lock has a code that the command can hardly have.
     #[test]
     fn a_busy_lock_is_told_from_no_quorum_and_from_other_refusals() {
-        for code in [Code::Held, Code::TimedOut, Code::LockDelay, Code::Cancelled] {
+        for code in
+            [Code::Held, Code::TimedOut, Code::LockDelay, Code::Closed, Code::WaitersAhead, Code::Cancelled]
+        {
             assert_eq!(not_acquired(&refused(code)), Exit::Busy, "{code:?}");
         }
+        assert_eq!(not_acquired(&refused(Code::OtherMode)), Exit::NotAllowed);
         assert_eq!(not_acquired(&refused(Code::OverLimit)), Exit::NotAllowed);
         assert_eq!(not_acquired(&Failure::new(Exit::Unknown, "?")), Exit::Unavailable);
         assert_eq!(not_acquired(&Failure::new(Exit::Unavailable, "?")), Exit::Unavailable);

@@ -42,7 +42,7 @@ pub(crate) enum Exit {
     Unwritten,
     /// `server`: the node ended by itself.
     Fatal,
-    /// `exec`: another client had the lock.
+    /// `exec`: another client had the lock, or it was closed.
     Busy,
     /// `exec`: the lock was lost while the command ran.
     Lost,

@@ -7,9 +7,13 @@ mod args;
 mod core_dump;
 mod dev_cluster;
 mod duration;
+mod elect;
+mod environment;
 mod exec;
 mod exit;
 mod files;
+mod grace;
+mod kinds;
 mod login_file;
 mod names;
 mod orphans;
@@ -108,6 +112,10 @@ async fn talk(verb: Verb, output: &Output) -> Result<Exit, Failure> {
         Verb::History(args) => verbs::history::run(&args, output).await,
         Verb::Policy(args) => verbs::policy::run(&args, output).await,
         Verb::ForceRelease(args) => verbs::force_release::run(&args, output).await,
+        Verb::Transfer(args) => verbs::transfer::run(&args, output).await,
+        Verb::Close(args) => verbs::close::run(&args, output).await,
+        Verb::Open(args) => verbs::open::run(&args, output).await,
+        Verb::Closures(args) => verbs::closures::run(&args, output).await,
         Verb::Top(args) => verbs::top::run(&args, output).await,
         Verb::Cluster(args) => verbs::cluster::run(&args, output).await,
         Verb::DevCluster(args) => dev_cluster::run(&args, output).await,
@@ -115,6 +123,7 @@ async fn talk(verb: Verb, output: &Output) -> Result<Exit, Failure> {
         Verb::Access(args) => verbs::access::run(&args, output).await,
         Verb::Login(args) => verbs::login::login(&args, output).await,
         Verb::Whoami(args) => verbs::login::who_am_i(&args, output).await,
+        Verb::Elect(args) => elect::run(&args, output).await,
         Verb::Exec(args) => exec::run(&args, output).await,
         Verb::Server(_)
         | Verb::Config(_)

@@ -20,3 +20,8 @@ pub(crate) fn resource(text: &str) -> Result<ResourceName, Failure> {
 pub(crate) fn invalid(invalid: Invalid) -> Failure {
     Failure::refusal(&Problem::from(invalid))
 }
+
+/// Resources for a message, with commas between them.
+pub(crate) fn list(resources: &[ResourceName]) -> String {
+    resources.iter().map(ResourceName::as_str).collect::<Vec<_>>().join(", ")
+}

@@ -22,6 +22,9 @@ pub(crate) enum Form {
 /// How long a failed run waits to write its last message. Its exit code says the reason too.
 const LAST_WORDS_SECONDS: i64 = 2;
 
+/// The cell of a table that has no value.
+const DASH: &str = "-";
+
 /// Standard output and standard error.
 #[derive(Debug)]
 pub(crate) struct Output {
@@ -120,7 +123,7 @@ pub(crate) fn quoted(name: &str) -> String {
 
 /// A cell of a table; `-` if there is no value.
 pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
-    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+    value.map_or_else(|| DASH.to_owned(), |value| value.to_string())
 }
 
 /// Lays out `rows` under `heads` in aligned columns.
@@ -136,6 +139,16 @@ pub(crate) fn table(heads: &[&str], rows: &[Vec<String>]) -> String {
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
     });
     lines.collect::<Vec<_>>().join("\n")
+}
+
+/// The same with `extras` after the `heads`: columns that are left out if no row has a value in them.
+pub(crate) fn table_with_extras(heads: &[&str], extras: &[&str], rows: &[Vec<String>]) -> String {
+    let all = [heads, extras].concat();
+    let is_shown = |column: &usize| *column < heads.len() || rows.iter().any(|row| row[*column] != DASH);
+    let shown: Vec<usize> = (0..all.len()).filter(is_shown).collect();
+    let rows: Vec<_> =
+        rows.iter().map(|row| shown.iter().map(|column| row[*column].clone()).collect()).collect();
+    table(&shown.iter().map(|column| all[*column]).collect::<Vec<_>>(), &rows)
 }
 
 /// Lays out a title and, below it, each value with its name on a line. Missing values are left out. A line break in a

@@ -32,8 +32,10 @@ pub(crate) fn with_fix(code: Code, fact: &str) -> String {
 
 fn fix(code: Code) -> Option<&'static str> {
     Some(match code {
-        Code::Held => "use --wait to queue for it",
+        Code::Held | Code::WaitersAhead => "use --wait to queue for it",
         Code::LockDelay => "use --wait to get it once the delay is over",
+        Code::Closed => "use --wait to get it once it is open",
+        Code::OtherMode => "`kunci status` and `kunci queue` show who uses it so",
         Code::TimedOut => "use a longer --wait",
         Code::Cancelled => "ask again with a new request id",
         Code::Superseded => "a newer call of the same request id gets the answer",

@@ -3,14 +3,11 @@
 //! Owns: the names that kunci knows. Never: reads a value.
 
 use crate::args::VARIABLES;
+use crate::environment::OF_A_LOCK;
 use crate::target::ENDPOINTS;
-use crate::waiting::HELD;
 use kunci_server::config::{FILE_VARIABLE, Setting, nearest};
 
 const PREFIX: &str = "KUNCI_";
-
-/// The variables that `kunci exec` sets for its command.
-const OF_A_LOCK: [&str; 5] = ["KUNCI_FENCING_TOKEN", "KUNCI_LEASE_ID", "KUNCI_RESOURCE", "KUNCI_OWNER", HELD];
 
 /// Finds misspelt names, and the known name that each resembles. Other names are ignored: an orchestrator sets some for
 /// a service called kunci, such as `KUNCI_SERVICE_HOST`.

@@ -5,20 +5,18 @@
 
 use crate::args::WaitArguments;
 use crate::duration::human;
+use crate::environment::epoch_around;
 use crate::exit::Failure;
+use crate::kinds;
 use crate::output::{Output, quoted};
 use crate::refusal::with_fix;
 use crate::trouble::patiently;
-use kunci_api::Code;
+use kunci_api::{Code, ListedBody};
 use kunci_client::unstable::Calls;
-use kunci_types::ResourceName;
+use kunci_types::{LockSet, ResourceName};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
-
-/// The variable that lists the locks under which a command runs, with those of nested `kunci exec`: a fencing token, a
-/// space and a resource on each line.
-pub(crate) const HELD: &str = "KUNCI_HELD";
 
 /// How long a wait lasts before the user is told of the holder.
 const SAID_AFTER: Duration = Duration::from_millis(500);
@@ -29,17 +27,21 @@ const LOOK_MAX: Duration = Duration::from_secs(2);
 
 /// Why the resource isn't free.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Obstacle {
-    /// A lease.
-    Holder { owner: String, token: u64 },
-    /// The lock-delay after a lease that wasn't given back.
-    LockDelay,
+enum WaitCause {
+    /// A lease, or a run of overlapping ones, with this fence epoch.
+    Holders { epoch: u64 },
+    /// A lock-delay, or a release that keeps it closed.
+    Delay,
+    /// An operator's closure.
+    Closure,
+    /// An earlier request, which needs other resources too.
+    WaitersAhead,
 }
 
-/// A wait for one resource, and what the user was told about it.
+/// A wait for a lock, and what the user was told about it.
 pub(crate) struct Queueing<'a> {
     calls: Calls,
-    resource: &'a ResourceName,
+    locks: &'a LockSet,
     wait: WaitArguments,
     output: &'a Output,
     /// Whether the cluster has refused to tell this caller who holds the lock.
@@ -50,13 +52,8 @@ pub(crate) struct Queueing<'a> {
 
 impl<'a> Queueing<'a> {
     /// Says nothing yet.
-    pub(crate) fn new(
-        calls: Calls,
-        resource: &'a ResourceName,
-        wait: WaitArguments,
-        output: &'a Output,
-    ) -> Self {
-        Self { calls, resource, wait, output, is_status_forbidden: false, place_at_most: u64::MAX }
+    pub(crate) fn new(calls: Calls, locks: &'a LockSet, wait: WaitArguments, output: &'a Output) -> Self {
+        Self { calls, locks, wait, output, is_status_forbidden: false, place_at_most: u64::MAX }
     }
 
     /// Tells the user who holds the lock while `acquiring` runs: once after a moment, then at each change. Also tells
@@ -78,23 +75,23 @@ impl<'a> Queueing<'a> {
         }
     }
 
-    /// Adds the holder to the message if the lock was refused because it is held.
+    /// Says what is in the way, if the lock was refused because it isn't free.
     async fn explain(&mut self, failure: Failure) -> Failure {
         let (code, begin) = match failure.code {
-            Some(Code::Held) => (Code::Held, String::new()),
-            Some(Code::TimedOut) => match self.place() {
-                Some(place) => (Code::TimedOut, format!("the wait is over ({place}), and it is ")),
-                None => (Code::TimedOut, "the wait is over, and it is ".to_owned()),
-            },
+            Some(code @ (Code::Held | Code::LockDelay | Code::Closed)) => (code, String::new()),
+            Some(Code::TimedOut) => (Code::TimedOut, format!("the wait is over{}, and ", self.place())),
             _ => return failure,
         };
-        let Some((_, words)) = self.look().await else { return failure };
-        Failure { text: with_fix(code, &format!("{begin}{words}")), ..failure }
+        let Some((cause, words)) = self.look().await else { return failure };
+        let has_subject = self.locks.is_several() || cause == WaitCause::Closure;
+        let subject = if begin.is_empty() || has_subject { "" } else { "it is " };
+        Failure { text: with_fix(code, &format!("{begin}{subject}{words}")), ..failure }
     }
 
     async fn talk(&mut self) -> Infallible {
         let (mut pause, mut said) = (SAID_AFTER, None);
-        let resource = quoted(self.resource.as_str());
+        let resources: Vec<_> = self.locks.resources().iter().map(|name| quoted(name.as_str())).collect();
+        let resources = resources.join(", ");
         let limit = match self.wait {
             WaitArguments::NoLimit => "; the wait has no limit, --wait sets one",
             WaitArguments::Try | WaitArguments::UpTo(_) => "",
@@ -102,73 +99,93 @@ impl<'a> Queueing<'a> {
         while !self.is_status_forbidden {
             sleep(pause).await;
             pause = (pause * 2).min(LOOK_EVERY_MAX);
-            let Some((obstacle, words)) = self.look().await else { continue };
-            let found = Some((obstacle, self.place_at_most));
+            let Some((cause, words)) = self.look().await else { continue };
+            let found = Some((cause, self.place_at_most));
             if said != found {
-                let place = self.place().unwrap_or_default();
-                self.output.say(&format!("waiting for {resource} ({place}): {words}{limit}"));
+                let place = self.place();
+                self.output.say(&format!("waiting for {resources}{place}: {words}{limit}"));
                 said = found;
             }
         }
         if self.wait != WaitArguments::Try {
-            self.output.say(&format!("waiting for {resource}: you may not read who holds it{limit}"));
+            self.output.say(&format!("waiting for {resources}: you may not read who holds it{limit}"));
         }
         std::future::pending().await
     }
 
-    /// The place in the queue, if it is known.
-    fn place(&self) -> Option<String> {
+    /// The place in the queue, in brackets; empty if it isn't known, or the request is in several queues.
+    fn place(&self) -> String {
         match self.place_at_most {
-            u64::MAX => None,
-            0 | 1 => Some("first in the queue".to_owned()),
-            place => Some(format!("at most number {place} in the queue")),
+            u64::MAX => String::new(),
+            0 | 1 => " (first in the queue)".to_owned(),
+            place => format!(" (at most number {place} in the queue)"),
         }
     }
 
-    /// Asks why the resource isn't free, and returns the text for it; `None` if the answer fails or the resource is
-    /// free.
-    async fn look(&mut self) -> Option<(Obstacle, String)> {
-        let looked = timeout(LOOK_MAX, self.calls.status(self.resource.clone())).await;
-        let looked = looked.ok()?.map_err(|error| Failure::from(error).code);
-        self.is_status_forbidden = matches!(looked, Err(Some(Code::Forbidden)));
-        let status = looked.ok()?.status;
-        self.place_at_most = self.place_at_most.min(status.queue_length);
-        if let Some(ms) = status.lock_delay_ms {
-            return Some((Obstacle::LockDelay, format!("closed by a lock-delay for another {}", human(ms))));
-        }
-        let (owner, token) = (status.holder?, status.fencing_token?);
-        let since = status.held_ms.map(|ms| format!(", for {} so far", human(ms))).unwrap_or_default();
-        let own = match is_own(std::env::var(HELD).ok().as_deref(), token, self.resource.as_str()) {
-            true => {
-                ": this command runs under that very lock, so it waits for itself; leave the inner `kunci` out"
+    /// Finds the first resource that isn't free, and returns the text for it; `None` if an answer fails or all are free.
+    async fn look(&mut self) -> Option<(WaitCause, String)> {
+        let mut behind_others = None;
+        for resource in self.locks.resources() {
+            let status = self.status(resource).await?;
+            let subject = if self.locks.is_several() {
+                format!("{} is ", quoted(resource.as_str()))
+            } else {
+                self.place_at_most = self.place_at_most.min(status.queue_length);
+                String::new()
+            };
+            if let Some(closure) = &status.closure {
+                return Some((WaitCause::Closure, kinds::closure(closure)));
             }
-            false => "",
+            if let Some((cause, words)) = self.holding(resource, &status) {
+                return Some((cause, format!("{subject}{words}")));
+            }
+            if status.queue_length > 1 {
+                let words = format!("{subject}free, but kept for an earlier request for several locks");
+                behind_others.get_or_insert((WaitCause::WaitersAhead, words));
+            }
+        }
+        behind_others
+    }
+
+    async fn status(&mut self, resource: &ResourceName) -> Option<ListedBody> {
+        let asking = async {
+            let body = self.calls.status(resource.clone()).await?;
+            // Only HTTP tells the reason and the end of a closure.
+            if body.status.closure.is_some() { self.calls.whole_status(resource).await } else { Ok(body) }
         };
-        let words = format!("held by {} under fencing token {token}{since}{own}", quoted(&owner));
-        Some((Obstacle::Holder { owner, token }, words))
+        let looked = timeout(LOOK_MAX, asking).await.ok()?.map_err(|error| error.code());
+        self.is_status_forbidden = matches!(looked, Err(Some(Code::Forbidden)));
+        Some(looked.ok()?.status)
+    }
+
+    /// The leases or the delay in a status, and the text for them.
+    fn holding(&self, resource: &ResourceName, status: &ListedBody) -> Option<(WaitCause, String)> {
+        if let Some(ms) = status.lock_delay_ms {
+            return Some((
+                WaitCause::Delay,
+                format!("closed for another {} after its last lease", human(ms)),
+            ));
+        }
+        let (owner, epoch) = (quoted(status.holder.as_ref()?), status.fence_epoch.or(status.fencing_token)?);
+        let mode = kinds::mode(status.mode.as_deref(), status.permits_used, status.permits_of);
+        let holders = kinds::holders(&owner, status.holder_count, mode);
+        let since = status.held_ms.map(|ms| format!(", for {} so far", human(ms))).unwrap_or_default();
+        // More permits may come from any other holder.
+        let wants_more_permits = status.permits_of.is_some() && self.locks.mode().permits().is_some();
+        let own = if is_own(resource, status) && !wants_more_permits {
+            ": this command runs under that very lock, so it waits for itself; leave the inner `kunci` out"
+        } else {
+            ""
+        };
+        Some((
+            WaitCause::Holders { epoch },
+            format!("held by {holders} under fencing token {epoch}{since}{own}"),
+        ))
     }
 }
 
-/// Whether this token belongs to a lock under which we run ourselves.
-fn is_own(held: Option<&str>, token: u64, resource: &str) -> bool {
-    held.is_some_and(|held| held.lines().any(|line| line == line_of(token, resource)))
-}
-
-/// The line of [`HELD`] for one lock.
-pub(crate) fn line_of(token: u64, resource: &str) -> String {
-    format!("{token} {resource}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_lock_is_ones_own_by_token_and_resource_at_any_depth() {
-        let held = Some("5 orders/42\n7 with a space");
-        assert!(is_own(held, 5, "orders/42") && is_own(held, 7, "with a space"));
-        assert!(
-            !is_own(held, 7, "orders/42") && !is_own(held, 8, "orders/42") && !is_own(None, 5, "orders/42")
-        );
-    }
+/// Whether this process runs under a lock that the status shows.
+pub(crate) fn is_own(resource: &ResourceName, status: &ListedBody) -> bool {
+    let epoch = status.fence_epoch.or(status.fencing_token);
+    epoch.is_some() && epoch == epoch_around(resource.as_str())
 }

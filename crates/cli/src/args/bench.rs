@@ -1,6 +1,6 @@
 //! The command line of `kunci bench`.
 
-use super::EndpointsArgs;
+use super::{EndpointsArgs, ModeArgs};
 use crate::duration::{parse, parse_positive};
 use clap::{Args, ValueEnum};
 use kunci_bench::{Pace, Plan, Workload};
@@ -16,6 +16,8 @@ Without --rate each client waits for its answer before it goes on (a closed loop
 much a cluster gets done. With --rate operations start at fixed times, whether or not a client is
 free, and a latency counts from the time at which the operation was to start (an open loop): that
 finds how long a user waits.
+
+--shared and --permits apply to every lock of the run; only in hand-off do the clients meet.
 
 KUNCI_ENDPOINTS is taken only where it names this machine. Names and locks are under bench/<random>/
 only. Ctrl-C ends it early, with the figures so far, and gives back what is held; a second one ends
@@ -48,6 +50,8 @@ pub(crate) struct BenchArgs {
     /// How many locks stay held, with `mix`. Without it 1000.
     #[arg(long, value_name = "N")]
     held: Option<u32>,
+    #[command(flatten)]
+    mode: ModeArgs,
     /// How long to measure.
     #[arg(long, default_value = "10s", value_parser = parse_positive, value_name = "DURATION")]
     duration: Duration,
@@ -96,7 +100,7 @@ impl BenchArgs {
         let clients = self.clients.unwrap_or(by_itself.clients);
         let connections = self.connections.unwrap_or_else(|| Plan::connections_for(clients));
         let Self { ttl, warm_up, duration, .. } = *self;
-        let plan = Plan { clients, connections, ttl, warm_up, duration, ..by_itself };
+        let plan = Plan { clients, connections, ttl, warm_up, duration, mode: self.mode.mode(), ..by_itself };
         plan.check().map_err(|invalid| invalid.to_string())?;
         Ok(plan)
     }
@@ -128,6 +132,12 @@ mod tests {
         let plan = plan("acquire-release --clients 512 --rate 600").unwrap();
         assert_eq!((plan.clients, plan.connections), (512, 16));
         assert!(matches!(plan.pace, Pace::Open { per_second } if per_second.get() == 600));
+    }
+
+    #[test]
+    fn the_mode_goes_into_the_plan() {
+        assert_eq!(plan("hand-off --shared").unwrap().mode.to_string(), "shared");
+        assert_eq!(plan("hand-off --permits 2/10").unwrap().mode.to_string(), "permits 2/10");
     }
 
     #[test]

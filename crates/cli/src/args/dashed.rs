@@ -13,7 +13,7 @@ const LEASE_ID_CHARS: usize = 22;
 /// lease id.
 pub(crate) fn with_plain_lease_ids(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
     let mut all: Vec<OsString> = arguments.collect();
-    if !matches!(all.get(1).and_then(|verb| verb.to_str()), Some("renew" | "release")) {
+    if !matches!(all.get(1).and_then(|verb| verb.to_str()), Some("renew" | "release" | "transfer")) {
         return all;
     }
     for at in 2..all.len() {
@@ -31,7 +31,7 @@ pub(crate) fn with_plain_lease_ids(arguments: impl Iterator<Item = OsString>) ->
 
 /// Whether an option takes the next argument as its value, even if that begins with a dash.
 fn takes_any_value(option: &str) -> bool {
-    matches!(option, "--lease" | "--owner")
+    matches!(option, "--lease" | "--owner" | "--to" | "--request-id")
 }
 
 fn looks_like_dashed_lease_id(text: &str) -> bool {

@@ -3,7 +3,6 @@
 use super::{EndpointsArgs, LockArgs, Waiting};
 use crate::duration::{parse, parse_positive};
 use clap::Args;
-use clap::builder::NonEmptyStringValueParser;
 use std::ffi::OsString;
 use std::time::Duration;
 
@@ -11,9 +10,6 @@ use std::time::Duration;
 #[derive(Debug, Args)]
 #[command(after_help = crate::exec::CODES, after_long_help = crate::exec::LONG_HELP)]
 pub(crate) struct ExecArgs {
-    /// The resource, such as orders/42.
-    #[arg(value_parser = NonEmptyStringValueParser::new())]
-    pub(crate) resource: String,
     /// How long the lease lasts without renewal; it is renewed at a third of this.
     #[arg(long, default_value = "30s", value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) ttl: Duration,
@@ -23,11 +19,11 @@ pub(crate) struct ExecArgs {
     /// behind. Without it: a quarter of the TTL, at most 5s.
     #[arg(long, value_parser = parse, value_name = "DURATION")]
     pub(crate) grace: Option<Duration>,
-    /// Keep the lock for at least this long after its grant, even if the command ends sooner; up to a --ttl longer.
+    /// If the command succeeds, keep the resource closed until this long after the grant.
     /// With --try --skip-ok a short job then runs only once, even if every machine starts it.
-    #[arg(long, value_parser = parse_positive, value_name = "DURATION", conflicts_with = "lock_delay")]
+    #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) at_least: Option<Duration>,
-    /// End with 0 instead of 75 when another client has the lock.
+    /// End with 0 instead of 75 when another client has the lock, or it is closed.
     #[arg(long)]
     pub(crate) skip_ok: bool,
     /// Let the command have your access token, too. Without this neither KUNCI_ACCESS_TOKEN nor

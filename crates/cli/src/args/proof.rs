@@ -2,24 +2,21 @@
 //!
 //! Owns: where the lease id is read from, and owner and token instead of it. Never: checks a proof; the server does.
 
+use crate::environment::{FENCING_TOKEN, HELD, LEASE, RESOURCE, epoch_in};
 use crate::exit::Failure;
 use crate::names;
 use clap::Args;
 use kunci_api::{Invalid, Proof, parse_lease_id};
-use kunci_types::{FencingToken, Owner};
+use kunci_types::{FencingToken, LeaseId, Owner};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-
-/// The lease id and the resource of the lock under which `kunci exec` runs a command.
-const LEASE: &str = "KUNCI_LEASE_ID";
-const RESOURCE: &str = "KUNCI_RESOURCE";
 
 /// More than a lease id with white space around it.
 const FILE_BYTES_MAX: u64 = 4_096;
 
-/// The proof that the caller holds the lease. Without any of these: the lease id in KUNCI_LEASE_ID.
+/// The id of a lease. Without any of these: the one in KUNCI_LEASE_ID.
 #[derive(Debug, Args)]
-pub(crate) struct ProofArgs {
+pub(crate) struct LeaseIdArgs {
     /// The lease id that `kunci acquire` printed; the same as --lease. Other users of this machine can see it in the
     /// list of processes; --lease-file and KUNCI_LEASE_ID hide it.
     #[arg(value_name = "LEASE")]
@@ -27,12 +24,19 @@ pub(crate) struct ProofArgs {
     /// The lease id that `kunci acquire` printed.
     #[arg(long = "lease", value_name = "LEASE", allow_hyphen_values = true, conflicts_with = "lease")]
     lease_option: Option<String>,
-    /// A file with the lease id; - for standard input. Without --lease-file, --lease and --token: KUNCI_LEASE_ID, which
+    /// A file with the lease id; - for standard input. If no option names the lease: KUNCI_LEASE_ID, which
     /// `kunci exec` sets for its command.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["lease", "lease_option", "token"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["lease", "lease_option"])]
     lease_file: Option<PathBuf>,
+}
+
+/// The proof that the caller holds the lease: its id, or its token and owner.
+#[derive(Debug, Args)]
+pub(crate) struct ProofArgs {
+    #[command(flatten)]
+    id: LeaseIdArgs,
     /// The fencing token, instead of the lease id and together with --owner; only where the policy allows it.
-    #[arg(long, value_name = "N", requires = "owner", conflicts_with_all = ["lease", "lease_option"])]
+    #[arg(long, value_name = "N", requires = "owner", conflicts_with_all = ["lease", "lease_option", "lease_file"])]
     token: Option<u64>,
     /// The owner that acquired, with --token.
     #[arg(long, value_name = "OWNER", requires = "token", allow_hyphen_values = true)]
@@ -65,25 +69,38 @@ impl ProofArgs {
         resource: &str,
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<GivenProof, Failure> {
-        if let Some(lease) = self.lease.as_ref().or(self.lease_option.as_ref()) {
-            return Ok(GivenProof::LeaseId(lease.clone()));
+        match (self.token, &self.owner) {
+            (Some(token), Some(owner)) => Ok(GivenProof::OwnerToken(owner.clone(), token)),
+            _ => self.id.given(resource, variable).map(GivenProof::LeaseId),
         }
-        if let (Some(token), Some(owner)) = (self.token, &self.owner) {
-            return Ok(GivenProof::OwnerToken(owner.clone(), token));
+    }
+}
+
+impl LeaseIdArgs {
+    /// The id of a lease of `resource`.
+    pub(crate) fn read(&self, resource: &str) -> Result<LeaseId, Failure> {
+        names::read("leaseId", parse_lease_id(&self.given(resource, |name| std::env::var(name).ok())?))
+    }
+
+    fn given(&self, resource: &str, variable: impl Fn(&str) -> Option<String>) -> Result<String, Failure> {
+        if let Some(lease) = self.lease.as_ref().or(self.lease_option.as_ref()) {
+            return Ok(lease.clone());
         }
         if let Some(file) = &self.lease_file {
-            return read(file).map(GivenProof::LeaseId);
+            return read(file);
         }
-        match variable(LEASE).filter(|lease| !lease.trim().is_empty()) {
-            None => Err(Failure::usage(format!(
-                "which lease? give its id with --lease-file, {LEASE} or as an argument, or --token and --owner"
+        let Some(lease) = variable(LEASE).filter(|lease| !lease.trim().is_empty()) else {
+            let text = format!("which lease? give its id with --lease-file, {LEASE} or as an argument");
+            return Err(Failure::usage(text));
+        };
+        // Each resource of a lease on several names it, and all have its token.
+        let epoch = variable(HELD).and_then(|held| epoch_in(&held, resource));
+        let is_one_of_several = epoch.is_some_and(|epoch| variable(FENCING_TOKEN) == Some(epoch.to_string()));
+        match variable(RESOURCE) {
+            Some(other) if other != resource && !is_one_of_several => Err(Failure::usage(format!(
+                "{LEASE} is the lease of {other}, found {resource}; name the lease with --lease-file or as an argument"
             ))),
-            Some(lease) => match variable(RESOURCE).filter(|other| other != resource) {
-                Some(other) => Err(Failure::usage(format!(
-                    "{LEASE} is the lease of {other}, found {resource}; name the lease with --lease-file or as an argument"
-                ))),
-                None => Ok(GivenProof::LeaseId(lease.trim().to_owned())),
-            },
+            _ => Ok(lease.trim().to_owned()),
         }
     }
 }

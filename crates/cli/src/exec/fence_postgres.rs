@@ -3,12 +3,19 @@
 //! Owns: the text of `PGOPTIONS`. Never: connects; the guard in the database compares tokens.
 
 use crate::exit::Failure;
+use kunci_types::LockSet;
 
 /// The variable whose text libpq passes to the server as options.
 pub(super) const VARIABLE: &str = "PGOPTIONS";
 
-/// The options that this process inherited.
-pub(super) fn inherited() -> Result<String, Failure> {
+/// The options that this process inherited, if those for these locks can be added.
+pub(super) fn inherited(locks: &LockSet) -> Result<String, Failure> {
+    if locks.is_several() {
+        return Err(Failure::usage(
+            "--fence-postgres passes one resource, found several: leave it out, and set kunci.resource and kunci.token \
+             in each transaction",
+        ));
+    }
     match std::env::var(VARIABLE) {
         Ok(existing) => Ok(existing),
         Err(std::env::VarError::NotPresent) => Ok(String::new()),

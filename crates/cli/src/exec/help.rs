@@ -6,9 +6,9 @@ macro_rules! codes {
 Exit codes: the command's own, or 128 + the signal that ended it; and of exec itself
     2  usage: an argument can't be used as given; the command was not started
    69  no quorum, or no node reachable; the command was not started
-   75  another client has the lock; the command was not started (0 with --skip-ok)
+   75  another client has the lock, or it is closed; the command was not started (0 with --skip-ok)
    76  the lock was lost; the command was ended
-   77  refused for another reason; the command was not started
+   77  refused for another reason, such as the policy or another mode; the command was not started
   126  the command can't be executed
   127  the command isn't there
   128 + signal, such as 130 for Ctrl-C, when interrupted while waiting"
@@ -24,8 +24,17 @@ pub(crate) const LONG_HELP: &str = concat!(
     "
 
 ",
-    "The command finds in its environment:
-  KUNCI_FENCING_TOKEN, KUNCI_LEASE_ID, KUNCI_RESOURCE, KUNCI_OWNER,
+    "Examples:
+  kunci exec db -- migrate                                   alone
+  kunci exec db --shared -- backup                           beside other readers
+  kunci exec builds --permits 1/4 -- make                    at most four at a time
+  kunci exec accounts/3 accounts/7 -- move                   both at once
+  kunci exec report --try --skip-ok --at-least 10m -- send   once, on one of many machines
+
+The command finds in its environment:
+  KUNCI_FENCING_TOKEN, for a fence: holders that overlap under --shared or --permits get the same,
+  KUNCI_GRANT_TOKEN, the lease's own token, as `kunci status` and the audit log show it,
+  KUNCI_LEASE_ID, KUNCI_OWNER, KUNCI_RESOURCE (of several, the one named first),
   KUNCI_HELD, with token and resource of each lock that it runs under, those around this one too,
   and KUNCI_ENDPOINTS, KUNCI_CA_FILE, KUNCI_CERT_FILE and KUNCI_KEY_FILE, which lead to the cluster
   of its lock;
@@ -53,9 +62,12 @@ When the command has ended, processes that it left behind get TERM, after the gr
 lock is released, tried for at most 5s. A failed release doesn't change the exit code: the lease
 ends by itself.
 
-With --at-least the lock isn't released before that time is over, however the command ended: its lease
-gets the rest as its TTL, and this process ends. The lock is free when the lease ends. Where the
-policy allows no lease that is long enough (1h), this process stays until the rest fits.
+With --at-least and an exit code of 0, the release leaves the resource closed until that long after
+the grant, by the cluster's clock; `kunci open` ends that early. After a failure the lock is free at
+once, so that another machine may try. More than the policy's closeMsMax (24h) is refused at the start.
+
+Name all resources in one exec: one that holds a lock and waits for another can deadlock. A shared
+lock can't be upgraded, so an exclusive exec under it is refused.
 
 What can't be promised:
 - While this process is stopped, it neither renews nor ends the command. The command may then run

@@ -3,84 +3,12 @@
 //! Owns: the order TERM, KILL, deadline. Never: reads the time, or knows how the lease is renewed; the caller passes in
 //! the state of the lock.
 
-use kunci_client::unstable::{Moment, safety_margin};
+use crate::grace::{Settings, kill_at};
+use kunci_client::unstable::Moment;
 use std::time::Duration;
 
-/// How long the kernel may take after KILL until the command's last process is gone, on a busy machine.
-const KILL_TAKES: Duration = Duration::from_millis(100);
 /// The time between TERM and KILL after the server has ended the lease: another client may already hold the lock.
 const ENDED_GRACE_MAX: Duration = Duration::from_millis(500);
-/// The longest default grace.
-const GRACE_DEFAULT_MAX: Duration = Duration::from_secs(5);
-
-/// A TTL and a grace that fit together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Settings {
-    ttl: Duration,
-    grace: Duration,
-}
-
-/// Why a TTL and a grace don't fit together.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum InvalidSettings {
-    /// The safety margin takes most of the lease.
-    #[error("--ttl {ttl:?} is too short for a safety margin of {margin:?}: use at least 1s")]
-    TtlTooShort {
-        /// The value that was given.
-        ttl: Duration,
-        /// The safety margin.
-        margin: Duration,
-    },
-    /// TERM would come before a failed renewal could be repeated.
-    #[error("--grace {grace:?} is too long for --ttl {ttl:?}: use at most {max:?}, or a longer --ttl")]
-    GraceTooLong {
-        /// The value that was given.
-        grace: Duration,
-        /// The lease's length.
-        ttl: Duration,
-        /// The longest grace for this TTL.
-        max: Duration,
-    },
-}
-
-impl Settings {
-    /// Checks a TTL and a grace against each other. The default grace is a quarter of the TTL, at most 5 s.
-    pub(super) fn new(ttl: Duration, grace: Option<Duration>) -> Result<Self, InvalidSettings> {
-        let settings = Self { ttl, grace: grace.unwrap_or_else(|| GRACE_DEFAULT_MAX.min(ttl / 4)) };
-        // Renewals begin after a third of the TTL. Half of it is reserved for them, so that one lost answer doesn't
-        // stop the command.
-        let max = (ttl / 2).saturating_sub(settings.margin() + KILL_TAKES);
-        let max = Duration::from_millis(u64::try_from(max.as_millis()).unwrap_or(u64::MAX));
-        if max.is_zero() {
-            return Err(InvalidSettings::TtlTooShort { ttl, margin: settings.margin() });
-        }
-        if settings.grace > max {
-            return Err(InvalidSettings::GraceTooLong { grace: settings.grace, ttl, max });
-        }
-        Ok(settings)
-    }
-
-    /// The safety margin that is subtracted from each remaining time that the server tells, since the clocks of two
-    /// machines run at different speeds.
-    pub(super) fn margin(self) -> Duration {
-        safety_margin(self.ttl)
-    }
-
-    /// How long the lease lasts without renewal.
-    pub(super) fn ttl(self) -> Duration {
-        self.ttl
-    }
-
-    /// The time between TERM and KILL.
-    pub(super) fn grace(self) -> Duration {
-        self.grace
-    }
-
-    /// When the command gets TERM if no renewal moves the deadline.
-    pub(super) fn terminate_at(self, deadline: Moment) -> Moment {
-        kill_at(deadline).minus(self.grace)
-    }
-}
 
 /// Why the command is stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,7 +81,7 @@ impl Keeper {
     /// What to do at `now`. [`Step::Terminate`] and [`Step::Kill`] are returned once each.
     pub(super) fn next(&mut self, now: Moment, facts: &LockFacts) -> Step {
         match self.stage.clone() {
-            EndStage::Killed => Step::Wait(now.plus(self.settings.ttl)),
+            EndStage::Killed => Step::Wait(now.plus(self.settings.ttl())),
             EndStage::Held => self.held(now, facts),
             EndStage::Stopping { kill_at, why, end } => {
                 let is_news = end == End::Open && facts.ended.is_some();
@@ -173,7 +101,7 @@ impl Keeper {
         let why = if facts.is_final { StopReason::HoldLimit } else { StopReason::NotRenewed };
         let (kill_at, terminate_at) = (kill_at(facts.deadline), self.settings.terminate_at(facts.deadline));
         if let Some(text) = &facts.ended {
-            let kill_at = now.plus(self.settings.grace.min(ENDED_GRACE_MAX));
+            let kill_at = now.plus(self.settings.grace().min(ENDED_GRACE_MAX));
             self.stop(kill_at, StopReason::Ended(text.clone()), End::Told)
         } else if now >= kill_at {
             // This process was paused and missed the moment for TERM.
@@ -190,11 +118,6 @@ impl Keeper {
         self.stage = EndStage::Stopping { kill_at, why: why.clone(), end };
         Step::Terminate(why)
     }
-}
-
-/// The latest moment for KILL: the command is dead before the deadline.
-pub(super) fn kill_at(deadline: Moment) -> Moment {
-    deadline.minus(KILL_TAKES)
 }
 
 #[cfg(test)]
@@ -299,22 +222,5 @@ mod tests {
         assert_eq!(world.step().1, Step::Terminate(StopReason::NotRenewed));
         world.facts.deadline = at(26.0);
         assert_eq!(world.step(), (26.0, Step::Kill(StopReason::NotRenewed)));
-    }
-
-    /// C70: each refusal names the two values that don't fit.
-    #[test]
-    fn times_that_cannot_work_together_are_refused() {
-        let ms = Duration::from_millis;
-        assert!(Settings::new(ms(1_000), None).is_ok());
-        assert!(Settings::new(ms(2_000), Some(Duration::ZERO)).is_ok());
-        assert_eq!(
-            Settings::new(ms(100), None),
-            Err(InvalidSettings::TtlTooShort { ttl: ms(100), margin: ms(21) })
-        );
-        let too_long = Settings::new(ms(10_000), Some(ms(5_000))).unwrap_err();
-        assert_eq!(
-            too_long.to_string(),
-            "--grace 5s is too long for --ttl 10s: use at most 4.78s, or a longer --ttl"
-        );
     }
 }

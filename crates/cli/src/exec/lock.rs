@@ -3,7 +3,9 @@
 //! Owns: the state that the supervisor sees, and the release. Never: renews, which the client does; or decides what a
 //! loss means for the command.
 
+use super::RELEASE_MAX;
 use super::keeper::LockFacts;
+use crate::names;
 use crate::output::Output;
 use crate::refusal;
 use kunci_client::unstable::{BootClock, Clock as _, Moment, problem};
@@ -23,7 +25,8 @@ pub(super) enum RenewalNotice {
 /// A held lock and its last known state.
 pub(super) struct ExecLock {
     pub(super) held: HeldLock,
-    pub(super) client: Client,
+    client: Client,
+    resources: String,
     states: States,
     was: State,
     deadline: Moment,
@@ -34,12 +37,13 @@ impl ExecLock {
     pub(super) fn new(client: Client, held: HeldLock) -> Self {
         let deadline = BootClock.now().plus(held.remaining());
         let states = held.states();
-        Self { held, client, states, was: State::Held, deadline }
+        let resources = names::list(held.resources());
+        Self { held, client, resources, states, was: State::Held, deadline }
     }
 
-    /// The locked resource.
-    pub(super) fn resource(&self) -> &str {
-        self.held.resource().as_str()
+    /// The locked resources, for a message.
+    pub(super) fn resources(&self) -> &str {
+        &self.resources
     }
 
     /// Its state now.
@@ -69,8 +73,7 @@ impl ExecLock {
 
     /// Releases the lock, trying for up to `at_most`, and tells the user if that failed.
     pub(super) async fn give_back(self, at_most: Duration, output: &Output) {
-        let Self { held, client, .. } = self;
-        let resource = held.resource().clone();
+        let Self { held, client, resources, .. } = self;
         let giving_back = async {
             let released = held.release().await;
             // After a loss, of which the user knows already, the client releases in the background.
@@ -82,8 +85,19 @@ impl ExecLock {
         };
         let released = timeout(at_most, giving_back).await;
         if let Err(why) = released.unwrap_or_else(|_| Err(format!("no answer within {at_most:?}"))) {
-            output.say(&format!("release {resource}: {why}; its lease ends by itself"));
+            output.say(&format!("release {resources}: {why}; its lease ends by itself"));
         }
+    }
+
+    /// Releases the lock so that it stays closed until `at_least` after its grant, and tells the user if that failed.
+    pub(super) async fn give_back_closed(self, at_least: Duration, output: &Output) {
+        let why = match timeout(RELEASE_MAX, self.held.release_and_stay_closed(at_least)).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => words(&error),
+            Err(_) => format!("no answer within {RELEASE_MAX:?}"),
+        };
+        output
+            .say(&format!("keep {} closed: {why}; it may be free before --at-least is over", self.resources));
     }
 
     /// Doesn't release the lock, since a process of the command may still run. The lease ends by itself.
@@ -93,6 +107,6 @@ impl ExecLock {
 }
 
 /// The text of an error: the server's own, if it sent one.
-pub(super) fn words(error: &Error) -> String {
+fn words(error: &Error) -> String {
     problem(error).map_or_else(|| error.to_string(), refusal::text)
 }

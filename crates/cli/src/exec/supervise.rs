@@ -3,9 +3,10 @@
 //! Owns: the loop that takes signals, the lock's state and the keeper's decisions until the last process of the command
 //! is gone. Never: decides when to end it; see `keeper`.
 
-use super::keeper::{Keeper, LockFacts, Settings, Step, StopReason, kill_at};
+use super::keeper::{Keeper, LockFacts, Step, StopReason};
 use super::lock::{ExecLock, RenewalNotice};
 use super::tree::{CommandEnd, Tree, TreeChange};
+use crate::grace::{Settings, kill_at};
 use crate::output::Output;
 use crate::signals::{Signals, is_from_terminal};
 use kunci_client::unstable::{BootClock, Clock as _, Moment};
@@ -46,8 +47,6 @@ pub(super) struct Outcome {
     pub(super) lost: Option<StopReason>,
     /// Whether every process of the command is gone.
     pub(super) processes_left: ProcessesLeft,
-    /// The signals that we get.
-    pub(super) signals: Signals,
 }
 
 /// Whether processes of the command are left.
@@ -113,13 +112,7 @@ impl Supervisor<'_> {
             }
         }
         let processes_left = if self.tree.is_empty() { ProcessesLeft::No } else { ProcessesLeft::Yes };
-        Outcome {
-            ended: self.tree.ended(),
-            lost: progress.lost,
-            processes_left,
-            lock: self.lock,
-            signals: self.signals,
-        }
+        Outcome { ended: self.tree.ended(), lost: progress.lost, processes_left, lock: self.lock }
     }
 
     /// Whether nothing is left to supervise.
@@ -146,7 +139,7 @@ impl Supervisor<'_> {
             Ok(()) => format!("sent {name} to the command"),
             Err(why) => out_of_reach(why),
         };
-        self.output.say(&format!("{}: {done}", describe(&why, self.lock.resource())));
+        self.output.say(&format!("{}: {done}", describe(&why, self.lock.resources())));
         progress.lost = Some(why);
     }
 
@@ -193,7 +186,7 @@ impl Supervisor<'_> {
             self.output.say(&format!(
                 "can't signal the command ({}): it runs on, and keeps the lock on {}",
                 text(why),
-                self.lock.resource()
+                self.lock.resources()
             ));
         }
     }
@@ -228,7 +221,7 @@ impl Supervisor<'_> {
         }
         self.output.say(&format!(
             "the command is stopped and keeps the lock on {}; to go on: kill -CONT {}, to end it: kill {}",
-            self.lock.resource(),
+            self.lock.resources(),
             self.tree.command(),
             getpid(),
         ));
@@ -237,7 +230,7 @@ impl Supervisor<'_> {
     /// Tells the user that renewals fail or work again, unless the command is already being stopped.
     fn talk_about(&mut self, news: RenewalNotice) {
         let deadline = self.lock.facts().deadline;
-        let resource = self.lock.resource();
+        let resource = self.lock.resources();
         match news {
             RenewalNotice::Failing => {
                 let left = self.settings.terminate_at(deadline).since(BootClock.now());

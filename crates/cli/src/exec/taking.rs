@@ -2,19 +2,19 @@
 //!
 //! Owns: that no lease and no waiter stays on the server if the command doesn't start. Never: starts the command.
 
-use super::RELEASE_MAX;
-use super::keeper::Settings;
 use super::lock::ExecLock;
+use super::{RELEASE_MAX, checks};
 use crate::args::{ExecArgs, WaitArguments};
 use crate::exit::{Exit, Failure};
+use crate::grace::Settings;
 use crate::names;
 use crate::output::Output;
 use crate::signals::Signals;
 use crate::target::Target;
-use crate::verbs::acquire::request;
 use crate::waiting::Queueing;
 use kunci_client::unstable::{BootClock, Calls, Clock as _};
 use kunci_client::{Error, HeldLock, LockRequest};
+use kunci_types::LockSet;
 use rustix::process::Signal;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -32,21 +32,24 @@ pub(super) enum NotTaken {
 /// Acquires the lock, or leaves nothing behind on the server.
 pub(super) async fn take(
     args: &ExecArgs,
+    locks: &LockSet,
     target: &Target,
     settings: Settings,
     signals: &mut Signals,
     output: &Output,
 ) -> Result<ExecLock, NotTaken> {
-    let resource = names::resource(&args.resource).map_err(NotTaken::Refused)?;
     let client = target.client(args.lock.patience).map_err(NotTaken::Refused)?;
-    let lock = request(&client, &resource, &args.lock).map_err(NotTaken::Refused)?.ttl(settings.ttl());
-    let mut queueing = Queueing::new(Calls::of(&client), &resource, args.waiting.wait(), output);
+    let acquiring = async {
+        let (calls, wait) = (Calls::of(&client), args.waiting.wait());
+        let lock = args.lock.request(&client)?.ttl(settings.ttl());
+        checks::at_least(&calls, args.at_least).await?;
+        checks::no_upgrade(&calls, locks).await?;
+        Queueing::new(calls, locks, wait, output).during(args.lock.patience, acquire(lock, wait)).await
+    };
     let acquired = tokio::select! {
         biased;
         signal = signals.next_ending() => Err(NotTaken::Interrupted(signal)),
-        acquired = queueing.during(args.lock.patience, acquire(lock, args.waiting.wait())) => {
-            acquired.map_err(NotTaken::Refused)
-        }
+        acquired = acquiring => acquired.map_err(NotTaken::Refused),
     };
     let mut lock = match acquired {
         Ok(lock) => ExecLock::new(client, lock),
@@ -64,8 +67,9 @@ pub(super) async fn take(
     }
     if BootClock.now() >= settings.terminate_at(lock.facts().deadline) {
         lock.give_back(RELEASE_MAX, output).await;
+        let resources = names::list(locks.resources());
         let text =
-            format!("the lock on {resource} was nearly over when it was got; the command was not started");
+            format!("the lock on {resources} was nearly over when it was got; the command was not started");
         return Err(NotTaken::Lost(Failure::new(Exit::Unavailable, text)));
     }
     Ok(lock)

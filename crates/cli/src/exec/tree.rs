@@ -7,9 +7,9 @@
 //! as without us. Without a terminal it leads a group of its own, so that a signal to our group doesn't reach it twice.
 //! In both cases its processes are found by their descent, not by their group.
 
-use super::environment::Environment;
 use super::guard::Guard;
 use crate::core_dump;
+use crate::environment::Environment;
 use crate::parent::die_with;
 use crate::proc::{self, Process};
 use crate::signals::Inherited;

@@ -1,6 +1,6 @@
-//! `kunci acquire`, and the request that it shares with `kunci exec`.
+//! `kunci acquire`.
 
-use crate::args::{AcquireArgs, LockArgs, WaitArguments};
+use crate::args::{AcquireArgs, WaitArguments};
 use crate::duration::human;
 use crate::exit::{Exit, Failure};
 use crate::names;
@@ -9,14 +9,14 @@ use crate::signals::Signals;
 use crate::waiting::Queueing;
 use kunci_api::{GrantBody, Proof, parse_lease_id};
 use kunci_client::unstable::Calls;
-use kunci_client::{Client, Error, LockRequest};
-use kunci_types::{Metadata, Owner, RequestId, ResourceName};
+use kunci_client::{Error, LockRequest};
+use kunci_types::{RequestId, ResourceName};
 
 /// Acquires the lock. When interrupted, it leaves neither a lease nor a waiter behind.
 pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Failure> {
-    let resource = names::resource(&args.resource)?;
+    let locks = args.lock.locks()?;
     let client = args.ask.client(args.lock.patience)?;
-    let mut lock = request(&client, &resource, &args.lock)?;
+    let mut lock = args.lock.request(&client)?;
     if let Some(request_id) = &args.request_id {
         names::read("requestId", RequestId::parse(request_id))?;
         lock = lock.request_id(request_id);
@@ -28,17 +28,19 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
         Failure::new(Exit::Unavailable, format!("catch signals: {error}; nothing was asked"))
     })?;
     let calls = Calls::of(&client);
-    let mut queueing = Queueing::new(calls.clone(), &resource, args.waiting.wait(), output);
+    let mut queueing = Queueing::new(calls.clone(), &locks, args.waiting.wait(), output);
     let granting = grant(&calls, lock, args.waiting.wait());
     let granted = tokio::select! {
         biased;
         signal = signals.next_ending() => Err(signal),
         granted = queueing.during(args.lock.patience, granting) => Ok(granted),
     };
+    let title =
+        format!("{} {} yours", names::list(locks.resources()), if locks.is_several() { "are" } else { "is" });
     match granted {
-        Ok(Ok(grant)) => match output.answer(&grant, |grant| human_form(&resource, grant)) {
+        Ok(Ok(grant)) => match output.answer(&grant, |grant| grant_card(&title, grant)) {
             Ok(()) => Ok(Exit::Done),
-            Err(failure) => Err(give_back(&calls, resource, &grant, failure).await),
+            Err(failure) => Err(give_back(&calls, locks.first().clone(), &grant, failure).await),
         },
         Ok(Err(failure)) => Err(failure),
         Err(signal) => {
@@ -49,22 +51,6 @@ pub(crate) async fn run(args: &AcquireArgs, output: &Output) -> Result<Exit, Fai
     }
 }
 
-/// The request for a lock that the options describe.
-pub(crate) fn request(
-    client: &Client,
-    resource: &ResourceName,
-    args: &LockArgs,
-) -> Result<LockRequest, Failure> {
-    let mut lock = client.lock(resource.as_str()).lock_delay(args.lock_delay.unwrap_or_default());
-    if let Some(owner) = &args.owner {
-        lock = lock.owner(names::read("clientId", Owner::parse(owner))?.as_str());
-    }
-    if let Some(metadata) = &args.metadata {
-        lock = lock.metadata(names::read("metadata", Metadata::parse(metadata))?.as_str());
-    }
-    Ok(lock)
-}
-
 async fn grant(calls: &Calls, lock: LockRequest, wait: WaitArguments) -> Result<GrantBody, Error> {
     match wait {
         WaitArguments::Try => calls.try_grant(lock).await,
@@ -73,15 +59,18 @@ async fn grant(calls: &Calls, lock: LockRequest, wait: WaitArguments) -> Result<
     }
 }
 
-fn human_form(resource: &ResourceName, grant: &GrantBody) -> String {
+/// A grant for people.
+pub(super) fn grant_card(title: &str, grant: &GrantBody) -> String {
     let fields = [
         ("lease", Some(grant.lease_id.clone())),
         ("token", Some(grant.fencing_token.to_string())),
+        ("mode", grant.mode.clone()),
+        ("epoch", grant.fence_epoch.map(|epoch| format!("{epoch} (show this to a fence)"))),
         ("ends in", Some(human(grant.remaining_ms))),
         ("ends at", grant.expires_at.clone()),
         ("request", Some(grant.request_id.clone())),
     ];
-    card(&format!("{resource} is yours"), &fields)
+    card(title, &fields)
 }
 
 /// Releases a lease whose id couldn't be printed: nobody could release it, and it would block the resource until its

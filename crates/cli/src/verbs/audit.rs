@@ -42,7 +42,7 @@ pub(crate) struct AuditArgs {
     /// Only records of this owner.
     #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
     owner: Option<String>,
-    /// Only records of this kind, such as granted, released, expired, forced, denied; may be given again.
+    /// Only records of this kind, such as granted, released, expired, forced, transferred, closed, denied; may be given again.
     #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(AuditKind::ALL.map(AuditKind::as_str)), hide_possible_values = true)]
     kind: Vec<String>,
     /// Only records of the lease with this fencing token.

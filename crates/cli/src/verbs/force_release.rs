@@ -5,7 +5,9 @@ use crate::exit::{Exit, Failure};
 use crate::names;
 use crate::output::Output;
 use crate::trouble::patiently;
-use kunci_api::{Forced, Invalid};
+use kunci_api::{Code, Forced, Invalid};
+use kunci_client::Error;
+use kunci_client::unstable::problem;
 use kunci_types::{FencingToken, Reason};
 
 /// Ends the lease with this token.
@@ -15,7 +17,21 @@ pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit
         .map_err(|cause| names::invalid(Invalid::Token { field: "fencingToken".to_owned(), cause }))?;
     let forced = Forced { token, reason: names::read("reason", Reason::parse(&args.reason))? };
     let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
-    let body = patiently(&calls, patience, output, calls.force_release(&resource, &forced)).await?;
+    let body = patiently(&calls, patience, output, calls.force_release(&resource, &forced))
+        .await
+        .map_err(refused)?;
     output.answer(&body, |_| format!("{resource}: the lease with token {token} is ended"))?;
     Ok(Exit::Done)
+}
+
+/// The usual advice for a wrong token is meant for a holder, not for an operator.
+fn refused(error: Error) -> Failure {
+    let wrong_token = problem(&error).filter(|problem| problem.code == Code::NotHolder);
+    let text =
+        wrong_token.map(|problem| format!("{}; `kunci status` shows each holder's token", problem.detail));
+    let failure = Failure::from(error);
+    match text {
+        Some(text) if failure.exit == Exit::Refused => Failure { text, ..failure },
+        _ => failure,
+    }
 }

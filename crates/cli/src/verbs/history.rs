@@ -3,6 +3,7 @@
 use crate::args::AskArgs;
 use crate::duration::human;
 use crate::exit::{CODES, Exit, Failure};
+use crate::kinds;
 use crate::names;
 use crate::output::{Output, or_dash, quoted, table};
 use clap::Args;
@@ -36,7 +37,7 @@ fn human_form(body: &HistoryBody) -> String {
             human(body.cluster_time_ms.saturating_sub(event.cluster_time_ms)),
             or_dash(event.owner.as_deref().map(quoted)),
             or_dash(event.fencing_token),
-            format!("{}{reason}", event.kind),
+            format!("{}{reason}", kinds::happened(event)),
         ]
     };
     table(&["REVISION", "AGO", "OWNER", "TOKEN", "WHAT"], &body.events.iter().map(row).collect::<Vec<_>>())

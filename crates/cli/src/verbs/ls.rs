@@ -3,7 +3,8 @@
 use crate::args::LsArgs;
 use crate::duration::human;
 use crate::exit::{Exit, Failure};
-use crate::output::{Output, or_dash, quoted, table};
+use crate::kinds;
+use crate::output::{Output, or_dash, quoted, table_with_extras};
 use kunci_api::{ListBody, ListedBody};
 use kunci_client::unstable::PageRequest;
 
@@ -26,10 +27,15 @@ fn human_form(body: &ListBody) -> String {
             or_dash(lock.fencing_token),
             or_dash(lock.remaining_ms.map(human)),
             lock.queue_length.to_string(),
+            or_dash(kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of)),
+            or_dash(lock.holder_count),
+            or_dash(lock.lock_delay_ms.map(human)),
+            or_dash(lock.closure.as_ref().map(|closure| quoted(&closure.reason))),
         ]
     };
-    table(
+    table_with_extras(
         &["RESOURCE", "HOLDER", "TOKEN", "ENDS IN", "WAITING"],
+        &["MODE", "HOLDERS", "DELAY", "CLOSED"],
         &body.locks.iter().map(row).collect::<Vec<_>>(),
     )
 }

@@ -3,8 +3,9 @@
 use crate::args::QueueArgs;
 use crate::duration::human;
 use crate::exit::{Exit, Failure};
+use crate::kinds;
 use crate::names;
-use crate::output::{Output, quoted, table};
+use crate::output::{Output, or_dash, quoted, table_with_extras};
 use kunci_api::{QueueBody, WaiterBody};
 
 /// Shows who waits, in order.
@@ -22,10 +23,13 @@ fn human_form(body: &QueueBody) -> String {
             human(waiter.waited_ms),
             human(waiter.wait_remaining_ms),
             if waiter.attached { "yes" } else { "no" }.to_owned(),
+            or_dash(kinds::mode(waiter.mode.as_deref(), waiter.permits, waiter.permits_of)),
+            or_dash(waiter.resource_count),
         ]
     };
-    table(
+    table_with_extras(
         &["POSITION", "OWNER", "WAITED", "WAITS FOR", "ATTACHED"],
+        &["MODE", "RESOURCES"],
         &body.waiters.iter().map(row).collect::<Vec<_>>(),
     )
 }

@@ -25,6 +25,12 @@ pub(crate) async fn run(args: &RenewArgs, output: &Output) -> Result<Exit, Failu
 fn human_form(resource: &str, body: &RenewBody) -> String {
     let last = body.is_final.then(|| "no later renewal extends it: the total-hold limit".to_owned());
     let ends_in = Some(human(body.remaining_ms));
-    let fields = [("ends in", ends_in), ("ends at", body.new_expires_at.clone()), ("final", last)];
+    let waiting = (body.queue_length > 0).then(|| body.queue_length.to_string());
+    let fields = [
+        ("ends in", ends_in),
+        ("ends at", body.new_expires_at.clone()),
+        ("waiting", waiting),
+        ("final", last),
+    ];
     card(&format!("{resource} renewed"), &fields)
 }

@@ -2,6 +2,7 @@
 
 use crate::args::WatchArgs;
 use crate::exit::{CHECK, Exit, Failure};
+use crate::kinds;
 use crate::output::{Output, quoted};
 use kunci_api::{Code, EventBody};
 use kunci_client::unstable::{BootClock, Clock as _, Watch, Watched};
@@ -44,10 +45,14 @@ pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failu
 }
 
 fn human_form(event: &EventBody) -> String {
-    let name = |name: &Option<String>| name.as_deref().map(quoted).unwrap_or_default();
-    let token = event.fencing_token.map(|token| format!("  token {token}")).unwrap_or_default();
-    let (resource, owner) = (name(&event.resource), name(&event.owner));
-    format!("{:>8}  {:14}  {resource}  {owner}{token}", event.revision, event.kind)
+    let about = [
+        kinds::scope(event.resource.as_deref(), event.prefix.as_deref()),
+        event.owner.as_deref().map(quoted),
+        event.fencing_token.map(|token| format!("token {token}")),
+    ];
+    let reason = event.reason.as_deref().map(|reason| format!("({})", quoted(reason)));
+    let parts: Vec<_> = about.into_iter().flatten().chain(kinds::details(event)).chain(reason).collect();
+    format!("{:>8}  {:14}  {}", event.revision, event.kind, parts.join("  "))
 }
 
 fn refusal(failure: Failure, after: Option<u64>) -> Failure {

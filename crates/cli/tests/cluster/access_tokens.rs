@@ -95,3 +95,36 @@ fn a_waiter_hears_of_its_unlimited_wait_with_or_without_the_right_to_read() {
         assert!(said.contains(r#"waiting for "a b""#) && said.contains(hears), "{said}");
     }
 }
+
+#[test]
+fn the_hooks_of_an_election_do_not_get_the_access_token() {
+    let folder = tempfile::tempdir().unwrap();
+    let (node, file) = (Single::start(folder.path(), "a", &[]), folder.path().join("admin"));
+    form(&node, &file);
+    let mut elect = command(&format!("elect r --endpoints {} --on-loss env --on-gain", node.url()));
+    elect.arg("env; kill $PPID").env("KUNCI_ACCESS_TOKEN", fs::read_to_string(&file).unwrap().trim());
+
+    let said = words(&elect.output().unwrap());
+
+    assert_eq!(said.matches("KUNCI_FENCING_TOKEN=").count(), 2, "{said}");
+    assert!(!said.contains("KUNCI_ACCESS_TOKEN"), "{said}");
+}
+
+#[test]
+fn a_caller_that_may_not_read_opens_what_it_has_closed() {
+    let folder = tempfile::tempdir().unwrap();
+    let (node, file) = (Single::start(folder.path(), "a", &[]), folder.path().join("job"));
+    let admin = form(&node, &folder.path().join("admin"));
+    let role =
+        command(&format!("access role put closing {admin} --rule")).arg("force prefix orders/").output();
+    assert!(role.unwrap().status.success());
+    done(&format!("access caller put job --role closing {admin}"));
+    done(&format!("access token new job --file {} {admin}", file.display()));
+    let job = format!("--endpoints {} --access-token-file {}", node.url(), file.display());
+
+    refused(1, &format!("close --all --reason moving {job}"));
+    done(&format!("close orders/1 --reason moving {job}"));
+    assert!(done(&format!("open orders/1 {job}")).contains("opened"));
+    assert!(done(&format!("open orders/1 {job}")).contains("nothing to open"));
+    assert!(!done(&format!("closures {admin}")).contains("moving"));
+}

@@ -3,7 +3,7 @@
 use crate::node::{Node, free_port};
 use crate::support::done;
 use kunci_client::testing::{self, TestServerError};
-use kunci_client::{Client, Ending, ErrorKind, HeldLock, Loss, Retry};
+use kunci_client::{Client, Ending, HeldLock, Loss, Retry};
 use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use tokio::time::sleep;
 fn every_example_of_the_readme_is_in_this_file() {
     let blocks = include_str!("../../../client/README.md").split("```rust\n").skip(1);
     let examples: Vec<_> = blocks.map(|block| block.split_once("```").unwrap().0).collect();
-    assert_eq!(examples.len(), 6);
+    assert_eq!(examples.len(), 7);
     for example in examples {
         assert!(include_str!("client_readme.rs").contains(example), "no test runs this:\n{example}");
     }
@@ -25,6 +25,16 @@ async fn first_lock(addresses: &[&str]) -> Result<(), Box<dyn Error>> {
     request.with(async |lock| write_order(lock.token().get()).await).await?;
     client.close().await;
     Ok(())
+}
+
+async fn kinds(client: &Client, successor: &Client) -> Result<(), kunci_client::Error> {
+    client.lock("catalog").shared().acquire().await?.release().await?;
+    client.lock("gpus").permits(2, 10).acquire().await?.release().await?;
+
+    let both = client.locks(["accounts/7", "accounts/3"]).acquire().await?;
+    let transferred = both.transfer("worker-8").await?; // serde carries it to another process
+    let both = successor.adopt(transferred).await?;
+    both.release_and_stay_closed(Duration::from_secs(600)).await
 }
 
 async fn worker(lock: &HeldLock) -> Loss {
@@ -46,9 +56,9 @@ async fn if_free(client: &Client) -> Result<Option<HeldLock>, kunci_client::Erro
     loop {
         match client.lock("orders/42").try_acquire().await {
             Ok(lock) => return Ok(Some(lock)),
-            Err(error) => match (error.kind(), error.retry()) {
-                (ErrorKind::Held { .. }, _) => return Ok(None),
-                (_, Retry::After(pause)) => sleep(pause).await,
+            Err(error) if error.is_not_free() => return Ok(None),
+            Err(error) => match error.retry() {
+                Retry::After(pause) => sleep(pause).await,
                 _ => return Err(error),
             },
         }
@@ -81,6 +91,7 @@ async fn the_examples_take_their_locks_and_give_them_back() {
     let server = TestServer::start().await.unwrap();
     let client = server.client().await.unwrap();
     first_lock(&[server.endpoint()]).await.unwrap();
+    kinds(&client, &server.client().await.unwrap()).await.unwrap();
     lead(&client).await.unwrap();
     assert_eq!(client.election("election/scheduler").leader().await.unwrap(), None);
     let lock = if_free(&client).await.unwrap();

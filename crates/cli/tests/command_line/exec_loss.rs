@@ -117,8 +117,11 @@ fn a_wrapper_that_was_stopped_past_the_deadline_kills_at_once_when_it_goes_on() 
 #[test]
 fn after_the_server_has_ended_the_lease_nothing_is_released() {
     let fake = Fake::start();
-    let running = exec(&fake, "--ttl 1s", "exec sleep 1000").spawn().unwrap();
-    until("it holds", || !fake.is_free());
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let script = format!("echo $$ > {}; exec sleep 1000", file.path().display());
+    let running = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
+    // A lease that ends before it is handed out is asked for anew, so the command has to run first.
+    pids(file.path(), 1);
     fake.end_lease("forced");
     assert_eq!(finish(running).code, Some(76));
     assert!(fake.requests("release").is_empty());

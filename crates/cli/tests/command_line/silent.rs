@@ -81,8 +81,8 @@ fn required(help: &str) -> Vec<String> {
 fn no_verb_waits_for_ever_at_a_node_that_says_nothing() {
     let nodes = [Node::Stopped, Node::HalfALine].map(|node| (node, node.start()));
     let mut running = Vec::new();
-    // `logout` only removes a file: its endpoints say which.
-    for verb in verbs(&[]).into_iter().filter(|verb| *verb != ["logout"]) {
+    // `logout` only removes a file: its endpoints say which. `elect` is meant to campaign until it is stopped.
+    for verb in verbs(&[]).into_iter().filter(|verb| *verb != ["logout"] && *verb != ["elect"]) {
         let help = help(&verb);
         for (node, address) in nodes {
             let asks = help.contains(" --endpoints <");

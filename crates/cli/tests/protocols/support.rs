@@ -5,6 +5,7 @@ pub(crate) use crate::processes::{Ran, Supervised, deaf_pair, finish, run, signa
 use crate::node::{Node, free_port};
 use crate::processes;
 use serde_json::Value;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -60,6 +61,23 @@ impl Server {
     pub(crate) fn option(&self, protocol: &str) -> [String; 2] {
         let value = if protocol == "native" { &self.native } else { &self.url };
         ["--endpoints".to_owned(), value.clone()]
+    }
+
+    /// Its data folder.
+    pub(crate) fn data(&self) -> PathBuf {
+        self.data.path().join("data")
+    }
+
+    /// Runs the binary with these words against it, over one of the protocols.
+    pub(crate) fn ask(&self, protocol: &str, words: &str) -> Ran {
+        run(&mut processes::kunci(Some(&self.option(protocol)[1]), words))
+    }
+
+    /// The same for a run that has to succeed.
+    pub(crate) fn done(&self, words: &str) -> Ran {
+        let ran = self.ask("native", words);
+        assert_eq!(ran.code, Some(0), "{words}: {ran:?}");
+        ran
     }
 
     /// The state of a resource, by plain HTTP.

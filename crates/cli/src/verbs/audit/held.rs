@@ -19,7 +19,16 @@ struct HeldJson<'a> {
     grant: Option<&'a AuditRecord>,
     held: bool,
     newest_record: Option<&'a str>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    others: Vec<OtherLeaseJson<'a>>,
     resource: &'a str,
+}
+
+/// A lease that was current beside the oldest one.
+#[derive(Serialize)]
+struct OtherLeaseJson<'a> {
+    end: Option<&'a AuditRecord>,
+    grant: &'a AuditRecord,
 }
 
 /// One reason to doubt the answer.
@@ -45,6 +54,11 @@ pub(super) fn run(
         grant: found.grant.as_ref(),
         held: found.grant.is_some(),
         newest_record: found.newest.as_deref(),
+        others: found
+            .others
+            .iter()
+            .map(|lease| OtherLeaseJson { end: lease.end.as_ref(), grant: &lease.grant })
+            .collect(),
         resource,
     };
     // This sorts the fields of the records by name too.
@@ -62,21 +76,21 @@ fn doubt(doubt: &Doubt) -> DoubtJson<'_> {
 }
 
 fn text(resource: &str, found: &HeldAt) -> String {
-    let mut lines = match &found.grant {
-        Some(grant) => {
-            let owner = Quoted(grant.owner.as_deref().unwrap_or("an unknown owner"));
-            vec![format!("{resource} was held by {owner}"), format!("  {}", show::text(grant))]
-        }
-        None => vec![format!("{resource} was held by nobody")],
+    let held_by = |grant: &AuditRecord, end: Option<&AuditRecord>| {
+        let owner = Quoted(grant.owner.as_deref().unwrap_or("an unknown owner"));
+        let newest = found.newest.as_deref().unwrap_or("now");
+        let end = end.map_or_else(|| format!("and its end isn't recorded up to {newest}"), show::text);
+        format!("by {owner}\n  {}\n  {end}", show::text(grant))
     };
-    match (&found.grant, &found.end) {
-        (_, Some(end)) => lines.push(format!("  {}", show::text(end))),
-        (Some(_), None) => {
-            let newest = found.newest.as_deref().unwrap_or("now");
-            lines.push(format!("  and its end isn't recorded up to {newest}"));
-        }
-        (None, None) => lines.push("  no grant from before is recorded".to_owned()),
-    }
+    let oldest = match (&found.grant, &found.end) {
+        (Some(grant), end) => held_by(grant, end.as_ref()),
+        (None, Some(end)) => format!("by nobody\n  {}", show::text(end)),
+        (None, None) => "by nobody\n  no grant from before is recorded".to_owned(),
+    };
+    let mut lines = vec![format!("{resource} was held {oldest}")];
+    lines.extend(
+        found.others.iter().map(|lease| format!("and {}", held_by(&lease.grant, lease.end.as_ref()))),
+    );
     for doubt in &found.doubts {
         lines.push(match doubt {
             Doubt::BeginsLater => "  doubtful: this audit log begins later".to_owned(),

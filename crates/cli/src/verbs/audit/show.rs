@@ -1,8 +1,9 @@
 //! A record as a line for people, or as JSON.
 
 use crate::exit::Failure;
-use crate::output::{Form, Output};
-use kunci_api::AuditRecord;
+use crate::kinds;
+use crate::output::{Form, Output, quoted};
+use kunci_api::{AuditRecord, EventBody};
 use kunci_types::Quoted;
 
 /// Writes one record.
@@ -23,14 +24,15 @@ pub(super) fn text(record: &AuditRecord) -> String {
     if let Some(action) = &record.action {
         add(format!("{action}: {}", record.outcome.as_deref().unwrap_or("?")));
     }
-    let names = [&record.resource, &record.owner];
-    names.into_iter().flatten().for_each(|name| add(Quoted(name).to_string()));
+    let scope = kinds::scope(record.resource.as_deref(), record.prefix.as_deref());
+    scope.into_iter().chain(record.owner.as_deref().map(quoted)).for_each(&mut add);
     if let Some(caller) = &record.caller {
         add(format!("by {}", Quoted(caller)));
     }
     if let Some(token) = record.fencing_token {
         add(format!("token {token}"));
     }
+    kinds::details(&as_event(record)).for_each(&mut add);
     if let Some(ttl_ms) = record.ttl_ms {
         add(format!("for {}", crate::duration::human(ttl_ms)));
     }
@@ -62,6 +64,13 @@ pub(super) fn text(record: &AuditRecord) -> String {
         add(format!("at {at}"));
     }
     text
+}
+
+/// The details that a record has in common with its event.
+fn as_event(record: &AuditRecord) -> EventBody {
+    let AuditRecord { permits, permits_of, fence_epoch, closed_ms, .. } = *record;
+    let (mode, to) = (record.mode.clone(), record.to.clone());
+    EventBody { mode, permits, permits_of, fence_epoch, to, closed_ms, ..EventBody::default() }
 }
 
 #[cfg(test)]

@@ -157,14 +157,15 @@ pub(super) async fn locks_once(clients: &mut Clients, wanted: &LockQuery) -> Vec
     let page = PageRequest { prefix, after: None, limit: u64::try_from(LOCKS_MAX).ok() };
     let detail = async {
         match &wanted.opened {
-            Some(resource) => Some((resource.clone(), detail(&calls, resource).await)),
+            Some(resource) => Some((resource.clone(), detail(&calls, resource).await.map(Box::new))),
             None => None,
         }
     };
-    let (page, hot, next, detail) = tokio::join!(
+    let (page, hot, next, closures, detail) = tokio::join!(
         in_time(calls.list(&page)),
         in_time(calls.hot(HOT_MAX)),
         in_time(calls.expiring(EXPIRING_MAX)),
+        in_time(calls.closures()),
         detail
     );
     let page =
@@ -174,6 +175,7 @@ pub(super) async fn locks_once(clients: &mut Clients, wanted: &LockQuery) -> Vec
         (asked_at, TopUpdate::Locks { prefix: wanted.prefix.clone(), told: page }),
         (asked_at, TopUpdate::Hot(hot)),
         (asked_at, TopUpdate::Expiring(next.map(told::locks))),
+        (asked_at, TopUpdate::Closures(closures.map(|body| body.closures))),
     ];
     news.extend(detail.map(|(resource, told)| (asked_at, TopUpdate::Detail { resource, told })));
     news
@@ -187,7 +189,12 @@ async fn detail(calls: &Calls, resource: &str) -> Result<Detail, String> {
         in_time(calls.history(resource)),
     )?;
     let events = told::history(history, HISTORY_MAX);
-    Ok(Detail { lock: lock.status.into(), waiters: told::waiters(queue), events })
+    Ok(Detail {
+        lock: lock.status.into(),
+        holders: told::holders(&lock.holders),
+        waiters: told::waiters(queue),
+        events,
+    })
 }
 
 /// Follows events until the receiver is gone. A change of the prefix begins a new stream.

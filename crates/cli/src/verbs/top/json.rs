@@ -5,6 +5,7 @@
 use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach};
 use super::words;
+use kunci_api::ClosureBody;
 use kunci_client::unstable::Moment;
 use serde::Serialize;
 
@@ -12,11 +13,17 @@ use serde::Serialize;
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct LockJson<'a> {
+    closed: bool,
+    fence_epoch: Option<u64>,
     fencing_token: Option<u64>,
     held_ms: Option<u64>,
     holder: Option<&'a str>,
+    holder_count: Option<u64>,
     lock_delay_ms: Option<u64>,
     metadata: Option<&'a str>,
+    mode: Option<&'a str>,
+    permits_of: Option<u64>,
+    permits_used: Option<u64>,
     queue_length: u64,
     remaining_ms: Option<u64>,
     resource: &'a str,
@@ -48,6 +55,7 @@ struct TotalsJson {
 #[serde(rename_all = "camelCase")]
 struct ScreenJson<'a> {
     alarms: Vec<String>,
+    closures: &'a [ClosureBody],
     cluster_id: Option<String>,
     expiring: Vec<LockJson<'a>>,
     has_more: bool,
@@ -96,11 +104,17 @@ pub(super) fn screen(model: &Model, now: Moment) -> impl Serialize {
         words::list(model, tab, now)
             .into_iter()
             .map(|(lock, left)| LockJson {
+                closed: lock.closure.is_some(),
+                fence_epoch: lock.epoch,
                 fencing_token: lock.token,
                 held_ms: lock.held_ms,
                 holder: lock.holder.as_deref(),
+                holder_count: lock.holder_count,
                 lock_delay_ms: lock.lock_delay_ms,
                 metadata: lock.metadata.as_deref(),
+                mode: lock.mode.as_deref(),
+                permits_of: lock.permits_of,
+                permits_used: lock.permits_used,
                 queue_length: lock.waiting,
                 remaining_ms: left,
                 resource: &lock.resource,
@@ -110,6 +124,7 @@ pub(super) fn screen(model: &Model, now: Moment) -> impl Serialize {
     };
     ScreenJson {
         alarms: model.alarms(now),
+        closures: &model.closures.value,
         cluster_id: view.and_then(|view| view.id.clone()),
         expiring: list(Tab::Expiring),
         has_more: model.has_more,

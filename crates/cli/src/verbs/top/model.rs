@@ -11,6 +11,7 @@ pub(super) use totals::{Operation, Totals};
 
 use super::scrape::Scrape;
 use super::told::{Cluster, Detail, Event, Lock, Member};
+use kunci_api::ClosureBody;
 use kunci_client::unstable::Moment;
 use kunci_types::NodeRole;
 use std::collections::VecDeque;
@@ -34,8 +35,10 @@ pub(super) enum TopUpdate {
     Hot(Result<Vec<Lock>, String>),
     /// The leases that end next.
     Expiring(Result<Vec<Lock>, String>),
+    /// The closures in force.
+    Closures(Result<Vec<ClosureBody>, String>),
     /// One lock.
-    Detail { resource: String, told: Result<Detail, String> },
+    Detail { resource: String, told: Result<Box<Detail>, String> },
     /// Something happened to a lock.
     Event(Event),
     /// The cluster was formed anew: earlier events don't belong to its history.
@@ -101,6 +104,8 @@ pub(super) struct Model {
     pub(super) hot: Read<Vec<Lock>>,
     /// The leases that end next, of all locks.
     pub(super) next: Read<Vec<Lock>>,
+    /// The closures in force, as they were sent.
+    pub(super) closures: Read<Vec<ClosureBody>>,
     /// The open lock: its name and its details.
     pub(super) detail: Option<(String, Read<Detail>)>,
     /// Events, newest first.
@@ -135,11 +140,12 @@ impl Model {
             }
             TopUpdate::Hot(told) => self.hot.take(asked_at, told),
             TopUpdate::Expiring(told) => self.next.take(asked_at, told),
+            TopUpdate::Closures(told) => self.closures.take(asked_at, told),
             TopUpdate::Detail { resource, told } => {
                 if let Some((wanted, detail)) = &mut self.detail
                     && *wanted == resource
                 {
-                    detail.take(asked_at, told);
+                    detail.take(asked_at, told.map(|told| *told));
                 }
             }
             TopUpdate::Event(event) => {

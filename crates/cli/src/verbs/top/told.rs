@@ -3,7 +3,10 @@
 //! Owns: these types, with all text made safe for a terminal. Never: asks a node.
 
 use super::clean::clean;
-use kunci_api::{ClusterBody, EventBody, HistoryBody, ListBody, ListedBody, NodeBody, QueueBody, WaiterBody};
+use crate::kinds;
+use kunci_api::{
+    ClusterBody, EventBody, HistoryBody, HolderBody, ListBody, ListedBody, NodeBody, QueueBody, WaiterBody,
+};
 
 /// The most locks on a page of the list.
 pub(super) const LOCKS_MAX: usize = 1_000;
@@ -55,8 +58,20 @@ pub(super) struct Member {
 pub(super) struct Lock {
     /// Its name, as it is sent.
     pub(super) resource: String,
-    /// Who holds it.
+    /// Who holds it; of many, the oldest.
     pub(super) holder: Option<String>,
+    /// `shared` or `permits`; `None` for an exclusive lock, as are the four numbers below.
+    pub(super) mode: Option<String>,
+    /// How many hold it.
+    pub(super) holder_count: Option<u64>,
+    /// What they show to a fence.
+    pub(super) epoch: Option<u64>,
+    /// How many permits are taken.
+    pub(super) permits_used: Option<u64>,
+    /// How many permits it has.
+    pub(super) permits_of: Option<u64>,
+    /// A sentence about the closure that it is under.
+    pub(super) closure: Option<String>,
     /// The token of the lease.
     pub(super) token: Option<u64>,
     /// The remaining time of the lease when the node answered, in ms.
@@ -86,6 +101,8 @@ pub(super) struct Waiter {
     pub(super) left_ms: u64,
     /// Whether the waiter's call is open, so that it can get the lock.
     pub(super) attached: bool,
+    /// Its mode, or how many resources it waits for; empty for one exclusive lock.
+    pub(super) wants: String,
 }
 
 /// An event.
@@ -93,15 +110,15 @@ pub(super) struct Waiter {
 pub(super) struct Event {
     /// Its revision.
     pub(super) revision: u64,
-    /// What happened.
+    /// What happened, with its details.
     pub(super) kind: String,
-    /// The resource; empty if the event is about none.
+    /// The resource or prefix; empty if the event is about none.
     pub(super) resource: String,
     /// The owner of the lease or the request.
     pub(super) owner: String,
     /// The token of the lease.
     pub(super) token: Option<u64>,
-    /// Why an operator ended the lease.
+    /// Why an operator ended the lease, or closed it.
     pub(super) reason: Option<String>,
 }
 
@@ -110,6 +127,8 @@ pub(super) struct Event {
 pub(super) struct Detail {
     /// Its state.
     pub(super) lock: Lock,
+    /// Owner and token of each lease, oldest first; empty for an exclusive lock.
+    pub(super) holders: Vec<String>,
     /// Who waits, in order.
     pub(super) waiters: Vec<Waiter>,
     /// Its events, newest first.
@@ -152,6 +171,12 @@ impl From<ListedBody> for Lock {
         Self {
             resource: body.resource,
             holder: cleaned(body.holder.as_ref()),
+            mode: cleaned(body.mode.as_ref()),
+            holder_count: body.holder_count,
+            epoch: body.fence_epoch,
+            permits_used: body.permits_used,
+            permits_of: body.permits_of,
+            closure: body.closure.map(|closure| clean(&kinds::closure(&closure))),
             token: body.fencing_token,
             remaining_ms: body.remaining_ms,
             ttl_ms: body.ttl_ms,
@@ -168,6 +193,11 @@ pub(super) fn locks(body: ListBody) -> Vec<Lock> {
     body.locks.into_iter().take(LOCKS_MAX).map(Lock::from).collect()
 }
 
+/// The holders in a status.
+pub(super) fn holders(holders: &[HolderBody]) -> Vec<String> {
+    holders.iter().map(|lease| format!("{} (token {})", clean(&lease.holder), lease.fencing_token)).collect()
+}
+
 /// The waiters of a queue.
 pub(super) fn waiters(body: QueueBody) -> Vec<Waiter> {
     let waiter = |waiter: WaiterBody| Waiter {
@@ -176,6 +206,12 @@ pub(super) fn waiters(body: QueueBody) -> Vec<Waiter> {
         waited_ms: waiter.waited_ms,
         left_ms: waiter.wait_remaining_ms,
         attached: waiter.attached,
+        wants: match waiter.resource_count {
+            Some(count) => format!("{count} resources"),
+            None => clean(
+                &kinds::mode(waiter.mode.as_deref(), waiter.permits, waiter.permits_of).unwrap_or_default(),
+            ),
+        },
     };
     body.waiters.into_iter().take(WAITERS_MAX).map(waiter).collect()
 }
@@ -184,8 +220,10 @@ impl From<EventBody> for Event {
     fn from(body: EventBody) -> Self {
         Self {
             revision: body.revision,
-            kind: clean(&body.kind),
-            resource: cleaned(body.resource.as_ref()).unwrap_or_default(),
+            kind: clean(&kinds::happened(&body)),
+            resource: clean(
+                &kinds::scope(None, body.prefix.as_deref()).or(body.resource).unwrap_or_default(),
+            ),
             owner: cleaned(body.owner.as_ref()).unwrap_or_default(),
             token: body.fencing_token,
             reason: cleaned(body.reason.as_ref()),

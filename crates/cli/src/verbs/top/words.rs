@@ -5,6 +5,7 @@ use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach, Totals};
 use super::told::{Event, Lock};
 use crate::duration::human;
+use crate::kinds;
 use kunci_api::NodeBody;
 use kunci_client::unstable::Moment;
 
@@ -17,7 +18,7 @@ pub(super) const NODES: [&str; 10] =
 /// The heads of a list of locks.
 pub(super) const LOCKS: [&str; 6] = ["RESOURCE", "HOLDER", "TOKEN", "ENDS IN", "HELD FOR", "WAITING"];
 /// The heads of a queue.
-pub(super) const QUEUE: [&str; 5] = ["#", "OWNER", "WAITED", "GIVES UP IN", "ATTACHED"];
+pub(super) const QUEUE: [&str; 6] = ["#", "OWNER", "WAITED", "GIVES UP IN", "ATTACHED", "WANTS"];
 /// The heads of a list of events.
 pub(super) const EVENTS: [&str; 5] = ["REVISION", "WHAT", "RESOURCE", "OWNER", "TOKEN"];
 
@@ -56,17 +57,24 @@ pub(super) fn node(row: &NodeRow) -> [String; 10] {
     ]
 }
 
+/// Who holds a lock, and in which mode.
+pub(super) fn holders(lock: &Lock) -> Option<String> {
+    let mode = kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of);
+    Some(kinds::holders(lock.holder.as_ref()?, lock.holder_count, mode))
+}
+
 /// A lock's cells; `left` is the remaining time of its lease, in ms.
 pub(super) fn lock(lock: &Lock, left: Option<u64>) -> [String; 6] {
     let ends_in = match (left, lock.lock_delay_ms) {
         (Some(0), _) => "now".to_owned(),
         (Some(left), _) => human(left / 100 * 100),
+        (None, _) if lock.closure.is_some() => "closed".to_owned(),
         (None, Some(delay)) => format!("closed {}", human(delay)),
         (None, None) => NONE.to_owned(),
     };
     [
         clean(&lock.resource),
-        or_none(lock.holder.as_ref()),
+        or_none(holders(lock)),
         or_none(lock.token),
         ends_in,
         or_none(lock.held_ms.map(|held| human(held / 1_000 * 1_000))),

@@ -26,13 +26,17 @@ pub(super) fn draw(frame: &mut Frame<'_>, area: Rect, model: &Model, theme: &The
             let left = model.left_ms(read, lock, now).map(|left| human(left / 100 * 100));
             let of = lock.ttl_ms.map(|ttl| format!(" of {}", human(ttl))).unwrap_or_default();
             let waiting = detail.waiters.len();
-            let state = match (&lock.holder, lock.lock_delay_ms) {
+            let state = match (words::holders(lock), lock.lock_delay_ms) {
                 (Some(holder), _) => format!("{name} is held by {holder}"),
+                (None, _) if lock.closure.is_some() => format!("{name} is closed"),
                 (None, Some(delay)) => format!("{name} is closed for {}", human(delay)),
                 (None, None) => format!("{name} is free"),
             };
             let old = read.trouble.as_ref().map(|why| format!("as of {:.0}s ago: {why}", age(model, now)));
             let fields = [
+                ("closure", lock.closure.clone()),
+                ("holders", (!detail.holders.is_empty()).then(|| detail.holders.join(", "))),
+                ("epoch", lock.epoch.map(|epoch| epoch.to_string())),
                 ("token", lock.token.map(|token| token.to_string())),
                 ("ends in", left.map(|left| format!("{left}{of}"))),
                 ("held for", lock.held_ms.map(|held| human(held / 1_000 * 1_000))),
@@ -59,12 +63,13 @@ pub(super) fn draw(frame: &mut Frame<'_>, area: Rect, model: &Model, theme: &The
             human(waiter.waited_ms / 100 * 100),
             human(waiter.left_ms / 1_000 * 1_000),
             if waiter.attached { "yes" } else { "no" }.to_owned(),
+            words::some(&waiter.wants),
         ];
         (cells, theme.plain())
     });
     frame.render_widget(Line::styled("─ Queue, first one first ", theme.dim()), queue_head);
     let rows = waiters.collect();
-    Grid { heads: &words::QUEUE, rows, importance: &[0, 1, 2, 4, 3], nothing: "nobody waits" }
+    Grid { heads: &words::QUEUE, rows, importance: &[0, 1, 2, 5, 4, 3], nothing: "nobody waits" }
         .draw(frame, queue, theme);
     frame.render_widget(Line::styled("─ What happened, newest first ", theme.dim()), history_head);
     let rows = detail.events.iter().map(|event| (words::event(event).to_vec(), theme.plain())).collect();

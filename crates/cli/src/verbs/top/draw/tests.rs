@@ -96,20 +96,23 @@ fn one_lock_has_its_queue_in_order_and_its_past() {
         waited_ms: 4_200,
         left_ms: 59_000,
         attached: position == 1,
+        wants: if position == 1 { "3 resources" } else { "" }.to_owned(),
     };
     let event = Event { revision: 3, kind: "queued".to_owned(), owner: "w2".to_owned(), ..Event::default() };
     let told = Detail {
         lock: lock("orders/1", 20_000),
+        holders: vec!["w (token 4)".to_owned(), "x (token 5)".to_owned()],
         waiters: vec![waiter(1, "first"), waiter(2, "second")],
         events: vec![event],
     };
-    model.take(at(0), at(0), TopUpdate::Detail { resource: "orders/1".to_owned(), told: Ok(told) });
+    model.take(at(0), at(0), TopUpdate::Detail { resource: "orders/1".to_owned(), told: Ok(Box::new(told)) });
     let screen = Screen { opened: Some("orders/1".to_owned()), ..Screen::default() };
     let shown = text(&model, &screen, (100, 30), 1_000);
     for expected in [
         "orders/1 is held by w",
         "ends in   19s of 30s",
-        "1  first   4.2s    59s          yes",
+        "1  first   4.2s    59s          yes       3 resources",
+        "holders   w (token 4), x (token 5)",
         "2  second  4.2s    59s          no",
         "3         queued  w2",
     ] {

@@ -2,6 +2,8 @@
 
 use super::{Model, Reach};
 use crate::duration::human;
+use crate::kinds;
+use crate::verbs::top::clean::clean;
 use kunci_client::unstable::Moment;
 use std::time::Duration;
 
@@ -44,6 +46,7 @@ pub(super) fn of(model: &Model, now: Moment) -> Vec<String> {
     // The alarms above say this already.
     let is_new = |warning: &&String| !warning.contains("knows no leader");
     alarms.extend(warnings.iter().filter(is_new).cloned());
+    alarms.extend(model.closures.value.iter().map(|closure| clean(&kinds::closure(closure))));
     alarms
 }
 

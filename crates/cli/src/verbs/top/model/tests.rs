@@ -183,7 +183,7 @@ fn an_answer_to_an_earlier_search_is_not_shown() {
     );
     assert!(model.locks.value.is_empty());
     model.open(Some("x".to_owned()));
-    let other = TopUpdate::Detail { resource: "y".to_owned(), told: Ok(Detail::default()) };
+    let other = TopUpdate::Detail { resource: "y".to_owned(), told: Ok(Box::default()) };
     model.take(at(0), at(1), other);
     assert_eq!(model.detail.as_ref().and_then(|(_, read)| read.asked_at), None);
 }

@@ -1,0 +1,128 @@
+//! The options of the verbs that ask for a lock.
+
+use crate::duration::{parse, parse_wait};
+use crate::exit::Failure;
+use crate::names;
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use kunci_client::{Client, LockRequest};
+use kunci_types::{LockMode, LockSet, Metadata, Owner, Permits};
+use std::time::Duration;
+
+/// Waiting for a lock. Without either option: as long as it takes.
+#[derive(Debug, Args)]
+pub(crate) struct Waiting {
+    /// Wait for at most this long, such as 500ms, 30s, 1m. Without --wait and --try: as long as it takes.
+    #[arg(long, value_parser = parse_wait, value_name = "DURATION", conflicts_with = "once")]
+    wait: Option<Duration>,
+    /// Ask once; don't wait.
+    #[arg(long = "try")]
+    once: bool,
+}
+
+/// What to do when a lock isn't free.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WaitArguments {
+    /// Be refused.
+    Try,
+    /// Queue for this long.
+    UpTo(Duration),
+    /// Queue as long as it takes.
+    NoLimit,
+}
+
+impl Waiting {
+    /// What the options mean together.
+    pub(crate) fn wait(&self) -> WaitArguments {
+        match (self.once, self.wait) {
+            (true, _) => WaitArguments::Try,
+            (false, Some(wait)) => WaitArguments::UpTo(wait),
+            (false, None) => WaitArguments::NoLimit,
+        }
+    }
+}
+
+/// Who else may hold the resource. Without either option: nobody.
+#[derive(Debug, Args)]
+pub(crate) struct ModeArgs {
+    /// Hold it together with others who ask with --shared, as readers do. An exclusive request waits for all of them, and
+    /// later ones wait behind it.
+    #[arg(long, conflicts_with = "permits")]
+    shared: bool,
+    /// Take K of the resource's N permits: with 1/10, ten hold it at a time. All who ask have to name the same N.
+    #[arg(long, value_name = "K/N", value_parser = Permits::parse)]
+    permits: Option<Permits>,
+}
+
+impl ModeArgs {
+    /// What the options mean together.
+    pub(crate) fn mode(&self) -> LockMode {
+        match (self.shared, self.permits) {
+            (true, _) => LockMode::Shared,
+            (false, Some(permits)) => LockMode::Permits(permits),
+            (false, None) => LockMode::Exclusive,
+        }
+    }
+}
+
+/// What a lease may carry.
+#[derive(Debug, Args)]
+pub(crate) struct LeaseArgs {
+    /// The holder's name, for people to read; it proves nothing. Without it: host name and process id.
+    #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
+    owner: Option<String>,
+    /// How long nobody gets the lock after the lease has expired or was ended by an operator.
+    #[arg(long, value_parser = parse, value_name = "DURATION")]
+    lock_delay: Option<Duration>,
+    /// A note for people who look at the lock; at most 1 KiB.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    metadata: Option<String>,
+}
+
+impl LeaseArgs {
+    /// Sets these options in a request.
+    pub(crate) fn add_to(&self, lock: LockRequest) -> Result<LockRequest, Failure> {
+        let mut lock = lock.lock_delay(self.lock_delay.unwrap_or_default());
+        if let Some(owner) = &self.owner {
+            lock = lock.owner(names::read("clientId", Owner::parse(owner))?.as_str());
+        }
+        if let Some(metadata) = &self.metadata {
+            lock = lock.metadata(names::read("metadata", Metadata::parse(metadata))?.as_str());
+        }
+        Ok(lock)
+    }
+}
+
+/// The lock that `acquire` and `exec` ask for.
+#[derive(Debug, Args)]
+pub(crate) struct LockArgs {
+    /// The resource, such as orders/42. Up to 16 are locked exclusively, all at once, under one lease and one token; their
+    /// order doesn't matter.
+    #[arg(required = true, value_name = "RESOURCE", value_parser = NonEmptyStringValueParser::new())]
+    resources: Vec<String>,
+    #[command(flatten)]
+    mode: ModeArgs,
+    #[command(flatten)]
+    lease: LeaseArgs,
+    /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
+    #[arg(long, default_value = "10s", value_parser = parse, value_name = "DURATION")]
+    pub(crate) patience: Duration,
+}
+
+impl LockArgs {
+    /// The resource that was named first.
+    pub(crate) fn first(&self) -> &str {
+        self.resources.first().map_or("", String::as_str)
+    }
+
+    /// The resources and their mode, if they go together.
+    pub(crate) fn locks(&self) -> Result<LockSet, Failure> {
+        let resources = self.resources.iter().map(|name| names::resource(name)).collect::<Result<_, _>>()?;
+        LockSet::new(resources, self.mode.mode()).map_err(|invalid| Failure::usage(invalid.to_string()))
+    }
+
+    /// The request for them.
+    pub(crate) fn request(&self, client: &Client) -> Result<LockRequest, Failure> {
+        self.lease.add_to(client.locks(&self.resources).mode(self.mode.mode()))
+    }
+}

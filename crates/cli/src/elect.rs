@@ -1,0 +1,140 @@
+//! `kunci elect`: a candidate in an election, beside a program in any language.
+//!
+//! Owns: the order acquire, `--on-gain`, step down, `--on-loss`, release. Never: releases the lock before `--on-loss` has
+//! ended, or lets a hook or an HTTP client delay a renewal.
+
+mod answers;
+mod campaign;
+mod connections;
+mod hooks;
+mod standing;
+
+use crate::args::ElectArgs;
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+use crate::grace::Settings;
+use crate::names;
+use crate::output::{Output, quoted};
+use crate::serving::{ignore_terminal_output_stop, next_stop};
+use crate::target::Target;
+use campaign::Campaign;
+use hooks::Hooks;
+use kunci_client::{ErrorKind, HeldLock};
+use kunci_server::signals::Signals;
+use standing::Standing;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+/// How long one acquire is repeated while no node answers. It keeps its place in the queue through a leader change.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// The pause before a former leader campaigns again, so that a hook that always fails doesn't run in a tight loop.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Campaigns, leads, and campaigns again, until a signal asks it to stop.
+pub(crate) async fn run(args: &ElectArgs, output: &Output) -> Result<Exit, Failure> {
+    let settings = Settings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
+    let standing = Arc::new(Standing::new(names::resource(&args.resource)?, settings));
+    let target = args.cluster.target()?;
+    let client = target.client(PATIENCE)?;
+    let request = args.lease.add_to(client.lock(&args.resource))?.ttl(settings.ttl());
+    let campaign = Campaign { client: &client, request, standing: &standing, output };
+
+    ignore_terminal_output_stop();
+    let mut signals = Signals::catch().map_err(|error| Failure::usage(format!("catch signals: {error}")))?;
+    if let Some(address) = args.listen {
+        listen(address, &standing, output).await?;
+    }
+    let (hooks, stop) = (Hooks::default(), CancellationToken::new());
+    let sidecar = Sidecar { args, settings, target, standing: &standing, hooks, stop, output };
+    let stopping = async {
+        next_stop(&mut signals, output).await;
+        sidecar.stop.cancel();
+        std::future::pending().await
+    };
+    let ended = tokio::select! {
+        biased;
+        never = stopping => never,
+        ended = sidecar.run(&campaign) => ended,
+        never = sidecar.hooks.bury_orphans() => match never {},
+    };
+    // Closing takes the request out of the queue, and releases a grant that came first.
+    client.close().await;
+    ended
+}
+
+/// Answers HTTP at this address for the rest of the process's life.
+async fn listen(address: SocketAddr, standing: &Arc<Standing>, output: &Output) -> Result<(), Failure> {
+    let failed = |error| {
+        Failure::new(
+            Exit::Refused,
+            format!("listen at {address}: {error}; name another address with --listen"),
+        )
+    };
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let address = listener.local_addr().map_err(failed)?;
+    tokio::spawn(connections::serve(listener, answers::LeaderPaths::new(Arc::clone(standing), address)));
+    output.say(&format!("serving at http://{address}/leader"));
+    Ok(())
+}
+
+/// A candidate, and what it does while it leads.
+struct Sidecar<'a> {
+    args: &'a ElectArgs,
+    settings: Settings,
+    target: Target,
+    standing: &'a Standing,
+    hooks: Hooks,
+    /// Cancelled by the first signal that asks the process to stop.
+    stop: CancellationToken,
+    output: &'a Output,
+}
+
+impl Sidecar<'_> {
+    async fn run(&self, campaign: &Campaign<'_>) -> Result<Exit, Failure> {
+        while let Some(won) = self.stop.run_until_cancelled(campaign.win()).await {
+            let lock = Arc::new(won?);
+            // After a pause of this process, the lease may be nearly over already.
+            if !self.stop.is_cancelled() && self.standing.begin(&lock) {
+                self.lead(&lock).await;
+            }
+            // The standing has given up its reference when it stepped down.
+            if let Some(lock) = Arc::into_inner(lock) {
+                self.release(lock).await;
+            }
+            self.stop.run_until_cancelled(sleep(PAUSE)).await;
+        }
+        Ok(Exit::Done)
+    }
+
+    /// One time as the leader, from `--on-gain` to the end of `--on-loss`.
+    async fn lead(&self, lock: &HeldLock) {
+        let resource = quoted(&self.args.resource);
+        let environment = Environment::new(lock, &self.args.resource, &self.target);
+        self.output.say(&format!("leading {resource} under fencing token {}", lock.token()));
+        let on_gain = self.hooks.run(self.args.on_gain.as_deref(), &environment, self.args.gain_timeout);
+        let why = tokio::select! {
+            biased;
+            why = self.standing.until_over(lock) => why,
+            () = self.stop.cancelled() => "asked to stop".to_owned(),
+            Err(why) = on_gain => format!("--on-gain {why}"),
+        };
+        self.standing.step_down();
+        self.output.say(&format!("no longer leading {resource}: {why}"));
+        let on_loss = self.hooks.run(self.args.on_loss.as_deref(), &environment, self.settings.grace());
+        if let Err(why) = on_loss.await {
+            self.output.say(&format!("--on-loss {why}; the leader's work may still go on"));
+        }
+    }
+
+    async fn release(&self, lock: HeldLock) {
+        if let Err(error) = lock.release().await
+            && !matches!(error.kind(), ErrorKind::Lost(_))
+        {
+            self.output.say(&format!("release {}: {error}; its lease ends by itself", self.args.resource));
+        }
+    }
+}

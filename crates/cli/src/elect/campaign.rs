@@ -1,0 +1,80 @@
+//! The time in which a candidate doesn't lead.
+//!
+//! Owns: waiting for the lock through every error that may pass, and asking who leads meanwhile. Never: takes the
+//! cluster's word that this candidate leads; only a held lock says so.
+
+use super::PAUSE;
+use super::standing::{KnownHolder, Standing};
+use crate::exit::Failure;
+use crate::output::{Output, quoted};
+use kunci_api::Code;
+use kunci_client::unstable::Calls;
+use kunci_client::{Client, HeldLock, LockRequest, Retry};
+use std::convert::Infallible;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// The pause between two questions about the holder.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Without an answer in this time, the holder counts as unknown.
+const LOOK_MAX: Duration = Duration::from_secs(2);
+
+/// A candidate's request for the lock.
+pub(super) struct Campaign<'a> {
+    /// The client that asks.
+    pub(super) client: &'a Client,
+    /// The lock with its options.
+    pub(super) request: LockRequest,
+    /// Where the holder is noted.
+    pub(super) standing: &'a Standing,
+    /// Where messages go.
+    pub(super) output: &'a Output,
+}
+
+impl Campaign<'_> {
+    /// Waits for the lock. Fails only if asking again can't help, as when an option is out of policy.
+    pub(super) async fn win(&self) -> Result<HeldLock, Failure> {
+        tokio::select! {
+            biased;
+            won = self.acquire() => won,
+            never = self.follow() => match never {},
+        }
+    }
+
+    async fn acquire(&self) -> Result<HeldLock, Failure> {
+        loop {
+            let error = match self.request.clone().acquire().await {
+                Ok(lock) => return Ok(lock),
+                Err(error) => error,
+            };
+            let pause = match error.retry() {
+                Retry::Never => return Err(error.into()),
+                Retry::Anytime => PAUSE,
+                Retry::After(pause) => pause.max(PAUSE),
+            };
+            self.output.say(&format!("{error} (the campaign goes on)"));
+            sleep(pause).await;
+        }
+    }
+
+    async fn follow(&self) -> Infallible {
+        let calls = Calls::of(self.client);
+        loop {
+            let holder = match timeout(LOOK_MAX, calls.status(self.standing.resource().clone())).await {
+                Ok(Ok(body)) => KnownHolder::of(body.status),
+                // Each further question would be a denial in the audit log.
+                Ok(Err(error)) if error.code() == Some(Code::Forbidden) => break,
+                Ok(Err(_)) | Err(_) => None,
+            };
+            if self.standing.follow(holder.clone())
+                && let Some(KnownHolder { holder, fencing_token }) = holder
+            {
+                self.output.say(&format!("{} leads under fencing token {fencing_token}", quoted(&holder)));
+            }
+            sleep(LOOK_EVERY).await;
+        }
+        self.standing.follow(None);
+        self.output.say("you may not read who holds the lock, so a follower doesn't know who leads");
+        std::future::pending().await
+    }
+}

@@ -1,0 +1,92 @@
+//! The variables of a command that runs under a lock.
+//!
+//! Owns: their names, and reading them back in a `kunci` under such a command. Never: passes on a variable that names
+//! another cluster than the lock's, or an access token unasked.
+
+use crate::args::{TOKEN, TOKEN_FILE};
+use crate::target::Target;
+use kunci_api::lease_id_text;
+use kunci_client::HeldLock;
+use std::process::Command;
+
+/// The number to show to a fence: the fence epoch.
+pub(crate) const FENCING_TOKEN: &str = "KUNCI_FENCING_TOKEN";
+/// The lease's own token.
+const GRANT_TOKEN: &str = "KUNCI_GRANT_TOKEN";
+/// The lease id.
+pub(crate) const LEASE: &str = "KUNCI_LEASE_ID";
+/// The resource; of several, the one that was named first.
+pub(crate) const RESOURCE: &str = "KUNCI_RESOURCE";
+/// The owner of the lease.
+const OWNER: &str = "KUNCI_OWNER";
+/// All locks under which the command runs, with those of a `kunci exec` around this one: a fence epoch, a space and a
+/// resource on each line.
+pub(crate) const HELD: &str = "KUNCI_HELD";
+/// All variables that describe the lock.
+pub(crate) const OF_A_LOCK: [&str; 6] = [FENCING_TOKEN, GRANT_TOKEN, LEASE, RESOURCE, OWNER, HELD];
+
+/// Variables of the command, beside those that it inherits.
+#[derive(Debug)]
+pub(crate) struct Environment {
+    variables: Vec<(&'static str, String)>,
+    /// Not to be inherited.
+    removed: &'static [&'static str],
+}
+
+impl Environment {
+    /// The variables of every command: its lock, by the name `resource`, and the addresses of the cluster.
+    pub(crate) fn new(lock: &HeldLock, resource: &str, target: &Target) -> Self {
+        let mut environment = Self { variables: target.variables().collect(), removed: &[TOKEN, TOKEN_FILE] };
+        environment.set(FENCING_TOKEN, lock.token().to_string());
+        environment.set(GRANT_TOKEN, lock.grant_token().to_string());
+        environment.set(LEASE, lease_id_text(&lock.lease_id()));
+        environment.set(RESOURCE, resource);
+        environment.set(OWNER, lock.owner().as_str());
+        let own = lock.resources().iter().map(|resource| format!("{} {}", lock.token(), resource.as_str()));
+        environment.set(HELD, std::env::var(HELD).into_iter().chain(own).collect::<Vec<_>>().join("\n"));
+        environment
+    }
+
+    /// Lets the command have the access token too.
+    pub(crate) fn pass_access_token(&mut self, target: &Target) {
+        self.removed = &[];
+        self.variables.extend(target.token_variable());
+    }
+
+    /// Sets a variable, also in place of an inherited one.
+    pub(crate) fn set(&mut self, name: &'static str, value: impl Into<String>) {
+        self.variables.push((name, value.into()));
+    }
+
+    /// Gives them to a command.
+    pub(crate) fn give_to(&self, command: &mut Command) {
+        for name in self.removed {
+            command.env_remove(name);
+        }
+        command.envs(self.variables.iter().map(|(name, value)| (name, value)));
+    }
+}
+
+/// The fence epoch of the innermost lock on `resource` under which this process runs.
+pub(crate) fn epoch_around(resource: &str) -> Option<u64> {
+    epoch_in(&std::env::var(HELD).ok()?, resource)
+}
+
+/// The fence epoch of the innermost lock on `resource` in a text of [`HELD`].
+pub(crate) fn epoch_in(held: &str, resource: &str) -> Option<u64> {
+    let (epoch, _) =
+        held.lines().filter_map(|line| line.split_once(' ')).rfind(|(_, name)| *name == resource)?;
+    epoch.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lock_around_this_process_is_found_at_any_depth() {
+        let held = "5 orders/42\n7 with a space";
+        let found = ["orders/42", "with a space", "orders/4", "space"].map(|name| epoch_in(held, name));
+        assert_eq!(found, [Some(5), Some(7), None, None]);
+    }
+}

@@ -1,0 +1,199 @@
+//! `kunci elect`: what a sidecar tells, and when.
+
+use crate::node::{call, free_port};
+use crate::processes::{is_alive, pids};
+use crate::support::{Server, deaf_pair, kunci, signal, until};
+use serde_json::Value;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::process::{Child, Stdio};
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio::time::Instant;
+
+/// A running `kunci elect r`, in a folder of its own; killed when dropped.
+struct Elector {
+    process: Child,
+    address: SocketAddr,
+    folder: TempDir,
+}
+
+impl Elector {
+    fn start(server: &Server, options: &str, [on_gain, on_loss]: [&str; 2]) -> Self {
+        let (address, folder) =
+            (SocketAddr::from(([127, 0, 0, 1], free_port())), tempfile::tempdir().unwrap());
+        let mut command = kunci(&format!("elect r --listen {address} {options}"));
+        command.args(server.option("native")).args(["--on-gain", on_gain, "--on-loss", on_loss]);
+        let log = std::fs::File::create(folder.path().join("log")).unwrap();
+        let process = command.current_dir(&folder).stdout(Stdio::null()).stderr(log).spawn().unwrap();
+        let elector = Self { process, address, folder };
+        until("it listens", || elector.read("log").contains("serving at"));
+        elector
+    }
+
+    fn read(&self, file: &str) -> String {
+        std::fs::read_to_string(self.folder.path().join(file)).unwrap_or_default()
+    }
+
+    fn leader(&self) -> (u16, Value) {
+        call(self.address, "GET", "/leader", None).unwrap()
+    }
+
+    fn until_it_leads(&self) {
+        until("it leads", || self.leader().0 == 200);
+    }
+
+    fn send(&self, request: &str) -> TcpStream {
+        let mut stream = TcpStream::connect(self.address).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        stream.write_all(request.as_bytes()).unwrap();
+        stream
+    }
+
+    /// The names of its events from now on, without `state`.
+    fn changes(&self) -> impl Iterator<Item = String> + use<> {
+        let lines = BufReader::new(self.send("GET /events HTTP/1.0\r\n\r\n")).lines().map(Result::unwrap);
+        let names = lines.filter_map(|line| line.strip_prefix("event: ").map(str::to_owned));
+        // The limit ends a test whose change never comes.
+        names.take(200).filter(|name| name != "state")
+    }
+
+    fn exit_code(&mut self) -> Option<i32> {
+        until("it ends", || self.process.try_wait().unwrap().is_some());
+        self.process.wait().unwrap().code()
+    }
+}
+
+impl Drop for Elector {
+    fn drop(&mut self) {
+        drop(self.process.kill());
+        drop(self.process.wait());
+    }
+}
+
+fn status_of(mut stream: &TcpStream) -> u16 {
+    let mut begin = *b"HTTP/1.1 200";
+    stream.read_exact(&mut begin).unwrap();
+    str::from_utf8(&begin[9..]).unwrap().parse().unwrap()
+}
+
+const NOTING: [&str; 2] =
+    ["echo gain $KUNCI_FENCING_TOKEN >> hooks", "echo loss $KUNCI_FENCING_TOKEN >> hooks"];
+
+#[test]
+fn at_term_a_leader_steps_down_and_keeps_the_lock_until_on_loss_has_ended() {
+    let server = Server::start();
+    let slow = "echo begun > hooks; until [ -e go ]; do sleep 0.02; done";
+    let mut first = Elector::start(&server, "--owner a --ttl 5m --grace 1m", ["true", slow]);
+    first.until_it_leads();
+    let second = Elector::start(&server, "--owner b", NOTING);
+    until("it follows", || second.leader().1["holder"] == "a" && server.status("r")["queueLength"] == 1);
+    let mut changes = second.changes();
+    assert_eq!(changes.next().unwrap(), "loss");
+
+    signal(first.process.id(), "TERM");
+    until("--on-loss runs", || first.read("hooks") == "begun\n");
+    assert_eq!((first.leader().0, second.leader().0), (503, 503));
+    assert_eq!(server.status("r")["holder"], "a");
+    std::fs::write(first.folder.path().join("go"), "").unwrap();
+
+    assert_eq!(first.exit_code(), Some(0));
+    assert_eq!(changes.next().unwrap(), "gain");
+    until("--on-gain has run", || second.read("hooks") == "gain 4\n");
+    server.force("r");
+    assert_eq!(changes.take(2).collect::<Vec<_>>(), ["loss", "gain"]);
+    until("both hooks have run", || second.read("hooks") == "gain 4\nloss 4\ngain 6\n");
+}
+
+#[test]
+fn without_an_answer_a_leader_steps_down_before_its_lease_ends() {
+    let server = Server::start();
+    let elector = Elector::start(&server, "--ttl 5s --grace 2s", NOTING);
+    until("it leads", || elector.read("hooks") == "gain 1\n");
+    let ends_at = Instant::now() + Duration::from_millis(server.status("r")["remainingMs"].as_u64().unwrap());
+
+    signal(server.pid(), "STOP");
+
+    until("--on-loss has run", || elector.read("hooks") == "gain 1\nloss 1\n");
+    assert!(Instant::now() < ends_at);
+    assert_eq!(elector.leader().0, 503);
+    signal(server.pid(), "CONT");
+    elector.until_it_leads();
+    assert!(elector.leader().1["fencingToken"].as_u64() > Some(1));
+}
+
+#[test]
+fn a_request_that_waited_through_a_pause_is_not_told_that_it_leads() {
+    let server = Server::start();
+    let elector = Elector::start(&server, "--ttl 2s", NOTING);
+    elector.until_it_leads();
+    let mut begun = elector.send("GET /leader HTTP/1.0\r\n");
+    signal(elector.process.id(), "STOP");
+    server.hold("");
+    begun.write_all(b"\r\n").unwrap();
+
+    signal(elector.process.id(), "CONT");
+
+    assert_eq!(status_of(&begun), 503);
+    until("--on-loss has run", || elector.read("hooks").contains("loss"));
+}
+
+#[test]
+fn hooks_that_hang_delay_no_renewal_and_are_killed_with_their_children() {
+    let server = Server::start();
+    let hangs = deaf_pair("pids".as_ref());
+    let elector = Elector::start(&server, "--ttl 3s --gain-timeout 3500ms", [&hangs, &hangs]);
+    let hooks = pids(&elector.folder.path().join("pids"), 4);
+    server.hold("");
+
+    until("both hooks are dead", || !hooks.iter().any(|pid| is_alive(*pid)));
+    let log = elector.read("log");
+    assert!(log.contains("no longer leading r: --on-gain got KILL after 3.5s"), "{log}");
+    assert!(log.contains("--on-loss got KILL after 750ms"), "{log}");
+}
+
+#[test]
+fn a_loss_ends_on_gain_and_a_failed_on_gain_ends_the_lead() {
+    let server = Server::start();
+    let on_gain = "[ -e pids ] && exit 3; echo $$ > pids; exec sleep 600";
+    let elector = Elector::start(&server, "--gain-timeout 10m", [on_gain, NOTING[1]]);
+    let hook = pids(&elector.folder.path().join("pids"), 1)[0];
+
+    server.force("r");
+
+    until("it has led twice", || elector.read("hooks").starts_with("loss 1\nloss 3\n"));
+    assert!(!is_alive(hook));
+    assert!(elector.read("log").contains("--on-gain failed (exit status: 3)"));
+    // Asking again can't help with this.
+    assert_eq!(Elector::start(&server, "--ttl 100h", NOTING).exit_code(), Some(1));
+}
+
+#[test]
+fn silent_and_many_clients_keep_nobody_from_an_answer() {
+    let server = Server::start();
+    let elector = Elector::start(&server, "", NOTING);
+    elector.until_it_leads();
+    let events = || elector.send("GET /events HTTP/1.0\r\n\r\n");
+    let streams: Vec<_> = (0..64).map(|_| events()).collect();
+    assert!(streams.iter().all(|stream| status_of(stream) == 200));
+
+    let mut silent = Vec::new();
+    for _ in 0..3 {
+        silent.extend((0..50).map(|_| elector.send("")));
+        assert_eq!(elector.leader().0, 200);
+    }
+
+    silent[0].set_read_timeout(Some(Duration::from_secs(2))).unwrap();
+    assert_eq!(silent[0].read(&mut [0]).unwrap(), 0, "the oldest has made room");
+    assert_eq!(status_of(&events()), 429);
+    drop(streams);
+    until("a stream is free again", || status_of(&events()) == 200);
+    for (request, status) in [
+        ("GET /leader HTTP/1.1\r\nHost: rebound.example", 403),
+        ("POST /leader HTTP/1.0", 405),
+        ("GET / HTTP/1.0", 404),
+        ("\0", 400),
+    ] {
+        assert_eq!(status_of(&elector.send(&format!("{request}\r\n\r\n"))), status, "{request}");
+    }
+}
