@@ -2,6 +2,7 @@
 import { useEffect } from "preact/hooks";
 import { Banner } from "./parts/banner";
 import { TopBar } from "./parts/bar";
+import { Closures } from "./parts/closures";
 import { Help } from "./parts/keys";
 import { plain } from "./parts/words";
 import { Empty, Foreign } from "./parts/text";
@@ -21,6 +22,7 @@ export function App() {
   const at = route.value;
   const silent = silentMs.value > OLD_MS;
   const leaderless = cluster.value.answer?.body.leader === null;
+  const needsLogin = denied.value?.isUnauthenticated;
   useEffect(() => {
     document.title = `${silent ? "✕ " : leaderless ? "! " : ""}${title(at)} · kunci`;
   }, [at, silent, leaderless]);
@@ -28,7 +30,8 @@ export function App() {
     <div class={silent ? "page old" : "page"}>
       <TopBar />
       <Banner />
-      {denied.value?.isUnauthenticated ? <LoginView /> : <Current at={at} />}
+      {!needsLogin && <Closures />}
+      {needsLogin ? <LoginView /> : <Current at={at} />}
       <Help />
     </div>
   );

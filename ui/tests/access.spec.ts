@@ -12,12 +12,13 @@ interface Closed {
   access: Access;
 }
 
-/** A cluster that knows its callers, with a held lock `orders/1`; its nodes are those of all tests here. */
+/** A cluster that knows its callers, with `orders/1` held and `prices` shared; its nodes are those of all tests here. */
 const test = base.extend<{ refused: void }, { closed: Closed }>({
   closed: [
     async ({}, use) => {
       const cluster = await Cluster.start();
       await cluster.acquire("orders/1", "worker-7");
+      await cluster.acquire("prices", "reader-1", { mode: "shared" });
       await use({ cluster, access: await Access.require(cluster) });
       await cluster.stop();
     },
@@ -59,7 +60,7 @@ test("a login lasts over a reload and until somebody logs out, and the page keep
 
   await logIn(page, token);
   await expect(page.locator(".who")).toHaveText("ada");
-  await expect(page.locator(".rows .body .row")).toContainText("orders/1");
+  await expect(page.locator(".rows .body .row").first()).toContainText("orders/1");
   await expect(page).toHaveURL(/#\/locks$/);
   await expect(page.locator(".curls")).toContainText("--oauth2-bearer");
   await page.reload();
@@ -82,6 +83,10 @@ test("who may only read sees no way to end a lease, and an operator can end it t
   await expect(page.locator(".holder")).toContainText("worker-8");
   await expect(force).toHaveCount(0);
   await expect(page.getByRole("region", { name: "Audit log" })).toHaveCount(0);
+  await page.goto(`${cluster.url(1)}/#/lock/prices`);
+  await expect(page.getByRole("table", { name: "Holders" })).toContainText("reader-1");
+  await expect(force).toHaveCount(0);
+  await page.goBack();
   await page.getByRole("button", { name: "Log out" }).click();
 
   await logIn(page, await access.caller("olga", ["operator"]));

@@ -1,6 +1,32 @@
 // The bodies of the public HTTP interface, as docs/openapi.json has them. Tokens and revisions stay at or below
 // 2^53 - 1, which is what a number carries exactly.
 
+export type Mode = "exclusive" | "shared" | "permits";
+
+/** How a lock is asked for; all of it is left out for an exclusive one. */
+export interface Moded {
+  mode?: Mode;
+  permits?: number;
+  permitsOf?: number;
+}
+
+/** One resource, or all whose names begin with `prefix`. */
+export interface Scope {
+  resource?: string;
+  prefix?: string;
+}
+
+export interface Closure extends Scope {
+  id: string;
+  reason: string;
+  remainingMs?: number;
+}
+
+export interface ClosuresBody {
+  closures: Closure[];
+  revision: number;
+}
+
 export interface Listed {
   resource: string;
   held: boolean;
@@ -13,9 +39,27 @@ export interface Listed {
   metadata?: string;
   lockDelayMs?: number;
   queueLength: number;
+  mode?: Mode;
+  fenceEpoch?: number;
+  holderCount?: number;
+  permitsUsed?: number;
+  permitsOf?: number;
+  closure?: Closure;
+}
+
+export interface Holder {
+  holder: string;
+  fencingToken: number;
+  remainingMs: number;
+  heldMs: number;
+  ttlMs: number;
+  permits?: number;
+  metadata?: string;
 }
 
 export interface StatusBody extends Listed {
+  /** The oldest 100 at most; left out for an exclusive lock. */
+  holders?: Holder[];
   revision: number;
 }
 
@@ -25,12 +69,14 @@ export interface ListBody {
   revision: number;
 }
 
-export interface Waiter {
+export interface Waiter extends Moded {
   owner: string;
   position: number;
   waitedMs: number;
   waitRemainingMs: number;
   attached: boolean;
+  /** Of a request for several locks. */
+  resourceCount?: number;
 }
 
 export interface QueueBody {
@@ -39,15 +85,22 @@ export interface QueueBody {
   revision: number;
 }
 
-export interface LockEvent {
+/** What events and the audit log both say of some kinds. */
+export interface Detailed extends Moded {
+  ttlMs?: number;
+  fenceEpoch?: number;
+  to?: string;
+  closedMs?: number;
+  closure?: string;
+  reason?: string;
+}
+
+export interface LockEvent extends Scope, Detailed {
   revision: number;
   clusterTimeMs: number;
   kind: string;
-  resource?: string;
   owner?: string;
   fencingToken?: number;
-  ttlMs?: number;
-  reason?: string;
 }
 
 export interface HistoryBody {
@@ -79,7 +132,18 @@ export interface ClusterBody {
   clusterTimeMs: number;
 }
 
-export interface AuditRecord {
+export interface PolicyBody {
+  policy: {
+    ttlMsMax: number;
+    waitMsMax: number;
+    lockDelayMsMax: number;
+    closeMsMax: number;
+    holdersPerResourceMax: number;
+    waitersPerResourceMax: number;
+  };
+}
+
+export interface AuditRecord extends Detailed {
   kind: string;
   wallTime: string;
   action?: string;
@@ -88,7 +152,6 @@ export interface AuditRecord {
   caller?: string;
   address?: string;
   fencingToken?: number;
-  reason?: string;
   missing?: number;
 }
 
@@ -105,11 +168,9 @@ export interface ForcedBody {
   revision: number;
 }
 
-/** Some rights, for the resources whose names begin with `prefix`, or for one. */
-export interface Rule {
+/** Some rights, for a scope. */
+export interface Rule extends Scope {
   rights: string[];
-  prefix?: string;
-  resource?: string;
 }
 
 export interface WhoAmIBody {

@@ -13,11 +13,16 @@ export interface Meant {
 interface ForceProps {
   /** The lease as it was when the dialog was opened. */
   meant: Meant;
-  /** The token of the lease that is current now; null when none is. */
-  current: number | null;
+  /** The tokens of the leases that are current now. */
+  current: number[];
   onClose: () => void;
   /** Something may have changed. */
   onDone: () => void;
+}
+
+function instead(current: number[]): string {
+  if (current.length === 0) return "nobody holds the lock";
+  return current.length === 1 ? `token ${current[0]} is` : "others hold the lock";
 }
 
 export function Force({ meant, current, onClose, onDone }: ForceProps) {
@@ -29,7 +34,7 @@ export function Force({ meant, current, onClose, onDone }: ForceProps) {
 
   useLayoutEffect(() => dialog.current?.showModal(), []);
 
-  const over = state !== "done" && current !== meant.token;
+  const over = state !== "done" && !current.includes(meant.token);
   const ready = state === "asking" && !over && token.trim() === String(meant.token) && reason.trim() !== "";
   const send = async () => {
     setState("sending");
@@ -79,8 +84,7 @@ export function Force({ meant, current, onClose, onDone }: ForceProps) {
             </p>
             {over && (
               <p class="note bad" role="alert">
-                The lease with token {meant.token} isn't current any more
-                {current === null ? ": nobody holds the lock." : `: token ${current} is.`}
+                The lease with token {meant.token} isn't current any more: {instead(current)}.
               </p>
             )}
             <label>

@@ -1,6 +1,8 @@
 // What happened, in one word that is also told by its colour.
 const LEVELS: Record<string, string> = {
   granted: "good",
+  opened: "good",
+  closed: "warn",
   expired: "warn",
   abandoned: "warn",
   dropped: "warn",

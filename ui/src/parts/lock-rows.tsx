@@ -1,8 +1,9 @@
 // Locks as rows: the same columns wherever locks are listed.
 import type { ComponentChildren } from "preact";
 import type { Listed } from "../api/types";
+import { HeldBy } from "./held-by";
 import { Rows } from "./rows";
-import { Bar, Elapsed, Foreign, LockLink, Remaining } from "./text";
+import { Bar, Elapsed, LockLink, Remaining } from "./text";
 import { count } from "./words";
 import { now } from "../state/clock";
 
@@ -23,13 +24,12 @@ export function LockRows({ label, count: rows, at, onVisible, empty }: LockRowsP
     const { lock, sentAt } = found;
     const waiting = lock.queueLength > 0 ? <b class="waiting">{count(lock.queueLength)}</b> : <span class="dim">0</span>;
     if (!lock.held) {
-      const why = lock.lockDelayMs === undefined ? "free" : "closed by a lock-delay";
       const left = lock.lockDelayMs === undefined ? null : <Remaining ms={lock.lockDelayMs} sentAt={sentAt} />;
-      return [<LockLink resource={lock.resource} />, <span class="dim">{why}</span>, "", left, "", "", waiting];
+      return [<LockLink resource={lock.resource} />, <HeldBy lock={lock} />, "", left, "", "", waiting];
     }
     return [
       <LockLink resource={lock.resource} />,
-      <Foreign text={lock.holder ?? ""} />,
+      <HeldBy lock={lock} />,
       lock.fencingToken,
       <Remaining ms={lock.remainingMs ?? 0} sentAt={sentAt} of={lock.ttlMs} />,
       <Left lock={lock} sentAt={sentAt} />,

@@ -83,7 +83,7 @@ export function Rows(props: RowsProps) {
     if (step !== undefined) move((wanted.current ?? at) + step);
     else if (event.key === "Home") move(0);
     else if (event.key === "End") move(count - 1);
-    else if (event.key === "Enter" && row) row.querySelector("a")?.click();
+    else if (event.key === "Enter" && row) row.querySelector<HTMLElement>("a, button")?.click();
     else return;
     event.preventDefault();
   };

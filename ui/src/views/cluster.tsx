@@ -6,6 +6,7 @@ import type { ClusterBody, ClusterNode } from "../api/types";
 import { gauge, history, latest, quantile, rate } from "../metrics/history";
 import { now } from "../state/clock";
 import { cluster, dashboardOf, leaderChange } from "../state/cluster";
+import { ClusterPolicy } from "./cluster-policy";
 
 export function ClusterView() {
   const { answer, error } = cluster.value;
@@ -14,12 +15,13 @@ export function ClusterView() {
     <View
       title="Cluster"
       seen={{ polled: { answer, error }, everyMs: 1_000 }}
-      curl={[{ path: "cluster" }, { path: "metrics" }]}
+      curl={[{ path: "cluster" }, { path: "metrics" }, { path: "policy" }, { path: "closures" }]}
     >
       {body ? (
         <>
           <Nodes body={body} />
           <Numbers body={body} />
+          <ClusterPolicy />
         </>
       ) : (
         <Empty>{error ? "" : "Asking this node…"}</Empty>

@@ -1,6 +1,8 @@
 // What happens, as it happens.
 import { useState } from "preact/hooks";
 import type { LockEvent } from "../api/types";
+import { ScopeName } from "../parts/closures";
+import { Details } from "../parts/details";
 import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
 import { Search } from "../parts/search";
@@ -55,14 +57,14 @@ function eventCells(event: Arrived | undefined) {
     event.revision,
     <span title={`cluster time ${duration(event.clusterTimeMs)}`}>{clockTime(event.at)}</span>,
     <Kind kind={event.kind} />,
-    event.resource === undefined ? <span class="dim">the cluster</span> : <LockLink resource={event.resource} />,
+    <Subject event={event} />,
     <Foreign text={event.owner ?? ""} />,
     event.fencingToken ?? "",
-    <More event={event} />,
+    <Details of={event} />,
   ];
 }
 
-export function More({ event }: { event: LockEvent }) {
-  if (event.reason !== undefined) return <Foreign text={event.reason} />;
-  return event.ttlMs === undefined ? null : <span class="dim">for {duration(event.ttlMs)}</span>;
+function Subject({ event }: { event: LockEvent }) {
+  if (event.resource !== undefined) return <LockLink resource={event.resource} />;
+  return event.prefix === undefined ? <span class="dim">the cluster</span> : <ScopeName scope={event} />;
 }

@@ -2,8 +2,9 @@
 import { useRef } from "preact/hooks";
 import type { ListBody } from "../api/types";
 import type { Answer } from "../api/call";
+import { HeldBy } from "../parts/held-by";
 import { Rows } from "../parts/rows";
-import { Empty, Foreign, LockLink, Remaining } from "../parts/text";
+import { Empty, LockLink, Remaining } from "../parts/text";
 import { View } from "../parts/view";
 import { count } from "../parts/words";
 import { usePoll } from "../state/poll";
@@ -40,7 +41,7 @@ export function HotView() {
             <LockLink resource={lock.resource} />,
             <b class="waiting">{count(lock.queueLength)}</b>,
             <Change by={change} />,
-            lock.held ? <Foreign text={lock.holder ?? ""} /> : <span class="dim">nobody</span>,
+            <HeldBy lock={lock} />,
             lock.fencingToken ?? "",
             lock.held ? <Remaining ms={lock.remainingMs ?? 0} sentAt={answer.sentAt} of={lock.ttlMs} /> : "",
           ];

@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { get } from "../api/call";
 import type { AuditBody, AuditRecord } from "../api/types";
+import { Details } from "../parts/details";
 import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
 import { Empty, Foreign } from "../parts/text";
@@ -68,13 +69,13 @@ function recordCells(record: AuditRecord | undefined) {
   if (!record) return [];
   const who = [record.caller, record.address].filter((part) => part !== undefined).join(" at ");
   const missing = record.kind === "gap" ? `${record.missing ?? "some"} records are missing` : "";
-  const more = [record.action, record.outcome === "done" ? undefined : record.outcome, record.reason, missing];
+  const first = [record.action, record.outcome === "done" ? undefined : record.outcome, missing];
   return [
     record.wallTime.replace("T", " ").slice(0, 19),
     <Kind kind={record.kind} />,
     <Foreign text={record.owner ?? ""} />,
     <Foreign text={who} />,
     record.fencingToken ?? "",
-    <Foreign text={more.filter((part) => part).join(": ")} />,
+    <Details of={record} first={first} />,
   ];
 }

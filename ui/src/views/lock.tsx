@@ -1,7 +1,9 @@
-// One lock: who holds it, who waits, what happened, and the way to end its lease.
+// One lock: who holds it, who waits, what happened, and the way to end a lease.
 import { useState } from "preact/hooks";
 import { lockPath } from "../api/call";
-import type { HistoryBody, LockEvent, QueueBody, StatusBody } from "../api/types";
+import type { HistoryBody, Holder, LockEvent, QueueBody, StatusBody } from "../api/types";
+import { Closed } from "../parts/closures";
+import { Details, modeWords } from "../parts/details";
 import { Force, type Meant } from "../parts/force";
 import { Kind } from "../parts/kind";
 import { Rows } from "../parts/rows";
@@ -12,8 +14,8 @@ import { now } from "../state/clock";
 import { toPrefix } from "../state/route";
 import { usePoll, type Polled } from "../state/poll";
 import { may } from "../state/session";
-import { More } from "./events";
 import { LockAudit } from "./lock-audit";
+import { LockHolders } from "./lock-holders";
 
 const EVERY_MS = 1_000;
 const HISTORY_MAX = 200;
@@ -31,6 +33,11 @@ export function LockView({ resource }: { resource: string }) {
   const again = () => [status, queue, past].forEach((one) => one.again());
   const body = status.answer?.body;
   const token = body?.held ? (body.fencingToken ?? null) : null;
+  const sentAt = status.answer?.sentAt ?? 0;
+  const current = body?.holders?.map((one) => one.fencingToken) ?? (token === null ? [] : [token]);
+  const hasList = body?.holders !== undefined;
+  const mayForce = may("force", resource);
+  const forceOne = ({ holder, fencingToken }: Holder) => setMeant({ resource, holder, token: fencingToken });
   const force = () => {
     if (body && token !== null) setMeant({ resource, holder: body.holder ?? "", token });
   };
@@ -43,7 +50,7 @@ export function LockView({ resource }: { resource: string }) {
         <>
           {body && <Stands body={body} />}
           <a href={toPrefix("events", resource)}>its events, live</a>
-          {may("force", resource) && (
+          {mayForce && !hasList && (
             <button type="button" class="danger" disabled={token === null} onClick={force}>
               Force release…
             </button>
@@ -51,7 +58,14 @@ export function LockView({ resource }: { resource: string }) {
         </>
       }
     >
-      {body ? <Holder body={body} sentAt={status.answer?.sentAt ?? 0} /> : <Empty>{status.error ? "" : "Reading…"}</Empty>}
+      {body?.closure && (
+        <p class="note warn">
+          Nobody new gets this lock; holders and waiters stay. <Closed closure={body.closure} sentAt={sentAt} />
+        </p>
+      )}
+      {!body && <Empty>{status.error ? "" : "Reading…"}</Empty>}
+      {body && !hasList && <OnlyHolder body={body} sentAt={sentAt} />}
+      {body && hasList && <LockHolders body={body} sentAt={sentAt} onForce={mayForce ? forceOne : null} />}
       <h2>Waiters {queue.answer && <span class="dim">{count(queue.answer.body.waiters.length)}</span>}</h2>
       <Waiters polled={queue} />
       <h2>
@@ -59,22 +73,22 @@ export function LockView({ resource }: { resource: string }) {
       </h2>
       <Past polled={past} />
       {may("audit", resource) && <LockAudit resource={resource} />}
-      {meant && <Force meant={meant} current={token} onClose={() => setMeant(null)} onDone={again} />}
+      {meant && <Force meant={meant} current={current} onClose={() => setMeant(null)} onDone={again} />}
     </View>
   );
 }
 
 function Stands({ body }: { body: StatusBody }) {
   if (body.held) return <span class="state held">held</span>;
-  return <span class="state">{body.lockDelayMs === undefined ? "free" : "closed"}</span>;
+  return <span class="state">{body.lockDelayMs === undefined && !body.closure ? "free" : "closed"}</span>;
 }
 
-function Holder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
+function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
   if (!body.held) {
     if (body.lockDelayMs === undefined) return <Empty>Nobody holds it.</Empty>;
     return (
       <Empty>
-        Nobody holds it, and a lock-delay keeps it closed for <Remaining ms={body.lockDelayMs} sentAt={sentAt} />.
+        Nobody holds it, and after its last lease it stays closed for <Remaining ms={body.lockDelayMs} sentAt={sentAt} />.
       </Empty>
     );
   }
@@ -114,7 +128,7 @@ function Waiters({ polled }: { polled: Polled<QueueBody> }) {
     <Rows
       label="Waiters"
       columns="waiters"
-      head={["place", "owner", "waiting for", "gives up in", "its call"]}
+      head={["place", "owner", "wants", "waiting for", "gives up in", "its call"]}
       count={waiters.length}
       most={10}
       name={(index) => `${waiters[index]?.position}`}
@@ -124,6 +138,7 @@ function Waiters({ polled }: { polled: Polled<QueueBody> }) {
         return [
           waiter.position,
           <Foreign text={waiter.owner} />,
+          waiter.resourceCount === undefined ? modeWords(waiter) : `${waiter.resourceCount} locks at once`,
           <Elapsed ms={waiter.waitedMs} sentAt={answer.sentAt} />,
           <Remaining ms={waiter.waitRemainingMs} sentAt={answer.sentAt} />,
           waiter.attached ? "open" : <span class="warn">gone: passed over</span>,
@@ -158,7 +173,7 @@ function Past({ polled }: { polled: Polled<HistoryBody> }) {
           <Kind kind={event.kind} />,
           <Foreign text={event.owner ?? ""} />,
           event.fencingToken ?? "",
-          <More event={event} />,
+          <Details of={event} />,
         ];
       }}
       empty={<Empty>{answer ? "No event of it is kept any more, or there never was one. `kunci audit` may know." : error ? "Not read." : "Reading…"}</Empty>}

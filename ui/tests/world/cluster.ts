@@ -96,11 +96,11 @@ export class Cluster {
 
   async acquire(resource: string, owner: string, more: object = {}): Promise<{ leaseId: string; fencingToken: number }> {
     const body = { clientId: owner, leaseDurationMs: 600_000, ...more };
-    return (await this.post(`/locks/${encodeURIComponent(resource)}/acquire`, body)) as never;
+    return (await this.call("POST", `/locks/${encodeURIComponent(resource)}/acquire`, body)) as never;
   }
 
-  async release(resource: string, leaseId: string): Promise<void> {
-    await this.post(`/locks/${encodeURIComponent(resource)}/release`, { leaseId });
+  async release(resource: string, leaseId: string, more: object = {}): Promise<void> {
+    await this.call("POST", `/locks/${encodeURIComponent(resource)}/release`, { leaseId, ...more });
   }
 
   async status(resource: string): Promise<Listed> {
@@ -108,11 +108,12 @@ export class Cluster {
     return (await response.json()) as Listed;
   }
 
-  private async post(path: string, body: object): Promise<unknown> {
+  /** Any call, which has to succeed. */
+  async call(method: string, path: string, body?: object): Promise<unknown> {
     const response = await fetch(`${this.url(0)}${path}`, {
-      method: "POST",
+      method,
       headers: { "content-type": "application/json" },
-      body: JSON.stringify(body),
+      body: body ? JSON.stringify(body) : null,
     });
     const text = await response.text();
     if (!response.ok) throw new Error(`${path} was answered ${response.status}: ${text}`);

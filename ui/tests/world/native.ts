@@ -38,11 +38,11 @@ export class Native {
   }
 
   /** So many more wait for the resource, until this is closed; then they keep their places for the waiter grace. */
-  async queue(resource: string, count: number, owner: (index: number) => string): Promise<void> {
+  async queue(resource: string, count: number, owner: (index: number) => string, ...fields: string[]): Promise<void> {
     const before = (await this.cluster.status(resource)).queueLength;
     const lines = Array.from({ length: count }, (_, index) => ({
       tag: (this.tags += 1),
-      text: `A ${resource} 30 1800 req=${randomUUID()} owner=${owner(index)}`,
+      text: [`A ${resource} 30 1800 req=${randomUUID()} owner=${owner(index)}`, ...fields].join(" "),
     }));
     const wait = async () => (await this.cluster.status(resource)).queueLength >= before + count;
     await this.sendUntil("all of them wait", lines, wait);

@@ -1,0 +1,33 @@
+// What an event or a record of the audit log says beyond its kind, owner and token.
+import { Fragment } from "preact";
+import type { Detailed, Moded } from "../api/types";
+import { Foreign } from "./text";
+import { count, duration } from "./words";
+
+/** `exclusive`, `shared`, `2 of 10 permits`. */
+export function modeWords({ mode = "exclusive", permits, permitsOf }: Moded): string {
+  return permits === undefined || permitsOf === undefined ? mode : `${count(permits)} of ${count(permitsOf)} permits`;
+}
+
+export function Details({ of, first = [] }: { of: Detailed; first?: (string | undefined)[] }) {
+  const parts = [
+    ...first,
+    of.reason,
+    of.to !== undefined && `to ${of.to}`,
+    of.mode !== undefined && modeWords(of),
+    of.ttlMs !== undefined && `for ${duration(of.ttlMs)}`,
+    of.fenceEpoch !== undefined && `fence epoch ${of.fenceEpoch}`,
+    of.closedMs !== undefined && `closed for ${duration(of.closedMs)}`,
+    of.closure !== undefined && `id ${of.closure}`,
+  ].filter((part): part is string => Boolean(part));
+  return (
+    <>
+      {parts.map((part, index) => (
+        <Fragment key={index}>
+          {index > 0 && " · "}
+          <Foreign text={part} />
+        </Fragment>
+      ))}
+    </>
+  );
+}
