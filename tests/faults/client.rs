@@ -8,7 +8,7 @@ mod connection;
 use crate::clock::now_us;
 use connection::Connection;
 use kunci_oracle::{History, Operation, ParsedAnswer, RecordedAnswer, RecordedCall, RecordedOutcome};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -168,7 +168,7 @@ fn is_final(told: &ParsedAnswer) -> bool {
 
 impl Node {
     async fn ask(&mut self, op: &Operation) -> RecordedOutcome {
-        let (method, path, body) = request(op);
+        let (method, path, body) = op.as_http();
         let mut connection = match self.connection.take() {
             Some(open) if open.is_open() => open,
             _ => match Connection::open(self.address).await {
@@ -182,36 +182,6 @@ impl Node {
                 RecordedOutcome::Answer(answer)
             }
             Err(error) => RecordedOutcome::Unknown(error),
-        }
-    }
-}
-
-/// The call as HTTP.
-fn request(op: &Operation) -> (&'static str, String, Option<Value>) {
-    let of = |resource: &str, verb: &str| format!("/locks/{}{verb}", resource.replace('/', "%2F"));
-    match op {
-        Operation::Acquire { resource, owner, request, ttl_ms, wait_ms, delay_ms } => {
-            let body = json!({ "clientId": owner, "requestId": request, "leaseDurationMs": ttl_ms,
-                "waitTimeoutMs": wait_ms, "lockDelayMs": delay_ms });
-            ("POST", of(resource, "/acquire"), Some(body))
-        }
-        Operation::Renew { resource, lease } => {
-            ("POST", of(resource, "/renew"), Some(json!({ "leaseId": lease })))
-        }
-        Operation::Release { resource, lease } => {
-            ("DELETE", of(resource, ""), Some(json!({ "leaseId": lease })))
-        }
-        Operation::Cancel { resource, owner, request } => {
-            ("POST", of(resource, "/cancel"), Some(json!({ "clientId": owner, "requestId": request })))
-        }
-        Operation::Status { resource } => ("GET", of(resource, ""), None),
-        Operation::Queue { resource } => ("GET", of(resource, "/queue"), None),
-        Operation::List { prefix } => {
-            ("GET", format!("/locks?prefix={}&limit=1000", prefix.replace('/', "%2F")), None)
-        }
-        Operation::Policy => ("GET", "/policy".to_owned(), None),
-        Operation::ChangePolicy { replaces, policy } => {
-            ("PUT", "/policy".to_owned(), Some(json!({ "replaces": replaces, "policy": policy })))
         }
     }
 }

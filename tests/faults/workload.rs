@@ -1,12 +1,15 @@
 //! Many clients at work, with everything that clients do: holds with renewals, waits, tries, cancels, lost answers,
-//! retries, late proofs and reads.
+//! retries, late proofs and reads; and where the plan says so, with all `kinds` of locks.
 //!
 //! Owns: how many there are and on which resources. What one of them does is in `jobs`.
 
 mod jobs;
+mod kinds;
+mod operator;
 mod prober;
 
 pub(crate) use jobs::Tally;
+pub(crate) use kinds::{Happened, Kinds};
 pub(crate) use prober::Prober;
 
 use crate::client::Caller;
@@ -37,12 +40,13 @@ pub(crate) struct Plan {
     pub(crate) resources: u64,
     /// Of a hundred jobs so many have an answer lost on purpose.
     pub(crate) lost_answers: u64,
+    pub(crate) kinds: Kinds,
 }
 
 impl Plan {
     /// What most tests run under.
     pub(crate) fn usual(seed: u64) -> Self {
-        Self { seed, clients: 16, resources: 6, lost_answers: 10 }
+        Self { seed, clients: 16, resources: 6, lost_answers: 10, kinds: Kinds::Exclusive }
     }
 
     /// Enough to see a loss, and too little to be what takes the time.
@@ -88,32 +92,52 @@ impl Drop for Workload {
 /// Which resources are used now.
 #[derive(Clone, Copy)]
 struct Names {
+    family: &'static str,
     began_us: u64,
     count: u64,
 }
 
 impl Names {
+    /// What they all begin with.
+    fn prefix(self) -> String {
+        format!("work/{}{}-", self.family, now_us().saturating_sub(self.began_us) / EPOCH_US)
+    }
+
+    /// The one of this number, from 1.
+    fn of(self, number: u64) -> String {
+        format!("{}{number}", self.prefix())
+    }
+
     fn draw(self, random: &mut Random) -> String {
-        let epoch = now_us().saturating_sub(self.began_us) / EPOCH_US;
-        format!("work/{epoch}-{}", random.between(1, self.count))
+        self.of(random.between(1, self.count))
     }
 }
 
 async fn work(plan: Plan, history: History, addresses: Vec<SocketAddr>, stop: Arc<AtomicBool>) -> Tally {
-    let names = Names { began_us: now_us(), count: plan.resources };
+    let names = Names { family: "", began_us: now_us(), count: plan.resources };
     let onlooker = tokio::spawn(look_on(
         Caller::new(ONLOOKER, &addresses, &history),
         names,
         plan.seed,
         Arc::clone(&stop),
     ));
+    let operator = (plan.kinds == Kinds::All).then(|| {
+        let caller = Caller::new(operator::NAME, &addresses, &history);
+        tokio::spawn(operator::close_and_open(caller, names, plan.seed, Arc::clone(&stop)))
+    });
     let clients: Vec<_> = (1..=plan.clients)
         .map(|name| {
-            let mut worker = Worker::new(name, &plan, &addresses, &history);
+            // The oracle searches for a linear order only on resources that were never more than one exclusive lock.
+            let (kinds, names) = if plan.kinds == Kinds::All && name % 4 == 0 {
+                (Kinds::Exclusive, Names { family: "plain-", count: 2, ..names })
+            } else {
+                (plan.kinds, names)
+            };
+            let mut worker = Worker::new(name, &Plan { kinds, ..plan }, &addresses, &history);
             let (mut random, stop) = (Random::new(plan.seed, 1_000 + name), Arc::clone(&stop));
             tokio::spawn(async move {
                 while !stop.load(Ordering::Relaxed) {
-                    worker.job(&names.draw(&mut random)).await;
+                    worker.job(&kinds.draw(names, &mut random)).await;
                     sleep(Duration::from_millis(random.between(0, 15))).await;
                 }
                 worker.tally()
@@ -125,6 +149,9 @@ async fn work(plan: Plan, history: History, addresses: Vec<SocketAddr>, stop: Ar
         all.add(client.await.unwrap());
     }
     onlooker.await.unwrap();
+    if let Some(operator) = operator {
+        operator.await.unwrap();
+    }
     all
 }
 

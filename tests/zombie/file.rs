@@ -1,8 +1,8 @@
-//! A file, written by programs that open the durable gate for each write.
+//! A file, used by programs that open the durable gate for each read and write.
 //!
-//! Owns: a file and how it is written. Never: the fence; that is `kunci_fence`.
+//! Owns: a file and how it is read and written. Never: the fence; that is `kunci_fence`.
 
-use crate::target::{Fence, Rejected, Target, Writer};
+use crate::target::{Fence, Handle, Rejected, Target};
 use kunci_fence::{AdmitError, FileGate, OpenError};
 use kunci_types::{FencingToken, ResourceName};
 use std::fs;
@@ -20,7 +20,7 @@ pub(crate) struct Files(PathBuf);
 
 impl Target for Files {
     const NAME: &'static str = "file";
-    type Writer = FileWriter;
+    type Handle = FileHandle;
 
     fn start(folder: &Path) -> Self {
         Self(folder.to_owned())
@@ -35,12 +35,12 @@ impl Target for Files {
     }
 }
 
-pub(crate) struct FileWriter {
+pub(crate) struct FileHandle {
     folder: PathBuf,
     item: ResourceName,
 }
 
-impl FileWriter {
+impl FileHandle {
     /// The gate, once no other process has it.
     async fn gate(&self) -> FileGate {
         loop {
@@ -52,6 +52,22 @@ impl FileWriter {
         }
     }
 
+    /// Does something to the file, if the token is admitted.
+    async fn under<R>(&self, fence: Fence, token: u64, work: impl FnOnce() -> R) -> Result<R, Rejected> {
+        if fence == Fence::Off {
+            return Ok(work());
+        }
+        // Nobody else can have the gate until the work is done: the check and the work are one step.
+        let gate = self.gate().await;
+        match gate.admit(&self.item, FencingToken::presented(token).unwrap()).await {
+            Ok(_) => Ok(work()),
+            Err(AdmitError::Rejected(rejected)) => {
+                Err(Rejected { found: rejected.found.get(), kept: rejected.kept.get() })
+            }
+            Err(error) => panic!("{error}"),
+        }
+    }
+
     fn put(&self, value: &str) {
         let new = self.folder.join("value.new");
         fs::write(&new, value).unwrap();
@@ -60,7 +76,7 @@ impl FileWriter {
     }
 }
 
-impl Writer for FileWriter {
+impl Handle for FileHandle {
     async fn open(address: &str, item: &str) -> Self {
         let folder = Path::new(address).join(item);
         fs::create_dir_all(&folder).unwrap();
@@ -68,22 +84,10 @@ impl Writer for FileWriter {
     }
 
     async fn write(&mut self, fence: Fence, token: u64, value: &str) -> Result<(), Rejected> {
-        if fence == Fence::Off {
-            self.put(value);
-            return Ok(());
-        }
-        // Nobody else can have the gate until the value is in its place: the check and the write are one step.
-        let gate = self.gate().await;
-        match gate.admit(&self.item, FencingToken::presented(token).unwrap()).await {
-            Ok(_) => {
-                self.put(value);
-                drop(gate);
-                Ok(())
-            }
-            Err(AdmitError::Rejected(rejected)) => {
-                Err(Rejected { found: rejected.found.get(), kept: rejected.kept.get() })
-            }
-            Err(error) => panic!("{error}"),
-        }
+        self.under(fence, token, || self.put(value)).await
+    }
+
+    async fn read(&mut self, fence: Fence, token: u64) -> Result<String, Rejected> {
+        self.under(fence, token, || fs::read_to_string(self.folder.join("value")).unwrap()).await
     }
 }

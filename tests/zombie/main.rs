@@ -1,8 +1,8 @@
 //! What it is all for, on real servers: a worker that was stopped for longer than its lease wakes up and writes late. With
 //! the fence its write is refused and the data is intact; without it, the newer holder's work is lost.
 //!
-//! Read `round` for what happens, `target` for what a protected resource shows of itself, and one file for each of
-//! them. `cargo xtask zombie` runs it; it needs no root, and the programs that the targets start.
+//! Read `round` for what happens, `readers` for the same with shared locks, `target` for what a protected resource shows of
+//! itself, and one file for each of them. `cargo xtask zombie` runs it; it needs no root, and the programs that the targets start.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -24,6 +24,7 @@ mod proxy;
     reason = "this test neither kills a proxy nor asks for its metrics; the proxy's own does"
 )]
 mod proxy_process;
+mod readers;
 mod redis;
 #[path = "../../crates/fence/tests/redis_server/mod.rs"]
 mod redis_server;

@@ -1,9 +1,9 @@
 //! PostgreSQL, guarded by the SQL file.
 //!
-//! Owns: a row in PostgreSQL and how it is written. Never: the fence; that is `kunci_fence::postgres`.
+//! Owns: a row in PostgreSQL and how it is read and written. Never: the fence; that is `kunci_fence::postgres`.
 
 use crate::postgres_server::{Refused, Server, Session};
-use crate::target::{Fence, Rejected, Target, Writer};
+use crate::target::{Fence, Handle, Rejected, Target};
 use std::path::Path;
 
 /// S9, C03: see `run`.
@@ -29,7 +29,7 @@ impl Postgres {
 
 impl Target for Postgres {
     const NAME: &'static str = "postgres";
-    type Writer = PostgresWriter;
+    type Handle = PostgresHandle;
 
     // The server has a folder that another user may enter: it doesn't run as root.
     fn start(_folder: &Path) -> Self {
@@ -52,15 +52,24 @@ impl Target for Postgres {
     }
 }
 
-pub(crate) struct PostgresWriter {
+pub(crate) struct PostgresHandle {
     session: Session,
     item: String,
 }
 
-impl PostgresWriter {
+impl PostgresHandle {
     /// Half of the rounds call the function; the others are programs that know nothing of kunci, and have the settings.
     fn is_aware(&self) -> bool {
         self.item.bytes().last().is_some_and(|byte| byte % 2 == 0)
+    }
+
+    /// Runs statements, and rolls their transaction back if the fence rejects one.
+    fn attempt(&mut self, sql: &str) -> Result<(), Rejected> {
+        let Err(refused) = self.session.query(sql) else { return Ok(()) };
+        self.session.run("ROLLBACK");
+        let Refused { code, detail, .. } = &refused;
+        let rejected = kunci_fence::postgres::rejected(code, detail).unwrap_or_else(|| panic!("{refused}"));
+        Err(Rejected { found: rejected.found.get(), kept: rejected.kept.get() })
     }
 
     fn transaction(&self, fence: Fence, token: u64, value: &str) -> String {
@@ -79,17 +88,26 @@ impl PostgresWriter {
     }
 }
 
-impl Writer for PostgresWriter {
+impl Handle for PostgresHandle {
     async fn open(address: &str, item: &str) -> Self {
         let session = Session::open(Path::new(address), DATABASE, "postgres", "").unwrap();
         Self { session, item: item.to_owned() }
     }
 
     async fn write(&mut self, fence: Fence, token: u64, value: &str) -> Result<(), Rejected> {
-        let Err(refused) = self.session.query(&self.transaction(fence, token, value)) else { return Ok(()) };
-        self.session.run("ROLLBACK");
-        let Refused { code, detail, .. } = &refused;
-        let rejected = kunci_fence::postgres::rejected(code, detail).unwrap_or_else(|| panic!("{refused}"));
-        Err(Rejected { found: rejected.found.get(), kept: rejected.kept.get() })
+        self.attempt(&self.transaction(fence, token, value))
+    }
+
+    // The guard doesn't see a `SELECT`, so every reader calls the function.
+    async fn read(&mut self, fence: Fence, token: u64) -> Result<String, Rejected> {
+        let item = self.item.clone();
+        let (table, admit) = match fence {
+            Fence::Off => ("bare", String::new()),
+            Fence::On => ("guarded", format!("SELECT kunci.admit('{item}', {token})")),
+        };
+        self.attempt(&format!("BEGIN; {admit}"))?;
+        let value = self.session.value(&format!("SELECT value FROM {table} WHERE name = '{item}'"));
+        self.session.run("COMMIT");
+        Ok(value)
     }
 }

@@ -1,11 +1,11 @@
 //! An HTTP service that knows nothing of tokens, behind `kunci fence proxy`.
 //!
-//! Owns: the service and how it is written to. Never: the fence; that is the proxy.
+//! Owns: the service and how it is read and written. Never: the fence; that is the proxy.
 
 use crate::proxy_process::Proxy;
-use crate::target::{Fence, Rejected, Target, Writer};
+use crate::target::{Fence, Handle, Rejected, Target};
 use bytes::Bytes;
-use http::{Request, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -26,9 +26,17 @@ fn a_late_write_through_the_proxy_is_refused_in_every_round() {
     crate::run::run::<Service>();
 }
 
+/// A worker's connection is idle for as long as the worker is stopped. Reads are fenced only where a rule names them.
+const SETTINGS: &str = "
+    [times]
+    head_ms_max = 600000
+    [[rule]]
+    path = '/{item...}'
+    methods = ['PUT', 'GET']";
+
 type Values = Arc<Mutex<HashMap<String, String>>>;
 
-/// The service: `PUT` keeps the body under the path.
+/// The service: `PUT` keeps the body under the path, and `GET` gives it back.
 pub(crate) struct Service {
     values: Values,
     address: SocketAddr,
@@ -38,7 +46,7 @@ pub(crate) struct Service {
 
 impl Target for Service {
     const NAME: &'static str = "proxy";
-    type Writer = HttpWriter;
+    type Handle = HttpHandle;
 
     fn start(folder: &Path) -> Self {
         let runtime =
@@ -47,8 +55,7 @@ impl Target for Service {
         let address = listener.local_addr().unwrap();
         let values = Values::default();
         runtime.spawn(serve(listener, Arc::clone(&values)));
-        // A worker's connection is idle for as long as the worker is stopped.
-        let proxy = Proxy::start(folder, address, "[times]\nhead_ms_max = 600000\n");
+        let proxy = Proxy::start(folder, address, SETTINGS);
         Self { values, address, proxy, _runtime: runtime }
     }
 
@@ -67,14 +74,17 @@ async fn serve(listener: TcpListener, values: Values) {
         let Ok((stream, _)) = listener.accept().await else { return };
         let values = Arc::clone(&values);
         tokio::spawn(async move {
-            let service = service_fn(move |request| put(request, Arc::clone(&values)));
+            let service = service_fn(move |request| respond(request, Arc::clone(&values)));
             drop(http1::Builder::new().serve_connection(TokioIo::new(stream), service).await);
         });
     }
 }
 
-async fn put(request: Request<Incoming>, values: Values) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn respond(request: Request<Incoming>, values: Values) -> Result<Response<Full<Bytes>>, Infallible> {
     let path = request.uri().path().to_owned();
+    if request.method() == Method::GET {
+        return Ok(Response::new(Full::from(values.lock().unwrap()[&path].clone())));
+    }
     let mut response = Response::new(Full::default());
     match request.into_body().collect().await {
         Ok(body) => {
@@ -86,20 +96,39 @@ async fn put(request: Request<Incoming>, values: Values) -> Result<Response<Full
     Ok(response)
 }
 
-pub(crate) struct HttpWriter {
+pub(crate) struct HttpHandle {
     bare: SendRequest<Full<Bytes>>,
     fenced: SendRequest<Full<Bytes>>,
     item: String,
 }
 
-impl Writer for HttpWriter {
+impl Handle for HttpHandle {
     async fn open(address: &str, item: &str) -> Self {
         let (bare, fenced) = address.split_once(' ').unwrap();
         Self { bare: connect(bare).await, fenced: connect(fenced).await, item: item.to_owned() }
     }
 
     async fn write(&mut self, fence: Fence, token: u64, value: &str) -> Result<(), Rejected> {
-        let request = Request::put(format!("/{}", self.item))
+        self.call(Method::PUT, fence, token, value).await.map(drop)
+    }
+
+    async fn read(&mut self, fence: Fence, token: u64) -> Result<String, Rejected> {
+        self.call(Method::GET, fence, token, "").await
+    }
+}
+
+impl HttpHandle {
+    /// The body of the answer.
+    async fn call(
+        &mut self,
+        method: Method,
+        fence: Fence,
+        token: u64,
+        value: &str,
+    ) -> Result<String, Rejected> {
+        let request = Request::builder()
+            .method(method)
+            .uri(format!("/{}", self.item))
             .header("host", "service")
             .header("x-kunci-resource", &self.item)
             .header("x-kunci-token", token)
@@ -110,10 +139,10 @@ impl Writer for HttpWriter {
         let answer = way.send_request(request).await.unwrap();
         let status = answer.status();
         let body = answer.into_body().collect().await.unwrap().to_bytes();
+        let text = String::from_utf8_lossy(&body).into_owned();
         if status == StatusCode::OK {
-            return Ok(());
+            return Ok(text);
         }
-        let text = String::from_utf8_lossy(&body);
         assert_eq!(status, StatusCode::CONFLICT, "{text}");
         let problem: serde_json::Value = serde_json::from_str(&text).unwrap();
         let number = |field: &str| problem[field].as_u64().unwrap();

@@ -1,10 +1,10 @@
 //! Redis, guarded by the function library.
 //!
-//! Owns: a value in Redis and how it is written. Never: the fence; that is `kunci_fence::redis`.
+//! Owns: a value in Redis and how it is read and written. Never: the fence; that is `kunci_fence::redis`.
 
 use crate::redis_server::RedisServer;
-use crate::target::{Fence, Rejected, Target, Writer};
-use redis::Connection;
+use crate::target::{Fence, Handle, Rejected, Target};
+use redis::{Connection, RedisError};
 use std::path::Path;
 
 /// S9, C03: see `run`.
@@ -17,7 +17,7 @@ pub(crate) struct Redis(RedisServer);
 
 impl Target for Redis {
     const NAME: &'static str = "redis";
-    type Writer = RedisWriter;
+    type Handle = RedisHandle;
 
     fn start(folder: &Path) -> Self {
         let server = RedisServer::start(folder, &["--appendonly", "yes"]);
@@ -35,12 +35,12 @@ impl Target for Redis {
     }
 }
 
-pub(crate) struct RedisWriter {
+pub(crate) struct RedisHandle {
     connection: Connection,
     item: String,
 }
 
-impl Writer for RedisWriter {
+impl Handle for RedisHandle {
     async fn open(address: &str, item: &str) -> Self {
         let connection = redis::Client::open(address).unwrap().get_connection().unwrap();
         Self { connection, item: item.to_owned() }
@@ -57,14 +57,26 @@ impl Writer for RedisWriter {
                     .exec(&mut self.connection)
             }
         };
-        match written {
-            Ok(()) => Ok(()),
-            Err(error) => {
-                let text =
-                    format!("{} {}", error.code().unwrap_or_default(), error.detail().unwrap_or_default());
-                let rejected = kunci_fence::redis::rejected(&text).expect(&text);
-                Err(Rejected { found: rejected.found.get(), kept: rejected.kept.get() })
-            }
-        }
+        written.map_err(|error| rejection(&error))
     }
+
+    async fn read(&mut self, fence: Fence, token: u64) -> Result<String, Rejected> {
+        let item = self.item.as_str();
+        let value = match fence {
+            Fence::Off => redis::cmd("GET").arg(item).query(&mut self.connection),
+            Fence::On => {
+                let fence_key = kunci_fence::redis::fence_key(item).unwrap();
+                redis::cmd("FCALL")
+                    .arg(&["kunci_do", "2", &fence_key, item, &token.to_string(), "GET"])
+                    .query(&mut self.connection)
+            }
+        };
+        value.map_err(|error| rejection(&error))
+    }
+}
+
+fn rejection(error: &RedisError) -> Rejected {
+    let text = format!("{} {}", error.code().unwrap_or_default(), error.detail().unwrap_or_default());
+    let rejected = kunci_fence::redis::rejected(&text).expect(&text);
+    Rejected { found: rejected.found.get(), kept: rejected.kept.get() }
 }

@@ -40,17 +40,10 @@ fn last_of_b(token: u64) -> String {
 pub(crate) fn play<T: Target>(cluster: &Cluster, target: &T, item: &str, fence: Fence) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let value = || runtime.block_on(target.value(item));
-    let order = |owner: &str| Order {
-        endpoints: cluster.endpoints(),
-        target: T::NAME.to_owned(),
-        address: target.address(),
-        resource: item.to_owned(),
-        owner: owner.to_owned(),
-        fence,
-    };
+    let order = |owner: &str| Order::new(cluster, target, item, owner, fence);
 
     let mut a = Worker::start(&order("A"));
-    let older = a.granted();
+    let older = a.granted().token;
     assert_ne!(a.looked(), "Lost", "{item}: A looks at its lock");
     a.tell(&format!("A's work under token {older}"));
     assert_eq!(a.wrote(), Ok(()), "{item}: A writes while it holds the lock");
@@ -60,7 +53,7 @@ pub(crate) fn play<T: Target>(cluster: &Cluster, target: &T, item: &str, fence: 
     let stopped_at = Instant::now();
 
     let mut b = Worker::start(&order("B"));
-    let newer = b.granted();
+    let newer = b.granted().token;
     assert_ne!(b.looked(), "Lost", "{item}: B looks at its lock");
     b.tell(&first_of_b(newer));
     assert_eq!(b.wrote(), Ok(()), "{item}: B, the newest holder, writes");

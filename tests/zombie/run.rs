@@ -1,21 +1,25 @@
 //! All rounds of one target.
 //!
-//! Owns: how many, how many side by side, and what they come to. Never: what happens in one; see `round`.
+//! Owns: how many, how many side by side, and what they come to. Never: what happens in one; see `round` and `readers`.
 
 use crate::cluster::Cluster;
+use crate::readers::{self, Reading};
 use crate::report;
 use crate::round::{Outcome, play};
 use crate::target::{Fence, Target};
+use crate::worker::Role;
 use std::fmt::Write as _;
 
 const ROUNDS: usize = 20;
 /// Rounds without the fence, when that is what is to be shown.
 const BARE_ROUNDS: usize = 3;
+/// Rounds with readers: one in which a writer is stopped and one in which a reader is, so many times.
+const READER_PAIRS: usize = 2;
 /// Rounds at a time: each of them mostly waits for a lease to end.
 const LANES: usize = 10;
 
 /// S9 on a real server, C03, C31: in each of 20 rounds the late write is refused and the data is intact. One more round
-/// goes without the fence and must lose data, or this test couldn't fail.
+/// goes without the fence and must lose data, or this test couldn't fail. Rounds with readers, and their controls, run meanwhile.
 pub(crate) fn run<T: Target>() {
     let folder = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
     let (home, cluster) = (folder.path().join("target"), folder.path().join("cluster"));
@@ -30,14 +34,28 @@ pub(crate) fn run<T: Target>() {
 }
 
 fn refuse_every_late_write<T: Target>(cluster: &Cluster, target: &T) {
-    let control = play(cluster, target, &format!("{}/control", T::NAME), Fence::Off);
-    assert!(control.is_lost(), "without the fence nothing is lost, so this shows nothing:\n{control}");
-    let outcomes = rounds(cluster, target, ROUNDS, Fence::On);
+    let of_writers = || {
+        let control = play(cluster, target, &format!("{}/control", T::NAME), Fence::Off);
+        assert!(control.is_lost(), "without the fence nothing is lost, so this shows nothing:\n{control}");
+        rounds(cluster, target, ROUNDS, Fence::On)
+    };
+    let of_readers = || {
+        for control in pair(cluster, target, 0, Fence::Off) {
+            assert!(
+                control.is_torn(),
+                "without the fence no read is torn, so this shows nothing:\n{control}"
+            );
+        }
+        (1..=READER_PAIRS).flat_map(|number| pair(cluster, target, number, Fence::On)).collect::<Vec<_>>()
+    };
+    let (outcomes, readings) = side_by_side(of_writers, of_readers);
     outcomes.iter().for_each(Outcome::check);
+    readings.iter().for_each(Reading::check);
     let stopped = outcomes.iter().map(|outcome| outcome.stopped.as_secs_f64());
     let longest = stopped.fold(0.0, f64::max);
     let words = format!(
-        "{}: {ROUNDS} late writes, {ROUNDS} refused, the data is intact; the holders were stopped for up to {longest:.1} s\n",
+        "{}: {ROUNDS} late writes, {ROUNDS} refused, the data is intact; the holders were stopped for up to {longest:.1} s\n  \
+         {READER_PAIRS} late writes after readers and {READER_PAIRS} late reads after a writer, all refused\n",
         T::NAME
     );
     report::tell(T::NAME, &words);
@@ -45,13 +63,32 @@ fn refuse_every_late_write<T: Target>(cluster: &Cluster, target: &T) {
 
 /// Fails, as it should, with what was lost.
 fn show_what_is_lost<T: Target>(cluster: &Cluster, target: &T) {
-    let outcomes = rounds(cluster, target, BARE_ROUNDS, Fence::Off);
+    let (outcomes, readings) = side_by_side(
+        || rounds(cluster, target, BARE_ROUNDS, Fence::Off),
+        || pair(cluster, target, 0, Fence::Off),
+    );
     let lost = outcomes.iter().filter(|outcome| outcome.is_lost()).count();
     let mut words =
         format!("{}: {BARE_ROUNDS} late writes, {lost} of the newer holders' values lost\n", T::NAME);
     outcomes.iter().for_each(|outcome| write!(words, "{outcome}").unwrap());
+    readings.iter().for_each(|reading| write!(words, "{reading}").unwrap());
     report::tell(T::NAME, &words);
     assert_eq!(lost, 0, "without the fence, late writes destroy what newer holders wrote");
+}
+
+/// Both rounds with readers.
+fn pair<T: Target>(cluster: &Cluster, target: &T, number: usize, fence: Fence) -> [Reading; 2] {
+    let play = |name: &str, stopped: Role| {
+        readers::play(cluster, target, &format!("{}/{name}-{number}", T::NAME), fence, stopped)
+    };
+    side_by_side(|| play("late-writer", Role::Writer), || play("late-reader", Role::Reader)).into()
+}
+
+fn side_by_side<A, B: Send>(one: impl FnOnce() -> A, other: impl FnOnce() -> B + Send) -> (A, B) {
+    std::thread::scope(|scope| {
+        let other = scope.spawn(other);
+        (one(), other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })
 }
 
 /// Several at a time, each over an item of its own.

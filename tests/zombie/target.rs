@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-/// Whether writes go through the fence.
+/// Whether reads and writes go through the fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Fence {
     /// As the documentation says that one should write.
@@ -15,7 +15,7 @@ pub(crate) enum Fence {
     Off,
 }
 
-/// A write that the fence turned away, with what it said: the token that it found, and the larger one that it has kept.
+/// A read or write that the fence turned away, with what it said: the token that it found, and the larger one that it has kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rejected {
     pub(crate) found: u64,
@@ -29,8 +29,8 @@ pub(crate) struct Rejected {
 pub(crate) trait Target: Sized + Sync {
     /// What it is called in reports, and by `cargo xtask zombie --only`: the name of its module.
     const NAME: &'static str;
-    /// How a worker writes to it.
-    type Writer: Writer;
+    /// How a worker reads and writes it.
+    type Handle: Handle;
 
     /// Starts it, with everything that it needs, in an empty folder of its own.
     fn start(folder: &Path) -> Self;
@@ -44,10 +44,13 @@ pub(crate) trait Target: Sized + Sync {
 
 /// A worker's way to a target, in the worker's own process. It is opened once: a late writer's connection has been open
 /// all the while.
-pub(crate) trait Writer: Sized {
+pub(crate) trait Handle: Sized {
     /// Opens it for one item.
     async fn open(address: &str, item: &str) -> Self;
 
     /// Writes a value of one line under a token. Everything but a rejection is a panic.
     async fn write(&mut self, fence: Fence, token: u64, value: &str) -> Result<(), Rejected>;
+
+    /// Reads the value under a token, in one step with the comparison. It was written before.
+    async fn read(&mut self, fence: Fence, token: u64) -> Result<String, Rejected>;
 }

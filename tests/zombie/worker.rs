@@ -1,13 +1,14 @@
 //! A holder as a process of its own: this test binary, executed again.
 //!
-//! Owns: what such a process does, and how the test starts it, stops it and hears from it. It is told values to write, one
-//! a line, on its standard input, and tells on its standard error what became of each.
+//! Owns: what such a process does, and how the test starts it, stops it and hears from it. It is told `write <value>` or
+//! `read`, one a line, on its standard input, and tells on its standard error what became of each.
 
+use crate::cluster::Cluster;
 use crate::file;
 use crate::postgres;
 use crate::proxy;
 use crate::redis;
-use crate::target::{Fence, Rejected, Target, Writer};
+use crate::target::{Fence, Handle, Rejected, Target};
 use kunci_client::Client;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,42 @@ pub(crate) struct Order {
     pub(crate) resource: String,
     pub(crate) owner: String,
     pub(crate) fence: Fence,
+    pub(crate) role: Role,
+}
+
+impl Order {
+    /// For a writer of an item.
+    pub(crate) fn new<T: Target>(
+        cluster: &Cluster,
+        target: &T,
+        item: &str,
+        owner: &str,
+        fence: Fence,
+    ) -> Self {
+        Self {
+            endpoints: cluster.endpoints(),
+            target: T::NAME.to_owned(),
+            address: target.address(),
+            resource: item.to_owned(),
+            owner: owner.to_owned(),
+            fence,
+            role: Role::Writer,
+        }
+    }
+}
+
+/// How a worker holds its lock: a writer alone, a reader shared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Role {
+    Writer,
+    Reader,
+}
+
+/// The numbers of a worker's lease: its own token, and the one that it shows to the fence.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Grant {
+    pub(crate) token: u64,
+    pub(crate) epoch: u64,
 }
 
 /// One worker process; killed when dropped, also when it is stopped.
@@ -86,29 +123,44 @@ impl Worker {
         })
     }
 
-    /// The token that it was granted, as soon as it was.
-    pub(crate) fn granted(&mut self) -> u64 {
-        self.hear(&["granted"]).1.parse().unwrap()
+    /// What it was granted, as soon as it was.
+    pub(crate) fn granted(&mut self) -> Grant {
+        let (token, epoch) = two_numbers(&self.hear(&["granted"]).1);
+        Grant { token, epoch }
     }
 
-    /// Waits until it has looked at its lock and is about to write.
+    /// Waits until it has looked at its lock and is about to read or write.
     pub(crate) fn looked(&mut self) -> String {
         self.hear(&["looked"]).1
     }
 
     /// Gives it a value to write.
     pub(crate) fn tell(&mut self, value: &str) {
-        writeln!(self.orders.as_mut().unwrap(), "{value}").unwrap();
+        writeln!(self.orders.as_mut().unwrap(), "write {value}").unwrap();
     }
 
     /// What became of the value.
     pub(crate) fn wrote(&mut self) -> Result<(), Rejected> {
-        match self.hear(&["wrote", "rejected"]) {
-            ("wrote", _) => Ok(()),
-            (_, numbers) => {
-                let (found, kept) = numbers.split_once(' ').unwrap();
-                Err(Rejected { found: found.parse().unwrap(), kept: kept.parse().unwrap() })
+        self.outcome("wrote").map(drop)
+    }
+
+    /// Asks it to read.
+    pub(crate) fn ask(&mut self) {
+        writeln!(self.orders.as_mut().unwrap(), "read").unwrap();
+    }
+
+    /// What it has read.
+    pub(crate) fn read(&mut self) -> Result<String, Rejected> {
+        self.outcome("read")
+    }
+
+    fn outcome(&mut self, done: &str) -> Result<String, Rejected> {
+        match self.hear(&[done, "rejected"]) {
+            ("rejected", numbers) => {
+                let (found, kept) = two_numbers(&numbers);
+                Err(Rejected { found, kept })
             }
+            (_, value) => Ok(value),
         }
     }
 
@@ -128,7 +180,7 @@ impl Worker {
         kill_process(Pid::from_child(&self.process), Signal::CONT).unwrap();
     }
 
-    /// Tells it that there is no more to write, upon which it gives its lock back, and waits for its end.
+    /// Tells it that there is no more to do, upon which it gives its lock back, and waits for its end.
     pub(crate) fn end(&mut self) {
         drop(self.orders.take());
         // It hangs when its words aren't heard to their end.
@@ -145,6 +197,11 @@ impl Drop for Worker {
         drop(self.process.kill());
         drop(self.process.wait());
     }
+}
+
+fn two_numbers(text: &str) -> (u64, u64) {
+    let (first, second) = text.split_once(' ').unwrap();
+    (first.parse().unwrap(), second.parse().unwrap())
 }
 
 /// Whether every thread of a process is stopped by a signal.
@@ -174,21 +231,26 @@ fn the_worker_process() {
     });
 }
 
-/// Acquires, then looks at its lock, and writes what comes next without looking again: every program has such a gap
+/// Acquires, then looks at its lock, and does what comes next without looking again: every program has such a gap
 /// between its last look and its write. It is careful otherwise.
 async fn work<T: Target>(order: &Order) {
     let client = Client::connect(order.endpoints.clone()).await.unwrap();
-    let mut writer = T::Writer::open(&order.address, &order.resource).await;
+    let mut handle = T::Handle::open(&order.address, &order.resource).await;
     let asked = client.lock(&order.resource).owner(&order.owner).ttl(TTL);
+    let asked = if order.role == Role::Reader { asked.shared() } else { asked };
     let lock = asked.acquire().await.unwrap();
     let token = lock.token().get();
-    eprintln!("granted {token}");
-    let mut values = values();
+    eprintln!("granted {} {token}", lock.grant_token().get());
+    let mut lines = lines();
     loop {
         eprintln!("looked {:?}", lock.state());
-        let Some(value) = values.recv().await else { break };
-        match writer.write(order.fence, token, &value).await {
-            Ok(()) => eprintln!("wrote {value}"),
+        let Some(line) = lines.recv().await else { break };
+        let done = match line.strip_prefix("write ") {
+            Some(value) => handle.write(order.fence, token, value).await.map(|()| format!("wrote {value}")),
+            None => handle.read(order.fence, token).await.map(|value| format!("read {value}")),
+        };
+        match done {
+            Ok(words) => eprintln!("{words}"),
             Err(Rejected { found, kept }) => eprintln!("rejected {found} {kept}"),
         }
     }
@@ -198,9 +260,9 @@ async fn work<T: Target>(order: &Order) {
 }
 
 /// The lines of the standard input, without holding up the renewals.
-fn values() -> tokio::sync::mpsc::UnboundedReceiver<String> {
-    let (tell, values) = tokio::sync::mpsc::unbounded_channel();
+fn lines() -> tokio::sync::mpsc::UnboundedReceiver<String> {
+    let (tell, lines) = tokio::sync::mpsc::unbounded_channel();
     let read = move || std::io::stdin().lines().map_while(Result::ok).try_for_each(|line| tell.send(line));
     std::thread::spawn(read);
-    values
+    lines
 }

@@ -4,10 +4,13 @@
 
 mod access_call;
 mod call;
+mod http;
+mod operation;
 mod parsed_answer;
 
 pub use access_call::{AccessCall, PrefixRight, RulesChange, RulesVerdict, TokenRights};
-pub use call::{Operation, Position, RecordedAnswer, RecordedCall, RecordedOutcome};
+pub use call::{Position, RecordedAnswer, RecordedCall, RecordedOutcome};
+pub use operation::{AskedMode, AskedScope, Operation};
 pub use parsed_answer::{HolderInfo, ParsedAnswer, ParsedRefusal};
 
 use std::io::Write as _;

@@ -3,9 +3,12 @@
 //! Owns: one file for each guarantee, and the form of a breach. Never: looks at the servers; only the clients' calls
 //! and answers count.
 
+mod closures;
 mod currency;
+mod epochs;
 mod facts;
 mod falsified;
+mod leases;
 mod lifetime;
 mod linear;
 mod log_order;
@@ -27,7 +30,7 @@ pub use falsified::{Falsification, falsify};
 pub use s10_access::judge_access;
 pub use timing::{HandOver, hand_overs};
 
-use crate::history::RecordedCall;
+use crate::history::{ParsedAnswer, RecordedCall};
 use facts::HistoryFacts;
 use std::fmt;
 
@@ -65,6 +68,14 @@ pub struct Summary {
     pub unknown: usize,
     /// Leases that clients got as an answer.
     pub grants: usize,
+    /// Those that joined a run of shared leases or permits.
+    pub joined: usize,
+    /// Those of several resources.
+    pub several: usize,
+    /// Those that came from a transfer.
+    pub transfers: usize,
+    /// Calls that made a closure.
+    pub closures: usize,
     /// Waiters that could be followed from the queue to their grant.
     pub followed: usize,
     /// The longest time from the expiry of a lease to the answer of the next waiter, in ms: L1.
@@ -77,8 +88,11 @@ pub struct Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { calls, answered, unknown, grants, followed, hand_over_ms, searched, given_up } = self;
-        write!(f, "{calls} calls, {answered} answered, {unknown} unknown; {grants} grants; ")?;
+        let Self { calls, answered, unknown, grants, followed, hand_over_ms, searched, given_up, .. } = self;
+        let Self { joined, several, transfers, closures, .. } = self;
+        write!(f, "{calls} calls, {answered} answered, {unknown} unknown; {grants} grants, ")?;
+        write!(f, "{joined} beside others, {several} of several, {transfers} by transfer; ")?;
+        write!(f, "{closures} closures; ")?;
         write!(
             f,
             "{followed} waiters followed; lapsed leases reached the next in {hand_over_ms} ms at most; "
@@ -111,6 +125,10 @@ fn summary(calls: &[RecordedCall], facts: &HistoryFacts<'_>) -> Summary {
         answered: calls.iter().filter(|call| call.answer().is_some()).count(),
         unknown: calls.iter().filter(|call| call.may_have_applied() && call.answer().is_none()).count(),
         grants: facts.leases().count(),
+        joined: facts.leases().filter(|lease| lease.epoch != lease.token).count(),
+        several: facts.leases().filter(|lease| lease.resources.len() > 1).count(),
+        transfers: facts.leases().filter(|lease| lease.is_from_transfer).count(),
+        closures: facts.iter().filter(|fact| fact.told == ParsedAnswer::Closed).count(),
         hand_over_ms: timing::of_facts(facts).iter().map(|found| found.delay_ms).max().unwrap_or_default(),
         followed: s6_order::followed_count(facts),
         searched: 0,
@@ -132,6 +150,8 @@ fn breaches(facts: &HistoryFacts<'_>) -> Vec<Breach> {
         s6_order::check,
         s7_lease_time::check,
         s8_reads::check,
+        epochs::check,
+        closures::check,
     ];
     checks.iter().flat_map(|check| check(facts)).collect()
 }

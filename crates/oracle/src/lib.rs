@@ -8,8 +8,8 @@ mod invariants;
 mod random;
 
 pub use history::{
-    AccessCall, History, HolderInfo, Operation, ParsedAnswer, ParsedRefusal, Position, PrefixRight,
-    RecordedAnswer, RecordedCall, RecordedOutcome, RulesChange, RulesVerdict, TokenRights,
+    AccessCall, AskedMode, AskedScope, History, HolderInfo, Operation, ParsedAnswer, ParsedRefusal, Position,
+    PrefixRight, RecordedAnswer, RecordedCall, RecordedOutcome, RulesChange, RulesVerdict, TokenRights,
 };
 pub use invariants::{
     Breach, Falsification, HandOver, Summary, falsify, hand_overs, judge, judge_access, judge_in_order,

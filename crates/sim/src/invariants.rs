@@ -12,8 +12,10 @@ pub(crate) mod apply_record;
 mod asked_once;
 pub(crate) mod beliefs;
 mod caller_limits;
+mod closures;
 mod committed;
 mod every_answer;
+mod fence_epoch;
 mod l1_hand_over;
 mod l2_one_answer;
 mod l3_waiters_leave;
@@ -24,6 +26,7 @@ mod lost_wake_up;
 mod one_leader;
 mod policy;
 pub(crate) mod renewing_holder;
+mod replayed;
 mod s10_access;
 mod s1_one_holder;
 mod s2_tokens;
@@ -91,7 +94,7 @@ impl Evidence<'_> {
 type Property = (&'static str, fn(&Evidence<'_>) -> Vec<Violation>);
 
 /// Every property of a load.
-const ALL: [Property; 18] = [
+const ALL: [Property; 20] = [
     ("s1_one_holder", s1_one_holder::check),
     ("s2_tokens", s2_tokens::check),
     ("s3_proof", s3_proof::check),
@@ -102,6 +105,8 @@ const ALL: [Property; 18] = [
     ("s8_reads", s8_reads::check),
     ("s9_fence", s9_fence::check),
     ("s10_access", s10_access::check),
+    ("fence_epoch", fence_epoch::check),
+    ("closures", closures::check),
     ("every_answer", every_answer::check),
     ("l1_hand_over", l1_hand_over::check),
     ("l2_one_answer", l2_one_answer::check),

@@ -4,7 +4,7 @@
 
 use clap::Args;
 use kunci_sim::faults;
-use kunci_sim::report::WorldCounts;
+use kunci_sim::report::{KindUse, SentOver, WorldCounts};
 
 /// The minimums of a run.
 #[derive(Args, Clone, Debug, Default)]
@@ -28,6 +28,9 @@ pub(crate) struct RunMinimums {
     /// installed as many snapshots of others.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     log_steps_least: u64,
+    /// Fail unless each kind of lock was used at least this many times over each protocol.
+    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    kinds_least: u64,
 }
 
 impl RunMinimums {
@@ -60,6 +63,13 @@ impl RunMinimums {
         ] {
             want(count >= self.log_steps_least, format!("{} {step}, found {count}", self.log_steps_least));
         }
+        for (over, kind) in all_uses() {
+            let count = counts.kind_count(over, kind);
+            want(
+                count >= self.kinds_least,
+                format!("{} of {kind:?} over {over:?}, found {count}", self.kinds_least),
+            );
+        }
         for kind in faults::ALL {
             let count = counts.faults.get(kind.name).copied().unwrap_or(0);
             want(
@@ -69,6 +79,10 @@ impl RunMinimums {
         }
         lacks
     }
+}
+
+fn all_uses() -> impl Iterator<Item = (SentOver, KindUse)> {
+    [SentOver::Http, SentOver::Native].into_iter().flat_map(|over| KindUse::ALL.map(|kind| (over, kind)))
 }
 
 #[cfg(test)]
@@ -85,12 +99,17 @@ mod tests {
             operations_least: 10,
             fives_least: 50,
             log_steps_least: 3,
+            kinds_least: 4,
         };
         let mut counts =
             WorldCounts { seeds: 2, seeds_of_five: 1, operations: 36_000, ..WorldCounts::default() };
         counts.time = std::time::Duration::from_secs(3_600);
         (counts.log_files_begun, counts.log_files_purged, counts.snapshots_installed) = (3, 3, 3);
         counts.faults = faults::ALL.iter().map(|kind| (kind.name, 2)).collect();
+        counts.kinds = all_uses().map(|used| (used, 4)).collect();
+        counts.kinds.insert((SentOver::Native, KindUse::Transfer), 3);
+        assert_eq!(least.lacks(&counts), ["4 of Transfer over Native, found 3"]);
+        counts.kinds.insert((SentOver::Native, KindUse::Transfer), 4);
         assert_eq!(least.lacks(&counts), Vec::<String>::new());
         counts.faults.insert("kill", 1);
         assert_eq!(least.lacks(&counts), ["2 of kill, found 1"]);

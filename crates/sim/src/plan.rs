@@ -36,6 +36,8 @@ pub struct Plan {
     pub fault_every: Duration,
     /// Whether the cluster requires access. Then callers with changing rights work there too.
     pub requires_access: bool,
+    /// How many of a hundred jobs of the HTTP clients are about the resources that are used with all kinds of locks.
+    pub mixed_percent: u64,
     /// The bug that is planted in it; empty for none.
     pub plant: &'static str,
 }
@@ -93,6 +95,7 @@ impl Plan {
             fault_every: Duration::from_millis(random.between(270, 680)),
             // It has its own random sequence, so that it changes no other draw.
             requires_access: Seeded::of(seed, "access").below(ACCESS_ONE_OF) == 0,
+            mixed_percent: random.between(30, 70),
             plant: "",
         }
     }

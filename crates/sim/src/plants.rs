@@ -10,6 +10,8 @@ mod access;
 mod answers;
 mod clocks;
 #[cfg(kunci_plants)]
+mod kinds;
+#[cfg(kunci_plants)]
 mod log;
 #[cfg(kunci_plants)]
 mod replica;
@@ -113,7 +115,7 @@ pub fn named(name: &str) -> Option<&'static Plant> {
 pub fn all() -> impl Iterator<Item = &'static Plant> {
     #[cfg(kunci_plants)]
     let of_the_product =
-        [access::ALL, answers::ALL, log::ALL, replica::ALL, state::ALL].into_iter().flatten();
+        [access::ALL, answers::ALL, kinds::ALL, log::ALL, replica::ALL, state::ALL].into_iter().flatten();
     #[cfg(not(kunci_plants))]
     let of_the_product = std::iter::empty();
     SEAMS.iter().chain(of_the_product)
@@ -134,6 +136,8 @@ impl Plant {
         plan.plant = self.name;
         plan.storm = Duration::from_secs(25);
         plan.nodes = 3;
+        // Most bugs show soonest where all clients contend for a few exclusive locks.
+        plan.mixed_percent = 0;
         (self.aim)(&mut plan);
         plan
     }

@@ -16,6 +16,47 @@ pub struct BrokenProperty {
     pub what: String,
 }
 
+/// A use of a kind of lock, as its client was told of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum KindUse {
+    /// A shared lease was granted.
+    Shared,
+    /// Permits were granted.
+    Permits,
+    /// One of those joined other holders.
+    Joined,
+    /// Several locks were granted at once.
+    Several,
+    /// A lease was transferred.
+    Transfer,
+    /// A lease was released, and asked to stay closed.
+    StayClosed,
+    /// A try was refused under a closure.
+    MetClosure,
+}
+
+impl KindUse {
+    /// All of them.
+    pub const ALL: [Self; 7] = [
+        Self::Shared,
+        Self::Permits,
+        Self::Joined,
+        Self::Several,
+        Self::Transfer,
+        Self::StayClosed,
+        Self::MetClosure,
+    ];
+}
+
+/// The protocol of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SentOver {
+    /// HTTP.
+    Http,
+    /// The native protocol.
+    Native,
+}
+
 /// The counts.
 #[derive(Clone, Debug, Default)]
 pub struct WorldCounts {
@@ -31,10 +72,12 @@ pub struct WorldCounts {
     pub faults: BTreeMap<&'static str, u64>,
     /// How often a node began to lead.
     pub leader_changes: u64,
-    /// Leases that began.
+    /// Leases that began, once for each of their resources.
     pub grants: u64,
-    /// Leases that expired.
+    /// Those that expired.
     pub expiries: u64,
+    /// Uses of the kinds of locks.
+    pub kinds: BTreeMap<(SentOver, KindUse), u64>,
     /// Comparisons of two nodes' states at the same index.
     pub digests_compared: u64,
     /// Files of the log that were begun behind another one.
@@ -49,6 +92,16 @@ impl WorldCounts {
     /// All faults.
     pub fn fault_count(&self) -> u64 {
         self.faults.values().sum()
+    }
+
+    /// How often a kind of lock was used over a protocol.
+    pub fn kind_count(&self, over: SentOver, kind: KindUse) -> u64 {
+        self.kinds.get(&(over, kind)).copied().unwrap_or(0)
+    }
+
+    /// Counts a use of a kind of lock.
+    pub(crate) fn add_kind(&mut self, over: SentOver, kind: KindUse) {
+        *self.kinds.entry((over, kind)).or_default() += 1;
     }
 
     /// Adds what was done with the log on a disk.
@@ -70,6 +123,9 @@ impl WorldCounts {
         self.log_files_begun += other.log_files_begun;
         self.log_files_purged += other.log_files_purged;
         self.snapshots_installed += other.snapshots_installed;
+        for (kind, count) in &other.kinds {
+            *self.kinds.entry(*kind).or_default() += count;
+        }
         for (kind, count) in &other.faults {
             *self.faults.entry(kind).or_default() += count;
         }
@@ -102,6 +158,10 @@ impl fmt::Display for WorldCounts {
         writeln!(f, "                 {kinds}")?;
         writeln!(f, "leader changes   {}", self.leader_changes)?;
         writeln!(f, "grants           {}, of which time ended {}", self.grants, self.expiries)?;
+        for (head, over) in [("kinds, HTTP", SentOver::Http), ("kinds, native", SentOver::Native)] {
+            let uses = KindUse::ALL.map(|kind| format!("{kind:?} {}", self.kind_count(over, kind)));
+            writeln!(f, "{head:<16} {}", uses.join(", "))?;
+        }
         writeln!(f, "states compared  {}", self.digests_compared)?;
         write!(
             f,

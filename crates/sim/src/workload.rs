@@ -10,6 +10,7 @@ mod connection;
 mod finish;
 mod holders;
 mod jobs;
+mod kinds;
 mod policy;
 mod recording_client;
 mod service_probe;
@@ -27,10 +28,13 @@ use holders::HolderContext;
 use jobs::Worker;
 use kunci_oracle::History;
 use kunci_process::Process;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+/// The longest lock-delay that a client asks for, in ms.
+pub(crate) const LOCK_DELAY_MS_MAX: u64 = 600;
 /// The number of HTTP clients.
 const CALLERS: u64 = 5;
 /// The number of programs with the product's own client.
@@ -47,6 +51,7 @@ pub(crate) async fn run(world: World) {
         world: world.clone(),
         beliefs: Beliefs::default(),
         store: store::Store::default(),
+        transferred: Arc::default(),
         finish: Finish::watch(&world),
     };
     let mut clients = JoinSet::new();

@@ -1,7 +1,9 @@
 //! Calls in few words.
 
 use crate::client::Caller;
-use kunci_oracle::{History, HolderInfo, Operation, ParsedAnswer, RecordedAnswer, RecordedOutcome};
+use kunci_oracle::{
+    AskedMode, History, HolderInfo, Operation, ParsedAnswer, RecordedAnswer, RecordedOutcome,
+};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -27,6 +29,8 @@ impl Ask<'_> {
     pub(super) fn op(self) -> Operation {
         Operation::Acquire {
             resource: self.resource.to_owned(),
+            also: Vec::new(),
+            mode: AskedMode::Exclusive,
             owner: self.owner.to_owned(),
             request: format!("{}-{}", self.owner, self.resource),
             ttl_ms: self.ttl_ms,
@@ -50,7 +54,7 @@ impl Mine {
     }
 
     pub(super) fn release(&self) -> Operation {
-        Operation::Release { resource: self.resource.clone(), lease: self.lease.clone() }
+        Operation::Release { resource: self.resource.clone(), lease: self.lease.clone(), close_ms: 0 }
     }
 }
 

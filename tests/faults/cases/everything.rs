@@ -13,7 +13,7 @@ const SECONDS: u64 = 40;
 /// power cuts, one after another and sometimes two at a time; and once everything is mended, everybody is served again.
 #[test]
 fn no_mixture_of_faults_breaks_a_promise() {
-    let mut scene = Scene::busy("no_mixture_of_faults_breaks_a_promise", 3);
+    let mut scene = Scene::mixed("no_mixture_of_faults_breaks_a_promise", 3);
     let mut random = Random::new(scene.run.seed(), 5_000);
     let seconds = std::env::var("KUNCI_FAULTS_SECONDS").ok().and_then(|text| text.parse().ok());
     let long = Duration::from_secs(seconds.unwrap_or(SECONDS));

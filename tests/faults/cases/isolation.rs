@@ -15,7 +15,7 @@ const AT_ONCE_MS: u64 = 300;
 #[test]
 fn an_isolated_leader_acknowledges_nothing() {
     const TTL_MS: u64 = 2_000;
-    let mut scene = Scene::busy("an_isolated_leader_acknowledges_nothing", 3);
+    let mut scene = Scene::mixed("an_isolated_leader_acknowledges_nothing", 3);
     let leader = scene.world.leader();
     let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "c20/r", owner: "a", ttl_ms: TTL_MS, wait_ms: 0 };

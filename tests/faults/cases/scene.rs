@@ -1,16 +1,23 @@
 //! A cluster at work: what most cases begin with and end with.
 
 use crate::checks;
-use crate::clock::now_us;
+use crate::clock::{now_us, pause, since};
 use crate::run::Run;
-use crate::workload::{Plan, Prober, Tally, Workload};
+use crate::workload::{Happened, Kinds, Plan, Prober, Tally, Workload};
 use crate::world::World;
 use kunci_oracle::{Operation, ParsedAnswer, Summary};
+use std::time::Duration;
+
+/// A history of all kinds of locks has each at least so often.
+const EACH_KIND_MIN: u64 = 5;
+/// A kind that is still rarer after so much more work isn't missing by chance.
+const EACH_KIND_WITHIN: Duration = Duration::from_secs(60);
 
 /// Nodes, clients and the record, in the order in which they must go.
 pub(super) struct Scene {
     load: Option<Workload>,
     prober: Option<Prober>,
+    kinds: Kinds,
     pub(super) world: World,
     pub(super) run: Run,
 }
@@ -25,7 +32,7 @@ impl Scene {
 
     /// A cluster that was made in another way.
     pub(super) fn of(run: Run, world: World) -> Self {
-        Self { load: None, prober: None, world, run }
+        Self { load: None, prober: None, kinds: Kinds::Exclusive, world, run }
     }
 
     /// Three nodes, each with a disk of 192 MiB in memory: for what a full disk does, and where times are measured that
@@ -48,6 +55,13 @@ impl Scene {
         scene
     }
 
+    /// A cluster under a load of all kinds of locks. [`Self::close`] checks that each has happened.
+    pub(super) fn mixed(name: &'static str, nodes: usize) -> Self {
+        let mut scene = Self::quiet(name, nodes);
+        scene.load_with(&Plan { kinds: Kinds::All, ..Plan::usual(scene.run.seed()) });
+        scene
+    }
+
     /// Lets the clients begin.
     pub(super) fn load(&mut self) {
         self.load_with(&Plan::usual(self.run.seed()));
@@ -59,6 +73,7 @@ impl Scene {
     }
 
     fn load_with(&mut self, plan: &Plan) {
+        self.kinds = plan.kinds;
         self.load = Some(Workload::start(&self.world, plan, &self.run.history));
         self.prober = Some(Prober::start(&self.world, &self.run.history));
     }
@@ -71,11 +86,28 @@ impl Scene {
 
     /// Ends the load, and checks everything that was seen.
     pub(super) fn close(&mut self) -> (Tally, Summary) {
+        let happened = (self.kinds == Kinds::All).then(|| self.await_each_kind());
         let tally = self.rest();
         println!("{tally:?}");
         (1..=self.world.count()).for_each(|number| self.world.node(number).must_not_have_ended());
         let summary = checks::expect_clean(&self.run.history.calls(), self.run.seed());
+        if let Some(happened) = happened {
+            assert!(happened.least() >= EACH_KIND_MIN, "expected {EACH_KIND_MIN} of each: {happened:?}");
+        }
         (tally, summary)
+    }
+
+    /// Lets the clients go on if chance or a slow machine has left a kind too rare.
+    fn await_each_kind(&self) -> Happened {
+        let began_us = now_us();
+        loop {
+            let happened = Happened::count(&self.run.history.calls());
+            println!("{happened:?}");
+            if happened.least() >= EACH_KIND_MIN || since(began_us) > EACH_KIND_WITHIN {
+                return happened;
+            }
+            pause(1_000);
+        }
     }
 
     /// From an instant to the first grant to anybody who asked after it, in ms.

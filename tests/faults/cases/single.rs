@@ -25,7 +25,7 @@ fn a_node_without_faults_keeps_its_promises() {
 /// S4 and S5: killed again and again under load, a node loses nothing that it acknowledged.
 #[test]
 fn a_node_that_is_killed_again_and_again_keeps_its_promises() {
-    let mut scene = Scene::busy("a_node_that_is_killed_again_and_again_keeps_its_promises", 1);
+    let mut scene = Scene::mixed("a_node_that_is_killed_again_and_again_keeps_its_promises", 1);
     for _ in 0..5 {
         pause(1_200);
         scene.world.node(1).kill();

@@ -8,7 +8,7 @@ use crate::clock::{now_us, pause};
 #[test]
 fn a_leader_that_was_stopped_for_longer_than_a_lease_comes_back_as_a_follower() {
     let name = "a_leader_that_was_stopped_for_longer_than_a_lease_comes_back_as_a_follower";
-    let mut scene = Scene::busy(name, 3);
+    let mut scene = Scene::mixed(name, 3);
     for _ in 0..3 {
         pause(500);
         let leader = scene.world.leader();

@@ -1,15 +1,16 @@
 //! What one client of the workload does, one job after another.
 
 use super::Plan;
+use super::kinds::{Kinds, Wanted};
 use crate::client::Caller;
 use kunci_oracle::Random;
-use kunci_oracle::{History, Operation, ParsedAnswer};
+use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// How often a call is repeated before its outcome stays unknown: about 15 s of a cluster without a leader.
-const TRIES: u32 = 90;
+pub(super) const TRIES: u32 = 90;
 
 /// What clients with retries noticed of all faults.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,6 +36,7 @@ pub(super) struct Worker {
     caller: Caller,
     random: Random,
     lost_answers: u64,
+    kinds: Kinds,
     tally: Tally,
 }
 
@@ -52,6 +54,7 @@ impl Worker {
             caller: Caller::new(name, addresses, history),
             random: Random::new(plan.seed, name),
             lost_answers: plan.lost_answers,
+            kinds: plan.kinds,
             tally: Tally::default(),
         }
     }
@@ -70,23 +73,48 @@ impl Worker {
         settled.map(|(told, _)| told)
     }
 
-    /// One job on a resource.
-    pub(super) async fn job(&mut self, resource: &str) {
+    /// Whether to do something now that only a workload of all kinds does, in so many of a hundred cases.
+    fn mixes_in(&mut self, percent: u64) -> bool {
+        self.kinds == Kinds::All && self.random.percent(percent)
+    }
+
+    /// Sometimes sends a call and hangs up: it was perhaps taken, and the retry finds that out.
+    async fn lose_answer(&mut self, op: &Operation, within_us_max: u64) {
+        if self.random.percent(self.lost_answers) {
+            let within = Duration::from_micros(self.random.between(50, within_us_max));
+            drop(self.caller.once_within(op, within).await);
+        }
+    }
+
+    /// One of the resources of a job: each of them names the request and its lease.
+    fn any_of(&mut self, wanted: &Wanted) -> String {
+        let other = wanted.also.iter().find(|_| self.random.percent(40));
+        other.unwrap_or(&wanted.resource).clone()
+    }
+
+    /// One job.
+    pub(super) async fn job(&mut self, wanted: &Wanted) {
         self.tally.jobs += 1;
         if self.random.percent(30) {
             self.caller.turn();
         }
         match self.random.between(0, 99) {
-            0..20 => self.look(resource).await,
-            20..28 => self.give_up_waiting(resource).await,
-            _ => self.hold(resource).await,
+            0..20 => self.look(&wanted.resource).await,
+            20..28 => self.give_up_waiting(wanted).await,
+            _ => self.hold(wanted).await,
         }
     }
 
-    fn acquire(&mut self, resource: &str) -> Operation {
+    fn acquire(&mut self, wanted: &Wanted) -> Operation {
         let wait_ms = if self.random.percent(65) { self.random.between(200, 3_000) } else { 0 };
+        self.acquire_within(wanted, wait_ms)
+    }
+
+    fn acquire_within(&mut self, wanted: &Wanted, wait_ms: u64) -> Operation {
         Operation::Acquire {
-            resource: resource.to_owned(),
+            resource: wanted.resource.clone(),
+            also: wanted.also.clone(),
+            mode: wanted.mode,
             owner: format!("client-{}", self.name),
             request: self.random.request_id(),
             ttl_ms: self.random.between(1_000, 2_500),
@@ -95,29 +123,59 @@ impl Worker {
         }
     }
 
-    async fn hold(&mut self, resource: &str) {
-        let op = self.acquire(resource);
+    async fn hold(&mut self, wanted: &Wanted) {
+        let op = self.acquire(wanted);
         let Operation::Acquire { ttl_ms, .. } = op else { return };
-        if self.random.percent(self.lost_answers) {
-            // Sent, perhaps taken, and never heard of: the retry finds it out.
-            let within = Duration::from_micros(self.random.between(50, 6_000));
-            drop(self.caller.once_within(&op, within).await);
-        }
+        self.lose_answer(&op, 6_000).await;
         let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&op, TRIES).await else { return };
-        let mine = Mine { resource: resource.to_owned(), lease, ttl_ms };
+        let mut mine = Mine { resource: self.any_of(wanted), lease, ttl_ms };
         if self.random.percent(10) {
             // Everybody may ask twice; the answer is the same lease.
             drop(self.settle(&op, 3).await);
         }
+        if wanted.mode != AskedMode::Exclusive && self.random.percent(40) {
+            self.join_in(wanted).await;
+        }
+        if self.mixes_in(15) {
+            mine = self.transfer(mine).await;
+        }
+        // Behind a long hold, a request for several locks stops all its queues: with as many long holds, little would happen.
+        let is_brief = self.mixes_in(60);
         match self.random.between(0, 99) {
-            0..4 => self.forget(&mine).await,
-            4..20 => self.keep(&mine).await,
+            0..4 if !is_brief => self.forget(&mine).await,
+            4..20 if !is_brief => self.keep(&mine).await,
             _ => {
                 let ms = self.random.between(0, 60);
                 sleep(Duration::from_millis(ms)).await;
                 self.release(&mine).await;
             }
         }
+    }
+
+    /// Takes a second lease beside its first for a moment. It only tries: behind a writer it would wait for itself.
+    async fn join_in(&mut self, wanted: &Wanted) {
+        let op = self.acquire_within(wanted, 0);
+        let Operation::Acquire { ttl_ms, .. } = op else { return };
+        if let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&op, TRIES).await {
+            self.release(&Mine { resource: wanted.resource.clone(), lease, ttl_ms }).await;
+        }
+    }
+
+    /// Passes the lease to another owner, and goes on as that one. After a refusal it goes on with the old lease.
+    async fn transfer(&mut self, mine: Mine) -> Mine {
+        let op = Operation::Transfer {
+            resource: mine.resource.clone(),
+            lease: mine.lease.clone(),
+            to: format!("heir-{}", self.name),
+            request: self.random.request_id(),
+            ttl_ms: mine.ttl_ms,
+        };
+        self.lose_answer(&op, 6_000).await;
+        let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&op, TRIES).await else { return mine };
+        // The old lease id must prove nothing any more, at whichever node.
+        self.caller.turn();
+        drop(self.settle(&Operation::Renew { resource: mine.resource.clone(), lease: mine.lease }, 3).await);
+        Mine { lease, ..mine }
     }
 
     /// Holds for longer than the TTL.
@@ -150,24 +208,23 @@ impl Worker {
     }
 
     async fn release(&mut self, mine: &Mine) {
-        let release = Operation::Release { resource: mine.resource.clone(), lease: mine.lease.clone() };
-        if self.random.percent(self.lost_answers) {
-            let within = Duration::from_micros(self.random.between(50, 4_000));
-            drop(self.caller.once_within(&release, within).await);
-        }
+        let close_ms = if self.mixes_in(12) { self.random.between(50, 250) } else { 0 };
+        let release =
+            Operation::Release { resource: mine.resource.clone(), lease: mine.lease.clone(), close_ms };
+        self.lose_answer(&release, 4_000).await;
         drop(self.settle(&release, TRIES).await);
     }
 
     /// Queues, hangs up, and cancels; a grant that came first is given back.
-    async fn give_up_waiting(&mut self, resource: &str) {
-        let op = self.acquire(resource);
+    async fn give_up_waiting(&mut self, wanted: &Wanted) {
+        let op = self.acquire(wanted);
         let Operation::Acquire { owner, request, ttl_ms, .. } = &op else { return };
         let within = Duration::from_millis(self.random.between(1, 400));
         drop(self.caller.once_within(&op, within).await);
         let (owner, request) = (owner.clone(), request.clone());
-        let cancel = Operation::Cancel { resource: resource.to_owned(), owner, request };
+        let cancel = Operation::Cancel { resource: self.any_of(wanted), owner, request };
         if let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&cancel, TRIES).await {
-            self.release(&Mine { resource: resource.to_owned(), lease, ttl_ms: *ttl_ms }).await;
+            self.release(&Mine { resource: wanted.resource.clone(), lease, ttl_ms: *ttl_ms }).await;
         }
         if self.random.percent(30) {
             // After the cancel no grant may follow.

@@ -2,7 +2,7 @@
 
 use crate::client::Caller;
 use crate::world::World;
-use kunci_oracle::{History, Operation, ParsedAnswer, RecordedOutcome};
+use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer, RecordedOutcome};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -41,6 +41,8 @@ async fn probe(caller: &mut Caller, turn: u64) {
     let request = format!("probe-{turn}");
     let acquire = Operation::Acquire {
         resource: resource.clone(),
+        also: Vec::new(),
+        mode: AskedMode::Exclusive,
         owner: "prober".to_owned(),
         request,
         ttl_ms: 1_000,
@@ -50,7 +52,7 @@ async fn probe(caller: &mut Caller, turn: u64) {
     if let RecordedOutcome::Answer(answer) = caller.once(&acquire).await
         && let Ok(ParsedAnswer::Granted { lease, .. }) = ParsedAnswer::read(&acquire, &answer)
     {
-        caller.once(&Operation::Release { resource, lease }).await;
+        caller.once(&Operation::Release { resource, lease, close_ms: 0 }).await;
         // Often enough to see a gap of a few milliseconds, and not a load of its own.
         tokio::time::sleep(Duration::from_millis(5)).await;
         return;

@@ -1,5 +1,6 @@
 //! One call: its client, its node, its operation, its times and its answer.
 
+use super::operation::Operation;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
@@ -29,58 +30,6 @@ impl std::fmt::Display for Position {
 impl Serialize for Position {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
-    }
-}
-
-/// The operation of a call.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[serde(tag = "op", rename_all = "camelCase", rename_all_fields = "camelCase")]
-pub enum Operation {
-    /// Acquire a resource. `wait_ms` of 0 tries once. `delay_ms` is the lock-delay.
-    #[expect(missing_docs, reason = "the contract's words")]
-    Acquire { resource: String, owner: String, request: String, ttl_ms: u64, wait_ms: u64, delay_ms: u64 },
-    /// Renew a lease.
-    #[expect(missing_docs, reason = "the contract's words")]
-    Renew { resource: String, lease: String },
-    /// Release a lease.
-    #[expect(missing_docs, reason = "the contract's words")]
-    Release { resource: String, lease: String },
-    /// Cancel a waiting request.
-    #[expect(missing_docs, reason = "the contract's words")]
-    Cancel { resource: String, owner: String, request: String },
-    /// Read the status of a resource.
-    #[expect(missing_docs, reason = "the contract's words")]
-    Status { resource: String },
-    /// Read the queue of a resource.
-    #[expect(missing_docs, reason = "the contract's words")]
-    Queue { resource: String },
-    /// List resources by prefix.
-    #[expect(missing_docs, reason = "the contract's words")]
-    List { prefix: String },
-    /// Read the policy.
-    Policy,
-    /// Replace the policy of revision `replaces`.
-    #[expect(missing_docs, reason = "the contract's words")]
-    ChangePolicy { replaces: u64, policy: Value },
-}
-
-impl Operation {
-    /// The resource of the operation; `None` for a list and the policy.
-    pub fn resource(&self) -> Option<&str> {
-        match self {
-            Self::Acquire { resource, .. }
-            | Self::Renew { resource, .. }
-            | Self::Release { resource, .. }
-            | Self::Cancel { resource, .. }
-            | Self::Status { resource }
-            | Self::Queue { resource } => Some(resource),
-            Self::List { .. } | Self::Policy | Self::ChangePolicy { .. } => None,
-        }
-    }
-
-    /// Whether the operation changes nothing.
-    pub fn is_read(&self) -> bool {
-        matches!(self, Self::Status { .. } | Self::Queue { .. } | Self::List { .. } | Self::Policy)
     }
 }
 
@@ -152,5 +101,10 @@ impl RecordedCall {
             RecordedOutcome::Unknown(_) => true,
             RecordedOutcome::NotSent(_) => false,
         }
+    }
+
+    /// Whether it may have taken effect before another call was answered.
+    pub(crate) fn may_precede(&self, other: &Self) -> bool {
+        self.may_have_applied() && self.began_us <= other.ended_us
     }
 }

@@ -2,10 +2,11 @@
 //!
 //! Owns: reading the JSON of an answer. Never: judges whether it can be true.
 
-use super::call::{Operation, RecordedAnswer};
+use super::call::RecordedAnswer;
+use super::operation::Operation;
 use serde_json::Value;
 
-/// The holder of a resource, as an answer shows it.
+/// The oldest holder of a resource, as an answer shows it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HolderInfo {
     /// The holder's fencing token.
@@ -16,6 +17,8 @@ pub struct HolderInfo {
     pub remaining_ms: u64,
     /// The lease's TTL, in ms; refusals leave it out.
     pub ttl_ms: Option<u64>,
+    /// How many hold the resource.
+    pub count: u64,
 }
 
 /// A refusal.
@@ -37,8 +40,8 @@ pub struct ParsedRefusal {
 #[derive(Clone, Debug, PartialEq)]
 #[expect(missing_docs, reason = "the fields are the contract's words")]
 pub enum ParsedAnswer {
-    /// The caller holds it.
-    Granted { token: u64, lease: String, remaining_ms: u64, repeated: bool },
+    /// The caller holds it, or the recipient of a transfer does. `epoch` is what a fence is shown.
+    Granted { token: u64, epoch: u64, lease: String, remaining_ms: u64, repeated: bool },
     /// The caller is in the queue.
     Queued { place: u64 },
     /// The lease goes on.
@@ -47,6 +50,10 @@ pub enum ParsedAnswer {
     Released { already: bool },
     /// The request is cancelled.
     Cancelled,
+    /// The closure is in force.
+    Closed,
+    /// The closure is over, by this call or before it.
+    Opened,
     /// The holder of the resource, if there is one. Without one, a lock-delay may run.
     Status { held: Option<HolderInfo>, queue_length: u64 },
     /// The owners of the waiters, and whether each is attached.
@@ -60,9 +67,12 @@ pub enum ParsedAnswer {
 }
 
 /// The codes of refusals that the log decided. Only these have a place in its order.
-const DECIDED: [&str; 10] = [
+const DECIDED: [&str; 13] = [
     "held",
     "lock_delay",
+    "closed",
+    "waiters_ahead",
+    "other_mode",
     "timed_out",
     "cancelled",
     "superseded",
@@ -83,9 +93,12 @@ impl ParsedAnswer {
         let missing = |what: &str| format!("status {} without {what}: {body}", answer.status);
         let number = |name: &str| body[name].as_u64().ok_or_else(|| missing(name));
         match (answer.status, op) {
-            (200, Operation::Acquire { .. } | Operation::Cancel { .. }) if body["acquired"] == true => {
+            (200, Operation::Acquire { .. } | Operation::Cancel { .. } | Operation::Transfer { .. })
+                if body["acquired"] == true =>
+            {
                 Ok(Self::Granted {
                     token: number("fencingToken")?,
+                    epoch: number(if body["mode"].is_null() { "fencingToken" } else { "fenceEpoch" })?,
                     lease: body["leaseId"].as_str().ok_or_else(|| missing("leaseId"))?.to_owned(),
                     remaining_ms: number("remainingMs")?,
                     repeated: body["repeated"] == true || matches!(op, Operation::Cancel { .. }),
@@ -99,6 +112,8 @@ impl ParsedAnswer {
                 Ok(Self::Released { already: body["already"] == true })
             }
             (200, Operation::Cancel { .. }) if body["cancelled"] == true => Ok(Self::Cancelled),
+            (200, Operation::Close { .. }) => Ok(Self::Closed),
+            (200, Operation::Open { .. }) => Ok(Self::Opened),
             (200, Operation::Status { .. }) => {
                 Ok(Self::Status { held: held(body), queue_length: number("queueLength")? })
             }
@@ -139,6 +154,7 @@ fn held(body: &Value) -> Option<HolderInfo> {
         holder: body["holder"].as_str().unwrap_or_default().to_owned(),
         remaining_ms: body["remainingMs"].as_u64().unwrap_or_default(),
         ttl_ms: body["ttlMs"].as_u64(),
+        count: body["holderCount"].as_u64().unwrap_or(1),
     })
 }
 
@@ -152,6 +168,7 @@ fn refused(answer: &RecordedAnswer) -> Option<ParsedRefusal> {
             holder: holder.to_owned(),
             remaining_ms: remaining_ms?,
             ttl_ms: None,
+            count: body["holders"].as_u64().unwrap_or(1),
         })
     });
     Some(ParsedRefusal {

@@ -1,10 +1,11 @@
-//! The current lease of each resource, followed in the log's order.
+//! The current leases of each resource, followed in the log's order.
 //!
-//! Owns: the rule behind S1, S3 and S8: once a lease has ended, or a newer one was current, no later answer may show
-//! the older one as current. The operation decides which guarantee an answer breaks.
+//! Owns: the rule behind S1, S3 and S8: once a lease has ended, or a newer one was the only or the oldest one, no later
+//! answer may show it as current. The operation decides which guarantee an answer breaks.
 
 use super::facts::{Fact, HistoryFacts};
-use crate::history::{ParsedAnswer, RecordedCall};
+use super::leases::GrantedLease;
+use crate::history::{AskedMode, ParsedAnswer, RecordedCall};
 use std::collections::BTreeMap;
 
 /// An answer that shows a lease as current although it can't be.
@@ -19,11 +20,30 @@ pub(super) fn contradictions<'a>(facts: &HistoryFacts<'a>) -> Vec<Contradiction<
     facts.by_resource().flat_map(|(_, of_one)| walk(facts, &of_one)).collect()
 }
 
+/// Each fact of a resource, with the leases that are certainly current at it: an answer before it shows them, and so does
+/// one after it.
+pub(super) fn with_current_leases<'f, 'a>(
+    facts: &'f HistoryFacts<'a>,
+    of_one: Vec<&'f Fact<'a>>,
+) -> impl Iterator<Item = (&'f Fact<'a>, Vec<&'f GrantedLease<'a>>)> {
+    let shown = of_one.iter().enumerate().filter_map(|(index, fact)| Some((facts.current(fact)?, index)));
+    let last_shown: BTreeMap<u64, usize> = shown.collect();
+    let mut current = BTreeMap::new();
+    of_one.into_iter().enumerate().map(move |(index, fact)| {
+        current.retain(|token, _| last_shown[token] > index);
+        let leases = current.values().copied().collect();
+        current.extend(facts.current(fact).and_then(|token| Some((token, facts.lease(token)?))));
+        (fact, leases)
+    })
+}
+
 /// The leases of one resource, as far as the walk has come.
 #[derive(Default)]
 struct Walk<'a> {
     newest: u64,
-    newest_shown_by: Option<&'a RecordedCall>,
+    /// All leases with smaller tokens are over.
+    oldest: u64,
+    oldest_shown_by: Option<&'a RecordedCall>,
     over: BTreeMap<u64, &'a RecordedCall>,
 }
 
@@ -33,11 +53,12 @@ fn walk<'a>(facts: &HistoryFacts<'a>, of_one: &[&Fact<'a>]) -> Vec<Contradiction
     for fact in of_one {
         if let Some(token) = facts.current(fact) {
             found.extend(walk.contradicts(fact, token));
-            if token > walk.newest {
-                (walk.newest, walk.newest_shown_by) = (token, Some(fact.call));
-            }
+            walk.newest = walk.newest.max(token);
         }
-        if let Some(token) = walk.ended_by(facts, fact) {
+        if let Some(oldest) = walk.oldest_by(facts, fact).filter(|oldest| *oldest > walk.oldest) {
+            (walk.oldest, walk.oldest_shown_by) = (oldest, Some(fact.call));
+        }
+        if let Some(token) = ended_by(facts, fact) {
             walk.over.entry(token).or_insert(fact.call);
         }
     }
@@ -47,10 +68,10 @@ fn walk<'a>(facts: &HistoryFacts<'a>, of_one: &[&Fact<'a>]) -> Vec<Contradiction
 impl<'a> Walk<'a> {
     fn contradicts(&self, fact: &Fact<'a>, token: u64) -> Option<Contradiction<'a>> {
         let contradiction = |because, text| Some(Contradiction { fact: fact.clone(), because, text });
-        if let (true, Some(newer)) = (token < self.newest, self.newest_shown_by) {
+        if let (true, Some(newer)) = (token < self.oldest, self.oldest_shown_by) {
             let text = format!(
-                "{} at {}: token {token} is shown as current after token {}",
-                fact.resource, fact.at, self.newest
+                "{} at {}: token {token} is shown as current after the end of all before {}",
+                fact.resource, fact.at, self.oldest
             );
             return contradiction(newer, text);
         }
@@ -62,16 +83,27 @@ impl<'a> Walk<'a> {
         None
     }
 
-    /// The lease that has ended by this fact.
-    fn ended_by(&self, facts: &HistoryFacts<'_>, fact: &Fact<'_>) -> Option<u64> {
+    /// The smallest token that can be current from this fact on.
+    fn oldest_by(&self, facts: &HistoryFacts<'_>, fact: &Fact<'_>) -> Option<u64> {
         match &fact.told {
-            ParsedAnswer::Released { .. } => facts.lease_meant(&fact.call.op).map(|lease| lease.token),
-            ParsedAnswer::Status { held: None, .. } => (self.newest > 0).then_some(self.newest),
-            ParsedAnswer::Refused(refused) if refused.code == "lease_ended" => {
-                let meant = facts.lease_meant(&fact.call.op).map(|lease| lease.token);
-                meant.or(refused.token)
+            ParsedAnswer::Status { held: None, .. } => Some(self.newest + 1),
+            // They name the oldest lease.
+            ParsedAnswer::Status { .. } | ParsedAnswer::Refused(_) => facts.current(fact),
+            _ => {
+                let lease = facts.lease(facts.current(fact)?)?;
+                (lease.mode == AskedMode::Exclusive).then_some(lease.token)
             }
-            _ => None,
         }
+    }
+}
+
+/// The lease that has ended by this fact.
+pub(super) fn ended_by(facts: &HistoryFacts<'_>, fact: &Fact<'_>) -> Option<u64> {
+    let meant = facts.lease_meant(&fact.call.op).map(|lease| lease.token);
+    match &fact.told {
+        // Of the calls that get a grant, only a transfer names a lease.
+        ParsedAnswer::Released { .. } | ParsedAnswer::Granted { .. } => meant,
+        ParsedAnswer::Refused(refused) if refused.code == "lease_ended" => meant.or(refused.token),
+        _ => None,
     }
 }

@@ -1,13 +1,14 @@
 //! A history as facts, which are answers in the log's order.
 //!
-//! Owns: which answers have a place in that order, and which leases were granted. Answers without a place (no leader,
+//! Owns: which answers have a place in that order, and their resources. Answers without a place (no leader,
 //! no quorum, unknown outcome) and calls without an answer aren't facts, but they may explain some.
 
 use super::Breach;
-use crate::history::{Operation, ParsedAnswer, Position, RecordedCall};
+use super::leases::{GrantedLease, GrantedLeases};
+use crate::history::{AskedMode, Operation, ParsedAnswer, Position, RecordedCall};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One decided answer about one resource.
+/// One decided answer about one resource. One about a lease is a fact of all resources of that lease.
 #[derive(Clone, Debug)]
 pub(super) struct Fact<'a> {
     pub(super) at: Position,
@@ -17,27 +18,12 @@ pub(super) struct Fact<'a> {
     pub(super) told: ParsedAnswer,
 }
 
-/// A lease that a client got as an answer.
-#[derive(Clone, Debug)]
-pub(super) struct GrantedLease<'a> {
-    pub(super) token: u64,
-    pub(super) resource: &'a str,
-    pub(super) id: String,
-    pub(super) owner: &'a str,
-    pub(super) ttl_ms: u64,
-    /// How long the resource stays closed when it expires.
-    pub(super) delay_ms: u64,
-    /// Every call that may have released it.
-    pub(super) releases: Vec<&'a RecordedCall>,
-}
-
 /// All of them.
 pub(super) struct HistoryFacts<'a> {
     calls: &'a [RecordedCall],
     facts: Vec<Fact<'a>>,
     by_resource: BTreeMap<String, Vec<usize>>,
-    leases: BTreeMap<u64, GrantedLease<'a>>,
-    token_by_id: BTreeMap<String, u64>,
+    leases: GrantedLeases<'a>,
     unreadable: Vec<Breach>,
 }
 
@@ -47,14 +33,14 @@ impl<'a> HistoryFacts<'a> {
             calls,
             facts: Vec::new(),
             by_resource: BTreeMap::new(),
-            leases: BTreeMap::new(),
-            token_by_id: BTreeMap::new(),
+            leases: GrantedLeases::default(),
             unreadable: Vec::new(),
         };
-        let touched: BTreeSet<&str> = calls.iter().filter_map(|call| call.op.resource()).collect();
+        let touched: BTreeSet<&str> = calls.iter().flat_map(|call| call.op.resources()).collect();
         calls.iter().for_each(|call| facts.take(call, &touched));
-        // Within a step, the end of a lease comes before the grant that follows from it.
+        // Within a step, the end of a lease comes before the grants that follow from it.
         facts.facts.sort_by_key(|fact| (fact.at, rank(&fact.told), fact.call.number));
+        facts.leases = GrantedLeases::read(calls, &facts.facts);
         facts.index();
         facts
     }
@@ -83,52 +69,45 @@ impl<'a> HistoryFacts<'a> {
                     add(resource, ParsedAnswer::Status { held, queue_length: 0 });
                 }
             }
+            (Operation::Acquire { resource, .. }, told @ ParsedAnswer::Refused(_)) => {
+                // The refusal of several locks is about the one that is in the way.
+                add(answer.body["resource"].as_str().unwrap_or(resource), told);
+            }
             (op, told) => add(op.resource().unwrap_or_default(), told),
         }
     }
 
     fn index(&mut self) {
         for (index, fact) in self.facts.iter().enumerate() {
-            self.by_resource.entry(fact.resource.clone()).or_default().push(index);
-            if let ParsedAnswer::Granted { token, lease, .. } = &fact.told {
-                self.token_by_id.insert(lease.clone(), *token);
-                self.leases.entry(*token).or_insert_with(|| GrantedLease {
-                    token: *token,
-                    resource: fact.call.op.resource().unwrap_or_default(),
-                    id: lease.clone(),
-                    owner: owner_of(&fact.call.op),
-                    ttl_ms: 0,
-                    delay_ms: 0,
-                    releases: Vec::new(),
-                });
-            }
-        }
-        let terms: BTreeMap<(&str, &str), (u64, u64)> = self
-            .calls
-            .iter()
-            .filter_map(|call| match &call.op {
-                Operation::Acquire { owner, request, ttl_ms, delay_ms, .. } => {
-                    Some(((owner.as_str(), request.as_str()), (*ttl_ms, *delay_ms)))
-                }
-                _ => None,
-            })
-            .collect();
-        for fact in &self.facts {
-            let (ParsedAnswer::Granted { token, .. }, Some(key)) = (&fact.told, request_of(&fact.call.op))
-            else {
-                continue;
+            let lease = match fact.told {
+                ParsedAnswer::Granted { token, .. } => self.leases.by_token.get(&token),
+                _ => self.leases.meant(&fact.call.op),
             };
-            if let (Some(lease), Some(terms)) = (self.leases.get_mut(token), terms.get(&key)) {
-                (lease.ttl_ms, lease.delay_ms) = *terms;
+            let of_lease = lease.into_iter().flat_map(|lease| lease.resources.iter().copied());
+            for resource in of_lease.filter(|other| *other != fact.resource).chain([fact.resource.as_str()]) {
+                self.by_resource.entry(resource.to_owned()).or_default().push(index);
             }
         }
+    }
+
+    /// The resources that were more than one exclusive lock: asked for in a mode or with others, transferred or closed.
+    pub(super) fn mixed(&self) -> BTreeSet<&str> {
+        let mut mixed = BTreeSet::new();
         for call in self.calls {
-            if let Operation::Release { lease, .. } = &call.op
-                && let Some(lease) = self.token_by_id.get(lease).and_then(|token| self.leases.get_mut(token))
-            {
-                lease.releases.push(call);
+            match &call.op {
+                Operation::Acquire { mode: AskedMode::Exclusive, also, .. } if also.is_empty() => {}
+                Operation::Acquire { .. }
+                | Operation::Transfer { .. }
+                | Operation::Release { close_ms: 1.., .. } => mixed.extend(call.op.resources()),
+                Operation::Close { scope, .. } => {
+                    mixed.extend(
+                        self.by_resource.keys().map(String::as_str).filter(|name| scope.covers(name)),
+                    );
+                }
+                _ => {}
             }
         }
+        mixed
     }
 
     pub(super) fn calls(&self) -> &'a [RecordedCall] {
@@ -157,7 +136,7 @@ impl<'a> HistoryFacts<'a> {
     pub(super) fn by_request(&self) -> BTreeMap<(&str, &str), Vec<&Fact<'a>>> {
         let mut requests: BTreeMap<(&str, &str), Vec<&Fact<'a>>> = BTreeMap::new();
         for fact in &self.facts {
-            if let Some(key) = request_of(&fact.call.op) {
+            if let Some(key) = fact.call.op.request() {
                 requests.entry(key).or_default().push(fact);
             }
         }
@@ -166,21 +145,16 @@ impl<'a> HistoryFacts<'a> {
 
     /// By token.
     pub(super) fn leases(&self) -> impl Iterator<Item = &GrantedLease<'a>> {
-        self.leases.values()
+        self.leases.by_token.values()
     }
 
     pub(super) fn lease(&self, token: u64) -> Option<&GrantedLease<'a>> {
-        self.leases.get(&token)
+        self.leases.by_token.get(&token)
     }
 
-    /// The lease that a renewal or release names.
+    /// The lease that a renewal, release or transfer names.
     pub(super) fn lease_meant(&self, op: &Operation) -> Option<&GrantedLease<'a>> {
-        match op {
-            Operation::Renew { lease, .. } | Operation::Release { lease, .. } => {
-                self.lease(*self.token_by_id.get(lease)?)
-            }
-            _ => None,
-        }
+        self.leases.meant(op)
     }
 
     /// The token that is current at a fact's place, according to the fact.
@@ -204,24 +178,10 @@ pub(super) fn unreadable(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     facts.unreadable.clone()
 }
 
-/// The identity of a request: owner and request id.
-pub(super) fn request_of(op: &Operation) -> Option<(&str, &str)> {
-    match op {
-        Operation::Acquire { owner, request, .. } | Operation::Cancel { owner, request, .. } => {
-            Some((owner, request))
-        }
-        _ => None,
-    }
-}
-
-fn owner_of(op: &Operation) -> &str {
-    request_of(op).map_or("", |(owner, _)| owner)
-}
-
-fn rank(told: &ParsedAnswer) -> u8 {
+fn rank(told: &ParsedAnswer) -> (u8, u64) {
     match told {
-        ParsedAnswer::Released { .. } => 0,
-        ParsedAnswer::Granted { .. } => 1,
-        _ => 2,
+        ParsedAnswer::Released { .. } => (0, 0),
+        ParsedAnswer::Granted { token, .. } => (1, *token),
+        _ => (2, 0),
     }
 }

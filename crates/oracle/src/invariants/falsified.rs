@@ -4,7 +4,7 @@
 //! by chance or can't be disproved, so a check must find it at most of them, not at all.
 
 use super::{HistoryFacts, breaches};
-use crate::history::{Operation, Position, RecordedCall, RecordedOutcome};
+use crate::history::{Operation, Position, RecordedAnswer, RecordedCall, RecordedOutcome};
 use serde_json::{Value, json};
 
 /// A falsification, made at several places of a history, one at a time.
@@ -118,9 +118,15 @@ fn other_holder(mut calls: Vec<RecordedCall>, at: usize) -> Option<Vec<RecordedC
 
 /// Removes a release, so that the grant after it has no reason.
 fn lost_release(mut calls: Vec<RecordedCall>, at: usize) -> Option<Vec<RecordedCall>> {
-    let Operation::Release { lease, resource } = &calls[at].op else { return None };
-    let (lease, is_shared) = (lease.clone(), resource.starts_with("work/"));
-    if !is_shared || calls[at].answer().is_none_or(|answer| answer.status != 200) {
+    let Operation::Release { lease, resource, .. } = &calls[at].op else { return None };
+    let (lease, is_contended) = (lease.clone(), resource.starts_with("work/"));
+    // Nobody need wait for the release of a shared lease, or of permits.
+    let has_mode =
+        |answer: &RecordedAnswer| answer.body["leaseId"] == lease && !answer.body["mode"].is_null();
+    if !is_contended
+        || calls.iter().filter_map(RecordedCall::answer).any(has_mode)
+        || calls[at].answer().is_none_or(|answer| answer.status != 200)
+    {
         return None;
     }
     calls.retain(|call| !matches!(&call.op, Operation::Release { lease: other, .. } if *other == lease));

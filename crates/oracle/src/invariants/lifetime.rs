@@ -2,9 +2,10 @@
 //!
 //! Owns: the time arithmetic of clients (section 4 of the contract). A client counts the remaining time of an answer
 //! from before its call, and the cluster's clock never runs ahead of real time by more than 500 ppm. So by this
-//! machine's clock the lease can't end earlier, unless its holder releases it.
+//! machine's clock the lease can't end earlier, unless its holder releases or transfers it.
 
-use super::facts::{GrantedLease, HistoryFacts};
+use super::facts::HistoryFacts;
+use super::leases::GrantedLease;
 use crate::history::{Operation, ParsedAnswer, Position, RecordedCall};
 
 /// Parts of a million that the cluster's clock may be fast.
@@ -48,7 +49,10 @@ fn told_remaining<'f, 'a>(
     lease: &'f GrantedLease<'_>,
     before: Position,
 ) -> impl Iterator<Item = (&'a RecordedCall, u64)> {
-    let of_lease = facts.of(lease.resource).take_while(move |fact| fact.at < before);
+    let of_lease = lease
+        .resources
+        .iter()
+        .flat_map(move |resource| facts.of(resource).take_while(move |fact| fact.at < before));
     of_lease.filter_map(move |fact| {
         let remaining_ms = match &fact.told {
             ParsedAnswer::Granted { token, remaining_ms, .. } if *token == lease.token => *remaining_ms,
@@ -60,9 +64,12 @@ fn told_remaining<'f, 'a>(
     })
 }
 
-/// Whether a release may have ended the lease by the time that this call was answered.
-pub(super) fn may_be_released(lease: &GrantedLease<'_>, by: &RecordedCall) -> bool {
-    lease.releases.iter().any(|release| release.may_have_applied() && release.began_us <= by.ended_us)
+/// The releases and transfers that may have ended the lease by the time that a call was answered.
+pub(super) fn possible_ends<'a>(
+    lease: &GrantedLease<'a>,
+    by: &RecordedCall,
+) -> impl Iterator<Item = &'a RecordedCall> {
+    lease.releases.iter().chain(&lease.transfers).copied().filter(|end| end.may_precede(by))
 }
 
 fn means(op: &Operation, lease: &GrantedLease<'_>) -> bool {

@@ -3,6 +3,7 @@
 //!
 //! It doesn't use positions, so it also tests the other checks. A call without an answer may have taken effect at any
 //! later time, or never. The model has no time: a lease without an acknowledged release may expire at any moment.
+//! It is one exclusive lock, so resources that were more than that aren't searched.
 
 use super::Breach;
 use super::facts::HistoryFacts;
@@ -38,6 +39,8 @@ pub(super) fn search(facts: &HistoryFacts<'_>, seed: u64) -> Search {
             by_resource.entry(resource).or_default().push(call);
         }
     }
+    let mixed = facts.mixed();
+    by_resource.retain(|resource, _| !mixed.contains(resource));
     let mut samples: Vec<_> =
         by_resource.into_iter().filter(|(_, calls)| (CALLS_MIN..=CALLS_MAX).contains(&calls.len())).collect();
     let mut random = Random::new(seed, 77);
@@ -232,6 +235,9 @@ fn as_lock_call(facts: &HistoryFacts<'_>, call: &RecordedCall) -> Option<(LockCa
         Operation::Release { .. } => LockCall::Release(facts.lease_meant(&call.op)?.token),
         Operation::Status { .. } => LockCall::Look,
         Operation::Queue { .. }
+        | Operation::Transfer { .. }
+        | Operation::Close { .. }
+        | Operation::Open { .. }
         | Operation::List { .. }
         | Operation::Policy
         | Operation::ChangePolicy { .. } => return None,

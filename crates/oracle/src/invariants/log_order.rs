@@ -23,9 +23,7 @@ fn against_time(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut breaches = Vec::new();
     for fact in by_begin {
         while let Some(before) = ended.next_if(|before| before.call.ended_us < fact.call.began_us) {
-            if last.is_none_or(|last| {
-                (before.at, !before.call.op.is_read()) > (last.at, !last.call.op.is_read())
-            }) {
+            if last.is_none_or(|last| (before.at, !is_read(before)) > (last.at, !is_read(last))) {
                 last = Some(before);
             }
         }
@@ -43,8 +41,13 @@ fn against_time(facts: &HistoryFacts<'_>) -> Vec<Breach> {
 }
 
 fn may_follow(before: &Fact<'_>, after: &Fact<'_>) -> bool {
-    let both_read = before.call.op.is_read() && after.call.op.is_read();
+    let both_read = is_read(before) && is_read(after);
     before.at < after.at || (both_read && before.at == after.at)
+}
+
+/// An open that finds no closure may be answered by a read.
+fn is_read(fact: &Fact<'_>) -> bool {
+    fact.call.op.is_read() || fact.told == ParsedAnswer::Opened
 }
 
 /// A request that waited too long in its node before it was proposed is timed out by the node, and has no place in the
@@ -116,5 +119,14 @@ mod tests {
         script.at(20, 30).grant("s", "b", 6, (20, 0));
 
         assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), 1);
+    }
+
+    #[test]
+    fn an_open_that_finds_no_closure_shares_its_place_with_reads() {
+        let mut script = Script::new();
+        script.at(0, 10).opened("r", (20, 1));
+        script.at(20, 30).status_free("r", (20, 1));
+
+        assert_eq!(check(&HistoryFacts::read(&script.calls())), []);
     }
 }

@@ -3,7 +3,7 @@
 //! Owns: the reasons for answers. Overlapping leases, growing tokens and the like are checked by S1 to S8.
 
 use super::Breach;
-use super::facts::{Fact, HistoryFacts, request_of};
+use super::facts::{Fact, HistoryFacts};
 use crate::history::{Operation, ParsedAnswer, ParsedRefusal, RecordedCall};
 use std::collections::BTreeMap;
 
@@ -13,13 +13,13 @@ const TRY_TOO_LATE_US: u64 = 2_000_000;
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut by_request: BTreeMap<(&str, &str), Vec<&RecordedCall>> = BTreeMap::new();
     for call in facts.calls() {
-        if let Some(key) = request_of(&call.op) {
+        if let Some(key) = call.op.request() {
             by_request.entry(key).or_default().push(call);
         }
     }
     let none = Vec::new();
     let explained = facts.iter().filter_map(|fact| {
-        let key = request_of(&fact.call.op);
+        let key = fact.call.op.request();
         let of_request = key.and_then(|key| by_request.get(&key)).unwrap_or(&none);
         let text = unexplained(facts, fact, of_request)?;
         Some(Breach::new("replay", format!("{} at {}: {text}", fact.resource, fact.at), &[fact.call]))
@@ -63,7 +63,9 @@ fn refusal(
     match refused.code.as_str() {
         // The wait of the first call counts, also in a retry. In these workloads all calls of a request have the same
         // wait.
-        "held" if wait_ms(&fact.call.op) != Some(0) => Some("held, though it would wait".to_owned()),
+        code @ ("held" | "closed" | "waiters_ahead") if wait_ms(&fact.call.op) > Some(0) => {
+            Some(format!("{code}, though it would wait"))
+        }
         "held" if refused.held.is_none() => Some("held, and by nobody".to_owned()),
         "timed_out" => timed_out(fact, of_request),
         "cancelled" => {
@@ -80,29 +82,56 @@ fn refusal(
                 of_request.iter().any(|call| call.number != fact.call.number && is_before(call, fact));
             (!other).then(|| "superseded by nothing".to_owned())
         }
-        "lease_ended" => {
-            let meant = facts.lease_meant(&fact.call.op);
-            let lease = meant.or_else(|| refused.token.and_then(|token| facts.lease(token)))?;
-            let released = lease.releases.iter().any(|call| is_before(call, fact));
-            match refused.reason.as_deref() {
-                Some("released") if !released => Some(format!("token {} released by nobody", lease.token)),
-                Some("released" | "expired") => None,
-                // The grant was answered, so the lease can't have been abandoned.
-                reason => Some(format!("token {} ended as {reason:?}", lease.token)),
-            }
+        "lease_ended" => lease_ended(facts, fact, refused, of_request),
+        code @ ("lock_delay" | "other_mode" | "waiters_ahead") => {
+            // Also a call that is refused in the end, with `applied: no`, may have been in the queue.
+            let mut earlier = facts.calls().iter().filter(|call| call.began_us <= fact.call.ended_us);
+            let is_caused = earlier.any(|call| may_cause(facts, &call.op, code, fact));
+            (!is_caused).then(|| format!("{code}, and no call can have caused that"))
         }
-        "lock_delay" => {
-            let closes = |call: &&RecordedCall| match &call.op {
-                Operation::Acquire { resource, delay_ms, .. } => *resource == fact.resource && *delay_ms > 0,
-                _ => false,
-            };
-            let closed = facts.calls().iter().filter(closes).any(|call| is_before(call, fact));
-            (!closed).then(|| "closed by a lock-delay that nobody asked for".to_owned())
-        }
-        "not_holder" | "held" => None,
+        "not_holder" | "held" | "closed" => None,
         // Only the simulator knows which policy was in force at which time.
         "out_of_policy" | "over_limit" if facts.calls().iter().any(|call| changes_policy(call, fact)) => None,
         other => Some(format!("{other} isn't a refusal that this workload asks for")),
+    }
+}
+
+/// A lease ends by time, or as its holder asked.
+fn lease_ended(
+    facts: &HistoryFacts<'_>,
+    fact: &Fact<'_>,
+    refused: &ParsedRefusal,
+    of_request: &[&RecordedCall],
+) -> Option<String> {
+    let is_among = |calls: &[&RecordedCall]| {
+        calls.iter().any(|call| call.number != fact.call.number && is_before(call, fact))
+    };
+    // A transfer that is repeated is told of the end of the new lease.
+    let meant = facts.lease_meant(&fact.call.op).filter(|_| !is_among(of_request));
+    let lease = meant.or_else(|| refused.token.and_then(|token| facts.lease(token)))?;
+    match refused.reason.as_deref() {
+        Some("expired") => None,
+        Some("released") if is_among(&lease.releases) => None,
+        Some("transferred") if is_among(&lease.transfers) => None,
+        // The grant was answered, so the lease can't have been abandoned.
+        reason => Some(format!("token {} ended as {reason:?}, which nobody asked for", lease.token)),
+    }
+}
+
+/// Whether an operation may have put in a request's way what its refusal names.
+fn may_cause(facts: &HistoryFacts<'_>, op: &Operation, code: &str, fact: &Fact<'_>) -> bool {
+    let resource = fact.resource.as_str();
+    match (code, op) {
+        ("lock_delay", Operation::Release { close_ms: 1.., .. }) => {
+            facts.lease_meant(op).is_some_and(|lease| lease.resources.contains(&resource))
+        }
+        _ if !op.resources().any(|named| named == resource) => false,
+        ("lock_delay", Operation::Acquire { delay_ms, .. }) => *delay_ms > 0,
+        ("waiters_ahead", Operation::Acquire { also, wait_ms: 1.., .. }) => !also.is_empty(),
+        ("other_mode", Operation::Acquire { mode: other, .. }) => {
+            matches!(fact.call.op, Operation::Acquire { mode, .. } if mode.clashes_with(*other))
+        }
+        _ => false,
     }
 }
 
@@ -127,13 +156,14 @@ fn wait_ms(op: &Operation) -> Option<u64> {
 }
 
 fn is_before(call: &RecordedCall, fact: &Fact<'_>) -> bool {
-    call.may_have_applied() && call.began_us <= fact.call.ended_us
+    call.may_precede(fact.call)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::script::Script;
+    use super::super::script::{Script, permits};
     use super::*;
+    use crate::history::AskedMode::{Exclusive, Shared};
 
     fn found(script: &Script) -> usize {
         check(&HistoryFacts::read(&script.calls())).len()
@@ -186,6 +216,52 @@ mod tests {
         script.at(20, 30).release_unknown("r", 1);
         script.at(40, 50).released_already("r", 1, 2, (11, 0));
         script.at(0, 600).acquire_refused("r", ("b", 3), "timed_out", (12, 0));
+
+        assert_eq!(found(&script), 0);
+    }
+
+    #[test]
+    fn only_another_kind_or_number_is_another_mode() {
+        for (mode, breaches) in [(Shared, 0), (permits(1, 4), 0), (permits(3, 3), 1), (Exclusive, 1)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant_in("r", permits(1, 3), (1, 1), (10, 0));
+            script.at(20, 30).try_refused("r", mode, "other_mode", (11, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{mode:?}");
+        }
+    }
+
+    #[test]
+    fn a_request_for_several_explains_refusals_at_its_own_resources() {
+        for (resource, breaches) in [("s", 0), ("t", 2)] {
+            let mut script = Script::new();
+            script.at(10, 20).try_refused(resource, Exclusive, "waiters_ahead", (9, 0));
+            script.at(0, 30).grant_several(("r", "s"), 1, (10, 0));
+            script.at(40, 50).released_closing("r", 1, 500, (11, 0));
+            script.at(60, 70).try_refused(resource, Exclusive, "lock_delay", (12, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{resource:?}");
+        }
+    }
+
+    #[test]
+    fn a_lease_ends_as_transferred_only_after_a_transfer() {
+        for (ms, breaches) in [(20, 0), (60, 1)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant("r", "a", 1, (10, 0));
+            script.at(ms, 70).transferred("r", (1, 3), (11, 0));
+            script.lose_answer();
+            script.at(40, 50).renew_refused("r", 1, ("lease_ended", "transferred"), (12, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{ms:?}");
+        }
+    }
+
+    #[test]
+    fn a_request_that_times_out_later_may_have_been_in_the_way() {
+        let mut script = Script::new();
+        script.at(0, 2_500).try_refused("r", Shared, "timed_out", (11, 0));
+        script.at(20, 30).try_refused("r", permits(1, 3), "other_mode", (10, 0));
 
         assert_eq!(found(&script), 0);
     }

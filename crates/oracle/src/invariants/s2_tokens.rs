@@ -29,7 +29,9 @@ fn growing(facts: &HistoryFacts<'_>) -> Vec<Breach> {
             }
             continue;
         }
-        if *token != fact.revision {
+        // A grant has one revision for each of its resources, and the first is its token.
+        let revisions = facts.lease(*token).map_or(1, |lease| lease.resources.len() as u64);
+        if !(*token..*token + revisions).contains(&fact.revision) {
             let text = format!("token {token} was granted at revision {}", fact.revision);
             breaches.push(Breach::new("S2", text, &[fact.call]));
         }
@@ -67,6 +69,7 @@ fn one_to_one(facts: &HistoryFacts<'_>) -> Vec<Breach> {
 mod tests {
     use super::super::script::Script;
     use super::*;
+    use crate::history::AskedMode::Shared;
 
     #[test]
     fn a_smaller_token_is_found_on_another_resource_too() {
@@ -92,6 +95,16 @@ mod tests {
         script.at(0, 10).grant("r", "a", 6, (10, 0));
         script.at(20, 30).grant("s", "b", 7, (11, 0));
         script.at(40, 50).grant_again("r", "a", (6, 6), (12, 0));
+
+        assert_eq!(check(&HistoryFacts::read(&script.calls())), []);
+    }
+
+    #[test]
+    fn grants_of_one_step_may_be_answered_in_any_order() {
+        let mut script = Script::new();
+        script.at(0, 10).grant_in("r", Shared, (7, 6), (10, 0));
+        script.at(0, 20).grant_in("r", Shared, (6, 6), (10, 0));
+        script.at(0, 30).grant_several(("s", "t"), 8, (10, 0));
 
         assert_eq!(check(&HistoryFacts::read(&script.calls())), []);
     }

@@ -1,9 +1,10 @@
 //! S4: nothing that was acknowledged is lost: a granted lease is remembered, and lasts for its time unless its holder
-//! releases it.
+//! releases or transfers it.
 
 use super::Breach;
-use super::facts::{Fact, GrantedLease, HistoryFacts};
-use super::lifetime::{guaranteed_until_us, may_be_released};
+use super::facts::{Fact, HistoryFacts};
+use super::leases::GrantedLease;
+use super::lifetime::{guaranteed_until_us, possible_ends};
 use crate::history::ParsedAnswer;
 
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
@@ -12,10 +13,10 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
 
 fn of_resource(facts: &HistoryFacts<'_>, of_one: &[&Fact<'_>]) -> Vec<Breach> {
     let mut breaches = Vec::new();
-    let mut newest = None;
+    let mut granted = Vec::new();
     for fact in of_one {
         if let ParsedAnswer::Granted { token, .. } = &fact.told {
-            newest = facts.lease(*token);
+            granted.extend(facts.lease(*token));
         }
         match &fact.told {
             ParsedAnswer::Refused(refused) if refused.reason.as_deref() == Some("unknown_lease") => {
@@ -31,8 +32,10 @@ fn of_resource(facts: &HistoryFacts<'_>, of_one: &[&Fact<'_>]) -> Vec<Breach> {
                 let lease = meant.or_else(|| refused.token.and_then(|token| facts.lease(token)));
                 breaches.extend(lease.and_then(|lease| ended_too_early(facts, lease, fact)));
             }
-            ParsedAnswer::Status { held: None, .. } => {
-                breaches.extend(newest.and_then(|lease| ended_too_early(facts, lease, fact)));
+            ParsedAnswer::Status { held, .. } => {
+                let oldest = held.as_ref().map_or(u64::MAX, |held| held.token);
+                let over = granted.extract_if(.., |lease| lease.token < oldest);
+                breaches.extend(over.filter_map(|lease| ended_too_early(facts, lease, fact)));
             }
             _ => {}
         }
@@ -43,7 +46,7 @@ fn of_resource(facts: &HistoryFacts<'_>, of_one: &[&Fact<'_>]) -> Vec<Breach> {
 /// An answer that shows a lease as over although nothing can have ended it.
 fn ended_too_early(facts: &HistoryFacts<'_>, lease: &GrantedLease<'_>, fact: &Fact<'_>) -> Option<Breach> {
     let until_us = guaranteed_until_us(facts, lease, fact.at)?;
-    if fact.call.ended_us >= until_us || may_be_released(lease, fact.call) {
+    if fact.call.ended_us >= until_us || possible_ends(lease, fact.call).next().is_some() {
         return None;
     }
     let early_ms = (until_us - fact.call.ended_us) / 1_000;
@@ -56,6 +59,7 @@ fn ended_too_early(facts: &HistoryFacts<'_>, lease: &GrantedLease<'_>, fact: &Fa
 mod tests {
     use super::super::script::Script;
     use super::*;
+    use crate::history::AskedMode::Shared;
 
     #[test]
     fn a_grant_that_vanishes_is_found() {
@@ -95,5 +99,26 @@ mod tests {
         script.at(40, 50).status_free("s", (13, 0));
 
         assert_eq!(check(&HistoryFacts::read(&script.calls())), []);
+    }
+
+    #[test]
+    fn a_reader_that_vanishes_beside_another_is_found() {
+        for (oldest, breaches) in [(1, 0), (2, 1)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant_in("r", Shared, (1, 1), (10, 0));
+            script.at(20, 30).grant_in("r", Shared, (2, 1), (11, 0));
+            script.at(40, 50).status_held("r", "a", oldest, (12, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{oldest:?}");
+        }
+    }
+
+    #[test]
+    fn several_locks_that_are_granted_in_part_are_found() {
+        let mut script = Script::new();
+        script.at(0, 10).grant_several(("r", "s"), 1, (10, 0));
+        script.at(20, 30).status_free("s", (11, 0));
+
+        assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), 1);
     }
 }

@@ -56,10 +56,14 @@ fn what<'f, 'a>(fact: &'f Fact<'a>) -> Option<RequestProgress<'f, 'a>> {
 
 /// Whether a request is queued or refused as if it were new, although the log knows it.
 fn is_as_if_new(fact: &Fact<'_>) -> bool {
-    let acquires = matches!(fact.call.op, Operation::Acquire { .. });
+    let acquires = matches!(fact.call.op, Operation::Acquire { .. } | Operation::Transfer { .. });
     match &fact.told {
         ParsedAnswer::Queued { .. } => acquires,
-        ParsedAnswer::Refused(refused) => acquires && ["held", "lock_delay"].contains(&refused.code.as_str()),
+        ParsedAnswer::Refused(refused) => {
+            acquires
+                && ["held", "lock_delay", "closed", "waiters_ahead", "other_mode"]
+                    .contains(&refused.code.as_str())
+        }
         _ => false,
     }
 }

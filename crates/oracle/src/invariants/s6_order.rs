@@ -28,8 +28,9 @@ impl<'a> Acquires<'a> {
     fn of(calls: &'a [RecordedCall]) -> Self {
         let mut acquires: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for call in calls {
-            if let Operation::Acquire { resource, owner, .. } = &call.op {
-                acquires.entry((resource.as_str(), owner.as_str())).or_default().push(call);
+            let Some(owner) = owner_of(call) else { continue };
+            for resource in call.op.resources() {
+                acquires.entry((resource, owner)).or_default().push(call);
             }
         }
         Self(acquires)
@@ -37,7 +38,7 @@ impl<'a> Acquires<'a> {
 
     /// Whether the owner's waiter in a read of the queue can only belong to this call.
     fn is_only(&self, call: &RecordedCall, read: &RecordedCall) -> bool {
-        let (Some(resource), Some(owner)) = (call.op.resource(), owner_of(call)) else { return false };
+        let (Some(resource), Some(owner)) = (read.op.resource(), owner_of(call)) else { return false };
         let others = self.0.get(&(resource, owner)).into_iter().flatten();
         others
             .filter(|other| other.number != call.number && other.began_us < read.ended_us)
@@ -86,7 +87,7 @@ fn of_resource(of_one: &[&Fact<'_>], acquires: &Acquires<'_>) -> Vec<Breach> {
     for Followed { seen, served, owner, ahead } in followed(of_one, acquires) {
         let barged = grants.iter().filter(|grant| {
             grant.at > seen.at
-                && grant.at < served.at
+                && (grant.at, grant.revision) < (served.at, served.revision)
                 && owner_of(grant.call).is_some_and(|other| other != owner && !ahead.contains(&other))
         });
         breaches.extend(barged.map(|grant| {
@@ -121,6 +122,7 @@ fn owner_of(call: &RecordedCall) -> Option<&str> {
 mod tests {
     use super::super::script::Script;
     use super::*;
+    use crate::history::AskedMode::Shared;
 
     fn history(first: &str, second: &str) -> Script {
         let mut script = Script::new();
@@ -165,6 +167,28 @@ mod tests {
         script.at(100, 110).queue("r", &["b", "c"], (13, 0));
         script.at(20, 200).grant_after_wait("r", "c", 5, (14, 0));
         script.at(30, 300).grant_after_wait("r", "b", 7, (15, 0));
+
+        assert_eq!(check(&HistoryFacts::read(&script.calls())), []);
+    }
+
+    #[test]
+    fn a_reader_that_joins_readers_past_a_waiting_writer_is_found() {
+        let mut script = Script::new();
+        script.at(0, 10).grant_in("r", Shared, (1, 1), (10, 0));
+        script.at(100, 110).queue("r", &["b"], (12, 0));
+        script.at(120, 130).grant_in("r", Shared, (3, 1), (13, 0));
+        script.at(20, 2_000).grant_after_wait("r", "b", 6, (15, 0));
+
+        assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), 1);
+    }
+
+    #[test]
+    fn a_transfer_goes_past_the_queue() {
+        let mut script = Script::new();
+        script.at(0, 10).grant("r", "a", 1, (10, 0));
+        script.at(100, 110).queue("r", &["b"], (12, 0));
+        script.at(120, 130).transferred("r", (1, 4), (13, 0));
+        script.at(20, 2_000).grant_after_wait("r", "b", 6, (15, 0));
 
         assert_eq!(check(&HistoryFacts::read(&script.calls())), []);
     }

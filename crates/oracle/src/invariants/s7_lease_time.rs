@@ -1,41 +1,69 @@
-//! S7: nobody else is granted a resource before the lease was released, or its full TTL has passed since its last
-//! acknowledged renewal, and then its lock-delay.
+//! S7: what a lease holds isn't granted to anybody else before the lease was released, or its full TTL has passed since
+//! its last acknowledged renewal, and then its lock-delay. After a release it stays closed for as long as that asked.
 
 use super::Breach;
-use super::facts::HistoryFacts;
-use super::lifetime::{at_least_us, guaranteed_until_us, may_be_released};
-use crate::history::ParsedAnswer;
+use super::facts::{Fact, HistoryFacts};
+use super::leases::GrantedLease;
+use super::lifetime::{at_least_us, guaranteed_until_us, possible_ends};
+use crate::history::{Operation, ParsedAnswer, Position, RecordedCall};
 
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut breaches = Vec::new();
-    for (_, of_one) in facts.by_resource() {
-        let mut before = None;
+    for (resource, of_one) in facts.by_resource() {
+        let mut holding: Vec<&GrantedLease<'_>> = Vec::new();
         for fact in of_one {
-            let ParsedAnswer::Granted { token, .. } = &fact.told else { continue };
-            let Some(lease) = facts.lease(*token) else { continue };
-            if let Some(earlier) = before.replace(lease)
-                && earlier.token < lease.token
-                && let Some(until_us) = guaranteed_until_us(facts, earlier, fact.at)
-                && let until_us = until_us + at_least_us(earlier.delay_ms)
-                && fact.call.ended_us < until_us
-                && !may_be_released(earlier, fact.call)
-            {
-                let early_ms = (until_us - fact.call.ended_us) / 1_000;
+            let ParsedAnswer::Granted { token, .. } = fact.told else { continue };
+            let Some(lease) = facts.lease(token) else { continue };
+            holding.retain(|other| {
+                other.token != token && holds_until_us(facts, other, fact) > fact.call.ended_us
+            });
+            if !lease.mode.fits(holding.iter().map(|other| other.mode)) {
+                let left_ms = |other| (holds_until_us(facts, other, fact) - fact.call.ended_us) / 1_000;
+                let others: Vec<_> = holding
+                    .drain(..)
+                    .map(|other| format!("token {} has {} ms", other.token, left_ms(other)))
+                    .collect();
                 let text = format!(
-                    "{} at {}: token {token} was granted {early_ms} ms before the lease of token {} could be over",
-                    fact.resource, fact.at, earlier.token
+                    "{resource} at {}: token {token} is granted while {} left",
+                    fact.at,
+                    others.join(" and ")
                 );
                 breaches.push(Breach::new("S7", text, &[fact.call]));
             }
+            holding.push(lease);
         }
     }
     breaches
 }
 
+/// The time until which a lease, or the delay that it leaves, certainly lasts, however it may have ended before a fact.
+fn holds_until_us(facts: &HistoryFacts<'_>, lease: &GrantedLease<'_>, fact: &Fact<'_>) -> u64 {
+    // The lease may have been granted in the same step.
+    let next = Position { place: fact.at.place.saturating_add(1), ..fact.at };
+    let mut until_us =
+        guaranteed_until_us(facts, lease, next).map_or(0, |until_us| until_us + at_least_us(lease.delay_ms));
+    let mut answers = lease.releases.iter().filter_map(|release| release.answer());
+    if answers.any(|answer| answer.body["released"] == true) {
+        // It didn't expire.
+        until_us = until_us.max(closed_until_us(lease, lease.releases.iter().copied()));
+    }
+    until_us.min(closed_until_us(lease, possible_ends(lease, fact.call)))
+}
+
+/// The earliest end of the delay that one of these releases or transfers leaves.
+fn closed_until_us<'a>(lease: &GrantedLease<'_>, ends: impl Iterator<Item = &'a RecordedCall>) -> u64 {
+    let until = ends.map(|end| match end.op {
+        Operation::Release { close_ms: close_ms @ 1.., .. } => lease.asked_us + at_least_us(close_ms),
+        _ => 0,
+    });
+    until.min().unwrap_or(u64::MAX)
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::script::Script;
+    use super::super::script::{Script, permits};
     use super::*;
+    use crate::history::AskedMode::{Exclusive, Shared};
 
     #[test]
     fn a_grant_before_the_full_ttl_since_the_last_renewal_is_found() {
@@ -78,5 +106,55 @@ mod tests {
         script.at(1_920, 1_930).grant("r", "c", 4, (14, 0));
 
         assert_eq!(check(&HistoryFacts::read(&script.calls())), []);
+    }
+
+    #[test]
+    fn a_writer_waits_for_every_reader_and_not_only_for_the_last() {
+        for (mode, ms, breaches) in [(Exclusive, 900, 1), (Exclusive, 1_000, 0), (Shared, 900, 0)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant_in("r", Shared, (1, 1), (10, 0));
+            script.at(20, 30).grant_in("r", Shared, (2, 1), (11, 0));
+            script.at(40, 50).released("r", 2, 3, (12, 0));
+            script.at(60, ms).grant_in("r", mode, (5, 5), (13, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{mode:?}, {ms:?}");
+        }
+    }
+
+    #[test]
+    fn permits_that_stay_closed_are_taken_until_so_long_after_their_grant() {
+        for (count, ms, breaches) in [(2, 2_900, 1), (2, 3_000, 0), (1, 2_900, 0)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant_in("r", permits(2, 3), (1, 1), (10, 0));
+            script.at(500, 510).released_closing("r", 1, 3_000, (11, 0));
+            script.at(600, ms).grant_in("r", permits(count, 3), (3, 3), (12, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{count:?}, {ms:?}");
+        }
+    }
+
+    #[test]
+    fn a_release_whose_answer_was_lost_may_have_closed_nothing() {
+        for (ms, breaches) in [(900, 1), (1_000, 0)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant("r", "a", 1, (10, 0));
+            script.at(500, 510).released_closing("r", 1, 3_000, (11, 0));
+            script.lose_answer();
+            script.at(600, ms).grant("r", "b", 3, (12, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{ms:?}");
+        }
+    }
+
+    #[test]
+    fn a_transfer_hands_on_all_resources_for_a_new_ttl() {
+        for (ms, breaches) in [(1_400, 1), (1_500, 0)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant_several(("r", "s"), 1, (10, 0));
+            script.at(500, 510).transferred("r", (1, 5), (11, 0));
+            script.at(600, ms).grant("s", "b", 9, (12, 0));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{ms:?}");
+        }
     }
 }

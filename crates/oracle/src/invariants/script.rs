@@ -2,7 +2,9 @@
 //!
 //! Times are in milliseconds; each lease id is made from its token, and each request id from its owner and token.
 
-use crate::history::{Operation, Position, RecordedAnswer, RecordedCall, RecordedOutcome};
+use crate::history::{
+    AskedMode, AskedScope, Operation, Position, RecordedAnswer, RecordedCall, RecordedOutcome,
+};
 use serde_json::{Value, json};
 
 /// The TTL of every lease in a script, in ms.
@@ -51,6 +53,69 @@ impl Script {
             *delay_ms = delay;
         }
         self.add(op, granted(token, token, false), at);
+    }
+
+    /// A first grant in a mode, to the owner `a`.
+    pub(super) fn grant_in(
+        &mut self,
+        resource: &str,
+        mode: AskedMode,
+        (token, epoch): (u64, u64),
+        at: (u64, u32),
+    ) {
+        let (status, mut body) = granted(token, token, false);
+        body["mode"] = match mode {
+            AskedMode::Exclusive => Value::Null,
+            AskedMode::Shared => json!("shared"),
+            AskedMode::Permits { .. } => json!("permits"),
+        };
+        body["fenceEpoch"] = json!(epoch);
+        self.add(try_in(resource, mode, token), (status, body), at);
+    }
+
+    /// A waiter's grant of two resources, to the owner `a`.
+    pub(super) fn grant_several(&mut self, (first, second): (&str, &str), token: u64, at: (u64, u32)) {
+        let mut op = acquire(first, "a", token, 60_000);
+        if let Operation::Acquire { also, .. } = &mut op {
+            also.push(second.to_owned());
+        }
+        self.add(op, granted(token, token + 1, false), at);
+    }
+
+    /// A try-once that is refused.
+    pub(super) fn try_refused(&mut self, resource: &str, mode: AskedMode, code: &str, at: (u64, u32)) {
+        let body = json!({ "code": code, "applied": "no", "revision": self.revision });
+        self.add(try_in(resource, mode, 0), (409, body), at);
+    }
+
+    pub(super) fn transferred(&mut self, resource: &str, (old, new): (u64, u64), at: (u64, u32)) {
+        let (resource, to, request) = (resource.to_owned(), "heir".to_owned(), format!("heir-{new}"));
+        let op = Operation::Transfer { resource, lease: lease(old), to, request, ttl_ms: TTL_MS };
+        self.add(op, granted(new, new, false), at);
+    }
+
+    /// A release after which the lease's resources stay closed.
+    pub(super) fn released_closing(&mut self, resource: &str, token: u64, close_ms: u64, at: (u64, u32)) {
+        let op = Operation::Release { resource: resource.to_owned(), lease: lease(token), close_ms };
+        self.add(op, (200, json!({ "released": true, "revision": self.revision + 1 })), at);
+    }
+
+    /// A closure whose id is its prefix.
+    pub(super) fn closed(&mut self, prefix: &str, for_ms: Option<u64>, at: (u64, u32)) {
+        let op =
+            Operation::Close { id: prefix.to_owned(), scope: AskedScope::Prefix(prefix.to_owned()), for_ms };
+        self.add(op, (200, json!({ "revision": self.revision + 1 })), at);
+    }
+
+    pub(super) fn opened(&mut self, id: &str, at: (u64, u32)) {
+        self.add(Operation::Open { id: id.to_owned() }, (200, json!({ "revision": self.revision + 1 })), at);
+    }
+
+    /// Takes the answer of the last call away.
+    pub(super) fn lose_answer(&mut self) {
+        if let Some(call) = self.calls.last_mut() {
+            call.outcome = RecordedOutcome::Unknown("lost".to_owned());
+        }
     }
 
     /// A waiter's grant.
@@ -166,6 +231,18 @@ impl Script {
     }
 }
 
+pub(super) fn permits(count: u64, of: u64) -> AskedMode {
+    AskedMode::Permits { count, of }
+}
+
+fn try_in(resource: &str, asked: AskedMode, token: u64) -> Operation {
+    let mut op = acquire(resource, "a", token, 0);
+    if let Operation::Acquire { mode, .. } = &mut op {
+        *mode = asked;
+    }
+    op
+}
+
 fn lease(token: u64) -> String {
     format!("lease-{token}")
 }
@@ -176,6 +253,8 @@ fn acquire(resource: &str, owner: &str, token: u64, wait_ms: u64) -> Operation {
         resource: resource.to_owned(),
         owner: owner.to_owned(),
         request,
+        also: Vec::new(),
+        mode: AskedMode::Exclusive,
         ttl_ms: TTL_MS,
         wait_ms,
         delay_ms: 0,
@@ -183,7 +262,7 @@ fn acquire(resource: &str, owner: &str, token: u64, wait_ms: u64) -> Operation {
 }
 
 fn release(resource: &str, token: u64) -> Operation {
-    Operation::Release { resource: resource.to_owned(), lease: lease(token) }
+    Operation::Release { resource: resource.to_owned(), lease: lease(token), close_ms: 0 }
 }
 
 fn granted(token: u64, revision: u64, repeated: bool) -> (u16, Value) {

@@ -1,4 +1,6 @@
 //! L1: the time from the expiry of a lease to the next waiter's grant, measured and reported.
+//!
+//! Only where a resource is one exclusive lock: elsewhere the next waiter may have more to wait for than that lease.
 
 use super::facts::{Fact, HistoryFacts};
 use super::lifetime::over_by_us;
@@ -26,7 +28,8 @@ pub fn hand_overs(calls: &[RecordedCall]) -> Vec<HandOver> {
 /// As [`hand_overs`], for facts.
 pub(super) fn of_facts(facts: &HistoryFacts<'_>) -> Vec<HandOver> {
     let mut found = Vec::new();
-    for (_, of_one) in facts.by_resource() {
+    let mixed = facts.mixed();
+    for (_, of_one) in facts.by_resource().filter(|(resource, _)| !mixed.contains(resource)) {
         let grants: Vec<&Fact<'_>> = of_one
             .into_iter()
             .filter(|fact| matches!(fact.told, ParsedAnswer::Granted { repeated: false, .. }))

@@ -148,7 +148,7 @@ impl ApplyRecord {
             self.take_overs_ms.push(now_ms);
         }
         for resource in table.held() {
-            if let Some(grant) = table.current(&resource) {
+            for grant in table.leases(&resource) {
                 self.ends_ms.insert(grant.token.get(), now_ms + grant.remaining_ms);
             }
         }

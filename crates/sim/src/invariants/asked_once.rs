@@ -1,24 +1,23 @@
 //! Waiters that were attached for their whole time in the queue.
 //!
 //! Owns: finding them. If a request had only one call, and the log answered it, the waiter was attached all the time.
-//! Events name an owner but no request, so an event can be matched with a request only if its owner made a single one.
+//! A call is matched with its events by their owner, so only owners that made a single request count.
 
 use super::Evidence;
+use kunci_core::RequestKey;
+use kunci_core::event::ResourceChange;
 use kunci_oracle::{Operation, ParsedAnswer, RecordedCall};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The answers to such waiters, by the revision at which they left the queue.
-pub(super) fn by_revision<'a>(case: &'a Evidence<'_>) -> BTreeMap<u64, &'a RecordedCall> {
-    let mut count: BTreeMap<(&str, &str), u32> = BTreeMap::new();
-    for call in case.calls() {
-        if let Operation::Acquire { owner, request, .. } | Operation::Cancel { owner, request, .. } = &call.op
-        {
-            *count.entry((owner, request)).or_default() += 1;
-        }
+/// The calls of such waiters.
+pub(super) fn by_request<'a>(case: &'a Evidence<'_>) -> BTreeMap<&'a RequestKey, &'a RecordedCall> {
+    let mut count: BTreeMap<&str, u32> = BTreeMap::new();
+    for (owner, _) in case.calls().iter().filter_map(|call| call.op.request()) {
+        *count.entry(owner).or_default() += 1;
     }
     let answers = case.calls().iter().filter_map(|call| {
-        let Operation::Acquire { owner, request, wait_ms: 1.., .. } = &call.op else { return None };
-        let is_only = count.get(&(owner.as_str(), request.as_str())) == Some(&1);
+        let Operation::Acquire { owner, wait_ms: 1.., .. } = &call.op else { return None };
+        let is_only = count.get(owner.as_str()) == Some(&1);
         let answer = call.answer().filter(|_| is_only)?;
         let revision = match ParsedAnswer::read(&call.op, answer).ok()? {
             ParsedAnswer::Granted { token, repeated: false, .. } => token,
@@ -27,7 +26,9 @@ pub(super) fn by_revision<'a>(case: &'a Evidence<'_>) -> BTreeMap<u64, &'a Recor
             }
             _ => return None,
         };
-        Some((revision, call))
+        // A time-out that a node decided has the revision of an event that isn't its own.
+        let left = case.committed.at(revision)??;
+        (left.owner == *owner && left.change != ResourceChange::Queued).then_some((&left.request, call))
     });
     answers.collect()
 }

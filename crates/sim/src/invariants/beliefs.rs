@@ -1,4 +1,5 @@
-//! At most one client believes that it holds a resource; and a client that has lost it never believes so again.
+//! The leases that clients believe they hold fit together and have one fence epoch: only one client believes in an
+//! exclusive lock. A client that has lost its lease never believes in it again.
 //!
 //! The contract's section 4: a client stops first, then the server hands over. This holds while all clocks keep to the
 //! stated rate error, as they do in a world.
@@ -14,15 +15,15 @@ pub(crate) fn check(world: &World, seen: &[Belief]) {
                 format!("{} had lost {} with token {}, and believes again", one.who, one.resource, one.token)
             });
         }
-        for other in
-            seen.iter().skip(place + 1).filter(|other| other.believes && other.resource == one.resource)
+        let others: Vec<&Belief> = seen
+            .iter()
+            .skip(place + 1)
+            .filter(|other| other.believes && other.resource == one.resource)
+            .collect();
+        if !one.mode.fits(others.iter().map(|other| other.mode))
+            || others.iter().any(|other| other.token != one.token)
         {
-            world.broken("one_believes", || {
-                format!(
-                    "{} believes that it holds {} with token {}, and so does {} with token {}",
-                    one.who, one.resource, one.token, other.who, other.token
-                )
-            });
+            world.broken("one_believes", || format!("{one:?} can't be true together with {others:?}"));
         }
     }
 }

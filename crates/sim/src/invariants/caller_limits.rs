@@ -33,7 +33,8 @@ fn lease_counts(case: &Evidence<'_>) -> BTreeMap<u64, u64> {
     let counts = of_caller.map(|(revision, happened)| {
         match &happened.change {
             ResourceChange::Granted { .. } => drop(held.insert(revision)),
-            ResourceChange::Released { token }
+            ResourceChange::Released { token, .. }
+            | ResourceChange::Transferred { token, .. }
             | ResourceChange::Expired { token }
             | ResourceChange::Forced { token, .. }
             | ResourceChange::Abandoned { token } => drop(held.remove(&token.get())),

@@ -4,13 +4,18 @@
 //! applied an entry, while the others installed a snapshot.
 
 use crate::world::World;
+use kunci_core::RequestKey;
 use kunci_core::event::{Event, EventKind, ResourceChange};
+use kunci_oracle::{AskedMode, AskedScope};
+use kunci_types::{ClosureId, LockMode, ResourceScope};
 use std::collections::BTreeMap;
 
 /// One event about one resource.
 pub(super) struct CommittedEvent {
     pub(super) resource: String,
     pub(super) owner: String,
+    pub(super) request: RequestKey,
+    pub(super) mode: AskedMode,
     pub(super) change: ResourceChange,
     /// Cluster time in ms.
     pub(super) at_ms: u64,
@@ -22,6 +27,8 @@ pub(super) struct CommittedHistory {
     /// The cluster time of each revision, in ms.
     times_ms: BTreeMap<u64, u64>,
     policy_changes: Vec<u64>,
+    /// The closures that began, with their scope, or ended, by revision.
+    pub(super) closures: BTreeMap<u64, (ClosureId, Option<AskedScope>)>,
     /// The largest revision that any node has at the end.
     pub(super) last: u64,
 }
@@ -35,15 +42,35 @@ impl CommittedHistory {
         });
         let time = |(revision, event): (&u64, &Event)| (*revision, event.at.as_ms());
         let times_ms = world.committed(|events| events.iter().map(time).collect());
+        let closures = world.committed(|events| {
+            events.iter().filter_map(|(revision, event)| Some((*revision, closure(event)?))).collect()
+        });
         let nodes = world.running();
         let replicas = nodes.iter().filter_map(|(_, node)| node.replica());
         let last = replicas.map(|replica| replica.local_view(|_| ()).revision.get()).max();
-        Self { by_revision, times_ms, policy_changes, last: last.unwrap_or(0) }
+        Self { by_revision, times_ms, policy_changes, closures, last: last.unwrap_or(0) }
     }
 
     /// The event of a revision. The outer `None` is a gap; the inner one an event that isn't about a resource.
     pub(super) fn at(&self, revision: u64) -> Option<Option<&CommittedEvent>> {
         self.by_revision.get(&revision).map(Option::as_ref)
+    }
+
+    /// The event that granted a resource with a token. The outer `None` is a gap; the inner one says that there is none.
+    pub(super) fn grant(&self, token: u64, resource: &str) -> Option<Option<&CommittedEvent>> {
+        let is_of_it = |happened: &&CommittedEvent| matches!(happened.change, ResourceChange::Granted { token: of, .. } if of.get() == token);
+        let mut revision = token;
+        loop {
+            match self.at(revision)?.filter(is_of_it) {
+                Some(happened) if happened.resource != resource => revision += 1,
+                found => return Some(found),
+            }
+        }
+    }
+
+    /// The revisions of all events with their cluster times in ms, in order.
+    pub(super) fn times_ms(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.times_ms.iter().map(|(revision, at_ms)| (*revision, *at_ms))
     }
 
     /// The cluster time of a revision, in ms; `None` for a gap.
@@ -95,11 +122,33 @@ impl CommittedHistory {
     }
 }
 
+fn closure(event: &Event) -> Option<(ClosureId, Option<AskedScope>)> {
+    match &event.kind {
+        EventKind::Closed(closure) => {
+            let scope = match &closure.scope {
+                ResourceScope::Prefix(prefix) => AskedScope::Prefix(prefix.to_string()),
+                ResourceScope::Resource(resource) => AskedScope::Resource(resource.to_string()),
+            };
+            Some((closure.id.clone(), Some(scope)))
+        }
+        EventKind::Opened { id, .. } => Some((id.clone()?, None)),
+        _ => None,
+    }
+}
+
 fn happened(event: &Event) -> Option<CommittedEvent> {
-    let EventKind::Resource { resource, owner, change } = &event.kind else { return None };
+    let EventKind::Resource { resource, owner, mode, change, requester, .. } = &event.kind else {
+        return None;
+    };
     Some(CommittedEvent {
         resource: resource.to_string(),
         owner: owner.to_string(),
+        request: requester.request.clone(),
+        mode: match mode {
+            LockMode::Exclusive => AskedMode::Exclusive,
+            LockMode::Shared => AskedMode::Shared,
+            LockMode::Permits(permits) => AskedMode::Permits { count: permits.count(), of: permits.total() },
+        },
         change: change.clone(),
         at_ms: event.at.as_ms(),
     })

@@ -1,52 +1,48 @@
-//! No lost wake-up: no waiter times out while the resource is free.
+//! No lost wake-up: after each entry of the log, no attached waiter is left that could be granted.
 //!
-//! A waiter whose only call is answered at the end of its wait was attached all the time. So the first log entry after
-//! the resource became free should have granted it. If the lock-delay and the wait end in the same entry, the wait ends
-//! first, as the contract says; seed 2336 had such an entry after a second without any.
+//! Events don't tell who is attached. But a waiter whose only call was answered was attached all the time. If it could be
+//! granted, and so could each waiter before it, then one of them should have been, whichever of the others are attached.
+//! This also finds whatever holds a resource without an event that says so: a leaked permit, or a delay without an end.
 
+use super::committed::CommittedEvent;
+use super::policy::Policies;
+use super::replayed::{ReplayedLocks, replay};
 use super::{Evidence, Violation, asked_once};
-use kunci_core::event::ResourceChange;
-use std::collections::BTreeMap;
-
-/// The longest lock-delay that the load asks for, with a margin.
-const CLOSED_MS_MAX: u64 = 600 + 300;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
-    let told = asked_once::by_revision(case);
-    let mut free_since: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
-    // The times of the newest known entry and of the one before it.
-    let (mut entry_ms, mut entry_before_ms) = (0, 0);
+    let mut attached = asked_once::by_request(case);
+    let policies = Policies::of(case, &mut Vec::new());
     let mut found = Vec::new();
-    for (revision, happened) in case.committed.iter() {
-        let resource = happened.resource.as_str();
-        if happened.at_ms > entry_ms {
-            (entry_before_ms, entry_ms) = (entry_ms, happened.at_ms);
+    replay(case.committed, |locks, next| {
+        let is_end_of_entry = case.committed.time_ms(next) > Some(locks.now_ms);
+        if !is_end_of_entry || locks.is_after_gap {
+            return;
         }
-        match happened.change {
-            ResourceChange::Granted { .. } => drop(free_since.remove(resource)),
-            ResourceChange::Released { .. }
-            | ResourceChange::Expired { .. }
-            | ResourceChange::Forced { .. }
-            | ResourceChange::Abandoned { .. } => {
-                free_since.insert(resource, (revision, happened.at_ms));
+        let holders_max = policies.holders_max(locks.revision);
+        for (name, resource) in &locks.resources {
+            for waiter in
+                resource.queue.iter().take_while(|waiter| could_be_granted(locks, waiter, holders_max))
+            {
+                let Some(call) = attached.remove(&waiter.request) else { continue };
+                let text = format!(
+                    "{name}: {} still waits after revision {}, though it fits the leases {:?}",
+                    waiter.owner, locks.revision, resource.leases
+                );
+                found.push(Violation::new(text, &[call]));
             }
-            ResourceChange::TimedOut => {
-                if let Some(call) = told.get(&revision)
-                    && call.op.resource() == Some(resource)
-                    && let Some((since, since_ms)) = free_since.get(resource)
-                    && entry_before_ms > since_ms + CLOSED_MS_MAX
-                    && case.committed.is_whole(*since, revision)
-                {
-                    let text = format!(
-                        "{resource}: the wait of {} was over at revision {revision}, though it had been free for {} ms of cluster time",
-                        happened.owner,
-                        happened.at_ms - since_ms
-                    );
-                    found.push(Violation::new(text, &[call]));
-                }
-            }
-            ResourceChange::Queued | ResourceChange::Cancelled | ResourceChange::Dropped => {}
         }
-    }
+    });
     found
+}
+
+/// Whether nothing can be in a waiter's way, but for those before it in the queue that it joined by this event.
+fn could_be_granted(locks: &ReplayedLocks<'_>, waiter: &CommittedEvent, holders_max: u64) -> bool {
+    locks.resources.iter().all(|(name, resource)| {
+        resource.place_of(waiter).is_none_or(|place| {
+            (place == 0 || *name == waiter.resource)
+                && locks.closure_over(name).is_none()
+                && waiter.mode.fits(resource.holdings_at_most(locks.now_ms))
+                && (resource.holdings_at_most(locks.now_ms).count() as u64) < holders_max
+        })
+    })
 }

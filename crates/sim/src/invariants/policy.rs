@@ -5,6 +5,7 @@
 //! an answer's revision shows which policy decided it. A policy whose values no client ever read isn't checked.
 
 use super::committed::CommittedHistory;
+use super::replayed::wrong_grants;
 use super::{Evidence, Violation, asked_once};
 use kunci_core::event::ResourceChange;
 use kunci_oracle::{Operation, ParsedAnswer, RecordedCall};
@@ -28,6 +29,7 @@ struct Limits {
     wait_ms: u64,
     delay_ms: u64,
     waiters: u64,
+    holders: u64,
     grace_ms: u64,
 }
 
@@ -38,6 +40,7 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     if !policies.changes.is_empty() {
         found.extend(wrongly_decided(case, &policies));
         found.extend(too_many_wait(case, &policies));
+        found.extend(too_many_hold(case, &policies));
     }
     found
 }
@@ -86,6 +89,11 @@ impl<'a> Policies<'a> {
         known.unwrap_or(WAITER_GRACE_MS)
     }
 
+    /// How many may hold a resource at a revision; if no client read that policy, the one that every policy allows.
+    pub(super) fn holders_max(&self, revision: u64) -> u64 {
+        self.limits(self.since(revision)).map_or(1, |limits| limits.holders)
+    }
+
     fn limits(&self, since: u64) -> Option<Limits> {
         if since == 0 {
             let usual = kunci_types::Policy::default();
@@ -94,6 +102,7 @@ impl<'a> Policies<'a> {
                 wait_ms: usual.wait_ms_max,
                 delay_ms: usual.lock_delay_ms_max,
                 waiters: usual.waiters_per_resource_max,
+                holders: usual.holders_per_resource_max,
                 grace_ms: usual.waiter_grace_ms,
             });
         }
@@ -104,6 +113,7 @@ impl<'a> Policies<'a> {
             wait_ms: of("waitMsMax")?,
             delay_ms: of("lockDelayMsMax")?,
             waiters: of("waitersPerResourceMax")?,
+            holders: of("holdersPerResourceMax")?,
             grace_ms: of("waiterGraceMs")?,
         })
     }
@@ -190,6 +200,16 @@ fn answered(call: &RecordedCall) -> Option<(u64, u64)> {
     let answer = call.answer()?;
     let told = ParsedAnswer::read(&call.op, answer).ok()?;
     told.is_decided().then_some((call.ended_us, answer.body["revision"].as_u64()?))
+}
+
+/// A resource gets more holders than the policy allows. A transfer adds none.
+fn too_many_hold(case: &Evidence<'_>, policies: &Policies<'_>) -> Vec<Violation> {
+    wrong_grants(case, |grant| {
+        let most = policies.limits(policies.since(grant.token))?.holders;
+        let others = grant.resource.holdings_at_least(grant.event.at_ms).count() as u64;
+        (others >= most && !grant.resource.is_in_transfer && !grant.locks.is_after_gap)
+            .then(|| format!("as number {}, of {most} at most", others + 1))
+    })
 }
 
 /// A resource has more waiters than the policy allowed when the last one came.

@@ -1,5 +1,5 @@
-//! S2: tokens grow, cluster-wide and for ever, in the clients' answers. Every token that a protected store got was
-//! committed.
+//! S2: tokens grow, cluster-wide and for ever, in the clients' answers. Every token that a protected store got is
+//! the fence epoch of a committed grant to its writer.
 
 use super::{Evidence, Violation};
 use kunci_core::event::ResourceChange;
@@ -7,11 +7,9 @@ use kunci_core::event::ResourceChange;
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     let mut found = case.breaches_of("S2");
     for write in &case.gathered.writes {
-        if let Some(happened) = case.committed.at(write.token) {
+        if let Some(happened) = case.committed.grant(write.grant_token, &write.resource) {
             let is_grant = happened.is_some_and(|happened| {
-                matches!(happened.change, ResourceChange::Granted { .. })
-                    && happened.resource == write.resource
-                    && happened.owner == write.who
+                matches!(happened.change, ResourceChange::Granted { fence_epoch, .. } if fence_epoch.get() == write.token) && happened.owner == write.who
             });
             if !is_grant {
                 let text = format!(

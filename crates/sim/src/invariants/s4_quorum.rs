@@ -87,28 +87,34 @@ fn missing(case: &Evidence<'_>, call: &RecordedCall) -> Option<Violation> {
     let resource = call.op.resource()?;
     match told {
         ParsedAnswer::Granted { token, .. } => {
-            let happened = case.committed.at(token)?;
-            let is_it = happened.is_some_and(|happened| {
-                matches!(happened.change, ResourceChange::Granted { .. }) && happened.resource == resource
-            });
-            (!is_it).then(|| {
-                Violation::new(format!("token {token} is no committed grant of {resource}"), &[call])
-            })
+            let lacking = call
+                .op
+                .resources()
+                .find(|resource| matches!(case.committed.grant(token, resource), Some(None)))?;
+            Some(Violation::new(format!("token {token} is no committed grant of {lacking}"), &[call]))
         }
-        ParsedAnswer::Released { already: false } => {
-            let happened = case.committed.at(revision)?;
-            // A hand-off in the same step has the revision after the release's own.
-            let is_near = |revision: u64| match case.committed.at(revision) {
-                None => true,
-                Some(happened) => happened.is_some_and(|happened| {
-                    matches!(happened.change, ResourceChange::Released { .. })
-                        && happened.resource == resource
-                }),
-            };
-            let is_it = happened.is_some() && (is_near(revision) || is_near(revision.saturating_sub(1)));
-            (!is_it)
-                .then(|| Violation::new(format!("no committed release of {resource} at {revision}"), &[call]))
-        }
+        ParsedAnswer::Released { already: false } => (!is_released(case, resource, revision)?)
+            .then(|| Violation::new(format!("no committed release of {resource} at {revision}"), &[call])),
         _ => None,
     }
+}
+
+/// Whether the step that ends at a revision released the resource; `None` for a gap. Such a step has a release for each
+/// resource of the lease, and then the grants of the hand-off.
+fn is_released(case: &Evidence<'_>, resource: &str, revision: u64) -> Option<bool> {
+    let mut lease = None;
+    for revision in (1..=revision).rev() {
+        let Some(happened) = case.committed.at(revision)? else { break };
+        match happened.change {
+            ResourceChange::Granted { .. } if lease.is_none() => {}
+            ResourceChange::Released { token, .. } if lease.is_none_or(|lease| lease == token) => {
+                if happened.resource == resource {
+                    return Some(true);
+                }
+                lease = Some(token);
+            }
+            _ => break,
+        }
+    }
+    Some(false)
 }

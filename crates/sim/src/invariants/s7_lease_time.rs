@@ -1,8 +1,17 @@
-//! S7: nobody else is granted a resource before the lease was over. The oracle checks this. It is valid in every world,
-//! because all clocks keep to the stated rate error.
+//! S7: what a lease holds isn't granted to anybody else before the lease was over. The oracle checks this. It is valid in
+//! every world, because all clocks keep to the stated rate error. That a resource stays closed after a release is checked
+//! in the committed history too.
 
+use super::replayed::wrong_grants;
 use super::{Evidence, Violation};
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
-    case.breaches_of("S7")
+    let mut found = case.breaches_of("S7");
+    found.extend(wrong_grants(case, |grant| {
+        let (mode, resource) = (grant.event.mode, grant.resource);
+        let is_early =
+            mode.fits(resource.held()) && !mode.fits(resource.holdings_at_least(grant.event.at_ms));
+        is_early.then(|| "while a release kept it closed".to_owned())
+    }));
+    found
 }

@@ -68,8 +68,12 @@ impl Planted for RenewalAlone {
         let Command::Renew(renew) = command else { return None };
         let replies = renew.leases.iter().map(|renewal| {
             let Proof::LeaseId(id) = renewal.proof else { return None };
-            let current = table.current(&renewal.resource).filter(|grant| grant.lease_id == id)?;
-            Some(RenewReply::Renewed { remaining_ms: current.ttl_ms, hold_limit: HoldLimit::NotReached })
+            let current = table.leases(&renewal.resource).find(|grant| grant.lease_id == id)?;
+            Some(RenewReply::Renewed {
+                remaining_ms: current.ttl_ms,
+                hold_limit: HoldLimit::NotReached,
+                queue_length: 0,
+            })
         });
         let replies: Option<Vec<RenewReply>> = replies.collect();
         Some(LocalAnswer { reply: Some(Reply::Renew(replies?)), is_proposed: false })
@@ -87,7 +91,7 @@ impl Planted for LongLeasesNotRenewed {
         let is_long = renew
             .leases
             .iter()
-            .any(|renewal| table.current(&renewal.resource).is_some_and(|current| current.ttl_ms > LONG_MS));
+            .any(|renewal| table.leases(&renewal.resource).any(|current| current.ttl_ms > LONG_MS));
         is_long.then_some(LocalAnswer { reply: None, is_proposed: false })
     }
 }
@@ -98,7 +102,7 @@ impl Planted for ReleaseAlone {
     fn answers_alone(&self, table: &LockTable, command: &Command) -> Option<LocalAnswer> {
         let Command::Release(release) = command else { return None };
         let Proof::LeaseId(id) = release.proof else { return None };
-        table.current(&release.resource).filter(|grant| grant.lease_id == id)?;
+        table.leases(&release.resource).find(|grant| grant.lease_id == id)?;
         Some(LocalAnswer {
             reply: Some(Reply::Release(ReleaseReply::Released(Repeated::No))),
             is_proposed: false,

@@ -3,7 +3,7 @@
 use super::{Plant, as_drawn};
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, Command, Entry, ForceRelease, Proof};
-use kunci_core::reply::{AcquireRefusal, AcquireReply, AppliedEntry, Repeated, Reply};
+use kunci_core::reply::{AcquireRefusal, AcquireReply, AppliedEntry, Obstacle, Repeated, Reply};
 use kunci_process::Process;
 use kunci_replica::planted::{Planted, plant};
 use kunci_types::{LockDelay, Owner, Reason, RequestId, Revision, Wait};
@@ -135,7 +135,7 @@ fn cancels_nothing(_: &LockTable, entry: &mut Entry) {
 fn releases_any(table: &LockTable, entry: &mut Entry) {
     for command in &mut entry.commands {
         if let Command::Release(release) = command
-            && let Some(current) = table.current(&release.resource)
+            && let Some(current) = table.leases(&release.resource).next()
         {
             release.proof = Proof::LeaseId(current.lease_id);
         }
@@ -148,7 +148,7 @@ impl Planted for LeaseTakenAway {
     fn apply(&self, table: &mut LockTable, entry: &Entry) -> AppliedEntry {
         let in_the_way = entry.commands.iter().find_map(|command| match command {
             Command::Acquire(acquire) if matches!(acquire.wait, Wait::Try) => {
-                Some((acquire.resource.clone(), table.current(&acquire.resource)?))
+                Some((acquire.locks.first().clone(), table.leases(acquire.locks.first()).next()?))
             }
             _ => None,
         });
@@ -168,7 +168,8 @@ impl Planted for LeaseTakenAway {
 
 fn other_holder(applied: &mut AppliedEntry) {
     for reply in &mut applied.replies {
-        if let Reply::Acquire(AcquireReply::Refused(AcquireRefusal::Held(held))) = &mut reply.value
+        if let Reply::Acquire(AcquireReply::Refused(refusal)) = &mut reply.value
+            && let AcquireRefusal::Blocked { by: Obstacle::Held(held), .. } = refusal
             && let Ok(somebody) = Owner::parse("somebody")
         {
             held.holder = somebody;

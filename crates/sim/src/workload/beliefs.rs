@@ -3,6 +3,7 @@
 //! Owns: the list of all `HeldLock`s, and reading their states. Never: keeps one alive.
 
 use kunci_client::{HeldLock, State};
+use kunci_oracle::AskedMode;
 use kunci_process::Process;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
@@ -10,14 +11,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 #[derive(Clone, Default)]
 pub(crate) struct Beliefs(Arc<Mutex<Vec<Believer>>>);
 
-/// The belief of a holder at one moment.
+/// The belief of a holder about one resource at one moment.
 #[derive(Clone, Debug)]
 pub(crate) struct Belief {
     /// The resource.
     pub(crate) resource: String,
     /// The holder.
     pub(crate) who: String,
-    /// The fencing token.
+    /// The mode that it asked for.
+    pub(crate) mode: AskedMode,
+    /// The fencing token, which is the fence epoch.
     pub(crate) token: u64,
     /// Whether the client says that it holds the lock.
     pub(crate) believes: bool,
@@ -33,15 +36,18 @@ struct Believer {
 
 impl Beliefs {
     /// Adds a lock. Its state is read in its own process, by that process's clock, until the lock is dropped.
-    pub(super) fn add(&self, process: &Process, who: &str, lock: &Arc<HeldLock>) {
-        let seen = Belief {
-            resource: lock.resource().to_string(),
-            who: who.to_owned(),
-            token: lock.token().get(),
-            believes: true,
-            had_lost: false,
-        };
-        self.lock().push(Believer { seen, process: process.clone(), lock: Arc::downgrade(lock) });
+    pub(super) fn add(&self, process: &Process, who: &str, mode: AskedMode, lock: &Arc<HeldLock>) {
+        for resource in lock.resources() {
+            let seen = Belief {
+                resource: resource.to_string(),
+                mode,
+                who: who.to_owned(),
+                token: lock.token().get(),
+                believes: true,
+                had_lost: false,
+            };
+            self.lock().push(Believer { seen, process: process.clone(), lock: Arc::downgrade(lock) });
+        }
     }
 
     /// Reads the beliefs of all holders.

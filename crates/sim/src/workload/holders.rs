@@ -1,26 +1,33 @@
-//! Programs that use the product's own client. They hold locks, are paused for longer than their leases last, die,
-//! cancel requests, and write to the protected store.
+//! Programs that use the product's own client. They hold locks of all kinds, pass them on to each other, are paused
+//! for longer than their leases last, die, cancel requests, and write to the protected store.
 //!
 //! Owns: the work of such a program, and its faults. Never: looks at a node.
 
 use super::access;
 use super::beliefs::Beliefs;
 use super::finish::Finish;
+use super::kinds::{CLOSED_MS_MAX, WantedLocks};
 use super::recording_client::now_us;
 use super::service_probe::ServiceProbe;
 use super::store::Store;
 use crate::invariants::renewing_holder::{self, LostLock};
 use crate::network::{HostEnd, HostNetwork};
 use crate::randomness::Seeded;
+use crate::report::{KindUse, SentOver};
 use crate::world::World;
 use kunci_client::unstable::RuntimeClock;
-use kunci_client::{Client, HeldLock, InDoubt, State};
+use kunci_client::{Client, ErrorKind, HeldLock, InDoubt, State, Transferred};
+use kunci_oracle::AskedMode;
 use kunci_process::Process;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Contended resources, and as many for long holds.
+/// The prefix of the resources for short holds, which are of all kinds.
+pub(super) const SHORT_HOLDS: &str = "held/";
+/// The owner of transferred leases, whichever program adopts them.
+const HEIR: &str = "heir";
+/// Contended resources for long holds, which are exclusive.
 const RESOURCES: u64 = 2;
 /// A lease of this TTL outlives any election, with time for a client to find the new leader.
 const SURVIVES: Duration = Duration::from_secs(9);
@@ -36,6 +43,15 @@ pub(super) struct HolderContext {
     pub(super) beliefs: Beliefs,
     pub(super) store: Store,
     pub(super) finish: Finish,
+    /// Leases that wait for a program to adopt them.
+    pub(super) transferred: Arc<Mutex<Vec<(Transferred, AskedMode)>>>,
+}
+
+/// What a program knows about a lock beyond what the lock tells.
+struct HoldTerms {
+    owner: String,
+    mode: AskedMode,
+    ttl: Duration,
 }
 
 /// Runs one process after another, with faults until the world is calm.
@@ -118,6 +134,14 @@ impl Holder {
         self.shared.world.trace().tell(&self.name, what);
     }
 
+    fn count(&self, kind: KindUse) {
+        self.shared.world.counts().add_kind(SentOver::Native, kind);
+    }
+
+    fn transferred(&self) -> MutexGuard<'_, Vec<(Transferred, AskedMode)>> {
+        self.shared.transferred.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     async fn pause(&mut self, from_ms: u64, to_ms: u64) {
         let ms = self.random.between(from_ms, to_ms);
         kunci_process::sleep(Duration::from_millis(ms)).await;
@@ -141,7 +165,11 @@ impl Holder {
             }
         };
         while !self.shared.finish.is_finished() {
-            self.hold(&client).await;
+            let offered = self.transferred().pop();
+            match offered {
+                Some((lease, mode)) => self.adopt(&client, lease, mode).await,
+                None => self.hold(&client).await,
+            }
             self.pause(0, 300).await;
         }
         client.close().await;
@@ -153,15 +181,24 @@ impl Holder {
         let ttl_ms =
             if is_long { self.random.between(9_000, 12_000) } else { self.random.between(1_000, 3_000) };
         let ttl = Duration::from_millis(ttl_ms);
-        let kind = if is_long { "long" } else { "held" };
-        let resource = format!("{kind}/{}", self.random.below(RESOURCES));
+        let wanted = if is_long {
+            WantedLocks::exclusive(format!("long/{}", self.random.below(RESOURCES)))
+        } else {
+            WantedLocks::drawn(SHORT_HOLDS, &mut self.random)
+        };
+        let WantedLocks { resource, also, mode } = &wanted;
         let delay = if self.random.below(6) == 0 { Duration::from_millis(300) } else { Duration::ZERO };
         let wait = Duration::from_millis(self.random.between(500, 6_000));
-        let asked = client.lock(&resource).ttl(ttl).lock_delay(delay);
+        let asked = match *mode {
+            AskedMode::Exclusive => client.locks([resource].into_iter().chain(also)),
+            AskedMode::Shared => client.lock(resource).shared(),
+            AskedMode::Permits { count, of } => client.lock(resource).permits(count, of),
+        };
+        let asked = asked.ttl(ttl).lock_delay(delay);
         self.shared.world.counts().operations += 1;
         let asked = match self.random.below(10) {
-            0 => asked.try_acquire().await,
-            1 => {
+            0 | 1 => asked.try_acquire().await,
+            2 => {
                 // The program gives up: the future is dropped.
                 let patience = Duration::from_millis(self.random.between(1, 1_500));
                 match kunci_process::timeout(patience, asked.wait(wait).acquire()).await {
@@ -172,16 +209,42 @@ impl Holder {
             _ => asked.wait(wait).acquire().await,
         };
         match asked {
-            Ok(lock) => self.use_lock(Arc::new(lock), ttl).await,
-            Err(error) => self.tell(|| format!("doesn't get {resource}: {error}")),
+            Ok(lock) => {
+                wanted.count(
+                    &self.shared.world,
+                    SentOver::Native,
+                    (lock.grant_token().get(), lock.token().get()),
+                );
+                self.use_lock(Arc::new(lock), &HoldTerms { owner: self.name.clone(), mode: *mode, ttl })
+                    .await;
+            }
+            Err(error) => {
+                if matches!(error.kind(), ErrorKind::ResourceClosed { .. }) {
+                    self.count(KindUse::MetClosure);
+                }
+                self.tell(|| format!("doesn't get {resource}: {error}"));
+            }
         }
     }
 
-    async fn use_lock(&mut self, lock: Arc<HeldLock>, ttl: Duration) {
-        let (resource, token) = (lock.resource().to_string(), lock.token().get());
+    async fn adopt(&mut self, client: &Client, lease: Transferred, mode: AskedMode) {
+        let (token, terms) = (lease.grant_token, HoldTerms { owner: HEIR.to_owned(), mode, ttl: lease.ttl });
+        self.shared.world.counts().operations += 1;
+        match client.adopt(lease).await {
+            Ok(lock) => {
+                self.count(KindUse::Transfer);
+                self.use_lock(Arc::new(lock), &terms).await;
+            }
+            Err(error) => self.tell(|| format!("doesn't adopt token {token}: {error}")),
+        }
+    }
+
+    async fn use_lock(&mut self, lock: Arc<HeldLock>, terms: &HoldTerms) {
+        let ttl = terms.ttl;
+        let (resource, token) = (lock.resource().to_string(), lock.grant_token().get());
         let was_well = self.shared.finish.is_well() && ttl >= SURVIVES;
         self.tell(|| format!("holds {resource} with token {token}"));
-        self.shared.beliefs.add(&self.process, &self.name, &lock);
+        self.shared.beliefs.add(&self.process, &self.name, terms.mode, &lock);
         super::check_beliefs(&self.shared.world, &self.shared.beliefs);
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
         let witness = (ttl >= SURVIVES).then(|| ServiceProbe::begin(&self.shared.world, &self.host, &lock));
@@ -194,7 +257,7 @@ impl Holder {
             if lock.check().is_err() && lock.state() == State::Lost {
                 break;
             }
-            self.write(&resource, token, ttl_ms);
+            self.write(&lock, &terms.owner, ttl_ms);
             self.pause(50, ttl_ms / 2).await;
         }
         if let Err(InDoubt::Lost(loss)) = lock.check() {
@@ -204,25 +267,41 @@ impl Holder {
             renewing_holder::check(&self.shared.world, &lost);
         }
         self.shared.world.counts().operations += 1;
-        let Some(lock) = Arc::into_inner(lock) else { return };
-        if self.random.below(5) == 0 {
-            drop(lock);
-            return self.tell(|| format!("dropped {resource}"));
+        if let Some(lock) = Arc::into_inner(lock) {
+            self.let_go(lock, terms).await;
         }
-        let released = lock.release().await;
-        self.tell(|| format!("released {resource}: {released:?}"));
+    }
+
+    async fn let_go(&mut self, lock: HeldLock, terms: &HoldTerms) {
+        let (resource, is_short) = (lock.resource().to_string(), terms.ttl < SURVIVES);
+        let (how, ended) = match self.random.below(5) {
+            0 => return self.tell(|| format!("drops {resource}")),
+            1 if is_short => {
+                let transferred = lock.transfer(HEIR).await;
+                ("transferred", transferred.map(|lease| self.transferred().push((lease, terms.mode))))
+            }
+            2 if is_short => {
+                let closed_for = Duration::from_millis(self.random.between(500, CLOSED_MS_MAX));
+                let released = lock.release_and_stay_closed(closed_for).await;
+                ("released and closed", released.inspect(|()| self.count(KindUse::StayClosed)))
+            }
+            _ => ("released", lock.release().await),
+        };
+        self.tell(|| format!("{how} {resource}: {ended:?}"));
     }
 
     /// Writes to the protected store. The write is in flight for a while, sometimes for longer than the lease lasts.
-    fn write(&mut self, resource: &str, token: u64, ttl_ms: u64) {
+    fn write(&mut self, lock: &HeldLock, owner: &str, ttl_ms: u64) {
+        let Some(resource) = self.random.pick(lock.resources()) else { return };
+        let (token, grant_token) = (lock.token().get(), lock.grant_token().get());
         let ms =
             if self.random.below(10) == 0 { self.random.below(ttl_ms * 2) } else { self.random.below(20) };
-        let (shared, name, resource) = (self.shared.clone(), self.name.clone(), resource.to_owned());
+        let (shared, name, resource) = (self.shared.clone(), owner.to_owned(), resource.to_string());
         // The write has left the program, so the program's death doesn't stop it.
         let arrival = async move {
             sleep(Duration::from_millis(ms)).await;
             let now = now_us(&shared.world);
-            let is_in = shared.store.write(&resource, token, &name, now);
+            let is_in = shared.store.write(&resource, (token, grant_token), &name, now);
             shared.world.counts().operations += 1;
             let what = if is_in { "lets in" } else { "refuses" };
             shared.world.trace().tell("store", || format!("{what} token {token} of {name} for {resource}"));

@@ -1,11 +1,16 @@
 //! The work of one HTTP client, one job after another.
 //!
 //! Owns: the mixture: holds with renewals alone and in batches, waits, tries, cancels, lost answers, retries with the
-//! same request id on another node, late proofs, and reads. Never: checks an answer; `invariants` does.
+//! same request id on another node, late proofs, and reads. Never: checks an answer; `invariants` does. Next:
+//! `jobs/mixed.rs` has the calls that only the resources with all kinds of locks get.
 
-use super::policy;
+mod mixed;
+
+use super::kinds::{CLOSED_MS_MAX, WantedLocks};
 use super::recording_client::RecordingClient;
+use super::{LOCK_DELAY_MS_MAX, policy};
 use crate::randomness::Seeded;
+use crate::report::{KindUse, SentOver};
 use crate::world::World;
 use kunci_oracle::{History, Operation, ParsedAnswer};
 use std::time::Duration;
@@ -20,8 +25,8 @@ const SHARED_OWNERS: u64 = 15;
 const POLICY_CHANGES: u64 = 4;
 /// Resources change after this time, so that the history of each stays short.
 const EPOCH: Duration = Duration::from_secs(15);
-/// Contended resources at a time.
-const HOT: u64 = 3;
+/// Contended resources at a time that are only ever one exclusive lock. The oracle times their hand-overs.
+const HOT: u64 = 2;
 
 /// One client and its random choices.
 pub(super) struct Worker {
@@ -34,10 +39,13 @@ pub(super) struct Worker {
     random: Seeded,
     /// Whether this client changes the limits.
     changes_policy: bool,
+    /// Whether the current job is about the resources with all kinds of locks.
+    is_mixed: bool,
 }
 
 /// A lease that this client was told of.
 struct HeldLease {
+    /// Any one of its resources.
     resource: String,
     lease: String,
     ttl_ms: u64,
@@ -54,7 +62,16 @@ impl Worker {
         let random = world.random(&format!("client {number}.{life}"));
         let changes_policy = world.random("policies").below(3) > 0;
         let caller = RecordingClient::new(world, number, host, history);
-        Self { world: world.clone(), number, life, requests: 0, caller, random, changes_policy }
+        Self {
+            world: world.clone(),
+            number,
+            life,
+            requests: 0,
+            caller,
+            random,
+            changes_policy,
+            is_mixed: false,
+        }
     }
 
     fn percent(&mut self, of_hundred: u64) -> bool {
@@ -66,9 +83,32 @@ impl Worker {
         kunci_process::sleep(Duration::from_millis(ms)).await;
     }
 
-    fn hot(&mut self) -> String {
+    /// The prefix of the resources that the current job contends for.
+    fn prefix(&self) -> String {
         let epoch = self.world.began().elapsed().as_secs() / EPOCH.as_secs();
-        format!("hot/{epoch}-{}", self.random.below(HOT))
+        format!("hot/{}{epoch}-", if self.is_mixed { "mixed-" } else { "" })
+    }
+
+    fn hot(&mut self) -> WantedLocks {
+        let prefix = self.prefix();
+        if self.is_mixed {
+            WantedLocks::drawn(&prefix, &mut self.random)
+        } else {
+            WantedLocks::exclusive(format!("{prefix}{}", self.random.below(HOT)))
+        }
+    }
+
+    fn count(&self, kind: KindUse) {
+        self.world.counts().add_kind(SentOver::Http, kind);
+    }
+
+    /// Now and then sends a request whose answer is lost. The retry finds out the outcome.
+    async fn lose_answer(&mut self, op: &Operation) {
+        if self.percent(LOST_ANSWERS) {
+            let within = Duration::from_millis(self.random.between(1, 12));
+            drop(self.caller.once_within(op, within).await);
+            self.caller.turn();
+        }
     }
 
     async fn settle(&mut self, op: &Operation, tries: u32) -> Option<ParsedAnswer> {
@@ -83,18 +123,20 @@ impl Worker {
         if self.changes_policy && self.percent(POLICY_CHANGES) {
             policy::change(&mut self.caller, &mut self.random).await;
         }
+        self.is_mixed = self.percent(self.world.plan().mixed_percent);
         match self.random.below(100) {
             0..22 => self.look().await,
             22..32 => self.give_up_waiting().await,
-            32..42 => self.hold_many().await,
-            42..48 => self.hold_alone().await,
+            32..38 if self.is_mixed => self.close().await,
+            32..46 if !self.is_mixed => self.hold_many().await,
+            46..52 if !self.is_mixed => self.hold_alone().await,
             _ => self.hold().await,
         }
         self.pause(0, 550).await;
     }
 
-    /// The events of a cluster name owners, not requests. So most requests have an owner of their own, and each event
-    /// can be matched with its request. With the others, an owner asks again while it still waits or holds.
+    /// The queues that clients read name owners, not requests. So most requests have an owner of their own, by which
+    /// they can be followed. With the others, an owner asks again while it still waits or holds.
     fn owner(&mut self) -> String {
         self.requests += 1;
         if self.percent(SHARED_OWNERS) {
@@ -104,40 +146,55 @@ impl Worker {
         }
     }
 
-    fn acquire(&mut self, resource: String, wait_ms: u64) -> Operation {
+    fn fresh_id(&mut self) -> String {
+        format!("{:016x}{:016x}", self.random.bits(), self.random.bits())
+    }
+
+    fn acquire(&mut self, wanted: &WantedLocks, wait_ms: u64) -> Operation {
+        let has_delay = self.percent(if self.is_mixed { 40 } else { 15 });
         Operation::Acquire {
-            resource,
+            resource: wanted.resource.clone(),
+            also: wanted.also.clone(),
+            mode: wanted.mode,
             owner: self.owner(),
-            request: format!("{:016x}{:016x}", self.random.bits(), self.random.bits()),
+            request: self.fresh_id(),
             ttl_ms: self.random.between(1_000, 3_000),
             wait_ms,
-            delay_ms: if self.percent(15) { self.random.between(100, 600) } else { 0 },
+            delay_ms: if has_delay { self.random.between(100, LOCK_DELAY_MS_MAX) } else { 0 },
         }
     }
 
     async fn hold(&mut self) {
         let wait_ms = if self.percent(70) { self.random.between(200, 6_000) } else { 0 };
-        let resource = self.hot();
-        let op = self.acquire(resource, wait_ms);
-        self.hold_as(&op).await;
+        let wanted = self.hot();
+        self.hold_as(&wanted, wait_ms).await;
     }
 
     /// On a resource that nobody else asks for.
     async fn hold_alone(&mut self) {
         let resource = format!("own/{}-{}", self.number, self.random.below(3));
-        let op = self.acquire(resource, 0);
-        self.hold_as(&op).await;
+        self.hold_as(&WantedLocks::exclusive(resource), 0).await;
     }
 
-    async fn hold_as(&mut self, op: &Operation) {
-        let Operation::Acquire { resource, ttl_ms, .. } = op else { return };
-        if self.percent(LOST_ANSWERS) {
-            // The request is sent, but its answer is lost. The retry finds out the outcome.
-            let within = Duration::from_millis(self.random.between(1, 12));
-            drop(self.caller.once_within(op, within).await);
+    async fn hold_as(&mut self, wanted: &WantedLocks, wait_ms: u64) {
+        let op = &self.acquire(wanted, wait_ms);
+        let Operation::Acquire { resource, also, ttl_ms, .. } = op else { return };
+        self.lose_answer(op).await;
+        let lease = match self.settle(op, TRIES).await {
+            Some(ParsedAnswer::Granted { lease, token, epoch, .. }) => {
+                wanted.count(&self.world, SentOver::Http, (token, epoch));
+                lease
+            }
+            Some(ParsedAnswer::Refused(refused)) if refused.code == "closed" => {
+                return self.count(KindUse::MetClosure);
+            }
+            _ => return,
+        };
+        let resource = also.get(self.random.index(also.len() + 1)).unwrap_or(resource).clone();
+        let mut mine = HeldLease { resource, lease, ttl_ms: *ttl_ms };
+        while self.is_mixed && self.percent(15) {
+            mine = self.transfer(mine).await;
         }
-        let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(op, TRIES).await else { return };
-        let mine = HeldLease { resource: resource.clone(), lease, ttl_ms: *ttl_ms };
         if self.percent(10) {
             // The same request again gets the same lease.
             self.caller.turn();
@@ -186,20 +243,21 @@ impl Worker {
     }
 
     async fn release(&mut self, mine: &HeldLease) {
-        let release = Operation::Release { resource: mine.resource.clone(), lease: mine.lease.clone() };
-        if self.percent(LOST_ANSWERS) {
-            let within = Duration::from_millis(self.random.between(1, 10));
-            drop(self.caller.once_within(&release, within).await);
-            self.caller.turn();
+        let close_ms =
+            if self.is_mixed && self.percent(15) { self.random.between(1, CLOSED_MS_MAX) } else { 0 };
+        let release =
+            Operation::Release { resource: mine.resource.clone(), lease: mine.lease.clone(), close_ms };
+        self.lose_answer(&release).await;
+        if matches!(self.settle(&release, TRIES).await, Some(ParsedAnswer::Released { .. })) && close_ms > 0 {
+            self.count(KindUse::StayClosed);
         }
-        drop(self.settle(&release, TRIES).await);
     }
 
     /// Holds several resources of its own, and renews them with one call.
     async fn hold_many(&mut self) {
         let mut mine = Vec::new();
         for place in 0..self.random.between(2, 4) {
-            let op = self.acquire(format!("many/{}-{place}", self.number), 0);
+            let op = self.acquire(&WantedLocks::exclusive(format!("many/{}-{place}", self.number)), 0);
             let Operation::Acquire { resource, ttl_ms, .. } = &op else { return };
             if let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&op, 3).await {
                 mine.push(HeldLease { resource: resource.clone(), lease, ttl_ms: *ttl_ms });
@@ -222,8 +280,8 @@ impl Worker {
     async fn give_up_waiting(&mut self) {
         // Some would have waited for long.
         let most_ms = if self.percent(60) { 90_000 } else { 6_000 };
-        let (resource, wait_ms) = (self.hot(), self.random.between(500, most_ms));
-        let op = self.acquire(resource, wait_ms);
+        let (wanted, wait_ms) = (self.hot(), self.random.between(500, most_ms));
+        let op = self.acquire(&wanted, wait_ms);
         let Operation::Acquire { resource, owner, request, ttl_ms, .. } = &op else { return };
         let within = Duration::from_millis(self.random.between(1, 1_500));
         drop(self.caller.once_within(&op, within).await);
@@ -244,7 +302,7 @@ impl Worker {
     }
 
     async fn look(&mut self) {
-        let resource = self.hot();
+        let resource = self.hot().resource;
         let op = match self.random.below(10) {
             0..6 => Operation::Status { resource },
             6..9 => Operation::Queue { resource },

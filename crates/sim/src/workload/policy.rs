@@ -31,7 +31,7 @@ pub(super) async fn change(caller: &mut RecordingClient, random: &mut Seeded) {
 fn drawn(random: &mut Seeded) -> Value {
     let is_low = random.below(2) == 0;
     let limit = |low: u64, usual: u64| if is_low { low } else { usual };
-    match random.below(8) {
+    match random.below(9) {
         0 => {
             let longest = limit(random.between(1_500, 3_000), 3_600_000);
             json!({ "ttlMsMax": longest, "ttlMsDefault": longest.min(30_000) })
@@ -45,8 +45,9 @@ fn drawn(random: &mut Seeded) -> Value {
         3 => json!({ "waitMsMax": limit(random.between(500, 6_000), 3_600_000) }),
         4 => json!({ "lockDelayMsMax": limit(random.between(50, 600), 60_000) }),
         5 => json!({ "waitersPerResourceMax": limit(random.between(1, 3), 1_024) }),
+        6 => json!({ "holdersPerResourceMax": limit(random.between(1, 2), 1_024) }),
         // Mostly short, so that it ends before the world does.
-        6 => json!({ "waiterGraceMs": random.between(1_000, 3_000) }),
+        7 => json!({ "waiterGraceMs": random.between(1_000, 3_000) }),
         _ => json!({ "waiterGraceMs": limit(random.between(1_000, 3_000), WAITER_GRACE_MS) }),
     }
 }

@@ -96,7 +96,8 @@ impl RecordingClient {
     /// Asks the next node once, and closes the connection when there is no answer in time.
     pub(super) async fn once_within(&mut self, op: &Operation, within: Duration) -> RecordedOutcome {
         let open = self.open(op);
-        let outcome = self.ask_within(&request(op), within).await;
+        let (method, path, body) = op.as_http();
+        let outcome = self.ask_within(&HttpRequest { method, path, body }, within).await;
         open.end(outcome.clone());
         outcome
     }
@@ -228,35 +229,4 @@ fn one_of_many(outcome: &RecordedOutcome, index: usize) -> RecordedOutcome {
     }
     let status = if is_renewed { 200 } else { 409 };
     RecordedOutcome::Answer(RecordedAnswer { status, body, ..answer.clone() })
-}
-
-/// The call as HTTP.
-fn request(op: &Operation) -> HttpRequest {
-    let of = |resource: &str, verb: &str| format!("/locks/{}{verb}", resource.replace('/', "%2F"));
-    let (method, path, body) = match op {
-        Operation::Acquire { resource, owner, request, ttl_ms, wait_ms, delay_ms } => {
-            let body = json!({ "clientId": owner, "requestId": request, "leaseDurationMs": ttl_ms,
-                "waitTimeoutMs": wait_ms, "lockDelayMs": delay_ms });
-            ("POST", of(resource, "/acquire"), Some(body))
-        }
-        Operation::Renew { resource, lease } => {
-            ("POST", of(resource, "/renew"), Some(json!({ "leaseId": lease })))
-        }
-        Operation::Release { resource, lease } => {
-            ("DELETE", of(resource, ""), Some(json!({ "leaseId": lease })))
-        }
-        Operation::Cancel { resource, owner, request } => {
-            ("POST", of(resource, "/cancel"), Some(json!({ "clientId": owner, "requestId": request })))
-        }
-        Operation::Status { resource } => ("GET", of(resource, ""), None),
-        Operation::Queue { resource } => ("GET", of(resource, "/queue"), None),
-        Operation::List { prefix } => {
-            ("GET", format!("/locks?prefix={}&limit=1000", prefix.replace('/', "%2F")), None)
-        }
-        Operation::Policy => ("GET", "/policy".to_owned(), None),
-        Operation::ChangePolicy { replaces, policy } => {
-            ("PUT", "/policy".to_owned(), Some(json!({ "replaces": replaces, "policy": policy })))
-        }
-    };
-    HttpRequest { method, path, body }
 }

@@ -13,7 +13,9 @@ pub(crate) struct Write {
     pub(crate) resource: String,
     /// The fencing token.
     pub(crate) token: u64,
-    /// The writer.
+    /// The token of the writer's own lease, for the journal only.
+    pub(crate) grant_token: u64,
+    /// The owner of that lease.
     pub(crate) who: String,
     /// When it arrived.
     pub(crate) at_us: u64,
@@ -33,13 +35,19 @@ struct StoreState {
 
 impl Store {
     /// Writes, unless a larger token was accepted before.
-    pub(super) fn write(&self, resource: &str, token: u64, who: &str, at_us: u64) -> bool {
+    pub(super) fn write(
+        &self,
+        resource: &str,
+        (token, grant_token): (u64, u64),
+        who: &str,
+        at_us: u64,
+    ) -> bool {
         let mut inner = self.lock();
         let largest = inner.largest.entry(resource.to_owned()).or_default();
         let is_accepted = lets_in(token, *largest);
         *largest = token.max(*largest);
         let (resource, who) = (resource.to_owned(), who.to_owned());
-        inner.journal.push(Write { resource, token, who, at_us, is_accepted });
+        inner.journal.push(Write { resource, token, grant_token, who, at_us, is_accepted });
         is_accepted
     }
 

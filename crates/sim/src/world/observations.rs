@@ -102,7 +102,7 @@ impl World {
         }
         observed.events.insert(revision, event.clone());
         drop(observed);
-        if let EventKind::Resource { resource, owner, change } = &event.kind {
+        if let EventKind::Resource { resource, owner, mode, change, .. } = &event.kind {
             match change {
                 ResourceChange::Granted { .. } => self.counts().grants += 1,
                 ResourceChange::Expired { .. } => self.counts().expiries += 1,
@@ -110,8 +110,10 @@ impl World {
             }
             let at = event.at;
             self.trace().tell(name, || {
-                format!("{resource}: {owner} {change:?}, revision {revision}, cluster time {at:?}")
+                format!("{resource}: {owner} ({mode}) {change:?}, revision {revision}, cluster time {at:?}")
             });
+        } else {
+            self.trace().tell(name, || format!("{:?}, revision {revision}", event.kind));
         }
     }
 

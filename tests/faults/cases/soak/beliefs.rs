@@ -35,8 +35,9 @@ impl Beliefs {
     pub(super) fn begin(&self, lock: HeldLock) -> Option<Belief> {
         let lock = Arc::new(lock);
         let mut resources = self.resources.lock().unwrap();
-        let resource = resources.entry(lock.resource().to_string()).or_default();
-        let others: Vec<_> = resource.open.iter().filter(|other| !other.remaining().is_zero()).collect();
+        let known = lock.resources().iter().filter_map(|name| resources.get(name.as_str()));
+        let open = known.flat_map(|resource| &resource.open);
+        let others: Vec<_> = open.filter(|other| !other.remaining().is_zero()).collect();
         // Read after theirs. A lock that is lost stays lost, so whoever has time left now had it a moment ago.
         let remaining = lock.remaining();
         if remaining.is_zero() {
@@ -45,11 +46,14 @@ impl Beliefs {
         for other in others {
             self.report(format!("at {} us {other:?} and {lock:?} are both believed in", now_us()));
         }
-        if let Some(newest) = resource.newest.filter(|newest| *newest >= lock.token()) {
-            self.report(format!("{lock:?} comes after token {newest}"));
+        for name in lock.resources() {
+            let resource = resources.entry(name.to_string()).or_default();
+            if let Some(newest) = resource.newest.filter(|newest| *newest >= lock.token()) {
+                self.report(format!("{lock:?} comes after token {newest} of {name}"));
+            }
+            resource.newest = Some(lock.token());
+            resource.open.push(lock.clone());
         }
-        resource.newest = Some(lock.token());
-        resource.open.push(lock.clone());
         Some(Belief { lock, began_us: now_us() })
     }
 
@@ -57,8 +61,10 @@ impl Beliefs {
     pub(super) fn end(&self, belief: Belief) -> (HeldLock, Duration) {
         let Belief { lock, began_us } = belief;
         let mut resources = self.resources.lock().unwrap();
-        let resource = resources.get_mut(lock.resource().as_str()).unwrap();
-        resource.open.retain(|other| !Arc::ptr_eq(other, &lock));
+        for name in lock.resources() {
+            let resource = resources.get_mut(name.as_str()).unwrap();
+            resource.open.retain(|other| !Arc::ptr_eq(other, &lock));
+        }
         drop(resources);
         let had = Duration::from_micros(now_us() - began_us);
         (Arc::into_inner(lock).expect("nobody else keeps a lock"), had)

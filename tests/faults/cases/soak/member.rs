@@ -6,6 +6,7 @@ use super::tally::Tally;
 use crate::clock::now_us;
 use kunci_client::{Certainty, Client, Error, ErrorKind, HeldLock, InDoubt};
 use kunci_oracle::Random;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -115,27 +116,14 @@ impl Member {
         }
     }
 
-    /// Several locks under one deadline.
+    /// Several locks in one lease.
     async fn several(&mut self) {
-        let names: Vec<String> = (0..3).map(|_| self.hot_name()).collect();
+        let names: BTreeSet<String> = (0..3).map(|_| self.hot_name()).collect();
         let wait = ms(self.random.between(1_000, 6_000));
         let request = self.client.locks(names).ttl(secs(3)).wait(wait);
-        let locks = match timeout(wait + HANGS_AFTER, request.acquire()).await {
-            Ok(Ok(locks)) => locks,
-            Ok(Err(error)) => return self.failed(&error),
-            Err(_) => return self.hangs("an acquire of several locks"),
-        };
-        let mut beliefs = Vec::new();
-        for lock in locks {
-            self.shared.tally.got("locks had: several");
-            beliefs.extend(self.shared.beliefs.begin(lock));
-        }
-        sleep(ms(self.random.between(0, 100))).await;
-        for belief in beliefs.into_iter().rev() {
-            let (lock, had) = self.shared.beliefs.end(belief);
-            self.shared.renewals.was_held(had, secs(3));
-            self.give_back(lock).await;
-        }
+        let acquired = timeout(wait + HANGS_AFTER, request.acquire()).await;
+        let hold = ms(self.random.between(0, 100));
+        self.use_it(acquired.map_err(|_| "an acquire of several locks"), "several", secs(3), hold).await;
     }
 
     /// A look whether a lock can be had.
@@ -202,15 +190,23 @@ impl Member {
 
     /// An error that a fault explains is counted; any other is a violation.
     fn failed(&self, error: &Error) {
-        use ErrorKind::{Held, LeaseEnded, Lost, TimedOut, Unavailable, Unreachable};
+        use ErrorKind::{Held, LeaseEnded, Lost, TimedOut, Unavailable, Unreachable, WaitersAhead};
         self.shared.tally.failed(error);
         if !matches!(
             error.kind(),
-            Held { .. } | LeaseEnded(_) | Lost(_) | TimedOut | Unavailable(_) | Unreachable
+            Held { .. }
+                | WaitersAhead { .. }
+                | LeaseEnded(_)
+                | Lost(_)
+                | TimedOut
+                | Unavailable(_)
+                | Unreachable
         ) {
             self.shared.beliefs.report(format!("nothing explains {error:?}"));
         }
-        if matches!(error.kind(), TimedOut | Held { .. }) && error.certainty() != Certainty::NotApplied {
+        if matches!(error.kind(), TimedOut | Held { .. } | WaitersAhead { .. })
+            && error.certainty() != Certainty::NotApplied
+        {
             self.shared.beliefs.report(format!("a refusal that isn't certain: {error:?}"));
         }
     }

@@ -12,8 +12,8 @@ use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_core::reply::{ChangeAccessReply, Reply};
 use kunci_oracle::{PrefixRight, RulesChange, TokenRights};
 use kunci_types::{
-    AccessMode, AccessRight, AccessRule, AccessScope, AccessTokenKind, AccessTokenRecord, CallerLimits,
-    CallerName, CallerRecord, Revision, RoleName,
+    AccessMode, AccessRight, AccessRule, AccessTokenKind, AccessTokenRecord, CallerLimits, CallerName,
+    CallerRecord, ResourceScope, Revision, RoleName,
 };
 use std::time::Duration;
 use tokio::time::sleep;
@@ -148,7 +148,7 @@ fn with_token(caller: &str, role: &str, limits: CallerLimits) -> [AccessChange; 
 fn role(caller: &str, rights: &[PrefixRight]) -> AccessChange {
     let rule = |one: &PrefixRight| AccessRule {
         rights: AccessRight::parse(one.right).into_iter().collect(),
-        scope: AccessScope::Prefix(one.prefix.as_str().into()),
+        scope: ResourceScope::Prefix(one.prefix.as_str().into()),
     };
     AccessChange::PutRole { role: RoleName::from_log(caller), rules: rights.iter().map(rule).collect() }
 }

@@ -3,9 +3,10 @@
 //! Owns: the mixture of its calls: with its own access token, an unknown one or none, for its own resources, shared ones
 //! and those of others. Never: an expectation about an answer.
 
-use super::sender::{CallContent, Sender, SentCall, SentOver};
+use super::sender::{CallContent, Sender, SentCall};
 use super::{CALLERS, SHARED};
 use crate::randomness::Seeded;
+use crate::report::SentOver;
 use crate::workload::finish::Finish;
 use kunci_process::sleep;
 use std::time::Duration;

@@ -4,7 +4,8 @@
 //! exactly which leases it has.
 
 use super::LIMITED;
-use super::sender::{CallContent, Sender, SentCall, SentOver};
+use super::sender::{CallContent, Sender, SentCall};
+use crate::report::SentOver;
 use crate::workload::finish::Finish;
 use kunci_api::Code;
 use kunci_process::sleep;

@@ -6,6 +6,7 @@ use super::{AccessHistory, token_of};
 use crate::http::{self, CallFrom};
 use crate::native;
 use crate::network::{CLIENTS, HostNetwork};
+use crate::report::SentOver;
 use crate::workload::recording_client::{ANSWER_WITHIN, now_us};
 use crate::world::World;
 use ::http::Method;
@@ -51,13 +52,6 @@ pub(super) enum CallContent {
     List,
     /// Read who may do what; over HTTP only.
     ReadAccess,
-}
-
-/// The protocol of a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SentOver {
-    Http,
-    Native,
 }
 
 /// The parts of an answer that matter here.
@@ -178,6 +172,7 @@ impl SentCall {
         let key = ResourceName::parse(&self.scope).ok()?;
         match &self.content {
             CallContent::Acquire { owner, request, ttl_ms, wait_ms } => Some(Request::Acquire(Acquire {
+                locks: key.clone().into(),
                 key,
                 ttl: Some(Ttl::from_ms(*ttl_ms)),
                 wait: if *wait_ms == 0 { WaitFor::Once } else { WaitFor::UpToMs(*wait_ms) },
@@ -185,9 +180,11 @@ impl SentCall {
                 owner: Some(Owner::parse(owner).ok()?),
                 lock_delay: LockDelay::from_ms(0),
             })),
-            CallContent::Release(lease) => {
-                Some(Request::Release { key, proof: Proof::LeaseId(parse_lease_id(lease).ok()?) })
-            }
+            CallContent::Release(lease) => Some(Request::Release {
+                key,
+                proof: Proof::LeaseId(parse_lease_id(lease).ok()?),
+                close_for: None,
+            }),
             CallContent::Status => Some(Request::Status { key }),
             CallContent::List | CallContent::ReadAccess => None,
         }

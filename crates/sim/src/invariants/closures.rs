@@ -1,0 +1,13 @@
+//! A resource under a closure gives no grant, not by a transfer either, and no other one is refused as closed.
+//! `lost_wake_up` checks that its waiters are served when it opens.
+
+use super::replayed::wrong_grants;
+use super::{Evidence, Violation};
+
+pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
+    let mut found = case.breaches_of("closures");
+    found.extend(wrong_grants(case, |grant| {
+        grant.locks.closure_over(&grant.event.resource).map(|id| format!("under the closure {id}"))
+    }));
+    found
+}

@@ -1,0 +1,145 @@
+//! The leases, delays, queues and closures that follow from the committed events.
+//!
+//! Owns: that state before each event. At a gap it forgets everything, so what it has is always true, and is all there is
+//! only before the first gap. Never: a rule, or code of the lock table, whose mistakes it would repeat.
+
+use super::committed::{CommittedEvent, CommittedHistory};
+use super::{Evidence, Violation};
+use crate::workload::LOCK_DELAY_MS_MAX;
+use kunci_core::event::ResourceChange;
+use kunci_oracle::{AskedMode, AskedScope};
+use kunci_types::ClosureId;
+use std::collections::BTreeMap;
+
+/// The state after an event.
+#[derive(Default)]
+pub(super) struct ReplayedLocks<'a> {
+    pub(super) revision: u64,
+    /// Cluster time in ms.
+    pub(super) now_ms: u64,
+    pub(super) is_after_gap: bool,
+    pub(super) resources: BTreeMap<&'a str, ReplayedResource<'a>>,
+    closures: BTreeMap<&'a ClosureId, &'a AskedScope>,
+}
+
+/// The state of one resource.
+#[derive(Default)]
+pub(super) struct ReplayedResource<'a> {
+    /// The mode and fence epoch of each current lease, by token.
+    pub(super) leases: BTreeMap<u64, (AskedMode, u64)>,
+    /// The events by which its waiters joined the queue, in order.
+    pub(super) queue: Vec<&'a CommittedEvent>,
+    /// Whether its last event was a transfer, whose grant comes next.
+    pub(super) is_in_transfer: bool,
+    /// The mode and end of each delay that a release has left.
+    stays_closed: Vec<(AskedMode, u64)>,
+    /// The mode and latest end of each lock-delay that there may be. Events don't tell them.
+    lock_delays: Vec<(AskedMode, u64)>,
+}
+
+/// The grant of one resource, and what it met.
+pub(super) struct ReplayedGrant<'r, 'a> {
+    pub(super) event: &'a CommittedEvent,
+    pub(super) token: u64,
+    pub(super) epoch: u64,
+    pub(super) resource: &'r ReplayedResource<'a>,
+    pub(super) locks: &'r ReplayedLocks<'a>,
+}
+
+/// Calls `before` with the state before each event, and with that event's revision.
+pub(super) fn replay<'a>(committed: &'a CommittedHistory, mut before: impl FnMut(&ReplayedLocks<'a>, u64)) {
+    let mut locks = ReplayedLocks::default();
+    for (revision, at_ms) in committed.times_ms() {
+        // There were no clients before the first observed event.
+        if locks.revision > 0 && revision > locks.revision + 1 {
+            locks = ReplayedLocks { is_after_gap: true, ..ReplayedLocks::default() };
+        }
+        before(&locks, revision);
+        (locks.revision, locks.now_ms) = (revision, at_ms);
+        if let Some(event) = committed.at(revision).flatten() {
+            locks.resources.entry(&event.resource).or_default().take(event);
+        }
+        match committed.closures.get(&revision) {
+            Some((id, Some(scope))) => drop(locks.closures.insert(id, scope)),
+            Some((id, None)) => drop(locks.closures.remove(id)),
+            None => {}
+        }
+    }
+}
+
+/// The grants of which `fault` says what is wrong with them.
+pub(super) fn wrong_grants(
+    case: &Evidence<'_>,
+    fault: impl Fn(&ReplayedGrant<'_, '_>) -> Option<String>,
+) -> Vec<Violation> {
+    let (mut found, untouched) = (Vec::new(), ReplayedResource::default());
+    replay(case.committed, |locks, revision| {
+        let Some(event) = case.committed.at(revision).flatten() else { return };
+        let ResourceChange::Granted { token, fence_epoch, .. } = event.change else { return };
+        let resource = locks.resources.get(event.resource.as_str()).unwrap_or(&untouched);
+        let grant = ReplayedGrant { event, token: token.get(), epoch: fence_epoch.get(), resource, locks };
+        if let Some(fault) = fault(&grant) {
+            let CommittedEvent { resource, owner, mode, .. } = event;
+            let text = format!("{resource} was granted to {owner} as {mode:?} with token {token}, {fault}");
+            found.push(Violation::new(text, &[]));
+        }
+    });
+    found
+}
+
+impl ReplayedLocks<'_> {
+    /// A closure that the resource is under.
+    pub(super) fn closure_over(&self, resource: &str) -> Option<&ClosureId> {
+        self.closures.iter().find(|(_, scope)| scope.covers(resource)).map(|(id, _)| *id)
+    }
+}
+
+impl<'a> ReplayedResource<'a> {
+    /// The modes of its current leases.
+    pub(super) fn held(&self) -> impl Iterator<Item = AskedMode> {
+        self.leases.values().map(|(mode, _)| *mode)
+    }
+
+    /// The modes of the leases and delays that it certainly has at a time.
+    pub(super) fn holdings_at_least(&self, now_ms: u64) -> impl Iterator<Item = AskedMode> {
+        self.held().chain(running(&self.stays_closed, now_ms))
+    }
+
+    /// The modes of the leases and delays that it may have at a time.
+    pub(super) fn holdings_at_most(&self, now_ms: u64) -> impl Iterator<Item = AskedMode> {
+        self.holdings_at_least(now_ms).chain(running(&self.lock_delays, now_ms))
+    }
+
+    /// The place in the queue of the request that an event is about.
+    pub(super) fn place_of(&self, event: &CommittedEvent) -> Option<usize> {
+        self.queue.iter().position(|queued| queued.request == event.request)
+    }
+
+    fn take(&mut self, event: &'a CommittedEvent) {
+        self.is_in_transfer = matches!(event.change, ResourceChange::Transferred { .. });
+        // Whatever happens to a waiter ends its wait.
+        self.queue.retain(|queued| queued.request != event.request);
+        match event.change {
+            ResourceChange::Queued => self.queue.push(event),
+            ResourceChange::Granted { token, fence_epoch, .. } => {
+                self.leases.insert(token.get(), (event.mode, fence_epoch.get()));
+            }
+            ResourceChange::Released { token, closed_ms } => {
+                self.leases.remove(&token.get());
+                self.stays_closed.extend(closed_ms.map(|ms| (event.mode, event.at_ms + ms)));
+            }
+            ResourceChange::Expired { token } | ResourceChange::Forced { token, .. } => {
+                self.leases.remove(&token.get());
+                self.lock_delays.push((event.mode, event.at_ms + LOCK_DELAY_MS_MAX));
+            }
+            ResourceChange::Abandoned { token } | ResourceChange::Transferred { token, .. } => {
+                self.leases.remove(&token.get());
+            }
+            ResourceChange::TimedOut | ResourceChange::Cancelled | ResourceChange::Dropped => {}
+        }
+    }
+}
+
+fn running(delays: &[(AskedMode, u64)], now_ms: u64) -> impl Iterator<Item = AskedMode> {
+    delays.iter().filter(move |(_, until_ms)| *until_ms > now_ms).map(|(mode, _)| *mode)
+}

@@ -1,0 +1,64 @@
+//! The mixture of kinds of locks, for the clients of both protocols.
+//!
+//! Owns: what a request asks for in a group of resources, whose names are a prefix and a number. Resource 0 has readers
+//! and writers, resource 1 has permits, and requests for several locks overlap both. Never: makes a call.
+
+use crate::randomness::Seeded;
+use crate::report::{KindUse, SentOver};
+use crate::world::World;
+use kunci_oracle::AskedMode;
+
+/// The longest time for which anything is closed, in ms. It is below the longest TTL, so that clients wait no longer for
+/// it than for a dead holder: `l4_goes_on_serving` needs that.
+pub(super) const CLOSED_MS_MAX: u64 = 1_500;
+/// The permits of resource 1.
+const PERMITS: u64 = 3;
+
+/// What a request asks for.
+pub(super) struct WantedLocks {
+    pub(super) resource: String,
+    pub(super) also: Vec<String>,
+    pub(super) mode: AskedMode,
+}
+
+impl WantedLocks {
+    /// One exclusive lock.
+    pub(super) fn exclusive(resource: String) -> Self {
+        Self { resource, also: Vec::new(), mode: AskedMode::Exclusive }
+    }
+
+    /// Any kind, in the group of a prefix.
+    pub(super) fn drawn(prefix: &str, random: &mut Seeded) -> Self {
+        let permits = |count, of| AskedMode::Permits { count, of };
+        let (first, also, mode): (u64, &[u64], _) = match random.below(100) {
+            0..32 => (0, &[], AskedMode::Shared),
+            32..48 => (1, &[], permits(1, PERMITS)),
+            48..60 => (1, &[], permits(random.between(2, PERMITS), PERMITS)),
+            // Another kind or number than the others ask for.
+            60..64 => (random.below(2), &[], permits(1, PERMITS + 1)),
+            64..76 => (0, &[], AskedMode::Exclusive),
+            76..84 => (random.between(1, 2), &[], AskedMode::Exclusive),
+            // Taken one by one, these orders would deadlock.
+            84..89 => (0, &[1], AskedMode::Exclusive),
+            89..93 => (1, &[2], AskedMode::Exclusive),
+            93..97 => (2, &[0], AskedMode::Exclusive),
+            _ => (2, &[1, 0], AskedMode::Exclusive),
+        };
+        let name = |number: &u64| format!("{prefix}{number}");
+        Self { resource: name(&first), also: also.iter().map(name).collect(), mode }
+    }
+
+    /// Counts their grant.
+    pub(super) fn count(&self, world: &World, over: SentOver, (token, epoch): (u64, u64)) {
+        let kind = match self.mode {
+            AskedMode::Exclusive if self.also.is_empty() => return,
+            AskedMode::Exclusive => KindUse::Several,
+            AskedMode::Shared => KindUse::Shared,
+            AskedMode::Permits { .. } => KindUse::Permits,
+        };
+        world.counts().add_kind(over, kind);
+        if epoch != token {
+            world.counts().add_kind(over, KindUse::Joined);
+        }
+    }
+}
