@@ -50,7 +50,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 /// Builds the work, and gives its program.
 fn build(repo: &Repo) -> anyhow::Result<PathBuf> {
     let mut command = run::cargo_command(repo);
-    command.args(["bench", "--no-run", "--locked", "--package", "kunci-core", "--bench", "growth"]);
+    command.args(["build", "--release", "--locked", "--package", "kunci-core", "--bin", "growth"]);
     command.arg("--message-format=json-render-diagnostics");
     let messages = run::captured(command)?;
     let program =

@@ -18,7 +18,7 @@ const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
 const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-plants"]];
 
 /// The worlds of every CI run. The run also fails when a change makes it smaller than these minimums.
-const BUDGET: [&str; 14] = [
+const BUDGET: [&str; 16] = [
     "--seeds",
     "0..2500",
     "--hours-least",
@@ -33,9 +33,11 @@ const BUDGET: [&str; 14] = [
     "500",
     "--log-steps-least",
     "900",
+    "--kinds-least",
+    "300",
 ];
 
-/// CI's worlds, while they run on the processor time that the tests leave. Dropping this ends them.
+/// CI's worlds, while they run on the processor time that the other steps leave. Dropping this ends them.
 ///
 /// Tests wait for leases and timeouts for more than half of their time, and a world is the same however slowly it runs.
 pub(crate) struct BackgroundWorlds {
@@ -52,7 +54,7 @@ impl BackgroundWorlds {
         command.args(["--idle", "0"]).arg(repo.target().join("sim/kunci-sim")).args(BUDGET);
         command.stdin(Stdio::null()).stdout(file);
         let process = command.spawn().with_context(|| format!("start {}", run::words(&command)))?;
-        println!("--> the worlds run beside the tests; their progress is in {}", report.display());
+        println!("--> the worlds run beside the next steps; their progress is in {}", report.display());
         Ok(Self { process, report })
     }
 

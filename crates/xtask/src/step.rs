@@ -110,14 +110,15 @@ impl CiStep {
     }
 }
 
-/// Runs every step in order and stops at the first that fails. The simulator's worlds run beside the next step, the tests.
+/// Runs every step in order and stops at the first that fails. The simulator's worlds run beside the next steps, but
+/// not beside the browser, whose frames are timed.
 pub(crate) fn run_all(repo: &Repo) -> anyhow::Result<()> {
     let (mut done, mut worlds) = (Vec::new(), None);
     for step in CiStep::ALL {
         done.push((step.command(), timed(step, || step.run(repo))?));
         if step == CiStep::Sim {
             worlds = Some(BackgroundWorlds::start(repo)?);
-        } else if let Some(worlds) = worlds.take() {
+        } else if let Some(worlds) = worlds.take_if(|_| step == CiStep::Openapi) {
             done.push(("the wait for the last worlds", timed(CiStep::Sim, || worlds.finish())?));
         }
     }

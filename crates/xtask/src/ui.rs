@@ -14,9 +14,11 @@ use std::process::{Command, Stdio};
 const SECONDS_MAX: &str = "600";
 
 /// The screenshots that the documentation shows, by their names in `target/ui-screenshots`.
-const SHOWN: [&str; 11] = [
+const SHOWN: [&str; 13] = [
     "locks-light",
     "lock-dark",
+    "holders-light",
+    "closures-light",
     "rates-light",
     "force-release-light",
     "leader-dead-light",
