@@ -26,7 +26,6 @@ pub use acquire::{AcquireAnswer, OpenCall};
 pub(crate) use admission::AdmittedCall;
 pub use admission::CallSource;
 pub(crate) use call_kind::CallKind;
-pub(crate) use closure::overlap;
 pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
 pub use refusal::Refused;

@@ -48,6 +48,11 @@ impl ResourceScope {
         }
     }
 
+    /// Whether some resource is in both.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.covers(other) || other.covers(self)
+    }
+
     /// Whether `resource` is in this.
     pub fn contains(&self, resource: &ResourceName) -> bool {
         match self {

@@ -71,7 +71,7 @@ async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) ->
         };
         if closed == *scope && only.is_none_or(|id| id.as_str() == closure.id) {
             ids.push(closure.id);
-        } else if closed.covers(scope) || scope.covers(&closed) {
+        } else if closed.overlaps(scope) {
             still_closed.push(closure);
         }
     }

@@ -7,7 +7,7 @@ use super::answer::Answer;
 use super::connection::POSITION;
 use super::context::{HandlerContext, PeerClosed};
 use super::query::{number, parameters};
-use crate::service::{AdmittedCall, CallSource, Refused, Stamped, event_body, overlap};
+use crate::service::{AdmittedCall, CallSource, Refused, Stamped, event_body};
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse as _, Response};
@@ -201,7 +201,7 @@ impl EventStream {
         let is_wanted = match &event.kind {
             EventKind::Resource { resource, .. } => resource.as_str().starts_with(&self.prefix),
             EventKind::Closed(ClosureView { scope, .. }) | EventKind::Opened { scope, .. } => {
-                overlap(scope, &ResourceScope::Prefix(self.prefix.as_str().into()))
+                scope.overlaps(&ResourceScope::Prefix(self.prefix.as_str().into()))
             }
             EventKind::PolicyChanged | EventKind::RevisionRaised | EventKind::AccessChanged => {
                 self.prefix.is_empty()

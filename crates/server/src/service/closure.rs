@@ -99,18 +99,13 @@ impl Service {
         let own = own_scopes(access, &from.credentials, AccessRight::Read);
         let caller = access.prove(&from.credentials);
         let shown = all.iter().filter(|closure| {
-            let part = own.iter().find(|scope| overlap(scope, &closure.scope)).unwrap_or(&closure.scope);
+            let part = own.iter().find(|scope| scope.overlaps(&closure.scope)).unwrap_or(&closure.scope);
             let need = AccessNeed::Rule(AccessRight::Read, part.clone());
             !matches!(access.verdict(caller.as_ref(), &from.credentials, &need), AccessVerdict::Refused(_))
         });
         let closures = shown.map(closure_body).collect();
         Ok(stamped(&answered, |revision| ClosuresBody { closures, revision }))
     }
-}
-
-/// Whether some resource is in both.
-pub(crate) fn overlap(one: &ResourceScope, other: &ResourceScope) -> bool {
-    one.covers(other) || other.covers(one)
 }
 
 /// Where the rules give this right to the caller that `shown` proves.
