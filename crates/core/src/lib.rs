@@ -11,6 +11,7 @@ extern crate alloc;
 pub mod access;
 pub mod command;
 pub mod event;
+pub mod key;
 pub mod reply;
 pub mod view;
 

@@ -11,6 +11,7 @@ mod access;
 mod caller;
 mod host;
 mod ids;
+mod key;
 mod lock_set;
 mod mode;
 mod name;
@@ -30,6 +31,7 @@ pub use access::{
 pub use caller::{AccessTokenKind, AccessTokenRecord, CallerLimits, CallerRecord};
 pub use host::{host_of, is_this_machine};
 pub use ids::{Attempt, Caller, ClosureId, LeaseId, Owner, Reason, RequestId};
+pub use key::{KeyValue, SessionId, ValueForm};
 pub use lock_set::{InvalidLockSet, LockSet};
 pub use mode::{InvalidPermits, LockMode, Permits};
 pub use name::{InvalidText, Metadata, Namespace, ResourceName};

@@ -10,16 +10,29 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Each crate, with the crates of this workspace that it may depend on, except for its tests.
-const LAYERS: [(&str, &[&str]); 16] = [
+const LAYERS: [(&str, &[&str]); 19] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
     ("kunci-tls", &[]),
     ("kunci-replica", &["kunci-types", "kunci-process", "kunci-core", "kunci-tls"]),
     ("kunci-api", &["kunci-types"]),
+    ("kunci-door", &["kunci-types", "kunci-core", "kunci-api"]),
+    ("kunci-redis", &["kunci-types", "kunci-process", "kunci-core", "kunci-api", "kunci-door"]),
+    ("kunci-etcd", &["kunci-types", "kunci-process", "kunci-core", "kunci-api", "kunci-door"]),
     (
         "kunci-server",
-        &["kunci-types", "kunci-process", "kunci-core", "kunci-replica", "kunci-api", "kunci-tls"],
+        &[
+            "kunci-types",
+            "kunci-process",
+            "kunci-core",
+            "kunci-replica",
+            "kunci-api",
+            "kunci-tls",
+            "kunci-door",
+            "kunci-redis",
+            "kunci-etcd",
+        ],
     ),
     ("kunci-test-server", &["kunci-types", "kunci-core", "kunci-replica", "kunci-api", "kunci-server"]),
     ("kunci-client", &["kunci-types", "kunci-process", "kunci-api", "kunci-tls"]),

@@ -1,0 +1,176 @@
+//! What clients ask of keys and sessions.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::ops::RangeInclusive;
+use kunci_types::{KeyValue, Owner, ResourceName, ResourceScope, SessionId, Ttl};
+
+/// One request about keys or sessions. One that would change nothing is answered as a read, without a log entry.
+///
+/// A session belongs to the proven caller that began it. For other proven callers it doesn't exist.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KeyRequest {
+    /// Compare, read and write keys in one step.
+    Transact(Transaction),
+    /// Begin a session.
+    BeginSession {
+        /// Its name.
+        id: SessionId,
+        /// How long it lasts after each keep-alive; moved into the policy's bounds.
+        ttl: Ttl,
+    },
+    /// Extend a session to its full TTL from now.
+    KeepAlive(SessionId),
+    /// End a session and its keys.
+    EndSession(SessionId),
+    /// Read a session, with the names of its keys.
+    ReadSession(SessionId),
+    /// List the caller's sessions.
+    ListSessions,
+}
+
+/// Compares, and the operations that follow from them. All operations take effect in their order, or none does.
+///
+/// One branch may not put a name that it also puts or deletes elsewhere.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transaction {
+    /// Shown as the holder of the keys that it creates.
+    pub owner: Owner,
+    /// What must hold for `then`.
+    pub compares: Vec<Compare>,
+    /// The operations when every compare holds.
+    pub then: Vec<KeyOperation>,
+    /// The operations when one doesn't.
+    pub otherwise: Vec<KeyOperation>,
+}
+
+/// Whether a part of a key's state stands in a relation to a given one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Compare {
+    /// The key. A lease of this name is compared as [`KeyView`](super::KeyView) shows it.
+    pub name: ResourceName,
+    /// How the key's part, on the left, relates to the given one.
+    pub relation: Relation,
+    /// Which part, and the given one.
+    pub with: Compared,
+}
+
+/// How two numbers or values relate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Relation {
+    /// `==`
+    Equal,
+    /// `!=`
+    NotEqual,
+    /// `<`
+    Less,
+    /// `>`
+    Greater,
+}
+
+/// A part of a key's state. Each number of an absent key is 0, and no comparison of its value holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Compared {
+    /// The revision of its creation.
+    Created(u64),
+    /// The revision of its last put.
+    Changed(u64),
+    /// The number of its puts.
+    Version(u64),
+    /// Its session; none is less than any.
+    Session(Option<SessionId>),
+    /// Its value, byte by byte.
+    Value(KeyValue),
+}
+
+/// One operation of a transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KeyOperation {
+    /// Read keys.
+    Range(KeyRange),
+    /// Create a key, or change it.
+    Put(Put),
+    /// End keys.
+    Delete(KeySelection),
+}
+
+/// The keys that an operation or a watch is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KeySelection {
+    /// Whatever has this name: a key, or a lease, which can only be read.
+    One(ResourceName),
+    /// The keys of sessions whose names begin with this text.
+    WithSession(Arc<str>),
+    /// The keys without a session whose names begin with this text. Leases under the prefix count against
+    /// [`RANGE_NAMES_MAX`](super::RANGE_NAMES_MAX) too.
+    WithoutSession(Arc<str>),
+}
+
+impl KeySelection {
+    /// The resources that it may touch.
+    pub fn scope(&self) -> ResourceScope {
+        match self {
+            Self::One(name) => ResourceScope::Resource(name.clone()),
+            Self::WithSession(prefix) | Self::WithoutSession(prefix) => ResourceScope::Prefix(prefix.clone()),
+        }
+    }
+}
+
+/// A read of keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyRange {
+    /// Which keys.
+    pub keys: KeySelection,
+    /// Only those that were created at these revisions.
+    pub created: RangeInclusive<u64>,
+    /// In which order.
+    pub order: KeyOrder,
+    /// The first so many; all when nothing is said.
+    pub limit: Option<u64>,
+}
+
+impl KeyRange {
+    /// All of these keys, in order of name.
+    pub fn of(keys: KeySelection) -> Self {
+        Self { keys, created: 0..=u64::MAX, order: KeyOrder::Name, limit: None }
+    }
+}
+
+/// The order of the keys that a range reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyOrder {
+    /// By name.
+    Name,
+    /// By name, the last first.
+    NameDescending,
+    /// By creation.
+    OldestFirst,
+    /// By creation, the last first.
+    NewestFirst,
+}
+
+/// Create a key, or change its value and its life. A changed key keeps its fencing token.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Put {
+    /// The key.
+    pub name: ResourceName,
+    /// Its value from now on.
+    pub value: KeyValue,
+    /// How long it lives from now on.
+    pub life: KeyLife,
+}
+
+/// How long a key lives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyLife {
+    /// For this long from the entry's instant; at least 1 ms, and at most the policy's longest life.
+    For(Ttl),
+    /// As long as this session.
+    Session(SessionId),
+    /// As before; a new key as with [`KeyLife::Longest`].
+    Kept,
+    /// Without end where the policy allows that, and otherwise for the policy's longest life.
+    Longest,
+    /// Without end; refused unless the policy allows that.
+    Endless,
+}

@@ -1,0 +1,100 @@
+//! What the Redis door and the etcd door need from their node.
+//!
+//! Owns: the seam between a foreign protocol and the node. A door runs on the node that its client reached, leader or
+//! not, and the node passes each request on. Never: a protocol, or a rule about keys; those are in `kunci_core::key`.
+
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use kunci_api::Problem;
+use kunci_core::key::{KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView};
+use kunci_types::{ClientAddress, NodeId, RaftTerm, ResourceName, Revision};
+use std::sync::Arc;
+
+/// The node behind a door.
+pub trait DoorNode: Send + Sync + 'static {
+    /// The keys as one client may use them. `access_token` is the text that the client showed, whatever it is.
+    fn keys_for(&self, client: &DoorClient, access_token: Option<&str>) -> Arc<dyn Keys>;
+
+    /// Ends once this node has known no leader for longer than an election takes.
+    fn leaderless(&self) -> BoxFuture<'_, ()>;
+}
+
+/// The peer of one connection.
+#[derive(Clone, Debug, Default)]
+pub struct DoorClient {
+    /// Its address.
+    pub address: Option<ClientAddress>,
+    /// The names in its certificate.
+    pub identities: Vec<String>,
+}
+
+/// A value, or the refusal that kunci's own protocols would give. Its `applied` says whether anything may have happened.
+pub type DoorResult<T> = Result<T, Box<Problem>>;
+
+/// The keys of the cluster, for one client. Each call is decided by the leader, under the rules of access in force.
+pub trait Keys: Send + Sync {
+    /// Carries out one request, linearizably. Waits for a moment when the cluster is electing a leader. A request whose
+    /// future is dropped may take effect all the same.
+    ///
+    /// # Errors
+    /// When it is refused, or its outcome isn't known. A write that is blocked is refused as `held`, `lock_delay`,
+    /// `closed` or `waiters_ahead`, with its `resource`.
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>>;
+
+    /// What this node knows of a name, at no cost. It may be stale and no right is checked, so it is only good as a guess
+    /// for the compares of a transaction: a client must learn nothing from it.
+    fn guess(&self, name: &ResourceName) -> Option<KeyView>;
+
+    /// Watches the changes of keys after a revision, or from now on.
+    ///
+    /// # Errors
+    /// When the client may not, or the events are no longer kept (`compacted`, with `oldest`). The stream ends with the
+    /// same refusals, and without one when the node stops.
+    fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>>;
+
+    /// Checks that what the client showed proves a caller, unless access is off.
+    ///
+    /// # Errors
+    /// `unauthenticated` when it doesn't.
+    fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>>;
+
+    /// The cluster as this node knows it.
+    ///
+    /// # Errors
+    /// When access is required and the client proves no caller, or the node belongs to no cluster.
+    fn cluster(&self) -> DoorResult<ClusterFacts>;
+}
+
+/// The answer to a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyAnswer {
+    /// What happened.
+    pub reply: KeyReply,
+    /// The cluster's revision after it.
+    pub revision: Revision,
+}
+
+/// A watch that has begun.
+pub struct KeyWatch {
+    /// The cluster's revision when it began.
+    pub revision: Revision,
+    /// The changes, in order of revision.
+    pub events: BoxStream<'static, DoorResult<KeyEvent>>,
+}
+
+/// What protocols tell of the cluster beside their answers.
+#[derive(Clone, Debug)]
+pub struct ClusterFacts {
+    /// 64 bits of the cluster's id; never 0.
+    pub cluster_id: u64,
+    /// This node.
+    pub node_id: NodeId,
+    /// The leader, if one is known.
+    pub leader: Option<NodeId>,
+    /// The leader's term.
+    pub term: RaftTerm,
+    /// The revision of this node's state.
+    pub revision: Revision,
+    /// Each member with its address for clients, as `host:port`.
+    pub members: Vec<(NodeId, String)>,
+}

@@ -1,0 +1,105 @@
+//! The value of a key, and the name of a session.
+//!
+//! Owns: their bounds, and that neither shows up in a log line. Never: what the bytes of a value mean.
+
+use crate::name::InvalidText;
+use alloc::sync::Arc;
+use core::fmt;
+use core::num::NonZeroU64;
+
+/// What a client stored under a key: up to 1 KiB of any bytes. Whoever knows it can end the key, so it is a secret.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeyValue {
+    bytes: Arc<[u8]>,
+    form: ValueForm,
+}
+
+/// How the bytes of a value are to be read. Only the Redis door makes other forms than [`ValueForm::Plain`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ValueForm {
+    /// The bytes that the client sent.
+    Plain,
+    /// Fields with their values, such as a holder and its count.
+    Hash,
+    /// A list of signals that wake waiting clients.
+    List,
+    /// The last message on a channel.
+    Message,
+}
+
+impl ValueForm {
+    /// All forms; `form as usize` is the index of each.
+    pub const ALL: [Self; 4] = [Self::Plain, Self::Hash, Self::List, Self::Message];
+
+    /// Whether a key of this form only wakes other clients. It is no lock, so it belongs to no caller.
+    pub const fn is_signal(self) -> bool {
+        matches!(self, Self::List | Self::Message)
+    }
+}
+
+impl KeyValue {
+    /// The most bytes a value may have.
+    pub const BYTES_MAX: usize = 1024;
+
+    /// Takes a value from outside.
+    ///
+    /// # Errors
+    /// When it is too long.
+    pub fn new(form: ValueForm, bytes: &[u8]) -> Result<Self, InvalidText> {
+        if bytes.len() > Self::BYTES_MAX {
+            return Err(InvalidText::TooLong { what: "value", bytes: bytes.len(), max: Self::BYTES_MAX });
+        }
+        Ok(Self::from_log(form, bytes))
+    }
+
+    /// Takes a value from the log, where it was checked when it entered.
+    pub fn from_log(form: ValueForm, bytes: &[u8]) -> Self {
+        Self { bytes: bytes.into(), form }
+    }
+
+    /// Its bytes.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Its form.
+    pub fn form(&self) -> ValueForm {
+        self.form
+    }
+}
+
+impl fmt::Debug for KeyValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}({} bytes)", self.form, self.bytes.len())
+    }
+}
+
+/// The name of a session, which etcd calls a lease id: 64 bits, not all zero. It is no secret: etcd's lock recipe puts it
+/// into the names of keys.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SessionId(NonZeroU64);
+
+impl SessionId {
+    /// The id with these bits; `None` for 0, which means "no session" on the wire.
+    pub fn new(bits: u64) -> Option<Self> {
+        NonZeroU64::new(bits).map(Self)
+    }
+
+    /// Its bits.
+    pub const fn get(self) -> u64 {
+        self.0.get()
+    }
+}
+
+/// In hexadecimal, as etcd's tools show it.
+impl fmt::Display for SessionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:x}", self.0)
+    }
+}
+
+impl fmt::Debug for SessionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
