@@ -1,0 +1,124 @@
+"""Lock clients of etcd's v3 API, each with tests that only need a server to talk to."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from room import FOREIGN, Room, digest
+from suite import Run, Suite, Target
+
+HERE = Path(__file__).resolve().parent
+REQUIREMENTS = FOREIGN / "requirements"
+PYTEST = ["-m", "pytest", "-p", "foreign_outcomes", "-p", "no:cacheprovider"]
+
+
+def etcdctl_of_go(room: Room) -> Path:
+    """etcdctl 3.6, built from its Go module."""
+    return room.go(HERE / "etcdctl", "go.etcd.io/etcd/etcdctl/v3", "etcdctl")
+
+
+def etcdctl_of_debian(_room: Room) -> Path:
+    """etcdctl of Debian's etcd-client (3.4.23 in Debian 12)."""
+    return Path(shutil.which("etcdctl"))
+
+
+def etcdctl(find):
+    def run(room: Room, _target: Target) -> Run:
+        python = room.venv(REQUIREMENTS / "tools.txt")
+        argv = [str(python), *PYTEST, str(HERE / "python/test_etcdctl.py")]
+        return Run(argv, room.folder, {"FOREIGN_ETCDCTL": str(find(room))})
+
+    return run
+
+
+def python_etcd3(room: Room, target: Target) -> Run:
+    """python-etcd3's own lock and lease tests, from its source distribution; they clean up with etcdctl."""
+    python = room.venv(REQUIREMENTS / "etcd3.txt")
+    source = room.python_source(python, "etcd3", "0.12.0")
+    argv = [str(python), *PYTEST, "-k", "lock or lease", "tests/test_etcd3.py"]
+    return Run(argv, source, {"PYTHON_ETCD_HTTP_URL": f"http://{target.address}"})
+
+
+def tooz(room: Room, target: Target) -> Run:
+    """tooz's own lock tests, which are in its wheel."""
+    python = room.venv(REQUIREMENTS / "tooz.txt")
+    argv = [str(python), *PYTEST, "--pyargs", "tooz.tests.test_coordination", "-k", "lock"]
+    return Run(argv, room.folder, {"TOOZ_TEST_URL": f"etcd3+http://{target.address}"})
+
+
+def etcd3gw(*options: str):
+    """etcd3gw's own tests, which are in its wheel and want the server on localhost."""
+
+    def run(room: Room, target: Target) -> Run:
+        python = room.venv(REQUIREMENTS / "tooz.txt")
+        argv = [str(python), *PYTEST, "--pyargs", "etcd3gw.tests.test_etcd3gw", *options]
+        env = {"TOOZ_TEST_HTTP_URL": f"http://{target.address}", "TOOZ_TEST_ETCD_PORT": str(target.port)}
+        return Run(argv, room.folder, env)
+
+    return run
+
+
+def etcd3gw_locks(room: Room, _target: Target) -> Run:
+    python = room.venv(REQUIREMENTS / "tooz.txt")
+    return Run([str(python), *PYTEST, str(HERE / "python/test_etcd3gw_locks.py")], room.folder)
+
+
+def node(file: str):
+    """Our tests of an npm package, whose tarball holds none."""
+
+    def run(room: Room, _target: Target) -> Run:
+        folder = room.npm(HERE / "node")
+        return Run(["node", "--test-reporter=./reporter.mjs", file], folder)
+
+    return run
+
+
+def rust(room: Room, _target: Target) -> Run:
+    """Our tests of a crate, as a program; its build wants protoc."""
+    return Run([str(room.cargo(HERE / "rust", "etcd"))], room.folder)
+
+
+def go(room: Room, _target: Target) -> Run:
+    """Our tests of etcd's Go package `concurrency`, built from Debian's sources of it."""
+    sources = room.debian("golang-etcd", GO_PACKAGES, alone=True) / "usr/share/gocode"
+
+    def make(folder: Path) -> None:
+        env = {"GO111MODULE": "off", "GOFLAGS": "", "GOPATH": str(sources)}
+        room.go_build("locks.go", folder / "locks", HERE / "go", env)
+
+    return Run([str(room.once(f"programs/concurrency-{digest(HERE / 'go')}", make) / "locks")], room.folder)
+
+
+def jetcd(room: Room, _target: Target) -> Run:
+    """Our tests of the Java client."""
+    return Run([*room.maven(HERE / "java"), "JetcdLocks"], room.folder)
+
+
+# What the package `concurrency` and its client are built from; their Debian package depends on far more.
+GO_PACKAGES = """
+    golang-etcd-server-dev golang-github-coreos-go-semver-dev golang-github-coreos-go-systemd-dev
+    golang-github-coreos-pkg-dev golang-github-gogo-protobuf-dev golang-github-golang-protobuf-1-3-dev
+    golang-github-google-uuid-dev golang-go.uber-atomic-dev golang-go.uber-multierr-dev golang-go.uber-zap-dev
+    golang-golang-x-net-dev golang-golang-x-sys-dev golang-golang-x-text-dev golang-google-genproto-dev
+    golang-google-grpc-dev
+""".split()
+NODE = ("node", "npm")
+DEBIAN = ("apt-get", "dpkg-deb")
+
+SUITES = [
+    Suite("etcdctl", "etcdctl 3.6.17, own tests", etcdctl(etcdctl_of_go), 17, needs=("go",)),
+    Suite("etcdctl-debian", "the same with Debian's etcd-client (3.4.23)", etcdctl(etcdctl_of_debian), 17,
+          needs=("etcdctl",)),
+    Suite("python-etcd3", "etcd3 0.12.0, its own lock and lease tests", python_etcd3, 14, seconds_max=180,
+          needs=("etcdctl",)),
+    Suite("etcd3gw", "etcd3gw 2.7.0, its own lock and lease tests (JSON)", etcd3gw("-k", "lock or lease"), 5),
+    Suite("etcd3gw-all", "all of its own tests, of keys too", etcd3gw(), 23, on_request=True),
+    Suite("etcd3gw-locks", "etcd3gw 2.7.0 Lock and Lease, own tests (JSON)", etcd3gw_locks, 4),
+    Suite("tooz-etcd3gw", "tooz 9.1.0, its own tests of the etcd3gw driver (JSON)", tooz, 27),
+    Suite("etcd3-node", "etcd3 1.1.2 (npm), own tests", node("etcd3.test.mjs"), 8, needs=NODE, seconds_max=60),
+    Suite("etcd-client-rust", "etcd-client 0.21.1 (Rust), own tests", rust, 9, needs=("cargo", "protoc")),
+    Suite("go-concurrency", "etcd's Go package concurrency 3.4.23, Debian's sources, own tests", go, 7,
+          needs=(*DEBIAN, "go"), optional=True),
+    Suite("jetcd", "jetcd 0.8.5 locks, elections, leases, own tests", jetcd, 9, needs=("javac", "mvn")),
+]
