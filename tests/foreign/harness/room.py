@@ -24,6 +24,8 @@ HARNESS = FOREIGN / "harness"
 QUICK_JAVA = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 GO = {"GOTOOLCHAIN": "local", "GOWORK": "off", "CGO_ENABLED": "0"}
 RUNS_KEPT_SECONDS = 24 * 3600
+# A command that begins so is killed when the thread that started it ends, however that ends.
+ENDS_WITH_US = ["setpriv", "--pdeathsig", "KILL"]
 
 
 class Failed(Exception):
@@ -166,8 +168,8 @@ class Room:
 
     def call(self, argv: list[str], cwd: Path | None = None, env: dict[str, str] | None = None) -> None:
         done = subprocess.run(
-            argv,
-            cwd=cwd,
+            [*ENDS_WITH_US, *argv],
+            cwd=cwd or self.folder,
             env={**os.environ, **(env or {})},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,

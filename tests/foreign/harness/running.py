@@ -13,11 +13,8 @@ from pathlib import Path
 
 import outcomes as results
 from outcomes import EXCEPTED, FAILED, PASSED, SKIPPED, Excepted, Outcome, Wrong
-from room import FOREIGN, HARNESS, Failed, Room
+from room import ENDS_WITH_US, FOREIGN, HARNESS, Failed, Room
 from suite import Run, Suite, Target
-
-# What is started so is killed when the thread that started it ends, however that ends.
-ENDS_WITH_US = ["setpriv", "--pdeathsig", "KILL"]
 
 
 def load(family: str) -> list[Suite]:
@@ -116,7 +113,7 @@ def execute(suite: Suite, command: Run, target: Target, log_file: Path, results_
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=subprocess.STDOUT,
-            start_new_session=True,
+            process_group=0,
         )
         try:
             status = process.wait(timeout=suite.seconds_max)

@@ -30,11 +30,16 @@
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-provider-redis-jedis4</artifactId>
-      <version>6.6.1</version>
+      <version>5.12.0</version>
     </dependency>
     <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-test-support</artifactId>
+      <version>6.6.1</version>
+    </dependency>
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-core</artifactId>
       <version>6.6.1</version>
     </dependency>
   </dependencies>
