@@ -1,9 +1,37 @@
-//! The etcd door.
+//! The etcd door: kunci's keys and sessions for the lock clients of etcd, by gRPC and by etcd's JSON gateway.
+//!
+//! `docs/etcd.md` says what is served. Owns: etcd's protocol, and the queue of its lock and election services. Never: a rule
+//! about keys or access; the node decides each request.
+#![forbid(unsafe_code)]
+
+mod call;
+mod cluster;
+mod connection;
+mod election;
+mod gateway;
+mod grpc;
+mod json;
+mod kv;
+mod lease;
+mod lock;
+mod method;
+mod names;
+mod peer;
+mod queue;
+mod refusal;
+#[cfg(test)]
+mod tests;
+mod watch;
+pub mod wire;
+
+pub use gateway::is_gateway_path;
 
 use bytes::Bytes;
-use http::{Request, Response, StatusCode};
+use call::EtcdCall;
+use http::{HeaderMap, Request, Response};
 use http_body_util::combinators::UnsyncBoxBody;
 use kunci_door::{DoorClient, DoorNode};
+use peer::EtcdPeer;
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -12,37 +40,41 @@ use tokio_util::sync::CancellationToken;
 /// The etcd door of one node.
 #[derive(Clone)]
 pub struct EtcdDoor {
-    _node: Arc<dyn DoorNode>,
+    node: Arc<dyn DoorNode>,
 }
 
 impl EtcdDoor {
     /// A door to this node.
     pub fn new(node: Arc<dyn DoorNode>) -> Self {
-        Self { _node: node }
+        Self { node }
     }
 
-    /// Serves one HTTP/2 connection, from its first byte, until it ends or `stop` is cancelled.
+    /// Serves one HTTP/2 connection, from its first byte to its end. After `stop` it lasts two seconds at most.
     pub async fn serve(
         &self,
-        _stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        _client: DoorClient,
-        _stop: CancellationToken,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        client: DoorClient,
+        stop: CancellationToken,
     ) {
+        connection::serve(&self.node, stream, &EtcdPeer::new(client, stop)).await;
     }
 
-    /// Answers one request of the JSON gateway.
+    /// Answers one request of the JSON gateway. A waiter leaves its queue when this future is dropped.
     pub async fn gateway(
         &self,
-        _request: Request<Bytes>,
-        _client: DoorClient,
+        request: Request<Bytes>,
+        client: DoorClient,
     ) -> Response<UnsyncBoxBody<Bytes, Infallible>> {
-        let mut response = Response::new(UnsyncBoxBody::default());
-        *response.status_mut() = StatusCode::NOT_IMPLEMENTED;
-        response
+        gateway::serve(self.lone_call(request.headers(), client), request).await
     }
-}
 
-/// Whether etcd's JSON gateway has this path.
-pub fn is_gateway_path(path: &str) -> bool {
-    path == "/version" || path.starts_with("/v3/")
+    /// Answers one gRPC call whose messages are all in the body, without a connection. The fuzz target enters here.
+    pub async fn grpc(&self, request: Request<Bytes>, client: DoorClient) -> Response<tonic::body::Body> {
+        let call = self.lone_call(request.headers(), client);
+        grpc::serve(call, request.map(|body| tonic::body::Body::new(http_body_util::Full::new(body)))).await
+    }
+
+    fn lone_call(&self, headers: &HeaderMap, client: DoorClient) -> EtcdCall {
+        EtcdCall::new(self.node.clone(), EtcdPeer::new(client, CancellationToken::new()), headers)
+    }
 }
