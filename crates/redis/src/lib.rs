@@ -1,9 +1,31 @@
-//! The door for lock clients of Redis.
+//! The door for lock clients of Redis: `docs/redis.md`.
 //!
-//! Owns: RESP, the commands and the scripts, as functions over keys. Never: a socket, or a rule about keys.
+//! Owns: RESP, and the commands and scripts as functions over keys. Never: a socket, or a rule about keys.
+//!
+//! A command's way: `frame` reads it, `connection` makes a `job` of it, `command` or `script` runs that on a `draft` of
+//! the keys, and `decide` turns the draft into a transaction.
 
+mod answer;
+mod command;
+mod connection;
+mod decide;
+mod draft;
+mod fault;
+mod frame;
+#[cfg(any(fuzzing, test))]
+pub mod fuzzing;
+mod job;
+mod limits;
+mod names;
+mod script;
+#[cfg(test)]
+mod tests;
+
+use connection::RedisConnection;
 use kunci_door::{DoorClient, DoorNode};
+use script::ScriptCache;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
@@ -19,21 +41,28 @@ pub struct RedisSettings {
 pub struct RedisDoor {
     node: Arc<dyn DoorNode>,
     settings: RedisSettings,
+    scripts: Arc<ScriptCache>,
+    connections: Arc<AtomicU64>,
 }
 
 impl RedisDoor {
     /// A door to the keys of `node`.
     pub fn new(node: Arc<dyn DoorNode>, settings: RedisSettings) -> Self {
-        Self { node, settings }
+        Self { node, settings, scripts: Arc::default(), connections: Arc::default() }
     }
 
-    /// Serves one connection, from its first byte, until it ends or `stop` is cancelled.
+    /// Serves one connection, from its first byte, until it ends. Once `stop` is cancelled, the commands that are being
+    /// decided get their answers and the connection is closed.
     pub async fn serve(
         &self,
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         client: DoorClient,
         stop: CancellationToken,
     ) {
-        drop((&self.node, self.settings, stream, client, stop));
+        RedisConnection::new(self.clone(), Box::new(stream), client, stop).serve().await;
+    }
+
+    fn next_connection_id(&self) -> u64 {
+        self.connections.fetch_add(1, Ordering::Relaxed) + 1
     }
 }
