@@ -14,10 +14,13 @@ const VERSION: &str = "0.20.2";
 ///
 /// `advisories` is left out: it fetches a database over the network, which CI doesn't have.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
-    let tools = repo.target().join("tools");
-    let program = tools.join("bin").join("cargo-deny");
+    let program = repo.target().join("tools/bin/cargo-deny");
     if !is_pinned(&program) {
-        install(repo, &tools)?;
+        println!(
+            "cargo-deny {VERSION} isn't {}: building it, about a minute on two cores",
+            program.display()
+        );
+        run::shown(installation(repo))?;
     }
     let mut command = Command::new(program);
     command.current_dir(repo.root()).args(["--locked", "check"]);
@@ -32,12 +35,13 @@ fn is_pinned(program: &Path) -> bool {
     output.is_ok_and(|output| output.stdout.trim_ascii() == format!("cargo-deny {VERSION}").as_bytes())
 }
 
-fn install(repo: &Repo, tools: &Path) -> anyhow::Result<()> {
-    println!("cargo-deny {VERSION} isn't in {}: building it, about a minute on two cores", tools.display());
+/// The command that builds it, unless it is there.
+pub(crate) fn installation(repo: &Repo) -> Command {
+    let tools = repo.target().join("tools");
     let mut command = run::cargo_command(repo);
     // Unoptimised and without debug information: built in a fraction of the time, and it runs for a second.
     command.env("CARGO_PROFILE_DEV_DEBUG", "0");
     command.args(["install", "--locked", "--debug", "--quiet", "--version", VERSION, "--root"]).arg(tools);
     command.arg("cargo-deny");
-    run::shown(command)
+    command
 }

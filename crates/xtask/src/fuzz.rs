@@ -4,7 +4,7 @@
 
 use crate::repo::Repo;
 use crate::run;
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -26,12 +26,19 @@ pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
     command.args(["build", "--release", "--locked", "--target", &host]);
     command.current_dir(&folder).env("RUSTFLAGS", FLAGS).env("CARGO_TARGET_DIR", &target);
     run::shown(command)?;
-    for name in targets(&folder)? {
-        println!("--> {name}");
-        let program = target.join(&host).join("release").join(&name);
-        fuzz(&folder, &target, &Target { name, program }, seconds.unwrap_or(SECONDS))?;
-    }
-    Ok(())
+    let programs = target.join(&host).join("release");
+    let fuzz_named = |name: &String| {
+        let fuzzed = Target { name: name.clone(), program: programs.join(name) };
+        fuzz(&folder, &target, &fuzzed, seconds.unwrap_or(SECONDS))
+    };
+    // A target uses one processor, so each still has a whole one for its time.
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    targets(&folder)?.chunks(processors).try_for_each(|names| {
+        std::thread::scope(|scope| {
+            let running: Vec<_> = names.iter().map(|name| scope.spawn(|| fuzz_named(name))).collect();
+            running.into_iter().try_for_each(|one| one.join().map_err(|_| anyhow!("a thread panicked"))?)
+        })
+    })
 }
 
 /// One program that tries inputs.
@@ -56,7 +63,8 @@ fn fuzz(folder: &Path, target: &Path, fuzzed: &Target, seconds: u32) -> anyhow::
     let output = command.output().with_context(|| format!("start {words}"))?;
     let told = String::from_utf8_lossy(&output.stderr);
     if output.status.success() {
-        told.lines().filter(|line| line.starts_with("stat::")).for_each(|line| println!("{line}"));
+        let figures: Vec<_> = told.lines().filter(|line| line.starts_with("stat::")).collect();
+        println!("--> {}\n{}", fuzzed.name, figures.join("\n"));
         return Ok(());
     }
     println!("{told}");

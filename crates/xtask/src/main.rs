@@ -7,11 +7,13 @@
     reason = "a tool for people: its output is its product"
 )]
 
+mod background;
 mod bench_peers;
 mod deny;
 mod dist;
 mod docs;
 mod examples;
+mod foreign;
 mod fuzz;
 mod growth;
 mod layers;
@@ -153,6 +155,15 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Run other people's Redis and etcd lock clients, unchanged, against clusters of three.
+    ///
+    /// `cargo xtask foreign --help` is the harness's own; tests/foreign/README.md explains it.
+    #[command(disable_help_flag = true)]
+    Foreign {
+        /// What the harness takes: `--originals redis-py`, for example.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Build `kunci` as it is shipped, into target/dist: without its symbols, which stand in kunci.debug beside it.
     ///
     /// Keep both files of a release: a backtrace has names and lines only where kunci.debug is beside kunci.
@@ -200,6 +211,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Ui { write: true } => ui::write(&repo),
         Task::Sdk { only } => sdk::check(&repo, only),
         Task::Conformance { arguments } => sdk::conformance(&repo, arguments),
+        Task::Foreign { arguments } => foreign::run(&repo, arguments),
         Task::Dist => dist::run(&repo),
         Task::Deny => CiStep::Deny.run(&repo),
     }

@@ -3,13 +3,11 @@
 //! Owns: the profile and the flag that a reproducible world needs. Never: an argument's meaning; the simulator has its own
 //! `--help`.
 
+use crate::background::Background;
 use crate::repo::Repo;
 use crate::run;
-use anyhow::{Context, ensure};
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File};
-use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 /// Lets the simulator seed tokio's own generator (see crates/sim/src/runtime.rs), and plant bugs (crates/sim/src/plants.rs).
 const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
@@ -37,41 +35,11 @@ const BUDGET: [&str; 16] = [
     "300",
 ];
 
-/// CI's worlds, while they run on the processor time that the other steps leave. Dropping this ends them.
-///
-/// Tests wait for leases and timeouts for more than half of their time, and a world is the same however slowly it runs.
-pub(crate) struct BackgroundWorlds {
-    process: Child,
-    report: PathBuf,
-}
-
-impl BackgroundWorlds {
-    /// Starts the simulator that [`check`] has built.
-    pub(crate) fn start(repo: &Repo) -> anyhow::Result<Self> {
-        let report = repo.target().join("sim/worlds.log");
-        let file = File::create(&report).with_context(|| format!("make {}", report.display()))?;
-        let mut command = Command::new("chrt");
-        command.args(["--idle", "0"]).arg(repo.target().join("sim/kunci-sim")).args(BUDGET);
-        command.stdin(Stdio::null()).stdout(file);
-        let process = command.spawn().with_context(|| format!("start {}", run::words(&command)))?;
-        println!("--> the worlds run beside the next steps; their progress is in {}", report.display());
-        Ok(Self { process, report })
-    }
-
-    /// Waits for the last world, and shows the report.
-    pub(crate) fn finish(mut self) -> anyhow::Result<()> {
-        let status = self.process.wait().context("wait for the simulator")?;
-        print!("{}", fs::read_to_string(&self.report).context("read the simulator's report")?);
-        ensure!(status.success(), "the simulator ended with {status}");
-        Ok(())
-    }
-}
-
-impl Drop for BackgroundWorlds {
-    fn drop(&mut self) {
-        drop(self.process.kill());
-        drop(self.process.wait());
-    }
+/// Starts CI's worlds in the simulator that [`check`] has built. A world is the same however slowly it runs.
+pub(crate) fn start_worlds(repo: &Repo) -> anyhow::Result<Background> {
+    let mut command = Command::new(repo.target().join("sim/kunci-sim"));
+    command.args(BUDGET);
+    Background::start(&command, repo.target().join("sim/worlds.log"))
 }
 
 /// Builds the simulator and checks it.

@@ -2,9 +2,11 @@
 //!
 //! Owns: their order, names and timing. Never: how a step does its work.
 
+use crate::background::Background;
 use crate::repo::Repo;
-use crate::sim::BackgroundWorlds;
-use crate::{deny, docs, examples, fuzz, growth, layers, openapi, run, sdk, sim, test, tidy, ui, zombie};
+use crate::{
+    deny, docs, examples, foreign, fuzz, growth, layers, openapi, run, sdk, sim, test, tidy, ui, zombie,
+};
 use anyhow::Context;
 use std::time::{Duration, Instant};
 
@@ -23,15 +25,16 @@ pub(crate) enum CiStep {
     Growth,
     Examples,
     Openapi,
-    Ui,
     Sdk,
     Conformance,
+    Ui,
+    Foreign,
     Deny,
 }
 
 impl CiStep {
     /// CI's order: what fails fast and often comes first, what costs minutes comes last.
-    pub(crate) const ALL: [CiStep; 16] = [
+    pub(crate) const ALL: [CiStep; 17] = [
         CiStep::Fmt,
         CiStep::Tidy,
         CiStep::Layers,
@@ -44,9 +47,10 @@ impl CiStep {
         CiStep::Growth,
         CiStep::Examples,
         CiStep::Openapi,
-        CiStep::Ui,
         CiStep::Sdk,
         CiStep::Conformance,
+        CiStep::Ui,
+        CiStep::Foreign,
         CiStep::Deny,
     ];
 
@@ -68,6 +72,7 @@ impl CiStep {
             CiStep::Ui => "cargo xtask ui",
             CiStep::Sdk => "cargo xtask sdk",
             CiStep::Conformance => "cargo xtask conformance",
+            CiStep::Foreign => "cargo xtask foreign",
             CiStep::Deny => "cargo xtask deny",
         }
     }
@@ -105,21 +110,34 @@ impl CiStep {
             CiStep::Ui => ui::run(repo),
             CiStep::Sdk => sdk::check(repo, &[]),
             CiStep::Conformance => sdk::conformance(repo, &[]),
+            CiStep::Foreign => foreign::run(repo, &[]),
             CiStep::Deny => deny::run(repo),
         }
     }
 }
 
-/// Runs every step in order and stops at the first that fails. The simulator's worlds run beside the next steps, but
-/// not beside the browser, whose frames are timed.
+/// Runs every step in order and stops at the first that fails. The simulator's worlds and the installations for the last
+/// steps run beside the others, but not beside the browser and the foreign clients, whose tests are timed.
 pub(crate) fn run_all(repo: &Repo) -> anyhow::Result<()> {
-    let (mut done, mut worlds) = (Vec::new(), None);
+    let (mut done, mut worlds, mut installations) = (Vec::new(), None, Vec::new());
     for step in CiStep::ALL {
+        if let Some(worlds) = worlds.take_if(|_| step == CiStep::Ui) {
+            done.push(("the wait for the last worlds", timed(CiStep::Sim, || Background::finish(worlds))?));
+            let took = timed(CiStep::Foreign, || {
+                // What failed here is installed by its own step, which says why if it fails again.
+                installations.drain(..).for_each(|installation| drop(Background::finish(installation)));
+                Ok(())
+            })?;
+            done.push(("the wait for the installations", took));
+        }
         done.push((step.command(), timed(step, || step.run(repo))?));
         if step == CiStep::Sim {
-            worlds = Some(BackgroundWorlds::start(repo)?);
-        } else if let Some(worlds) = worlds.take_if(|_| step == CiStep::Openapi) {
-            done.push(("the wait for the last worlds", timed(CiStep::Sim, || worlds.finish())?));
+            worlds = Some(sim::start_worlds(repo)?);
+        } else if step == CiStep::Zombie {
+            // Not earlier: they write gigabytes, and tests of faults time their disks.
+            let log = |name: &str| repo.target().join(format!("installation-{name}.log"));
+            installations.push(Background::start(&foreign::installation(repo), log("foreign"))?);
+            installations.push(Background::start(&deny::installation(repo), log("deny"))?);
         }
     }
     println!("==> all {} steps passed", CiStep::ALL.len());

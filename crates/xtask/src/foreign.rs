@@ -1,0 +1,57 @@
+//! Runs other people's Redis and etcd lock clients against the doors.
+//!
+//! Owns: which `kunci` they meet. Never: a client, a server or an exception; those are in `tests/foreign`.
+
+use crate::repo::Repo;
+use crate::{programs, run, sim};
+use std::process::{Command, Stdio};
+
+/// Names a `kunci` to test instead of building one.
+const KUNCI: &str = "KUNCI_BIN";
+
+/// With one of these no `kunci` is started.
+const WITHOUT_KUNCI: [&str; 4] = ["--originals", "--install-only", "--help", "-h"];
+
+const PROGRAMS: [&str; 11] = [
+    "/usr/include/google/protobuf/descriptor.proto",
+    "/usr/lib/*/ensurepip",
+    "etcd",
+    "etcdctl",
+    "javac",
+    "mvn",
+    "node",
+    "npm",
+    "protoc",
+    "redis-server",
+    "setpriv",
+];
+
+/// Runs the harness with `arguments`; with none, what CI does.
+pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
+    programs::provide_all(&PROGRAMS)?;
+    let mut command = harness(repo);
+    let starts_kunci = !arguments.iter().any(|argument| WITHOUT_KUNCI.contains(&argument.as_str()));
+    if starts_kunci && std::env::var_os(KUNCI).is_none() {
+        // The suites have locks of 100 ms, which unoptimised nodes on a busy machine would outlast.
+        sim::build(repo, "kunci")?;
+        command.env(KUNCI, repo.target().join("sim/kunci"));
+    }
+    command.args(arguments);
+    run::shown(command)
+}
+
+/// The command that installs the clients, which [`run()`] would do itself.
+pub(crate) fn installation(repo: &Repo) -> Command {
+    let mut command = harness(repo);
+    command.arg("--install-only");
+    command
+}
+
+fn harness(repo: &Repo) -> Command {
+    let mut command = Command::new("python3");
+    command.arg(repo.root().join("tests/foreign/harness/everything.py")).stdin(Stdio::null());
+    if std::env::var_os("FOREIGN_DIR").is_none() {
+        command.env("FOREIGN_DIR", repo.target().join("foreign"));
+    }
+    command
+}

@@ -1,0 +1,37 @@
+"""What the comparisons share: the servers, and the table of what happened."""
+
+import os
+from pathlib import Path
+
+import pytest
+from servers import Kunci
+from suite import Target
+
+FIGURES = []
+
+
+@pytest.fixture(scope="session")
+def logs():
+    return Path(os.environ["FOREIGN_RESULTS"]).parent
+
+
+@pytest.fixture
+def door():
+    """A follower of the cluster that nobody kills."""
+    return Target(os.environ["FOREIGN_HOST"], int(os.environ["FOREIGN_PORT"]))
+
+
+@pytest.fixture
+def new_cluster(logs):
+    return lambda: Kunci(logs, Path(os.environ["KUNCI_BIN"]))
+
+
+@pytest.fixture
+def tell():
+    """Adds a row to the table: what was done, to which system, and what came of it."""
+    return lambda *cells: FIGURES.append(cells)
+
+
+def pytest_terminal_summary(terminalreporter):
+    for cells in FIGURES:
+        terminalreporter.write_line(f"| {' | '.join(cells)} |")
