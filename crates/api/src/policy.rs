@@ -19,6 +19,8 @@ macro_rules! policy {
             /// Whether `clientId` and `fencingToken` renew and release in place of the lease id. Anyone who may read
             /// a lock knows both, so this is for trusted networks.
             pub owner_token_proof: bool,
+            /// Whether a key may have no end. Otherwise a Redis client that names no life gets `keyLifeMsMax`.
+            pub keys_without_end: bool,
         }
 
         /// The limits to change; those that are left out stay as they are.
@@ -35,6 +37,10 @@ macro_rules! policy {
             #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
             #[schema(nullable = false)]
             owner_token_proof: Option<bool>,
+            /// Whether a key may have no end.
+            #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
+            #[schema(nullable = false)]
+            keys_without_end: Option<bool>,
         }
 
         impl PolicyPart {
@@ -42,19 +48,22 @@ macro_rules! policy {
                 Policy {
                     $($field: self.$field.unwrap_or(policy.$field),)*
                     owner_token_proof: self.owner_token_proof.unwrap_or(policy.owner_token_proof),
+                    keys_without_end: self.keys_without_end.unwrap_or(policy.keys_without_end),
                 }
             }
         }
 
         impl From<&PolicyBody> for Policy {
             fn from(body: &PolicyBody) -> Self {
-                Self { $($field: body.$field,)* owner_token_proof: body.owner_token_proof }
+                let PolicyBody { owner_token_proof, keys_without_end, .. } = *body;
+                Self { $($field: body.$field,)* owner_token_proof, keys_without_end }
             }
         }
 
         impl From<&Policy> for PolicyBody {
             fn from(policy: &Policy) -> Self {
-                Self { $($field: policy.$field,)* owner_token_proof: policy.owner_token_proof }
+                let Policy { owner_token_proof, keys_without_end, .. } = *policy;
+                Self { $($field: policy.$field,)* owner_token_proof, keys_without_end }
             }
         }
     };
@@ -101,6 +110,12 @@ policy! {
     waiter_grace_ms;
     /// The least time that a new leader gives a lease, in ms, or the lease's TTL when that is smaller.
     failover_grace_ms;
+    /// Longest life of a key from its last put, and longest TTL of a session, in ms; at least 1.
+    key_life_ms_max;
+    /// How long one key or session may be extended, counted from its beginning, in ms; 0 is no limit.
+    key_hold_ms_max;
+    /// Sessions of the etcd door in all.
+    sessions_max;
 }
 
 /// The policy in force.

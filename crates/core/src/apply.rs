@@ -9,6 +9,7 @@ mod change_access;
 mod close;
 mod detach;
 mod force_release;
+mod keys;
 mod open;
 mod raise_feature_level;
 mod raise_revision;
@@ -28,7 +29,7 @@ use kunci_types::Origin;
 impl LockTable {
     /// Applies one entry whole.
     ///
-    /// In this order: renewals and the beginning of a term, so that a renewal is never beaten by the expiry that it
+    /// In this order: renewals, keep-alives and the beginning of a term, so that a renewal is never beaten by the expiry that it
     /// came to prevent; then the changes that are due by time, up to
     /// [`DUE_PER_ENTRY_MAX`](crate::DUE_PER_ENTRY_MAX); then the other commands as they arrived.
     pub fn apply(&mut self, entry: &Entry) -> AppliedEntry {
@@ -79,6 +80,7 @@ impl LockTable {
             Command::Transfer(transfer) => Reply::Transfer(self.transfer(effects, transfer, origin.address)),
             Command::Close(close) => Reply::Close(self.close(effects, close)),
             Command::Open(open) => Reply::Open(self.open(effects, open)),
+            Command::Keys(asked) => Reply::Keys(self.ask_keys(effects, asked, origin.address)),
             Command::TakeOver => self.take_over(),
             Command::SetPolicy(set) => Reply::SetPolicy(self.set_policy(effects, set)),
             Command::RaiseRevision(raise) => Reply::RaiseRevision(self.raise_revision(effects, raise)),
@@ -91,6 +93,7 @@ impl LockTable {
 fn comes_before_time(command: &Command) -> bool {
     match command {
         Command::Renew(_) | Command::TakeOver => true,
+        Command::Keys(_) => command.is_renewal(),
         Command::Acquire(_)
         | Command::Release(_)
         | Command::Cancel(_)

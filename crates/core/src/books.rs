@@ -1,21 +1,27 @@
-//! The books: all holdings and requests, and the indexes over them.
+//! The books: all holdings, keys, sessions and requests, and the indexes over them.
 //!
-//! Owns: the only code that changes either. [`Books::set_holding`] and [`Books::set_request`] take the old record out of
-//! the indexes and put the new one in, so the indexes follow from the records by construction (I4, I6, I7, I8). Outcomes
+//! Owns: the only code that changes them. Each kind of record has one `set_…`, which takes the old record out of
+//! the indexes and puts the new one in, so the indexes follow from the records by construction (I4, I6, I7, I8). Outcomes
 //! leave by age alone. Never: decides anything.
 
 mod index;
+mod key_index;
 mod outcome_index;
 pub(crate) mod usage;
 
-use crate::holding::{Holding, Holdings};
+use crate::broken::broken;
+use crate::holding::{Holding, Holdings, Occupants};
+use crate::key::record::{KeyRecord, SessionRecord};
 use crate::maps::{HashTrie, NameTrie};
 use crate::outcome::{OutcomeQueue, OutcomeRecord};
 use crate::request::{RequestRecord, Waiter};
 use crate::request_key::RequestKey;
+use alloc::collections::btree_set;
+use immutable_chunkmap::map::MapS;
 use index::Index;
-use kunci_types::{FencingToken, LeaseId, LockSet, ResourceName, Revision};
+use kunci_types::{FencingToken, LeaseId, LockSet, ResourceName, Revision, SessionId};
 use outcome_index::OutcomeIndex;
+use triomphe::Arc;
 use usage::Delta;
 
 pub(crate) use index::Queue;
@@ -32,7 +38,8 @@ pub(crate) struct Books {
 /// The part of the books that is in a snapshot. A clone shares all parts that aren't changed later.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BookRecords {
-    pub(crate) holdings: NameTrie<ResourceName, Holdings>,
+    pub(crate) holdings: NameTrie<ResourceName, Occupants>,
+    pub(crate) sessions: MapS<SessionId, SessionRecord>,
     pub(crate) requests: HashTrie<RequestKey, RequestRecord>,
     pub(crate) outcomes: OutcomeQueue,
 }
@@ -53,10 +60,14 @@ impl Books {
         let mut old = None;
         for resource in locks.resources() {
             let holdings = &mut self.records.holdings;
-            if !holdings.update(resource.as_str(), |holdings| holdings.set(token, new, &mut old))
+            let set = |occupants: &mut Occupants| match occupants {
+                Occupants::Leases(holdings) => holdings.set(token, new, &mut old),
+                Occupants::Key(_) => broken("I1: a lease is set where a key is"),
+            };
+            if !holdings.update(resource.as_str(), set)
                 && let Some(new) = new
             {
-                holdings.insert(resource.clone(), Holdings::of(new.clone()));
+                holdings.insert(resource.clone(), Occupants::Leases(Holdings::of(new.clone())));
             }
             #[cfg(kunci_plants)]
             if crate::planted::is(crate::planted::Bug::SeveralInPart) {
@@ -64,6 +75,41 @@ impl Books {
             }
         }
         self.index.replace_holding(old.as_ref(), new);
+    }
+
+    /// Adds, replaces or removes the key with this name.
+    pub(crate) fn set_key(&mut self, name: &ResourceName, new: Option<&Arc<KeyRecord>>) {
+        let (holdings, index) = (&mut self.records.holdings, &mut self.index);
+        let replace = |occupants: &mut Occupants| {
+            let Occupants::Key(old) = occupants else { broken("I1: a key is set where a lease is") };
+            index.key(old, Delta::Out);
+            new.map(|new| old.clone_from(new)).is_some()
+        };
+        let was_there = holdings.update(name.as_str(), replace);
+        if let Some(new) = new {
+            index.key(new, Delta::In);
+            if !was_there {
+                holdings.insert(name.clone(), Occupants::Key(new.clone()));
+            }
+        }
+    }
+
+    /// Adds, replaces or removes a session.
+    pub(crate) fn set_session(&mut self, id: SessionId, new: Option<SessionRecord>) {
+        if let Some(old) = self.records.sessions.get(&id) {
+            self.index.session(old, Delta::Out);
+        }
+        match new {
+            Some(new) => {
+                self.index.session(&new, Delta::In);
+                self.records.sessions.insert_cow(id, new);
+            }
+            None => {
+                // I10: nothing would end a key whose session is gone.
+                assert!(self.keys_of(id).len() == 0, "I10: session {id} ends before its keys");
+                self.records.sessions.remove_cow(&id);
+            }
+        }
     }
 
     /// Sets what is remembered of a request that hasn't ended before.
@@ -127,8 +173,25 @@ impl Books {
         &self.index
     }
 
-    pub(crate) fn holdings(&self, resource: &ResourceName) -> Option<&Holdings> {
+    pub(crate) fn occupants(&self, resource: &ResourceName) -> Option<&Occupants> {
         self.records.holdings.get(resource.as_str())
+    }
+
+    pub(crate) fn key(&self, name: &ResourceName) -> Option<&Arc<KeyRecord>> {
+        self.occupants(name)?.key()
+    }
+
+    pub(crate) fn session(&self, id: SessionId) -> Option<&SessionRecord> {
+        self.records.sessions.get(&id)
+    }
+
+    /// The names of a session's keys, in their order.
+    pub(crate) fn keys_of(&self, id: SessionId) -> btree_set::Iter<'_, ResourceName> {
+        self.index.keys.of_session.get(&id).map(|names| names.iter()).unwrap_or_default()
+    }
+
+    pub(crate) fn holdings(&self, resource: &ResourceName) -> Option<&Holdings> {
+        self.occupants(resource)?.holdings()
     }
 
     pub(crate) fn holding(&self, resource: &ResourceName, token: FencingToken) -> Option<&Holding> {
@@ -187,14 +250,28 @@ impl Books {
 impl BookRecords {
     /// Every holding once, in order of its first resource and its token.
     pub(crate) fn all_holdings(&self) -> impl Iterator<Item = &Holding> {
-        self.holdings.iter_from("").flat_map(|(resource, holdings)| {
+        self.leased().flat_map(|(resource, holdings)| {
             holdings.iter().filter(move |holding| holding.terms.locks.first() == resource)
         })
+    }
+
+    /// Every resource that has a lease or a delay, in order of name.
+    pub(crate) fn leased(&self) -> impl Iterator<Item = (&ResourceName, &Holdings)> {
+        self.holdings
+            .iter_from("")
+            .filter_map(|(resource, occupants)| Some((resource, occupants.holdings()?)))
+    }
+
+    /// Every key, in order of name.
+    pub(crate) fn all_keys(&self) -> impl Iterator<Item = &KeyRecord> {
+        self.holdings.iter_from("").filter_map(|(_, occupants)| occupants.key().map(|key| &**key))
     }
 
     fn derive_index(&self) -> Index {
         let mut index = Index::default();
         self.all_holdings().for_each(|holding| index.replace_holding(None, Some(holding)));
+        self.all_keys().for_each(|key| index.key(key, Delta::In));
+        self.sessions.into_iter().for_each(|(_, session)| index.session(session, Delta::In));
         self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));
         self.outcomes.iter().for_each(|outcome| index.usage.outcome(outcome, Delta::In));
         index

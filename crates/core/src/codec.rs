@@ -7,6 +7,9 @@ pub(crate) mod access;
 mod bytes;
 mod command;
 pub(crate) mod head;
+pub(crate) mod key_record;
+mod key_reply;
+mod key_request;
 mod policy;
 mod provenance;
 pub(crate) mod record;
@@ -20,11 +23,11 @@ pub use bytes::DecodeError;
 pub(crate) use bytes::{ByteReader, ByteWriter};
 
 /// The format of entries with known origins, which follow the commands.
-pub const ENTRY_FORMAT: u8 = 6;
+pub const ENTRY_FORMAT: u8 = 8;
 /// The format of entries without known origins. There is no other for them, so that equal entries have equal bytes.
-const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 5;
+const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
 /// The format of snapshots.
-pub const SNAPSHOT_FORMAT: u8 = 4;
+pub const SNAPSHOT_FORMAT: u8 = 5;
 
 impl Entry {
     /// The entry's bytes; the first is its format, at most [`ENTRY_FORMAT`].

@@ -2,6 +2,7 @@
 //!
 //! Owns: the commands and the entry that carries them. Never: decides anything.
 
+use crate::key::KeyRequest;
 use crate::request_key::RequestKey;
 use alloc::vec::Vec;
 use kunci_types::{
@@ -85,6 +86,8 @@ pub enum Command {
     Close(CloseResources),
     /// Allow them again.
     Open(OpenResources),
+    /// Compare and change keys, or begin, extend or end a session.
+    Keys(AskKeys),
     /// A leader begins its term.
     TakeOver,
     /// Change the limits.
@@ -98,6 +101,11 @@ pub enum Command {
 }
 
 impl Command {
+    /// Whether it only extends leases or a session.
+    pub const fn is_renewal(&self) -> bool {
+        matches!(self, Self::Renew(_) | Self::Keys(AskKeys { request: KeyRequest::KeepAlive(_), .. }))
+    }
+
     /// The feature level at which every member knows this command.
     pub const fn feature_level(&self) -> u32 {
         match self {
@@ -111,6 +119,7 @@ impl Command {
             | Self::Transfer(_)
             | Self::Close(_)
             | Self::Open(_)
+            | Self::Keys(_)
             | Self::TakeOver
             | Self::SetPolicy(_)
             | Self::RaiseRevision(_)
@@ -300,6 +309,15 @@ pub struct ForceRelease {
     pub token: FencingToken,
     /// Why; kept with the event.
     pub reason: Reason,
+}
+
+/// A request about keys or sessions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AskKeys {
+    /// The caller that authentication proved.
+    pub caller: Option<CallerName>,
+    /// What it asks.
+    pub request: KeyRequest,
 }
 
 /// Change the limits.

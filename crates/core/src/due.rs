@@ -1,6 +1,6 @@
 //! Everything that the passing of cluster time changes.
 //!
-//! Owns: the order of these changes: expired waits first, then leases and delays, each by (deadline, order), so
+//! Owns: the order of these changes: expired waits first, then leases, delays and keys, then sessions, each by (deadline, order), so
 //! that a lease is never granted to a request whose wait ended at the same instant; and their number in one entry, so
 //! that a million leases that end together don't delay other requests. The next entries do the rest, and each command
 //! first ends the wait and the leases that it concerns: a command never sees a lease or a wait that is past its end.
@@ -25,6 +25,11 @@ use kunci_types::{ClosureId, ClusterTime, FencingToken, ResourceName};
 impl LockTable {
     /// The next instant at which time alone changes something; `None` while nothing is pending.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
+        self.next_change().into_iter().chain(self.next_forgetting()).min()
+    }
+
+    /// The same without the forgetting of ended requests, which no other request can see.
+    pub(crate) fn next_change(&self) -> Option<ClusterTime> {
         let (head, index) = (&self.head, self.books.index());
         let deadlines = [
             head.pending_grace.map(|pending_grace| pending_grace.since),
@@ -34,7 +39,7 @@ impl LockTable {
             head.closures.next_end().map(|(at, _)| at),
             head.pending_hand_off.as_ref().map(|_| head.now),
             self.access.next_end().map(|(at, _)| at),
-            self.next_forgetting(),
+            index.keys.session_deadlines.first().map(|(at, _)| *at),
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -66,6 +71,12 @@ impl LockTable {
             && budget.take()
         {
             budget.count_answers(self.end_holding(effects, &resource.clone(), token));
+        }
+        while let Some(&(at, id)) = self.books.index().keys.session_deadlines.first()
+            && at <= now
+            && budget.take()
+        {
+            budget.count_answers(self.session_is_due(effects, id));
         }
         // Closures are few, so they end on time whatever else is due.
         while let Some((_, id)) = self.head.closures.next_end().filter(|(at, _)| *at <= now) {
@@ -124,10 +135,12 @@ impl LockTable {
         Some(self.hand_off(effects, &waiter.terms.locks))
     }
 
-    /// Ends a lease or a delay whose time is over, and returns how many waiters that has answered.
+    /// Ends a lease, a delay or a key whose time is over, and returns how many waiters that has answered.
     fn end_holding(&mut self, effects: &mut Effects, resource: &ResourceName, token: FencingToken) -> usize {
         let Some(holding) = self.books.holding(resource, token).cloned() else {
-            broken("I4: a deadline of a holding that isn't there");
+            let key = self.books.key(resource).filter(|key| key.token == token).cloned();
+            let key = key.unwrap_or_else(|| broken("I4: a deadline of a holding that isn't there"));
+            return self.key_is_due(effects, &key);
         };
         effects.step();
         match holding.lease() {
@@ -160,6 +173,7 @@ impl LockTable {
             Command::ForceRelease(force) => (slice::from_ref(&force.resource), None),
             Command::Transfer(transfer) => (slice::from_ref(&transfer.resource), None),
             Command::Open(OpenResources::Resource(resource)) => (slice::from_ref(resource), None),
+            Command::Keys(asked) => return self.catch_up_keys(effects, &asked.request),
             // Renewals come before time: a lease that hasn't ended is extended.
             Command::Renew(_)
             | Command::Close(_)
@@ -175,15 +189,21 @@ impl LockTable {
             self.end_wait_if_over(effects, &terms.request);
         }
         for resource in resources.iter().chain(terms.iter().flat_map(|terms| terms.locks.resources())) {
-            if let Some(pending) = self.head.pending_grace {
-                let horizon = pending.since.plus_ms(self.head.policy.failover_grace_ms);
-                for (_, token) in self.holdings_that_end(resource, horizon) {
-                    self.give_grace_to(resource, token);
-                }
+            self.catch_up_resource(effects, resource);
+        }
+    }
+
+    /// Ends the holdings or the key of a resource if their time is over.
+    pub(crate) fn catch_up_resource(&mut self, effects: &mut Effects, resource: &ResourceName) {
+        self.catch_up_key(effects, resource);
+        if let Some(pending) = self.head.pending_grace {
+            let horizon = pending.since.plus_ms(self.head.policy.failover_grace_ms);
+            for (_, token) in self.holdings_that_end(resource, horizon) {
+                self.give_grace_to(resource, token);
             }
-            for (_, token) in self.holdings_that_end(resource, self.now()) {
-                self.end_holding(effects, resource, token);
-            }
+        }
+        for (_, token) in self.holdings_that_end(resource, self.now()) {
+            self.end_holding(effects, resource, token);
         }
     }
 

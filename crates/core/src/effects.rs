@@ -80,7 +80,7 @@ impl LockTable {
                 mode: terms.locks.mode(),
                 change: change.clone(),
                 span,
-                requester: Requester {
+                requester: Requester::Request {
                     request: terms.request.clone(),
                     lease_id: terms.lease_id,
                     address: terms.address,

@@ -3,11 +3,14 @@
 //! An event carries all that they need of it. Its [`Requester`] has secrets, and never leaves the node.
 
 use crate::closure::ClosureView;
+use crate::key::record::KeyRecord;
+use crate::key::{KeyEvent, KeySelection, KeyView};
 use crate::request_key::RequestKey;
 use kunci_types::{
-    ClientAddress, ClosureId, ClusterTime, EventName, FencingToken, LeaseEnd, LeaseId, LockMode, Owner,
-    Reason, ResourceName, ResourceScope, Revision, WaitEnd,
+    CallerName, ClientAddress, ClosureId, ClusterTime, EventName, FencingToken, LeaseEnd, LeaseId, LockMode,
+    Owner, Reason, ResourceName, ResourceScope, Revision, WaitEnd,
 };
+use triomphe::Arc;
 
 /// One ownership or queue event; each has a revision of its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +67,7 @@ impl EventKind {
             Self::Resource { change, .. } => match change {
                 ResourceChange::Queued => EventName::Queued,
                 ResourceChange::Granted { .. } => EventName::Granted,
+                ResourceChange::Changed { .. } => EventName::Changed,
                 ResourceChange::Released { .. } => EventName::Released,
                 ResourceChange::Expired { .. } => EventName::Expired,
                 ResourceChange::Forced { .. } => EventName::Forced,
@@ -82,7 +86,7 @@ impl EventKind {
     }
 }
 
-/// What happened to one resource.
+/// What happened to one resource. A key is granted, released, forced and expires as a lease does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ResourceChange {
     /// A request joined the queue.
@@ -94,6 +98,13 @@ pub enum ResourceChange {
         /// What the holder shows to a fence.
         fence_epoch: FencingToken,
         /// How long the lease lasts, in ms.
+        ttl_ms: u64,
+    },
+    /// A key was put again.
+    Changed {
+        /// The key's token, which stays.
+        token: FencingToken,
+        /// How long the key or its session lasts, in ms.
         ttl_ms: u64,
     },
     /// The holder ended the lease.
@@ -135,6 +146,22 @@ pub enum ResourceChange {
     Dropped,
 }
 
+impl ResourceChange {
+    /// The token of the lease or the key that it is about; a waiter has none.
+    pub fn token(&self) -> Option<FencingToken> {
+        match self {
+            Self::Granted { token, .. }
+            | Self::Changed { token, .. }
+            | Self::Released { token, .. }
+            | Self::Expired { token }
+            | Self::Forced { token, .. }
+            | Self::Abandoned { token }
+            | Self::Transferred { token, .. } => Some(*token),
+            Self::Queued | Self::TimedOut | Self::Cancelled | Self::Dropped => None,
+        }
+    }
+}
+
 /// The duration of a wait or lease that has ended, in cluster time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span {
@@ -153,13 +180,106 @@ pub enum SpanOf {
     Lease(LeaseEnd),
 }
 
-/// The request that an event is about, for the audit log.
+/// Whom an event is about, for the audit log and for watches of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Requester {
-    /// Its caller and request id.
-    pub request: RequestKey,
-    /// The id that its lease has, had, or would have had.
-    pub lease_id: LeaseId,
-    /// The address of the client in the request's newest call.
-    pub address: Option<ClientAddress>,
+pub enum Requester {
+    /// A request for a lease.
+    Request {
+        /// Its caller and request id.
+        request: RequestKey,
+        /// The id that its lease has, had, or would have had.
+        lease_id: LeaseId,
+        /// The address of the client in the request's newest call.
+        address: Option<ClientAddress>,
+    },
+    /// A key.
+    Key(KeyStates),
+}
+
+/// A key before and after an event. Only [`Event::of_key`] shows its values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyStates(pub(crate) KeyChange);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum KeyChange {
+    Put { before: Option<Arc<KeyRecord>>, after: Arc<KeyRecord> },
+    Ended(Arc<KeyRecord>),
+}
+
+impl KeyChange {
+    /// The last state of the key.
+    pub(crate) fn key(&self) -> &KeyRecord {
+        match self {
+            Self::Put { after: key, .. } | Self::Ended(key) => key,
+        }
+    }
+
+    /// The key before and after.
+    fn states(&self) -> [Option<&KeyRecord>; 2] {
+        match self {
+            Self::Put { before, after } => [before.as_deref(), Some(after)],
+            Self::Ended(key) => [Some(key), None],
+        }
+    }
+}
+
+impl Requester {
+    /// The caller of the request, or the one that created the key, where authentication proved it.
+    pub fn proven_caller(&self) -> Option<&str> {
+        match self {
+            Self::Request { request, .. } => request.proven_caller(),
+            Self::Key(states) => states.0.key().origin.caller.as_ref().map(CallerName::as_str),
+        }
+    }
+
+    /// The address of that client.
+    pub fn address(&self) -> Option<ClientAddress> {
+        match self {
+            Self::Request { address, .. } => *address,
+            Self::Key(states) => states.0.key().origin.address,
+        }
+    }
+
+    /// The id of the request's lease; a key has none.
+    pub fn lease_id(&self) -> Option<LeaseId> {
+        match self {
+            Self::Request { lease_id, .. } => Some(*lease_id),
+            Self::Key(_) => None,
+        }
+    }
+}
+
+impl Event {
+    /// This event as a watch of `keys` sees it, if it does. The grant and the end of a lease are those of a key for a watch
+    /// of just its name.
+    pub fn of_key(&self, keys: &KeySelection) -> Option<KeyEvent> {
+        let EventKind::Resource { resource, owner, change, span, requester, .. } = &self.kind else {
+            return None;
+        };
+        let is_selected = |has_session: bool| match keys {
+            KeySelection::One(name) => name == resource,
+            KeySelection::WithSession(prefix) => has_session && resource.as_str().starts_with(&**prefix),
+            KeySelection::WithoutSession(prefix) => !has_session && resource.as_str().starts_with(&**prefix),
+        };
+        let [before, after] = match requester {
+            // A key that gains or loses its session enters or leaves a prefix.
+            Requester::Key(states) => states
+                .0
+                .states()
+                .map(|key| key.filter(|key| is_selected(key.session().is_some())).map(|key| key.view(None))),
+            Requester::Request { .. } if matches!(keys, KeySelection::One(name) if name == resource) => {
+                let lease = change.token().map(|token| KeyView::of_lease(resource, owner, token));
+                let has_ended = matches!(span, Some(Span { of: SpanOf::Lease(_), .. }));
+                if has_ended { [lease, None] } else { [None, lease] }
+            }
+            Requester::Request { .. } => [None, None],
+        };
+        (before.is_some() || after.is_some()).then_some(KeyEvent { revision: self.revision, before, after })
+    }
+
+    /// How many bytes of values it keeps in memory, at most.
+    pub fn value_bytes(&self) -> usize {
+        let EventKind::Resource { requester: Requester::Key(states), .. } = &self.kind else { return 0 };
+        states.0.states().into_iter().flatten().map(|key| key.value.as_bytes().len()).sum()
+    }
 }

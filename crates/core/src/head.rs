@@ -10,6 +10,8 @@ pub(crate) struct Head {
     pub(crate) revision: Revision,
     /// How many takeovers there have been.
     pub(crate) term: u64,
+    /// When the last one was.
+    pub(crate) taken_over_at: ClusterTime,
     /// Set from a takeover until all waiters of earlier terms came back or were detached.
     pub(crate) return_period: Option<ReturnPeriod>,
     /// Set from a takeover until all leases have their grace.

@@ -1,12 +1,44 @@
-//! What occupies a resource: leases, and the delays that ended leases leave.
+//! What occupies a resource: a key, or leases and the delays that ended leases leave.
 
 use crate::broken::broken;
+use crate::key::record::KeyRecord;
 use crate::reply::{Grant, HeldBy, Repeated};
 use crate::request::LeaseTerms;
 use alloc::collections::BTreeMap;
 use core::mem;
 use kunci_types::{Attempt, ClusterTime, FencingToken, LockMode, Permits, Ttl};
 use triomphe::Arc;
+
+/// What has a name in the table. So no name can have a key and a lease (S1).
+#[derive(Clone, Debug)]
+pub(crate) enum Occupants {
+    Leases(Holdings),
+    Key(Arc<KeyRecord>),
+}
+
+impl Occupants {
+    pub(crate) fn holdings(&self) -> Option<&Holdings> {
+        match self {
+            Self::Leases(holdings) => Some(holdings),
+            Self::Key(_) => None,
+        }
+    }
+
+    pub(crate) fn key(&self) -> Option<&Arc<KeyRecord>> {
+        match self {
+            Self::Leases(_) => None,
+            Self::Key(key) => Some(key),
+        }
+    }
+
+    /// The token of the key, or of the oldest current lease.
+    pub(crate) fn token(&self) -> Option<FencingToken> {
+        match self {
+            Self::Leases(holdings) => holdings.oldest_lease().map(|lease| lease.token),
+            Self::Key(key) => Some(key.token),
+        }
+    }
+}
 
 /// One lease or delay, on all resources of its terms. A delay takes the room that its lease took.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,6 +146,10 @@ impl Holdings {
         &self.oldest
     }
 
+    pub(crate) fn oldest_lease(&self) -> Option<&Holding> {
+        self.iter().find(|holding| holding.lease().is_some())
+    }
+
     /// The newest, if there is more than one.
     pub(crate) fn newest_other(&self) -> Option<&Holding> {
         self.others.values().next_back()
@@ -160,7 +196,7 @@ impl Holdings {
 
     /// Its oldest lease, as told to those who are refused.
     pub(crate) fn held_by(&self, now: ClusterTime, queue_length: u64) -> Option<HeldBy> {
-        let oldest = self.iter().find(|holding| holding.lease().is_some())?;
+        let oldest = self.oldest_lease()?;
         assert!(oldest.until > now, "I4: the lease with token {} is held past its end", oldest.token);
         Some(HeldBy {
             holder: oldest.terms.owner.clone(),

@@ -4,7 +4,8 @@
 //! Never: input from outside. That is validated; a broken invariant is a bug, and the replica stops.
 
 use crate::books::Queue;
-use crate::holding::{Holding, Holdings};
+use crate::holding::{Holding, Holdings, Occupants};
+use crate::key::record::{KeyEnd, KeyRecord};
 use crate::request::RequestRecord;
 use crate::table::LockTable;
 use kunci_types::ResourceName;
@@ -30,7 +31,7 @@ impl LockTable {
         if crate::planted::is_unseen() {
             return;
         }
-        for (resource, holdings) in self.books.records().holdings.iter_from("") {
+        for (resource, holdings) in self.books.records().leased() {
             let epoch = holdings.fence_epoch();
             for holding in holdings.iter() {
                 self.check_holding(resource, holdings, holding);
@@ -49,6 +50,7 @@ impl LockTable {
                 "I8: {resource} miscounts its holders"
             );
         }
+        self.books.records().all_keys().for_each(|key| self.check_key(key));
         for (resource, queue) in &self.books.index().queues {
             self.check_queue(resource, queue);
         }
@@ -61,11 +63,15 @@ impl LockTable {
         if crate::planted::is_unseen() {
             return;
         }
-        if let Some(holdings) = self.books.holdings(resource) {
-            self.check_holding(resource, holdings, holdings.oldest());
-            if let Some(newest) = holdings.newest_other() {
-                self.check_holding(resource, holdings, newest);
+        match self.books.occupants(resource) {
+            Some(Occupants::Leases(holdings)) => {
+                self.check_holding(resource, holdings, holdings.oldest());
+                if let Some(newest) = holdings.newest_other() {
+                    self.check_holding(resource, holdings, newest);
+                }
             }
+            Some(Occupants::Key(key)) => self.check_key(key),
+            None => {}
         }
         if let Some(queue) = self.books.queue(resource) {
             self.check_queue(resource, queue);
@@ -99,6 +105,25 @@ impl LockTable {
         // I9 (S9): a fence epoch is the lease's own token, or that of an earlier lease that it joined.
         let has_joined = lease.fence_epoch < *token && !mode.is_exclusive();
         assert!(lease.fence_epoch == *token || has_joined, "I9: {resource} has a wrong fence epoch");
+    }
+
+    fn check_key(&self, key: &KeyRecord) {
+        let (KeyRecord { name, token, changed, .. }, index) = (key, self.books.index());
+        // I2 (S2): a key was created before it was changed, and neither is of the future.
+        let is_in_order = token.revision() <= *changed && *changed <= self.head.revision;
+        assert!(is_in_order, "I2: the key {name} has token {token} and was changed at {changed}");
+        match key.end {
+            // I4 (S7, L1): the index knows when a key ends.
+            KeyEnd::Time(countdown) => {
+                assert!(index.deadlines.contains_key(&(countdown.until, *token)), "I4: {name} never expires");
+            }
+            // I10 (L1): the session of a key is there, and knows the key.
+            KeyEnd::Session(id) => {
+                let is_known = index.keys.of_session.get(&id).is_some_and(|names| names.contains(name));
+                assert!(is_known && self.books.session(id).is_some(), "I10: {name} has outlived its session");
+            }
+            KeyEnd::Never => {}
+        }
     }
 
     /// I4 (S7, L1): the index knows when a holding ends.

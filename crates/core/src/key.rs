@@ -3,6 +3,10 @@
 //! A key holds a name as a lease does, and has a fencing token. It has no lease id: a client proves it by its state, with
 //! the compares of a transaction. Owns: the requests and their replies. Never: a protocol.
 
+pub(crate) mod change;
+pub(crate) mod decide;
+mod read;
+pub(crate) mod record;
 mod reply;
 mod request;
 

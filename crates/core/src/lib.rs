@@ -41,6 +41,7 @@ mod request_key;
 mod snapshot;
 mod table;
 mod turn;
+mod unchanged;
 mod wait;
 
 pub use budget::DUE_PER_ENTRY_MAX;

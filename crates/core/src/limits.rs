@@ -1,4 +1,4 @@
-//! Whether the limits of the policy leave room for one more lease, waiter or outcome.
+//! Whether the limits of the policy leave room for one more lease, key, session, waiter or outcome.
 //!
 //! One namespace or network may use as much of a limit as it leaves for all others, which is at most half. So a client
 //! that takes everything it can still leaves room for new ones.
@@ -8,7 +8,7 @@ use crate::outcome::NamespaceBucket;
 use crate::reply::OverLimit;
 use crate::request::LeaseTerms;
 use crate::table::LockTable;
-use kunci_types::{Caller, CallerLimits, ClientNetwork, LockSet, ResourceName};
+use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, Origin, ResourceName};
 
 /// For each remembered cancel of an unknown request the policy must allow this many outcomes. A cancel rarely overtakes
 /// its own acquire, and cancels of requests that never come cost their sender nothing.
@@ -16,18 +16,54 @@ const OUTCOMES_PER_CANCEL: u64 = 64;
 
 impl LockTable {
     pub(crate) fn check_room_for_lease(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
-        let (policy, usage) = (&self.head.policy, &self.books.index().usage.leases);
-        self.check_leases_of(caller, &terms.locks)?;
-        let (of_namespace, max) = (of_namespace_with(usage, &terms.locks), policy.leases_per_namespace_max);
-        require(of_namespace <= max, OverLimit::LeasesOfNamespace { max })?;
-        let max = policy.leases_max;
-        require(is_fair(usage, terms, of_namespace, max), OverLimit::Leases { max })?;
+        self.check_room_to_hold(terms.locks.resources(), caller.proven(), terms.source)?;
         self.check_room_for_outcome(terms)
     }
 
+    /// Keys count as leases.
+    pub(crate) fn check_room_for_keys(
+        &self,
+        names: &[ResourceName],
+        origin: &Origin,
+    ) -> Result<(), OverLimit> {
+        if names.is_empty() {
+            return Ok(());
+        }
+        self.check_room_to_hold(names, origin.caller.as_ref(), origin.address.map(ClientNetwork::of))
+    }
+
+    /// One network, and one caller, may have as many sessions as it leaves for all others.
+    pub(crate) fn check_room_for_session(&self, origin: &Origin) -> Result<(), OverLimit> {
+        let (usage, max) = (&self.books.index().usage.sessions, self.head.policy.sessions_max);
+        let of_source = origin.address.and_then(|address| usage.sources.get(&ClientNetwork::of(address)));
+        let of_caller = origin.caller.as_ref().and_then(|caller| usage.callers.get(caller.as_str()));
+        require(
+            *of_source.max(of_caller).unwrap_or(&0) < max.saturating_sub(usage.total),
+            OverLimit::Sessions { max },
+        )
+    }
+
+    fn check_room_to_hold(
+        &self,
+        resources: &[ResourceName],
+        caller: Option<&CallerName>,
+        source: Option<ClientNetwork>,
+    ) -> Result<(), OverLimit> {
+        let (policy, usage) = (&self.head.policy, &self.books.index().usage.leases);
+        self.check_leases_of(caller, resources)?;
+        let (of_namespace, max) = (of_namespace_with(usage, resources), policy.leases_per_namespace_max);
+        require(of_namespace <= max, OverLimit::LeasesOfNamespace { max })?;
+        let max = policy.leases_max;
+        require(is_fair(usage, (resources, source), of_namespace, max), OverLimit::Leases { max })
+    }
+
     /// Only the limit of a caller that authentication proved.
-    pub(crate) fn check_leases_of(&self, caller: &Caller, locks: &LockSet) -> Result<(), OverLimit> {
-        let Some((limits, used)) = self.of_caller_with(caller, &self.books.index().usage.leases, locks)
+    pub(crate) fn check_leases_of(
+        &self,
+        caller: Option<&CallerName>,
+        resources: &[ResourceName],
+    ) -> Result<(), OverLimit> {
+        let Some((limits, used)) = self.of_caller_with(caller, &self.books.index().usage.leases, resources)
         else {
             return Ok(());
         };
@@ -37,17 +73,18 @@ impl LockTable {
 
     pub(crate) fn check_room_for_waiter(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
         let (policy, usage) = (&self.head.policy, &self.books.index().usage.waiters);
-        if let Some((limits, used)) = self.of_caller_with(caller, usage, &terms.locks) {
+        let resources = terms.locks.resources();
+        if let Some((limits, used)) = self.of_caller_with(caller.proven(), usage, resources) {
             let max = limits.waiters_max.unwrap_or(policy.waiters_per_caller_max);
             require(used <= max, OverLimit::WaitersOfCaller { max })?;
         }
         let max = policy.waiters_per_resource_max;
-        let has_room = terms.locks.resources().iter().all(|resource| self.books.queue_length(resource) < max);
+        let has_room = resources.iter().all(|resource| self.books.queue_length(resource) < max);
         require(has_room, OverLimit::WaitersOfResource { max })?;
-        let (of_namespace, max) = (of_namespace_with(usage, &terms.locks), policy.waiters_per_namespace_max);
+        let (of_namespace, max) = (of_namespace_with(usage, resources), policy.waiters_per_namespace_max);
         require(of_namespace <= max, OverLimit::WaitersOfNamespace { max })?;
         let max = policy.waiters_max;
-        require(is_fair(usage, terms, of_namespace, max), OverLimit::Waiters { max })?;
+        require(is_fair(usage, (resources, terms.source), of_namespace, max), OverLimit::Waiters { max })?;
         // A hand-off asks no limit, since one exclusive lock takes the place of the lease before it. The others may add
         // leases, so they need room now; otherwise the queues would be a way around the limits of leases.
         if terms.locks.is_several() || !terms.locks.mode().is_exclusive() {
@@ -73,16 +110,16 @@ impl LockTable {
         )
     }
 
-    /// The limits of a caller, and what it would use with `locks`; none without authentication.
+    /// The limits of a caller, and what it would use with `resources`; none without authentication.
     fn of_caller_with(
         &self,
-        caller: &Caller,
+        caller: Option<&CallerName>,
         usage: &LockUsage,
-        locks: &LockSet,
+        resources: &[ResourceName],
     ) -> Option<(CallerLimits, u64)> {
-        let caller = caller.proven()?;
+        let caller = caller?;
         let limits = self.access.caller(caller).map(|record| record.limits).unwrap_or_default();
-        Some((limits, usage.callers.get(caller.as_str()).unwrap_or(&0) + locks.resources().len() as u64))
+        Some((limits, usage.callers.get(caller.as_str()).unwrap_or(&0) + resources.len() as u64))
     }
 }
 
@@ -90,9 +127,9 @@ fn require(has_room: bool, limit: OverLimit) -> Result<(), OverLimit> {
     if has_room { Ok(()) } else { Err(limit) }
 }
 
-/// The most that one namespace of `locks` would use with them.
-fn of_namespace_with(usage: &LockUsage, locks: &LockSet) -> u64 {
-    let namespaces = || locks.resources().iter().map(ResourceName::namespace_str);
+/// The most that one namespace of `resources` would use with them.
+fn of_namespace_with(usage: &LockUsage, resources: &[ResourceName]) -> u64 {
+    let namespaces = || resources.iter().map(ResourceName::namespace_str);
     let with = |name| {
         usage.namespaces.get(name).unwrap_or(&0) + namespaces().filter(|other| *other == name).count() as u64
     };
@@ -100,9 +137,14 @@ fn of_namespace_with(usage: &LockUsage, locks: &LockSet) -> u64 {
 }
 
 /// Whether the request's namespaces and network would use no more than is left of `max` before its last resource.
-fn is_fair(usage: &LockUsage, terms: &LeaseTerms, of_namespace: u64, max: u64) -> bool {
-    let count = terms.locks.resources().len() as u64;
-    let of_source = terms.source.map_or(0, |source| usage.sources.get(&source).unwrap_or(&0) + count);
+fn is_fair(
+    usage: &LockUsage,
+    (resources, source): (&[ResourceName], Option<ClientNetwork>),
+    of_namespace: u64,
+    max: u64,
+) -> bool {
+    let count = resources.len() as u64;
+    let of_source = source.map_or(0, |source| usage.sources.get(&source).unwrap_or(&0) + count);
     of_namespace.max(of_source) <= max.saturating_sub(usage.total + count - 1)
 }
 

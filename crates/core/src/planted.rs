@@ -146,6 +146,6 @@ impl LockTable {
 
     /// Every resource that has a lease or a delay.
     pub fn held(&self) -> Vec<ResourceName> {
-        self.books.records().holdings.iter_from("").map(|(resource, _)| resource.clone()).collect()
+        self.books.records().leased().map(|(resource, _)| resource.clone()).collect()
     }
 }

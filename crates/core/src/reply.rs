@@ -7,6 +7,7 @@ mod acquire;
 
 use crate::closure::ClosureView;
 use crate::event::Event;
+use crate::key::{KeyRefusal, KeyReply};
 use alloc::vec::Vec;
 use kunci_types::{Attempt, FencingToken, InvalidPolicy, OutOfPolicy, Owner, ResourceName, Revision};
 
@@ -72,6 +73,8 @@ pub enum Reply {
     Close(CloseReply),
     /// To an open.
     Open(OpenReply),
+    /// To a request about keys.
+    Keys(Result<KeyReply, KeyRefusal>),
     /// To a takeover.
     TakeOver,
     /// To a policy change.

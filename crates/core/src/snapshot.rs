@@ -6,18 +6,21 @@ use crate::access::AccessState;
 use crate::books::{BookRecords, Books};
 use crate::codec::access::{changes_of, read_change, write_change};
 use crate::codec::head::{read_head, write_head};
+use crate::codec::key_record::{read_key, read_session, write_key, write_session};
 use crate::codec::record::{
     read_holding, read_outcome, read_waiter, write_holding, write_outcome, write_waiter,
 };
 use crate::codec::{ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT};
 use crate::head::Head;
 use crate::holding::Holding;
+use crate::key::record::{KeyRecord, SessionRecord};
 use crate::request::Waiter;
 use crate::table::LockTable;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::iter::{from_fn, once};
 use kunci_types::{ClusterTime, Revision};
+use triomphe::Arc;
 use twox_hash::XxHash3_128;
 
 /// A chunk is closed once it has this many bytes, so that a reader needs little memory.
@@ -29,6 +32,8 @@ const WAITERS: u8 = 3;
 const END: u8 = 4;
 const ACCESS: u8 = 5;
 const OUTCOMES: u8 = 6;
+const SESSIONS: u8 = 7;
+const KEYS: u8 = 8;
 
 /// The state at one instant. A snapshot shares the table's structure, so taking one is O(1); later changes copy only
 /// the pieces that they touch.
@@ -40,8 +45,9 @@ pub struct Snapshot {
     counts: RecordCounts,
 }
 
-/// How many records of access, holdings, waiters and outcomes there are. A restore tells by them that no chunk is missing.
-type RecordCounts = [u64; 4];
+/// How many records of access, deadlines, waiters, outcomes, sessions and keys there are. A restore tells by them that
+/// no chunk is missing.
+type RecordCounts = [u64; 6];
 
 impl LockTable {
     /// Freezes the state as it is now.
@@ -56,7 +62,9 @@ impl LockTable {
 
     fn record_counts(&self) -> RecordCounts {
         let (index, outcomes) = (self.books.index(), self.books.records().outcomes.len());
-        [self.access.len(), index.deadlines.len() as u64, index.waits.len() as u64, outcomes as u64]
+        let [deadlines, waits, outcomes] =
+            [index.deadlines.len(), index.waits.len(), outcomes].map(|count| count as u64);
+        [self.access.len(), deadlines, waits, outcomes, self.session_count(), self.key_count()]
     }
 
     /// A fingerprint of the state: equal for equal states, on every replica.
@@ -80,11 +88,15 @@ impl Snapshot {
         // The record of a granted request follows from its lease.
         let mut waiters = self.records.requests.iter().filter_map(|(_, record)| record.waiter());
         let mut outcomes = self.records.outcomes.iter();
+        let mut sessions = Box::new(self.records.sessions.into_iter().map(|(_, session)| session));
+        let mut keys = self.records.all_keys();
         once(head.bytes)
             .chain(from_fn(move || fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))))
             .chain(from_fn(move || fill(HOLDINGS, &mut holdings, write_holding)))
             .chain(from_fn(move || fill(WAITERS, &mut waiters, write_waiter)))
             .chain(from_fn(move || fill(OUTCOMES, &mut outcomes, write_outcome)))
+            .chain(from_fn(move || fill(SESSIONS, &mut sessions, write_session)))
+            .chain(from_fn(move || fill(KEYS, &mut keys, write_key)))
             .chain(once([END].to_vec()))
     }
 
@@ -158,12 +170,14 @@ impl Restore {
         let kind = reader.u8("snapshot chunk")?;
         match (kind, &mut self.begun) {
             (HEAD, None) => self.begun = Some(read_beginning(&mut reader)?),
-            (ACCESS | HOLDINGS | WAITERS | OUTCOMES, Some((table, _))) => {
+            (ACCESS | HOLDINGS | WAITERS | OUTCOMES | SESSIONS | KEYS, Some((table, _))) => {
                 while !reader.bytes.is_empty() {
                     match kind {
                         ACCESS => table.access.restore(read_change(&mut reader)?),
                         HOLDINGS => table.restore_holding(&read_holding(&mut reader)?)?,
                         WAITERS => table.restore_waiter(read_waiter(&mut reader)?)?,
+                        SESSIONS => table.restore_session(read_session(&mut reader)?)?,
+                        KEYS => table.restore_key(read_key(&mut reader)?)?,
                         _ => table.books.push_outcome(read_outcome(&mut reader)?),
                     }
                 }
@@ -198,10 +212,10 @@ impl Restore {
 impl LockTable {
     fn restore_holding(&mut self, holding: &Holding) -> Result<(), DecodeError> {
         let others =
-            holding.terms.locks.resources().iter().filter_map(|resource| self.books.holdings(resource));
+            holding.terms.locks.resources().iter().filter_map(|resource| self.books.occupants(resource));
         if others
-            .filter_map(|holdings| holdings.iter().next_back())
-            .any(|newest| newest.token >= holding.token)
+            .map(|occupants| occupants.holdings()?.iter().next_back())
+            .any(|newest| newest.is_none_or(|newest| newest.token >= holding.token))
         {
             return Err(DecodeError::Meaningless {
                 what: "a token out of order",
@@ -212,6 +226,28 @@ impl LockTable {
             Some(_) => self.enter_lease(holding),
             None => self.put_holding(holding),
         }
+        Ok(())
+    }
+
+    fn restore_session(&mut self, session: SessionRecord) -> Result<(), DecodeError> {
+        if self.books.session(session.id).is_some() {
+            return Err(DecodeError::Meaningless {
+                what: "a second session of one id",
+                found: session.id.get(),
+            });
+        }
+        self.books.set_session(session.id, Some(session));
+        Ok(())
+    }
+
+    fn restore_key(&mut self, key: KeyRecord) -> Result<(), DecodeError> {
+        if self.books.occupants(&key.name).is_some() {
+            return Err(DecodeError::Meaningless {
+                what: "a key whose name is taken",
+                found: key.token.get(),
+            });
+        }
+        self.books.set_key(&key.name.clone(), Some(&Arc::new(key)));
         Ok(())
     }
 

@@ -41,6 +41,7 @@ impl LockTable {
             now: ClusterTime::START,
             revision: Revision::ZERO,
             term: 0,
+            taken_over_at: ClusterTime::START,
             return_period: None,
             pending_grace: None,
             pending_hand_off: None,

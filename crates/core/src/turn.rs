@@ -5,11 +5,12 @@
 //! queues, and requests for several resources neither deadlock nor starve.
 
 use crate::books::Queue;
-use crate::holding::Holdings;
-use crate::reply::Obstacle;
+use crate::holding::{Holdings, Occupants};
+use crate::reply::{HeldBy, Obstacle};
 use crate::request::Waiter;
 use crate::request_key::RequestKey;
 use crate::table::LockTable;
+use crate::view::{HeldView, View};
 use kunci_types::{LockMode, LockSet, ResourceName};
 
 impl LockTable {
@@ -21,7 +22,9 @@ impl LockTable {
     ) -> Option<&'a ResourceName> {
         let holders_max = self.head.policy.holders_per_resource_max;
         let fits = |resource| {
-            self.books.holdings(resource).is_none_or(|holdings| holdings.fits(locks.mode(), holders_max))
+            self.books.occupants(resource).is_none_or(|occupants| {
+                occupants.holdings().is_some_and(|holdings| holdings.fits(locks.mode(), holders_max))
+            })
         };
         let is_first =
             |resource| self.books.queue(resource).and_then(Queue::head).is_none_or(|head| head == request);
@@ -40,19 +43,14 @@ impl LockTable {
         self.first_blocked(&waiter.terms.request, &waiter.terms.locks).is_none().then_some(waiter)
     }
 
-    /// What a try is told of a resource that is blocked.
-    pub(crate) fn obstacle(&self, resource: &ResourceName) -> Obstacle {
-        let (now, queue_length) = (self.now(), self.books.queue_length(resource));
-        if let Some(closure) = self.head.closures.over(resource) {
-            return Obstacle::Closed(closure.seen_at(now));
-        }
-        let Some(holdings) = self.books.holdings(resource) else {
-            return Obstacle::WaitersAhead { queue_length };
+    /// Whether a key may be created. One that takes the place of a key passes the queue, as a transfer does.
+    pub(crate) fn has_room_for_key(&self, name: &ResourceName) -> bool {
+        let is_free = match self.books.occupants(name) {
+            None => self.books.queue(name).and_then(Queue::head).is_none(),
+            Some(Occupants::Key(_)) => true,
+            Some(Occupants::Leases(_)) => false,
         };
-        match holdings.held_by(now, queue_length) {
-            Some(held_by) => Obstacle::Held(held_by),
-            None => Obstacle::LockDelay { remaining_ms: holdings.last_end().ms_since(now) },
-        }
+        is_free && self.head.closures.over(name).is_none()
     }
 
     /// The mode that others use for the resource, if `locks` contradicts it. Exclusive contradicts nothing: it waits.
@@ -63,5 +61,35 @@ impl LockTable {
         let held = self.books.holdings(locks.first()).map(Holdings::mode).filter(|mode| !mode.is_exclusive());
         let in_force = held.or_else(|| self.books.queue(locks.first())?.joint_modes.values().next().copied());
         in_force.filter(|in_force| !in_force.goes_with(locks.mode()))
+    }
+}
+
+impl View<'_> {
+    /// What a try is told of a resource that is blocked.
+    pub(crate) fn obstacle(&self, resource: &ResourceName) -> Obstacle {
+        let (now, queue_length) = (self.now(), self.books.queue_length(resource));
+        if let Some(closure) = self.head.closures.over(resource) {
+            return Obstacle::Closed(closure.seen_at(now));
+        }
+        let Some(occupants) = self.books.occupants(resource) else {
+            return Obstacle::WaitersAhead { queue_length };
+        };
+        self.holder_of(occupants, queue_length).map_or_else(
+            || Obstacle::LockDelay {
+                remaining_ms: occupants.holdings().map_or(now, Holdings::last_end).ms_since(now),
+            },
+            Obstacle::Held,
+        )
+    }
+
+    /// The key or the oldest lease, as told to those who are refused.
+    pub(crate) fn holder_of(&self, occupants: &Occupants, queue_length: u64) -> Option<HeldBy> {
+        match occupants {
+            Occupants::Leases(holdings) => holdings.held_by(self.now(), queue_length),
+            Occupants::Key(key) => {
+                let HeldView { owner: holder, token, mode, remaining_ms, .. } = self.held_key(key);
+                Some(HeldBy { holder, token, mode, remaining_ms, holder_count: 1, queue_length })
+            }
+        }
     }
 }

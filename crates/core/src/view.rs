@@ -1,7 +1,8 @@
 //! Every read of the locks. Never: shows a lease id or a request id.
 
 use crate::access::AccessState;
-use crate::holding::{Holding, Holdings};
+use crate::holding::{Holding, Holdings, Occupants};
+use crate::key::ViewOf;
 use crate::request_key::RequestKey;
 use crate::table::LockTable;
 use alloc::collections::{BTreeSet, BinaryHeap};
@@ -9,6 +10,7 @@ use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 use core::iter::Peekable;
 use core::ops::Deref;
+use core::slice;
 use kunci_types::{
     CallerName, ClusterTime, FencingToken, LockMode, Metadata, ModeName, Owner, Policy, ResourceName,
     Revision,
@@ -16,10 +18,13 @@ use kunci_types::{
 
 pub use crate::closure::ClosureView;
 
+/// What readers of locks are told as the TTL and the remaining time of a key without end, in ms: 366 days.
+pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
+
 /// The state of a resource; the default is a free one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResourceStatus {
-    /// The oldest current lease.
+    /// The key, or the oldest current lease.
     pub holder: Option<HeldView>,
     /// How many leases are current.
     pub holder_count: u64,
@@ -33,7 +38,7 @@ pub struct ResourceStatus {
     pub queue_length: u64,
 }
 
-/// A lease as shown to readers.
+/// A lease or a key as shown to readers. Never has the value of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldView {
     /// Who holds it.
@@ -52,6 +57,8 @@ pub struct HeldView {
     pub ttl_ms: u64,
     /// The holder's metadata.
     pub metadata: Option<Metadata>,
+    /// Whether it is a lease or a key.
+    pub of: ViewOf,
 }
 
 /// A waiter as shown to readers.
@@ -98,7 +105,12 @@ impl Deref for View<'_> {
     }
 }
 
-impl View<'_> {
+impl<'a> View<'a> {
+    /// The table, for as long as it is borrowed.
+    pub(crate) fn table(&self) -> &'a LockTable {
+        self.table
+    }
+
     /// The cluster time of this view.
     pub fn now(&self) -> ClusterTime {
         self.now
@@ -106,13 +118,14 @@ impl View<'_> {
 
     /// The state of `resource`; a free one is an answer too.
     pub fn status(&self, resource: &ResourceName) -> ResourceStatus {
-        self.status_of(resource, self.books.holdings(resource), self.books.queue_length(resource))
+        self.status_of(resource, self.books.occupants(resource), self.books.queue_length(resource))
     }
 
-    /// The current leases of `resource`, the oldest first; at most `limit`.
+    /// The key or the current leases of `resource`, the oldest first; at most `limit`.
     pub fn holders(&self, resource: &ResourceName, limit: usize) -> Vec<HeldView> {
+        let key = self.books.key(resource).map(|key| self.held_key(key));
         let holdings = self.books.holdings(resource).into_iter().flat_map(Holdings::iter);
-        holdings.filter_map(|holding| self.held_view(holding)).take(limit).collect()
+        holdings.filter_map(|holding| self.held_view(holding)).chain(key).take(limit).collect()
     }
 
     /// The waiters of `resource`, in order of place.
@@ -174,13 +187,18 @@ impl View<'_> {
         let mut seen = BTreeSet::new();
         let deadlines = self.books.index().deadlines.iter().take(limit);
         deadlines
-            .filter_map(|((_, token), resource)| self.books.holding(resource, *token))
-            .flat_map(|holding| holding.terms.locks.resources().iter().map(move |name| (name, holding)))
+            .flat_map(|((_, token), resource)| {
+                let holding = self.books.holding(resource, *token);
+                let names =
+                    holding.map_or(slice::from_ref(resource), |holding| holding.terms.locks.resources());
+                names.iter().map(move |name| (name, holding))
+            })
             .filter(|(name, _)| seen.insert(*name))
             .take(limit)
             .map(|(name, holding)| {
                 let mut listed = self.listed(name);
-                listed.status.holder = self.held_view(holding).or(listed.status.holder);
+                listed.status.holder =
+                    holding.and_then(|holding| self.held_view(holding)).or(listed.status.holder);
                 listed
             })
             .collect()
@@ -198,12 +216,20 @@ impl View<'_> {
     fn status_of(
         &self,
         resource: &ResourceName,
-        holdings: Option<&Holdings>,
+        occupants: Option<&Occupants>,
         queue_length: u64,
     ) -> ResourceStatus {
         let closure = self.head.closures.over(resource).map(|closure| closure.seen_at(self.now));
-        let Some(holdings) = holdings else {
-            return ResourceStatus { closure, queue_length, ..ResourceStatus::default() };
+        let Some(holdings) = occupants.and_then(Occupants::holdings) else {
+            let holder = occupants.and_then(Occupants::key).map(|key| self.held_key(key));
+            let holder_count = holder.is_some().into();
+            return ResourceStatus {
+                holder,
+                holder_count,
+                closure,
+                queue_length,
+                ..ResourceStatus::default()
+            };
         };
         let holder = holdings.iter().find_map(|holding| self.held_view(holding));
         ResourceStatus {
@@ -227,6 +253,7 @@ impl View<'_> {
             held_ms: self.now.ms_since(lease.granted_at),
             ttl_ms: lease.ttl.as_ms(),
             metadata: holding.terms.metadata.clone(),
+            of: ViewOf::Lease,
         })
     }
 }
@@ -242,11 +269,13 @@ impl LockTable {
         View { table: self, now: now.max(self.now()) }
     }
 
-    /// The leases of `caller`, each by its first resource and its token; at most `limit`. Looks at every lease.
+    /// The leases and keys of `caller`, each by its first resource and its token; at most `limit`. Looks at all there are.
     pub fn held_by(&self, caller: &CallerName, limit: usize) -> Vec<(ResourceName, FencingToken)> {
         let leases = self.books.records().all_holdings().filter(|holding| holding.lease().is_some());
         let own = leases.filter(|holding| holding.terms.request.proven_caller() == Some(caller.as_str()));
-        own.take(limit).map(|holding| (holding.terms.locks.first().clone(), holding.token)).collect()
+        let keys = self.books.records().all_keys().filter(|key| key.origin.caller.as_ref() == Some(caller));
+        let own = own.map(|holding| (holding.terms.locks.first().clone(), holding.token));
+        own.chain(keys.map(|key| (key.name.clone(), key.token))).take(limit).collect()
     }
 
     /// Whether a request is remembered: it waits, was granted, or ended within the retry window.
@@ -287,6 +316,16 @@ impl LockTable {
     /// How many of them have this mode.
     pub fn held_count_of(&self, mode: ModeName) -> u64 {
         self.books.index().usage.held[mode as usize]
+    }
+
+    /// How many keys there are.
+    pub fn key_count(&self) -> u64 {
+        self.books.index().usage.keys
+    }
+
+    /// How many sessions there are.
+    pub fn session_count(&self) -> u64 {
+        self.books.index().usage.sessions.total
     }
 
     /// How many requests wait; one for several resources counts for each.

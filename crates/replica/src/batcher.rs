@@ -3,19 +3,21 @@
 //! Owns: the content of the next entry: renewals first, then the other commands; each in order of arrival, or with a fair share
 //! for each caller when there are too many (`fair_queue`). A few entries are in flight at a time; commands that arrive meanwhile
 //! form the next. The queues are bounded, and a command beyond the bound is refused at once. An entry that the library puts off
-//! is tried again, in its turn. Acquires that waited too long here are handled by `late`. Never: delays a command to wait for
-//! others.
+//! is tried again, in its turn. Acquires that waited too long here are handled by `late`, and commands that would all change
+//! nothing by `read`. Never: delays a command to wait for others.
 
 use crate::fair_queue::{FairQueue, NotQueued, Weighted};
 use crate::late::LateAcquires;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::measures::Measures;
 use crate::raft_types::{EntryBytes, EntryReplies, LogId, TypeConfig};
+use crate::read::{UnchangedAnswers, prove_lead};
 use crate::replica::Raft;
 use crate::state_machine::Machine;
 use crate::term::LeaderTerm;
 use crate::wall_clock;
 use kunci_core::command::{Command, Entry, Provenance};
+use kunci_core::key::{KeyOperation, KeySelection, Transaction};
 use kunci_core::reply::Reply;
 use kunci_process::{sleep, timeout};
 use kunci_types::{LogIndex, Origin};
@@ -81,6 +83,7 @@ impl Batcher {
             others: Arc::clone(&others),
             time: Arc::clone(&time),
             turn: Arc::default(),
+            changing: Arc::default(),
             end: end.clone(),
         };
         kunci_process::spawn(forming.run());
@@ -89,7 +92,7 @@ impl Batcher {
 
     /// Queues a command, or refuses it at once and gives it back.
     pub(crate) fn submit(&self, proposal: Proposal) -> Result<(), (Refusal, Box<Proposal>)> {
-        let queue = if matches!(proposal.command, Command::Renew(_)) { &self.renewals } else { &self.others };
+        let queue = if proposal.command.is_renewal() { &self.renewals } else { &self.others };
         queue.push(&proposal.origin.clone(), proposal).map_err(|(why, proposal)| match why {
             NotQueued::Full => {
                 self.measures.batcher_full.count();
@@ -121,6 +124,8 @@ struct BatchLoop {
     time: Arc<Notify>,
     /// Held while an entry is handed to the library, so that entries keep their order.
     turn: Arc<Mutex<()>>,
+    /// Each entry in flight whose commands may change the locks has a clone.
+    changing: Arc<()>,
     end: CancellationToken,
 }
 
@@ -129,7 +134,16 @@ impl BatchLoop {
         let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT));
         while let Ok(permit) = Arc::clone(&in_flight).acquire_owned().await {
             let Some(proposals) = self.gather().await else { break };
-            self.propose(proposals, permit).await;
+            // Asked first, so that the state has all earlier changes in it when it is looked at.
+            let is_settled = Arc::strong_count(&self.changing) == 1;
+            match UnchangedAnswers::of(&proposals, &self.machine, &self.term) {
+                Some(answers) if is_settled && !answers.is_time_due() => {
+                    self.read(proposals, answers, permit);
+                }
+                // These don't count as changing, or clients that poll would keep each other in the log for ever.
+                Some(_) => self.propose(proposals, (permit, None)).await,
+                None => self.propose(proposals, (permit, Some(Arc::clone(&self.changing)))).await,
+            }
         }
         // Whoever waits for an answer hears that its outcome isn't known.
         drop((self.renewals.close(), self.others.close()));
@@ -152,7 +166,18 @@ impl BatchLoop {
         Some(gathered)
     }
 
-    async fn propose(&mut self, proposals: Vec<Proposal>, permit: OwnedSemaphorePermit) {
+    /// Answers commands that change nothing, after one proof for all of them.
+    fn read(&self, proposals: Vec<Proposal>, answers: UnchangedAnswers, permit: OwnedSemaphorePermit) {
+        let (raft, term, machine) = (self.raft.clone(), Arc::clone(&self.term), Arc::clone(&self.machine));
+        kunci_process::spawn(async move {
+            let proved = prove_lead(&raft, &term).await;
+            drop(permit);
+            answers.give(proposals, &machine, proved);
+        });
+    }
+
+    /// `held` is dropped once the outcome of the entry is there.
+    async fn propose(&mut self, proposals: Vec<Proposal>, held: (OwnedSemaphorePermit, Option<Arc<()>>)) {
         // The time is read after the last command arrived, so no lease can end before its renewal came.
         let Some((in_flight, now)) = self.term.propose() else {
             return self.refuse(proposals, self.term.refusal());
@@ -190,7 +215,7 @@ impl BatchLoop {
                     time.notify_one();
                 }
             }
-            drop((permit, in_flight));
+            drop((held, in_flight));
             let proven = give_replies(outcome, replies);
             late.settle(proven).await;
         });
@@ -218,9 +243,21 @@ impl Weighted for Proposal {
         match &self.command {
             Command::Renew(renew) => renew.leases.len().max(1),
             Command::Acquire(acquire) => acquire.locks.resources().len(),
+            Command::Keys(asked) => asked.request.transaction().map_or(1, weight_of_transaction),
             _ => 1,
         }
     }
+}
+
+/// A range may look at thousands of names, and one without a small limit may read them all.
+fn weight_of_transaction(transaction: &Transaction) -> usize {
+    let of_ranges = transaction.operations().map(|operation| match operation {
+        KeyOperation::Put(_) | KeyOperation::Delete(KeySelection::One(_)) => 0,
+        KeyOperation::Range(range) if matches!(range.keys, KeySelection::One(_)) => 0,
+        KeyOperation::Range(range) if range.limit.is_some_and(|limit| limit <= 16) => 8,
+        KeyOperation::Range(_) | KeyOperation::Delete(_) => 128,
+    });
+    transaction.size().max(of_ranges.max().unwrap_or(0)).max(1)
 }
 
 /// An entry on its way.

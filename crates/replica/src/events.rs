@@ -12,6 +12,8 @@ use tokio::sync::watch;
 
 /// How many events the ring keeps: a minute of 1,000 events a second, at some 20 MiB.
 const EVENTS_MAX: usize = 65_536;
+/// And how many bytes of the values of keys.
+const VALUE_BYTES_MAX: usize = 16 << 20;
 
 /// A watcher asked for events that are no longer kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,6 +37,7 @@ struct Ring {
     events: VecDeque<Arc<Event>>,
     /// Events after this one are in the ring.
     after: Revision,
+    value_bytes: usize,
     phase: RingPhase,
 }
 
@@ -47,7 +50,12 @@ enum RingPhase {
 impl Events {
     /// An empty ring behind a state of this revision.
     pub(crate) fn new(revision: Revision) -> Arc<Self> {
-        let ring = Mutex::new(Ring { events: VecDeque::new(), after: revision, phase: RingPhase::Open });
+        let ring = Mutex::new(Ring {
+            events: VecDeque::new(),
+            after: revision,
+            value_bytes: 0,
+            phase: RingPhase::Open,
+        });
         Arc::new(Self { ring, newest: watch::Sender::new(revision) })
     }
 
@@ -55,6 +63,7 @@ impl Events {
     pub(crate) fn reset(&self, revision: Revision) {
         let mut ring = self.ring();
         ring.events.clear();
+        ring.value_bytes = 0;
         ring.after = revision;
         drop(ring);
         self.newest.send_replace(revision);
@@ -64,10 +73,12 @@ impl Events {
         let Some(newest) = events.last().map(|event| event.revision) else { return };
         let mut ring = self.ring();
         for event in events {
-            if ring.events.len() == EVENTS_MAX
+            ring.value_bytes += event.value_bytes();
+            while (ring.events.len() == EVENTS_MAX || ring.value_bytes > VALUE_BYTES_MAX)
                 && let Some(dropped) = ring.events.pop_front()
             {
                 ring.after = dropped.revision;
+                ring.value_bytes -= dropped.value_bytes();
             }
             ring.events.push_back(event);
         }

@@ -87,6 +87,7 @@ fn end(event: &Event) -> Option<(FencingToken, EndedBy)> {
         | ResourceChange::Granted { .. }
         | ResourceChange::TimedOut
         | ResourceChange::Cancelled
+        | ResourceChange::Changed { .. }
         | ResourceChange::Dropped => None,
     }
 }
@@ -105,7 +106,7 @@ mod tests {
     fn happened(change: ResourceChange) -> Arc<Event> {
         let (resource, owner) = (ResourceName::parse("r").unwrap(), Owner::parse("o").unwrap());
         let request = RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log("q"));
-        let requester = Requester { request, lease_id: LeaseId::from_bytes([0; 16]), address: None };
+        let requester = Requester::Request { request, lease_id: LeaseId::from_bytes([0; 16]), address: None };
         let kind =
             EventKind::Resource { resource, owner, mode: LockMode::Exclusive, change, span: None, requester };
         Arc::new(Event { revision: Revision::new(9).unwrap(), at: ClusterTime::START, place: 0, kind })

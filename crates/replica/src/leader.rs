@@ -21,7 +21,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// While a deadline is pending, the log's time is at most this far behind, so that a leader change costs no more.
-const TIME_COMMITTED_EVERY_MS: u64 = 1_000;
+pub(crate) const TIME_COMMITTED_EVERY_MS: u64 = 1_000;
 /// How long the first steps of a term may take before they are tried again.
 const TAKE_OVER_WITHIN: Duration = Duration::from_secs(1);
 

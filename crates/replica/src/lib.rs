@@ -51,6 +51,7 @@ mod open;
 mod pending_calls;
 #[cfg(kunci_plants)]
 pub mod planted;
+mod read;
 mod readings;
 mod replica;
 mod replica_parts;

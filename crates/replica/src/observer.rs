@@ -31,6 +31,9 @@ pub trait Observer: fmt::Debug + Send + Sync {
     /// The state was replaced by another member's, so the entries up to `index` that weren't shown never will be.
     fn skipped(&self, index: LogIndex);
 
+    /// A command that would change nothing was answered as a read: the log knows nothing of it.
+    fn answered(&self, command: &Command, origin: &Origin, reply: &Reply);
+
     /// A command was refused without being proposed: the log knows nothing of it. `None`: it came too late.
     fn refused(&self, command: &Command, origin: &Origin, why: Option<Refusal>);
 }

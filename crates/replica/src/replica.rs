@@ -10,27 +10,24 @@ use crate::log_answer::{LogAnswer, Refusal};
 use crate::members::{Added, ChangeRefused, Removal, Removed};
 use crate::pending_calls::PendingCalls;
 use crate::raft_types::TypeConfig;
+use crate::read::prove_lead;
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::StateMachine;
 use crate::transport::{BoxedStream, CallsFrom};
 use kunci_core::command::{Command, Proof};
 use kunci_core::event::Event;
+use kunci_core::key::KeyRequest;
 use kunci_core::reply::{NotHolder, Reply};
 use kunci_core::view::View;
 use kunci_core::{LockTable, RequestKey};
 use kunci_process::timeout;
 use kunci_types::{NodeId, Origin, ResourceName, Revision};
-use openraft::errors::{LinearizableReadError, RaftError};
-use openraft::raft::ReadPolicy;
-use openraft::raft::linearizable_read::LinearizerOption;
 use std::io;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-/// How long a read may wait for the leader's proof that it leads.
-const READ_WITHIN: Duration = Duration::from_secs(2);
 /// How long a hand-over may take before a stop goes on without it.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
 
@@ -126,9 +123,18 @@ impl Replica {
 
     /// Whether a command creates state that stays for long.
     fn is_new(&self, command: &Command) -> bool {
-        let Command::Acquire(acquire) = command else { return false };
-        let request = RequestKey::new(&acquire.caller, &acquire.request_id);
-        self.parts.machine.view(|state| !state.table.remembers(&request))
+        self.parts.machine.view(|state| match command {
+            Command::Acquire(acquire) => {
+                !state.table.remembers(&RequestKey::new(&acquire.caller, &acquire.request_id))
+            }
+            // A release may leave a signal for those who wait.
+            Command::Keys(asked) => {
+                let mut locks = asked.request.puts().filter(|put| !put.value.form().is_signal());
+                matches!(asked.request, KeyRequest::BeginSession { .. })
+                    || locks.any(|put| state.table.view().key(&put.name).is_none())
+            }
+            _ => false,
+        })
     }
 
     /// Reads the locks, with every change that was acknowledged before the read began.
@@ -136,37 +142,16 @@ impl Replica {
     /// # Errors
     /// When this node can't prove that it leads.
     pub async fn read<T>(&self, view: impl FnOnce(&View<'_>) -> T) -> Result<LogAnswer<T>, Refusal> {
-        self.parts.term.check_served()?;
-        // Read-index only: a lease read isn't safe in this version of the library (trap 4 of the design). The library's
-        // default wait is shorter than the time after which this node gives up its term, so a slow disk could end a
-        // read.
-        let patient = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_WITHIN);
-        let proof = self.parts.raft.ensure_linearizable(patient);
-        let proved = tokio::select! {
-            biased;
-            proved = timeout(READ_WITHIN, proof) => proved,
-            () = self.parts.term.over() => return Err(self.parts.term.refusal()),
-        };
-        match proved {
-            // Between two entries only the leader's clock says how much of a lease is left.
-            Ok(Ok(_)) => {
-                let now = self.parts.term.now().ok_or(Refusal::NoLeader)?;
-                #[cfg(kunci_plants)]
-                if let Some(Some(other)) = self
-                    .parts
-                    .machine
-                    .view(|state| crate::planted::with(|planted| planted.looks_at(&state.table)))
-                {
-                    return Ok(self.parts.machine.answered(|_| view(&other.seen_at(now))));
-                }
-                Ok(self.parts.machine.answered(|table| view(&table.seen_at(now))))
-            }
-            Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(_)))) => Err(Refusal::NoLeader),
-            Ok(Err(RaftError::Fatal(_))) => Err(Refusal::NoLeader),
-            Ok(Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)))) | Err(_) => {
-                Err(Refusal::NoQuorum)
-            }
+        prove_lead(&self.parts.raft, &self.parts.term).await?;
+        // Between two entries only the leader's clock says how much of a lease is left.
+        let now = self.parts.term.now().ok_or(Refusal::NoLeader)?;
+        #[cfg(kunci_plants)]
+        if let Some(Some(other)) =
+            self.parts.machine.view(|state| crate::planted::with(|planted| planted.looks_at(&state.table)))
+        {
+            return Ok(self.parts.machine.answered(|_| view(&other.seen_at(now))));
         }
+        Ok(self.parts.machine.answered(|table| view(&table.seen_at(now))))
     }
 
     /// Whether this node leads and serves: its state then has every change that was ever acknowledged.

@@ -32,6 +32,7 @@ pub use search::{FoundRecords, Search, SearchFilter};
 pub use wall_clock::{now_ms, time_ms};
 
 use kunci_core::command::Command;
+use kunci_core::reply::Reply;
 use kunci_replica::{ClusterId, ObservedEntry, Observer, Refusal};
 use kunci_types::{LogIndex, NodeId, Origin};
 use queue::{AuditInput, Queue};
@@ -174,6 +175,10 @@ impl Observer for Audit {
 
     fn skipped(&self, index: LogIndex) {
         self.queue.push_always(AuditInput::Skipped { index });
+    }
+
+    fn answered(&self, command: &Command, origin: &Origin, reply: &Reply) {
+        self.queue_denied(denied::answered(command, origin, reply));
     }
 
     fn refused(&self, command: &Command, origin: &Origin, why: Option<Refusal>) {

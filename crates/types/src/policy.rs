@@ -47,6 +47,14 @@ pub struct Policy {
     pub waiter_grace_ms: u64,
     /// The least time that a new leader gives a lease, in ms (or the lease's TTL, when that is smaller).
     pub failover_grace_ms: u64,
+    /// Longest life of a key from its last put, and longest TTL of a session, in ms.
+    pub key_life_ms_max: u64,
+    /// How long one key or session may be extended, counted from its beginning, in ms; 0 is no limit.
+    pub key_hold_ms_max: u64,
+    /// Sessions in all.
+    pub sessions_max: u64,
+    /// Whether a key may have no end. Otherwise a Redis client that names no life gets the longest.
+    pub keys_without_end: bool,
     /// Whether owner and token prove ownership too; for trusted networks only.
     pub owner_token_proof: bool,
 }
@@ -84,6 +92,10 @@ impl Default for Policy {
             requests_per_second_per_caller_max: 0,
             waiter_grace_ms: 10 * SECOND_MS,
             failover_grace_ms: 10 * SECOND_MS,
+            key_life_ms_max: 24 * HOUR_MS,
+            key_hold_ms_max: 0,
+            sessions_max: 100_000,
+            keys_without_end: false,
             owner_token_proof: true,
         }
     }
@@ -146,6 +158,30 @@ impl Policy {
         within("closure", close.as_ms(), 1, INTERVAL_MS_MAX)
     }
 
+    /// Checks the life of a key.
+    pub fn check_key_life(&self, life: Ttl) -> Result<(), OutOfPolicy> {
+        within("life of a key", life.as_ms(), 1, self.key_life_ms_max)
+    }
+
+    /// Checks that a key or a session that began `held_ms` ago may last for `life` more.
+    pub fn check_key_hold(&self, held_ms: u64, life: Ttl) -> Result<(), OutOfPolicy> {
+        within("total hold of a key", held_ms.saturating_add(life.as_ms()), 0, self.key_hold_limit_ms())
+    }
+
+    /// The longest life that a key or a session may get `held_ms` after it began, in ms.
+    pub fn longest_key_life_ms(&self, held_ms: u64) -> u64 {
+        self.key_life_ms_max.min(self.key_hold_limit_ms().saturating_sub(held_ms))
+    }
+
+    /// Whether a key may have no end; a limit of the total hold rules that out.
+    pub fn allows_endless_keys(&self) -> bool {
+        self.keys_without_end && self.key_hold_ms_max == 0
+    }
+
+    fn key_hold_limit_ms(&self) -> u64 {
+        if self.key_hold_ms_max == 0 { u64::MAX } else { self.key_hold_ms_max }
+    }
+
     /// Checks that the limits can work together.
     pub fn check(&self) -> Result<(), InvalidPolicy> {
         let intervals = [
@@ -160,8 +196,11 @@ impl Policy {
             ("retry_window_ms", self.retry_window_ms, 10 * SECOND_MS, INTERVAL_MS_MAX),
             ("waiter_grace_ms", self.waiter_grace_ms, 1, INTERVAL_MS_MAX),
             ("failover_grace_ms", self.failover_grace_ms, 0, INTERVAL_MS_MAX),
+            ("key_life_ms_max", self.key_life_ms_max, 1, INTERVAL_MS_MAX),
+            ("key_hold_ms_max", self.key_hold_ms_max, 0, INTERVAL_MS_MAX),
         ];
         let counts = [
+            ("sessions_max", self.sessions_max, 0, COUNT_MAX),
             ("outcomes_max", self.outcomes_max, 1, COUNT_MAX),
             ("holders_per_resource_max", self.holders_per_resource_max, 1, HOLDERS_MAX),
             ("waiters_per_resource_max", self.waiters_per_resource_max, 0, COUNT_MAX),

@@ -35,6 +35,8 @@ words! {
         Queued = "queued",
         /// A lease began.
         Granted = "granted",
+        /// A key was put again.
+        Changed = "changed",
         /// The holder ended a lease.
         Released = "released",
         /// Time ended a lease.
@@ -189,6 +191,10 @@ words! {
         WaitersPerCaller = "waitersPerCallerMax",
         /// Acquires and reads of one caller in a second.
         RequestsPerSecondPerCaller = "requestsPerSecondPerCallerMax",
+        /// Sessions in all.
+        Sessions = "sessionsMax",
+        /// Keys of one session.
+        KeysPerSession = "keysPerSession",
         /// Remembered outcomes.
         Outcomes = "outcomesMax",
         /// Closures in force.

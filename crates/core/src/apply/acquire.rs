@@ -79,7 +79,7 @@ impl LockTable {
             (Some(resource), Wait::Try) => {
                 return Err(AcquireRefusal::Blocked {
                     resource: resource.clone(),
-                    by: self.obstacle(resource),
+                    by: self.view().obstacle(resource),
                 });
             }
         };
@@ -109,7 +109,7 @@ impl LockTable {
     }
 
     /// The TTL of an acquire whose arguments the policy allows.
-    fn check_policy(&self, acquire: &Acquire) -> Result<Ttl, OutOfPolicy> {
+    pub(crate) fn check_policy(&self, acquire: &Acquire) -> Result<Ttl, OutOfPolicy> {
         let policy = &self.head.policy;
         let ttl = acquire.ttl.unwrap_or(Ttl::from_ms(policy.ttl_ms_default));
         policy.check_ttl(ttl)?;

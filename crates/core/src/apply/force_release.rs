@@ -1,17 +1,24 @@
-//! Force release: an operator ends the lease that has a given token, and no other.
+//! Force release: an operator ends the lease or the key that has a given token, and no other.
 
 use crate::command::ForceRelease;
 use crate::effects::Effects;
 use crate::grant::LeaseEnding;
+use crate::key::change::KeyEnding;
 use crate::reply::{ForceReleaseReply, LeaseEnd};
 use crate::table::LockTable;
 
 impl LockTable {
     pub(super) fn force_release(&mut self, effects: &mut Effects, force: &ForceRelease) -> ForceReleaseReply {
+        if let Some(key) = self.books.key(&force.resource).filter(|key| key.token == force.token) {
+            let owner = key.owner.clone();
+            self.end_key(effects, &force.resource, KeyEnding::Forced(&force.reason));
+            self.hand_off(effects, &force.resource.clone().into());
+            return ForceReleaseReply::Forced { owner };
+        }
         let Some(lease) = self.books.lease(&force.resource, force.token).cloned() else {
-            let (holdings, queue_length) =
-                (self.books.holdings(&force.resource), self.books.queue_length(&force.resource));
-            let held_by = holdings.and_then(|holdings| holdings.held_by(self.now(), queue_length));
+            let (occupants, queue_length) =
+                (self.books.occupants(&force.resource), self.books.queue_length(&force.resource));
+            let held_by = occupants.and_then(|occupants| self.view().holder_of(occupants, queue_length));
             return held_by
                 .map_or(ForceReleaseReply::NotHeld, |held_by| ForceReleaseReply::OtherToken { held_by });
         };

@@ -13,6 +13,7 @@ impl LockTable {
     pub(super) fn take_over(&mut self) -> Reply {
         let now = self.now();
         self.head.term += 1;
+        self.head.taken_over_at = now;
         let return_period =
             ReturnPeriod { until: now.plus_ms(RETURN_PERIOD_MS), seen: (ClusterTime::START, Revision::ZERO) };
         self.head.return_period = (!self.books.index().waits.is_empty()).then_some(return_period);

@@ -100,7 +100,7 @@ impl LockTable {
         {
             return Some(TransferReply::Forbidden(resource.clone()));
         }
-        let of_caller = if is_to_other { self.check_leases_of(to, &terms.locks) } else { Ok(()) };
+        let of_caller = if is_to_other { self.check_leases_of(to.proven(), resources) } else { Ok(()) };
         let limit = of_caller.and_then(|()| self.check_room_for_outcome(terms)).err()?;
         Some(TransferReply::Refused(AcquireRefusal::OverLimit(limit)))
     }

@@ -2,8 +2,10 @@
 //!
 //! One function for each kind of record says what it has in the indexes, both to put that in and to take it out.
 
+use super::key_index::KeyIndex;
 use super::usage::{Delta, Usage};
 use crate::holding::Holding;
+use crate::key::record::{KeyEnd, KeyRecord, SessionRecord};
 use crate::request::{RequestRecord, Waiter};
 use crate::request_key::RequestKey;
 use alloc::collections::btree_map::Entry;
@@ -17,10 +19,11 @@ pub(crate) struct Index {
     pub(crate) queues: BTreeMap<ResourceName, Queue>,
     /// When each waiter must be checked, in order of place.
     pub(crate) waits: BTreeMap<(ClusterTime, Revision), RequestKey>,
-    /// When each holding ends, and its first resource.
+    /// When each holding ends, and each key that has a time of its own, with its first resource.
     pub(crate) deadlines: BTreeMap<(ClusterTime, FencingToken), ResourceName>,
     /// The current leases that aren't exclusive: their resource alone doesn't find them.
     pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
+    pub(crate) keys: KeyIndex,
     pub(crate) usage: Usage,
 }
 
@@ -61,12 +64,22 @@ impl Index {
             }
             self.usage.holding(holding, delta);
             if holding.lease().is_some() && !terms.locks.mode().is_exclusive() {
-                match delta {
-                    Delta::In => self.joint_leases.insert((terms.lease_id, *token)),
-                    Delta::Out => self.joint_leases.remove(&(terms.lease_id, *token)),
-                };
+                delta.add(&mut self.joint_leases, (terms.lease_id, *token));
             }
         }
+    }
+
+    pub(super) fn key(&mut self, key: &KeyRecord, delta: Delta) {
+        if let KeyEnd::Time(countdown) = key.end {
+            delta.set(&mut self.deadlines, (countdown.until, key.token), &key.name);
+        }
+        self.keys.key(key, delta);
+        self.usage.key(key, delta);
+    }
+
+    pub(super) fn session(&mut self, session: &SessionRecord, delta: Delta) {
+        self.keys.session(session, delta);
+        self.usage.sessions.count_origin(&session.origin, delta);
     }
 
     pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {

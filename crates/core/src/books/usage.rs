@@ -1,12 +1,13 @@
 //! How much is in use of each limit of the policy, and by whom. Who uses nothing isn't kept.
 
 use crate::holding::{Holding, HoldingKind};
+use crate::key::record::KeyRecord;
 use crate::maps::NameTrie;
 use crate::outcome::{NamespaceBucket, OutcomeRecord};
 use crate::request::{LeaseTerms, RequestRecord};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use core::borrow::Borrow;
-use kunci_types::{CallerName, ClientNetwork, ModeName, Namespace};
+use kunci_types::{CallerName, ClientNetwork, ModeName, Namespace, Origin, ResourceName};
 
 /// Whether a record enters the books or leaves them.
 #[derive(Clone, Copy)]
@@ -19,9 +20,12 @@ pub(super) enum Delta {
 pub(crate) struct Usage {
     /// Resources of current leases, for each [`ModeName`].
     pub(crate) held: [u64; ModeName::ALL.len()],
-    /// Those, and the resources that stay closed after a release: they take as much memory, for as long.
+    pub(crate) keys: u64,
+    /// Both, and the resources that stay closed after a release: they take as much memory, for as long.
     pub(crate) leases: LockUsage,
     pub(crate) waiters: LockUsage,
+    /// Sessions have no namespace.
+    pub(crate) sessions: LockUsage,
     /// Remembered requests, ended or not.
     pub(crate) outcomes: OutcomeUsage,
     /// Remembered cancels whose request hasn't come. Cancels of unused request ids cost their sender nothing, so they
@@ -29,7 +33,7 @@ pub(crate) struct Usage {
     pub(crate) cancels: OutcomeUsage,
 }
 
-/// Leases or waiters. One of several resources counts for each.
+/// Leases, waiters or sessions. One of several resources counts for each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LockUsage {
     pub(crate) total: u64,
@@ -62,6 +66,12 @@ impl Usage {
         self.leases.count(terms, terms.address.map(ClientNetwork::of), delta);
     }
 
+    pub(super) fn key(&mut self, key: &KeyRecord, delta: Delta) {
+        delta.count(&mut self.keys);
+        self.leases.count_namespace(&key.name, delta);
+        self.leases.count_origin(&key.origin, delta);
+    }
+
     pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
         let terms = record.terms();
         self.outcomes.count(NamespaceBucket::of(terms.locks.first()), terms.source, delta);
@@ -79,14 +89,27 @@ impl Usage {
 impl LockUsage {
     fn count(&mut self, terms: &LeaseTerms, source: Option<ClientNetwork>, delta: Delta) {
         for resource in terms.locks.resources() {
-            delta.count(&mut self.total);
-            delta.count_name(&mut self.namespaces, resource.namespace_str(), || resource.namespace());
-            if let Some(source) = source {
-                delta.count_key(&mut self.sources, source);
-            }
-            if let Some(caller) = terms.request.proven_caller() {
-                delta.count_name(&mut self.callers, caller, || CallerName::from_log(caller));
-            }
+            self.count_namespace(resource, delta);
+            self.count_client(source, terms.request.proven_caller(), delta);
+        }
+    }
+
+    fn count_namespace(&mut self, resource: &ResourceName, delta: Delta) {
+        delta.count_name(&mut self.namespaces, resource.namespace_str(), || resource.namespace());
+    }
+
+    pub(super) fn count_origin(&mut self, origin: &Origin, delta: Delta) {
+        let caller = origin.caller.as_ref().map(CallerName::as_str);
+        self.count_client(origin.address.map(ClientNetwork::of), caller, delta);
+    }
+
+    fn count_client(&mut self, source: Option<ClientNetwork>, caller: Option<&str>, delta: Delta) {
+        delta.count(&mut self.total);
+        if let Some(source) = source {
+            delta.count_key(&mut self.sources, source);
+        }
+        if let Some(caller) = caller {
+            delta.count_name(&mut self.callers, caller, || CallerName::from_log(caller));
         }
     }
 }
@@ -107,6 +130,14 @@ impl Delta {
         match self {
             Self::In => map.insert(key, value.clone()),
             Self::Out => map.remove(&key),
+        };
+    }
+
+    /// The same for a set.
+    pub(super) fn add<T: Ord>(self, set: &mut BTreeSet<T>, item: T) {
+        match self {
+            Self::In => set.insert(item),
+            Self::Out => set.remove(&item),
         };
     }
 

@@ -71,6 +71,17 @@ impl ByteWriter {
         self.bytes.extend_from_slice(&number.to_be_bytes());
     }
 
+    /// The number of a variant, and the one number that it has.
+    pub(crate) fn tagged(&mut self, tag: u8, number: u64) {
+        self.u8(tag);
+        self.u64(number);
+    }
+
+    pub(crate) fn list<T>(&mut self, items: &[T], write: impl Fn(&mut Self, &T)) {
+        self.count(items.len());
+        items.iter().for_each(|item| write(self, item));
+    }
+
     pub(crate) fn count(&mut self, count: usize) {
         // No entry or text comes near this length. A longer one would get a wrong count here, and be refused when it is
         // read.

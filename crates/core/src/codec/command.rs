@@ -1,10 +1,11 @@
 //! The bytes of commands. A number that was given to a command is never given to another.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
-use super::{access, policy};
+use super::{access, key_request, policy};
 use crate::command::{
-    Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, ForceRelease, OpenResources, Proof,
-    RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom, SetPolicy, Transfer,
+    Abandon, Acquire, AskKeys, Cancel, CloseResources, Command, Departure, Detach, ForceRelease,
+    OpenResources, Proof, RaiseFeatureLevel, RaiseRevision, Release, Renew, Renewal, RequestIdFrom,
+    SetPolicy, Transfer,
 };
 use crate::request_key::RequestKey;
 use kunci_types::{RequestId, Wait};
@@ -25,6 +26,7 @@ const TRANSFER: u8 = 13;
 const CLOSE: u8 = 14;
 const OPEN_CLOSURE: u8 = 15;
 const OPEN_RESOURCE: u8 = 16;
+const KEYS: u8 = 17;
 
 pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
     match command {
@@ -73,6 +75,7 @@ pub(super) fn write(writer: &mut ByteWriter, command: &Command) {
         Command::Transfer(transfer) => write_transfer(writer, transfer),
         Command::Close(close) => write_close(writer, close),
         Command::Open(open) => write_open(writer, open),
+        Command::Keys(asked) => write_keys(writer, asked),
         Command::TakeOver => writer.u8(TAKE_OVER),
         Command::SetPolicy(set) => {
             writer.u8(SET_POLICY);
@@ -124,6 +127,12 @@ fn write_transfer(writer: &mut ByteWriter, transfer: &Transfer) {
     writer.owner(&transfer.to_owner);
     writer.option(transfer.ttl, |writer, ttl| writer.u64(ttl.as_ms()));
     writer.lease_id(&transfer.new_lease_id);
+}
+
+fn write_keys(writer: &mut ByteWriter, asked: &AskKeys) {
+    writer.u8(KEYS);
+    writer.option(asked.caller.as_ref(), |writer, caller| writer.text(caller.as_str()));
+    key_request::write(writer, &asked.request);
 }
 
 fn write_close(writer: &mut ByteWriter, close: &CloseResources) {
@@ -207,6 +216,10 @@ pub(super) fn read(reader: &mut ByteReader<'_>) -> Result<Command, DecodeError> 
             Command::Open(OpenResources::Closure { id: reader.closure_id()?, scope: reader.scope()? })
         }
         OPEN_RESOURCE => Command::Open(OpenResources::Resource(reader.resource()?)),
+        KEYS => Command::Keys(AskKeys {
+            caller: reader.option("caller", ByteReader::caller_name)?,
+            request: key_request::read(reader)?,
+        }),
         TAKE_OVER => Command::TakeOver,
         SET_POLICY => {
             Command::SetPolicy(SetPolicy { replaces: reader.revision()?, policy: policy::read(reader)? })

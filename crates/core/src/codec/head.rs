@@ -10,6 +10,7 @@ pub(crate) fn write_head(writer: &mut ByteWriter, head: &Head) {
     writer.time(head.now);
     writer.u64(head.revision.get());
     writer.u64(head.term);
+    writer.time(head.taken_over_at);
     writer.option(head.return_period, |writer, return_period| {
         writer.time(return_period.until);
         writer.time(return_period.seen.0);
@@ -42,6 +43,7 @@ pub(crate) fn read_head(reader: &mut ByteReader<'_>) -> Result<Head, DecodeError
         now: reader.time()?,
         revision: reader.revision()?,
         term: reader.u64("takeovers")?,
+        taken_over_at: reader.time()?,
         return_period: reader.option("return period", |reader| {
             let until = reader.time()?;
             Ok(ReturnPeriod { until, seen: (reader.time()?, reader.revision()?) })

@@ -25,6 +25,10 @@ pub(crate) fn write(writer: &mut ByteWriter, policy: &Policy) {
         policy.requests_per_second_per_caller_max,
         policy.waiter_grace_ms,
         policy.failover_grace_ms,
+        policy.key_life_ms_max,
+        policy.key_hold_ms_max,
+        policy.sessions_max,
+        u64::from(policy.keys_without_end),
         u64::from(policy.owner_token_proof),
     ] {
         writer.u64(number);
@@ -55,10 +59,18 @@ pub(crate) fn read(reader: &mut ByteReader<'_>) -> Result<Policy, DecodeError> {
         requests_per_second_per_caller_max: next()?,
         waiter_grace_ms: next()?,
         failover_grace_ms: next()?,
-        owner_token_proof: match next()? {
-            0 => false,
-            1 => true,
-            found => return Err(DecodeError::Meaningless { what: "owner-token proof", found }),
-        },
+        key_life_ms_max: next()?,
+        key_hold_ms_max: next()?,
+        sessions_max: next()?,
+        keys_without_end: switch("keys without end", next()?)?,
+        owner_token_proof: switch("owner-token proof", next()?)?,
     })
+}
+
+fn switch(what: &'static str, found: u64) -> Result<bool, DecodeError> {
+    match found {
+        0 => Ok(false),
+        1 => Ok(true),
+        found => Err(DecodeError::Meaningless { what, found }),
+    }
 }

@@ -29,8 +29,7 @@ pub(super) fn write(writer: &mut ByteWriter, provenance: &Provenance) {
             writer.u8(AS_BEFORE);
         } else {
             writer.u8(KNOWN);
-            writer.option(origin.caller.as_ref(), |writer, caller| writer.text(caller.as_str()));
-            writer.address(origin.address);
+            writer.origin(origin);
         }
         before = origin;
     }
@@ -53,8 +52,7 @@ pub(super) fn read(reader: &mut ByteReader<'_>, commands: usize) -> Result<Prove
             UNKNOWN => Origin::UNKNOWN,
             AS_BEFORE if !before.is_unknown() => before.clone(),
             KNOWN => {
-                let caller = reader.option("caller", ByteReader::caller_name)?;
-                let origin = Origin { caller, address: reader.address()? };
+                let origin = reader.origin()?;
                 if origin.is_unknown() || origin == *before {
                     return Err(meaningless("an origin in a longer form than it needs", KNOWN));
                 }
@@ -71,6 +69,11 @@ pub(super) fn read(reader: &mut ByteReader<'_>, commands: usize) -> Result<Prove
 }
 
 impl ByteWriter {
+    pub(crate) fn origin(&mut self, origin: &Origin) {
+        self.option(origin.caller.as_ref(), |writer, caller| writer.text(caller.as_str()));
+        self.address(origin.address);
+    }
+
     pub(crate) fn address(&mut self, address: Option<ClientAddress>) {
         let Some(address) = address else { return self.u8(NO_ADDRESS) };
         match address.ip() {
@@ -88,6 +91,10 @@ impl ByteWriter {
 }
 
 impl ByteReader<'_> {
+    pub(crate) fn origin(&mut self) -> Result<Origin, DecodeError> {
+        Ok(Origin { caller: self.option("caller", Self::caller_name)?, address: self.address()? })
+    }
+
     pub(crate) fn address(&mut self) -> Result<Option<ClientAddress>, DecodeError> {
         let ip = match self.u8("address")? {
             NO_ADDRESS => return Ok(None),

@@ -2,8 +2,9 @@
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use kunci_types::{
-    Attempt, Caller, CallerName, CloseFor, ClosureId, ClusterTime, FencingToken, LeaseId, LockDelay,
-    LockMode, LockSet, Metadata, Owner, Permits, Reason, ResourceName, ResourceScope, Revision, Ttl,
+    Attempt, Caller, CallerName, CloseFor, ClosureId, ClusterTime, FencingToken, KeyValue, LeaseId,
+    LockDelay, LockMode, LockSet, Metadata, Owner, Permits, Reason, ResourceName, ResourceScope, Revision,
+    SessionId, Ttl, ValueForm,
 };
 
 const EXCLUSIVE: u8 = 0;
@@ -63,6 +64,16 @@ impl ByteWriter {
 
     pub(crate) fn lease_id(&mut self, lease_id: &LeaseId) {
         self.bytes.extend_from_slice(lease_id.as_bytes());
+    }
+
+    pub(crate) fn value(&mut self, value: &KeyValue) {
+        self.u8(value.form() as u8);
+        self.count(value.as_bytes().len());
+        self.bytes.extend_from_slice(value.as_bytes());
+    }
+
+    pub(crate) fn session(&mut self, id: SessionId) {
+        self.u64(id.get());
     }
 
     pub(crate) fn attempt(&mut self, attempt: Attempt) {
@@ -150,6 +161,15 @@ impl ByteReader<'_> {
 
     pub(crate) fn lease_id(&mut self) -> Result<LeaseId, DecodeError> {
         Ok(LeaseId::from_bytes(self.array("lease id")?))
+    }
+
+    pub(crate) fn value(&mut self) -> Result<KeyValue, DecodeError> {
+        let (form, count) = (self.one_of("form of a value", &ValueForm::ALL)?, self.count("value")?);
+        Ok(KeyValue::from_log(form, self.take(count, "value")?))
+    }
+
+    pub(crate) fn session(&mut self) -> Result<SessionId, DecodeError> {
+        SessionId::new(self.u64("session")?).ok_or(DecodeError::Meaningless { what: "session", found: 0 })
     }
 
     pub(crate) fn attempt(&mut self) -> Result<Attempt, DecodeError> {

@@ -15,7 +15,8 @@ pub enum KeyReply {
     SessionEnded,
     /// To a list of sessions, in order of id.
     Sessions(Vec<SessionId>),
-    /// The session that the request or one of its puts names isn't there. Nothing was changed.
+    /// The session that the request or one of its puts names isn't there, or a keep-alive would pass the limit of the total
+    /// hold. Nothing was changed.
     UnknownSession,
     /// A session with this id has begun before. Nothing was changed.
     SessionExists,
@@ -103,7 +104,7 @@ pub enum KeyRefusal {
     },
     /// The key is another caller's, and this one has no right to force it.
     OthersKey(ResourceName),
-    /// One branch puts this name, and puts or deletes it again.
+    /// One branch puts this name, and then puts or deletes it again.
     WrittenTwice(ResourceName),
     /// The transaction has more than [`TRANSACTION_SIZE_MAX`](super::TRANSACTION_SIZE_MAX) compares and operations.
     TooLarge,

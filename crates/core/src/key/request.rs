@@ -31,7 +31,8 @@ pub enum KeyRequest {
 
 /// Compares, and the operations that follow from them. All operations take effect in their order, or none does.
 ///
-/// One branch may not put a name that it also puts or deletes elsewhere.
+/// One branch may not put a name and then put or delete it again. A delete and then a put replace a key by one with a new
+/// fencing token, past the queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
     /// Shown as the holder of the keys that it creates.
@@ -42,6 +43,59 @@ pub struct Transaction {
     pub then: Vec<KeyOperation>,
     /// The operations when one doesn't.
     pub otherwise: Vec<KeyOperation>,
+}
+
+impl KeyRequest {
+    /// The sessions that it names.
+    pub(crate) fn sessions(&self) -> impl Iterator<Item = SessionId> {
+        let own = match self {
+            Self::BeginSession { id, .. }
+            | Self::KeepAlive(id)
+            | Self::EndSession(id)
+            | Self::ReadSession(id) => Some(*id),
+            Self::Transact(_) | Self::ListSessions => None,
+        };
+        own.into_iter().chain(self.puts().filter_map(|put| match put.life {
+            KeyLife::Session(id) => Some(id),
+            KeyLife::For(_) | KeyLife::Kept | KeyLife::Longest | KeyLife::Endless => None,
+        }))
+    }
+
+    /// The puts of both branches of a transaction.
+    pub fn puts(&self) -> impl Iterator<Item = &Put> {
+        self.transaction().into_iter().flat_map(Transaction::operations).filter_map(|operation| {
+            match operation {
+                KeyOperation::Put(put) => Some(put),
+                KeyOperation::Range(_) | KeyOperation::Delete(_) => None,
+            }
+        })
+    }
+
+    /// The transaction, if it is one.
+    pub fn transaction(&self) -> Option<&Transaction> {
+        if let Self::Transact(transaction) = self { Some(transaction) } else { None }
+    }
+}
+
+impl Transaction {
+    /// How many compares and operations it has.
+    pub fn size(&self) -> usize {
+        self.compares.len() + self.then.len() + self.otherwise.len()
+    }
+
+    /// The operations of both branches.
+    pub fn operations(&self) -> impl Iterator<Item = &KeyOperation> {
+        self.then.iter().chain(&self.otherwise)
+    }
+
+    /// All keys that it may compare, read or write.
+    pub fn selections(&self) -> impl Iterator<Item = KeySelection> {
+        let compared = self.compares.iter().map(|compare| KeySelection::One(compare.name.clone()));
+        compared.chain(self.operations().map(|operation| match operation {
+            KeyOperation::Range(KeyRange { keys, .. }) | KeyOperation::Delete(keys) => keys.clone(),
+            KeyOperation::Put(put) => KeySelection::One(put.name.clone()),
+        }))
+    }
 }
 
 /// Whether a part of a key's state stands in a relation to a given one.
@@ -92,6 +146,16 @@ pub enum KeyOperation {
     Put(Put),
     /// End keys.
     Delete(KeySelection),
+}
+
+impl KeyOperation {
+    /// The keys that a range or a delete is about.
+    pub(crate) fn selection(&self) -> Option<&KeySelection> {
+        match self {
+            Self::Range(KeyRange { keys, .. }) | Self::Delete(keys) => Some(keys),
+            Self::Put(_) => None,
+        }
+    }
 }
 
 /// The keys that an operation or a watch is about.

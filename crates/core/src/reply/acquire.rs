@@ -98,7 +98,7 @@ pub enum Obstacle {
     },
 }
 
-/// The oldest current lease of a resource, and how many others hold or wait.
+/// The key or the oldest current lease of a resource, and how many others hold or wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldBy {
     /// The lease's owner.
@@ -151,6 +151,16 @@ pub enum OverLimit {
     /// Waiters of the caller.
     WaitersOfCaller {
         /// The caller's limit, or else the policy's.
+        max: u64,
+    },
+    /// Sessions in all.
+    Sessions {
+        /// The policy's limit.
+        max: u64,
+    },
+    /// Keys of one session.
+    KeysOfSession {
+        /// The limit, which no policy changes.
         max: u64,
     },
     /// Remembered outcomes.

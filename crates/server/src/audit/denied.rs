@@ -2,10 +2,11 @@
 //!
 //! Owns: which of that is recorded. Never: a decision of the log.
 
-use super::outcome::Action;
+use super::outcome::{self, Action};
 use super::project::{ShownProof, of_proof, of_scope, of_transfer};
 use kunci_api::Code;
 use kunci_core::command::{Command, OpenResources};
+use kunci_core::reply::{AcquireRefusal, AcquireReply, Reply};
 use kunci_replica::Refusal;
 use kunci_types::{AccessTokenId, FencingToken, LeaseId, Origin, Owner, ResourceName};
 
@@ -24,6 +25,24 @@ pub(crate) struct Denied {
     pub(crate) access_token: Option<AccessTokenId>,
     /// More about why.
     pub(crate) reason: Option<&'static str>,
+}
+
+/// The record of a try that was refused by a read.
+pub(super) fn answered(command: &Command, origin: &Origin, reply: &Reply) -> Option<Denied> {
+    let (Command::Acquire(acquire), Reply::Acquire(reply)) = (command, reply) else { return None };
+    let AcquireReply::Refused(AcquireRefusal::Blocked { resource, .. }) = reply else { return None };
+    let why = outcome::acquire(reply)?;
+    Some(Denied {
+        action: Action::Acquire,
+        outcome: why.code.as_str(),
+        resource: Some(resource.clone()),
+        owner: Some(acquire.owner.clone()),
+        token: why.token,
+        lease_id: None,
+        origin: origin.clone(),
+        access_token: None,
+        reason: why.reason,
+    })
 }
 
 /// The record of a command that wasn't proposed. Nothing of one whose outcome isn't known: if it took effect, the log
@@ -57,6 +76,7 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Command::Close(close) => (Action::Close, of_scope(&close.scope)),
         Command::Open(OpenResources::Closure { scope, .. }) => (Action::Open, of_scope(scope)),
         Command::Open(OpenResources::Resource(resource)) => (Action::Open, (Some(resource), None, None)),
+        Command::Keys(asked) => (Action::Acquire, (Some(&asked.request.puts().next()?.name), None, None)),
         Command::SetPolicy(_) => (Action::Policy, (None, None, None)),
         Command::ChangeAccess(_) => (Action::Access, (None, None, None)),
         Command::Detach(_)

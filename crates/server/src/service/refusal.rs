@@ -221,6 +221,8 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
         OverLimit::Leases { max } => (LimitName::Leases, "leases in all", max),
         OverLimit::LeasesOfCaller { max } => (LimitName::LeasesPerCaller, "leases of the caller", max),
         OverLimit::WaitersOfCaller { max } => (LimitName::WaitersPerCaller, "waiters of the caller", max),
+        OverLimit::Sessions { max } => (LimitName::Sessions, "sessions", max),
+        OverLimit::KeysOfSession { max } => (LimitName::KeysPerSession, "keys of the session", max),
         OverLimit::Outcomes { max } => (LimitName::Outcomes, "remembered outcomes", max),
         OverLimit::Cancels { max } => {
             (LimitName::Outcomes, "remembered cancels of requests that haven't come", max)
@@ -232,11 +234,14 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
         | OverLimit::LeasesOfNamespace { .. } => {
             format!("there are {max} {what}, which is the policy's limit")
         }
-        OverLimit::LeasesOfCaller { .. } | OverLimit::WaitersOfCaller { .. } => {
+        OverLimit::KeysOfSession { .. }
+        | OverLimit::LeasesOfCaller { .. }
+        | OverLimit::WaitersOfCaller { .. } => {
             format!("there are {max} {what}, which is its limit")
         }
         OverLimit::Waiters { .. }
         | OverLimit::Leases { .. }
+        | OverLimit::Sessions { .. }
         | OverLimit::Outcomes { .. }
         | OverLimit::Cancels { .. } => format!(
             "of the {max} {what} that the policy allows, this namespace or this client's address has as many as are \

@@ -107,6 +107,7 @@ fn change_body(change: &ResourceChange, body: EventBody) -> EventBody {
             let fence_epoch = body.mode.is_some().then_some(fence_epoch.get());
             (token, EventBody { fence_epoch, ttl_ms: Some(*ttl_ms), ..body })
         }
+        ResourceChange::Changed { token, ttl_ms } => (token, EventBody { ttl_ms: Some(*ttl_ms), ..body }),
         ResourceChange::Released { token, closed_ms } => (token, EventBody { closed_ms: *closed_ms, ..body }),
         ResourceChange::Expired { token } | ResourceChange::Abandoned { token } => (token, body),
         ResourceChange::Forced { token, reason } => {

@@ -5,7 +5,7 @@
 
 use crate::world::World;
 use kunci_core::RequestKey;
-use kunci_core::event::{Event, EventKind, ResourceChange};
+use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_oracle::{AskedMode, AskedScope};
 use kunci_types::{ClosureId, LockMode, ResourceScope};
 use std::collections::BTreeMap;
@@ -137,13 +137,21 @@ fn closure(event: &Event) -> Option<(ClosureId, Option<AskedScope>)> {
 }
 
 fn happened(event: &Event) -> Option<CommittedEvent> {
-    let EventKind::Resource { resource, owner, mode, change, requester, .. } = &event.kind else {
+    let EventKind::Resource {
+        resource,
+        owner,
+        mode,
+        change,
+        requester: Requester::Request { request, .. },
+        ..
+    } = &event.kind
+    else {
         return None;
     };
     Some(CommittedEvent {
         resource: resource.to_string(),
         owner: owner.to_string(),
-        request: requester.request.clone(),
+        request: request.clone(),
         mode: match mode {
             LockMode::Exclusive => AskedMode::Exclusive,
             LockMode::Shared => AskedMode::Shared,

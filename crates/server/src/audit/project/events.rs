@@ -24,12 +24,12 @@ impl EntryContext<'_> {
                     if matches!(kind, AuditKind::Released | AuditKind::Forced | AuditKind::Transferred) {
                         from(line, asked_by);
                     } else {
-                        line.text_if("caller", requester.request.proven_caller());
-                        line.address(requester.address);
+                        line.text_if("caller", requester.proven_caller());
+                        line.address(requester.address());
                     }
                     if let Some(token) = token {
                         line.number("fencingToken", token.get());
-                        line.lease(Some(requester.lease_id));
+                        line.lease(requester.lease_id());
                     }
                     details(line, change, *mode);
                 });
@@ -53,7 +53,7 @@ impl EntryContext<'_> {
 /// The kind and the outcome of its record, and the lease that it is about. Joining a queue has no record.
 fn recorded_as(change: &ResourceChange) -> Option<(AuditKind, &'static str, Option<FencingToken>)> {
     Some(match change {
-        ResourceChange::Queued => return None,
+        ResourceChange::Queued | ResourceChange::Changed { .. } => return None,
         ResourceChange::Granted { token, .. } => (AuditKind::Granted, "done", Some(*token)),
         ResourceChange::Released { token, .. } => (AuditKind::Released, "done", Some(*token)),
         ResourceChange::Expired { token } => (AuditKind::Expired, "done", Some(*token)),

@@ -1,0 +1,69 @@
+//! Requests about keys: a transaction, or the beginning, a keep-alive or the end of a session.
+
+use crate::broken::broken;
+use crate::command::AskKeys;
+use crate::effects::Effects;
+use crate::key::change::KeyEnding;
+use crate::key::decide::{Branch, KeyDecision};
+use crate::key::{KeyOperation, KeyRange, KeyRefusal, KeyReply, OperationResult, TransactionOutcome};
+use crate::table::LockTable;
+use alloc::vec::Vec;
+use kunci_types::{ClientAddress, Origin};
+
+impl LockTable {
+    pub(super) fn ask_keys(
+        &mut self,
+        effects: &mut Effects,
+        asked: &AskKeys,
+        address: Option<ClientAddress>,
+    ) -> Result<KeyReply, KeyRefusal> {
+        let origin = Origin { caller: asked.caller.clone(), address };
+        Ok(match self.view().decide(&asked.request, &origin)? {
+            KeyDecision::Unchanged(reply) => reply,
+            KeyDecision::Write(branch) => KeyReply::Transacted(self.write_branch(effects, &branch, &origin)),
+            KeyDecision::PutSession(session) => {
+                let view = self.view().session_view(&session, Vec::new());
+                self.books.set_session(session.id, Some(session));
+                KeyReply::Session(view)
+            }
+            KeyDecision::EndSession(id) => {
+                self.end_session(effects, id, KeyEnding::Released);
+                KeyReply::SessionEnded
+            }
+        })
+    }
+
+    fn write_branch(
+        &mut self,
+        effects: &mut Effects,
+        branch: &Branch<'_>,
+        origin: &Origin,
+    ) -> TransactionOutcome {
+        let (mut results, mut written) = (Vec::with_capacity(branch.operations.len()), Vec::new());
+        for operation in branch.operations {
+            results.push(match operation {
+                KeyOperation::Range(range) => self.view().range(range),
+                KeyOperation::Put(put) => {
+                    let keys: Vec<_> = self.view().key(&put.name).into_iter().collect();
+                    let Some(end) = branch.ends.get(&put.name) else { broken("I10: a put wasn't decided") };
+                    self.put_key(effects, put, *end, (&branch.transaction.owner, origin));
+                    written.push(put.name.clone());
+                    OperationResult { count: keys.len() as u64, keys }
+                }
+                KeyOperation::Delete(keys) => {
+                    let result = self.view().range(&KeyRange::of(keys.clone()));
+                    for key in &result.keys {
+                        self.end_key(effects, &key.name, KeyEnding::Released);
+                        written.push(key.name.clone());
+                    }
+                    result
+                }
+            });
+        }
+        // Only now, so that no operation meets a lease that wasn't there when it was decided.
+        for name in written {
+            self.hand_off(effects, &name.into());
+        }
+        TransactionOutcome { succeeded: branch.succeeded, results }
+    }
+}

@@ -1,0 +1,151 @@
+//! The beginning, the changes and the end of keys and sessions.
+//!
+//! Owns: the only place where a key gets its token. Never: decides whether it may.
+
+use super::record::{KeyEnd, KeyRecord, SessionRecord};
+use super::{KeyRequest, KeySelection, Put, RANGE_NAMES_MAX};
+use crate::broken::broken;
+use crate::effects::Effects;
+use crate::event::{EventKind, KeyChange, KeyStates, Requester, ResourceChange, Span, SpanOf};
+use crate::table::LockTable;
+use crate::view::WITHOUT_END_MS;
+use alloc::vec::Vec;
+use kunci_types::{LeaseEnd, LockMode, Origin, Owner, Reason, ResourceName, SessionId};
+use triomphe::Arc;
+
+/// How a key is to end.
+#[derive(Clone, Copy)]
+pub(crate) enum KeyEnding<'a> {
+    /// It is deleted, or a client ends its session.
+    Released,
+    Expired,
+    Forced(&'a Reason),
+}
+
+impl LockTable {
+    /// Creates or changes a key.
+    pub(crate) fn put_key(&mut self, effects: &mut Effects, put: &Put, end: KeyEnd, by: (&Owner, &Origin)) {
+        let (changed, value) = (self.next_revision(), put.value.clone());
+        let before = self.books.key(&put.name).cloned();
+        let key = Arc::new(match &before {
+            Some(before) => {
+                KeyRecord { value, changed, version: before.version + 1, end, ..(**before).clone() }
+            }
+            None => KeyRecord {
+                name: put.name.clone(),
+                value,
+                token: changed.token(),
+                changed,
+                version: 1,
+                end,
+                created_at: self.now(),
+                owner: by.0.clone(),
+                origin: by.1.clone(),
+            },
+        });
+        let token = key.token;
+        let ttl_ms = self.view().countdown_of(&key).map_or(WITHOUT_END_MS, |countdown| countdown.ttl.as_ms());
+        let change = match before {
+            Some(_) => ResourceChange::Changed { token, ttl_ms },
+            None => ResourceChange::Granted { token, fence_epoch: token, ttl_ms },
+        };
+        self.books.set_key(&put.name, Some(&key));
+        self.add_key_event(effects, KeyChange::Put { before, after: key }, change, None);
+    }
+
+    /// Ends a key. A hand-off must follow.
+    pub(crate) fn end_key(&mut self, effects: &mut Effects, name: &ResourceName, ending: KeyEnding<'_>) {
+        let Some(key) = self.books.key(name).cloned() else { broken("I10: a key ends that isn't there") };
+        let token = key.token;
+        let (how, change) = match ending {
+            KeyEnding::Released => (LeaseEnd::Released, ResourceChange::Released { token, closed_ms: None }),
+            KeyEnding::Expired => (LeaseEnd::Expired, ResourceChange::Expired { token }),
+            KeyEnding::Forced(reason) => {
+                (LeaseEnd::Forced, ResourceChange::Forced { token, reason: reason.clone() })
+            }
+        };
+        let held = Span { ms: self.now().ms_since(key.created_at), of: SpanOf::Lease(how) };
+        self.books.set_key(name, None);
+        self.add_key_event(effects, KeyChange::Ended(key), change, Some(held));
+    }
+
+    fn add_key_event(
+        &mut self,
+        effects: &mut Effects,
+        of: KeyChange,
+        change: ResourceChange,
+        span: Option<Span>,
+    ) {
+        let (resource, owner) = (of.key().name.clone(), of.key().owner.clone());
+        let requester = Requester::Key(KeyStates(of));
+        let kind =
+            EventKind::Resource { resource, owner, mode: LockMode::Exclusive, change, span, requester };
+        self.add_event(effects, kind);
+    }
+
+    /// Ends a session and its keys, in order of name. Returns how many keys it has ended and waiters it has answered.
+    pub(crate) fn end_session(
+        &mut self,
+        effects: &mut Effects,
+        id: SessionId,
+        ending: KeyEnding<'_>,
+    ) -> usize {
+        let names: Vec<ResourceName> = self.books.keys_of(id).cloned().collect();
+        names.iter().for_each(|name| self.end_key(effects, name, ending));
+        self.books.set_session(id, None);
+        names.into_iter().map(|name| 1 + self.hand_off(effects, &name.into())).sum()
+    }
+
+    /// Gives the failover grace to a key whose own time is over, or else ends it. Returns how many waiters that has answered.
+    pub(crate) fn key_is_due(&mut self, effects: &mut Effects, key: &KeyRecord) -> usize {
+        let KeyEnd::Time(countdown) = key.end else { broken("I4: a key without a time is due") };
+        if let Some(graced) = countdown.graced(&self.head).filter(|graced| graced.until > self.now()) {
+            let graced = Arc::new(KeyRecord { end: KeyEnd::Time(graced), ..key.clone() });
+            self.books.set_key(&key.name, Some(&graced));
+            return 0;
+        }
+        effects.step();
+        self.end_key(effects, &key.name, KeyEnding::Expired);
+        self.hand_off(effects, &key.name.clone().into())
+    }
+
+    /// The same for a session; returns as [`Self::end_session`].
+    pub(crate) fn session_is_due(&mut self, effects: &mut Effects, id: SessionId) -> usize {
+        let Some(session) = self.books.session(id) else { broken("I4: a session is due that isn't there") };
+        if let Some(countdown) =
+            session.countdown.graced(&self.head).filter(|graced| graced.until > self.now())
+        {
+            self.books.set_session(id, Some(SessionRecord { countdown, ..session.clone() }));
+            return 0;
+        }
+        effects.step();
+        self.end_session(effects, id, KeyEnding::Expired)
+    }
+
+    /// Ends the key with this name, or its session, if the time is over.
+    pub(crate) fn catch_up_key(&mut self, effects: &mut Effects, name: &ResourceName) {
+        let Some(key) = self.books.key(name).cloned() else { return };
+        match key.end {
+            KeyEnd::Time(countdown) if countdown.until <= self.now() => drop(self.key_is_due(effects, &key)),
+            KeyEnd::Session(id) => self.catch_up_session(effects, id),
+            KeyEnd::Time(_) | KeyEnd::Never => {}
+        }
+    }
+
+    fn catch_up_session(&mut self, effects: &mut Effects, id: SessionId) {
+        if self.books.session(id).is_some_and(|session| session.countdown.until <= self.now()) {
+            self.session_is_due(effects, id);
+        }
+    }
+
+    /// Ends all that a request concerns and whose time is over.
+    pub(crate) fn catch_up_keys(&mut self, effects: &mut Effects, request: &KeyRequest) {
+        request.sessions().for_each(|id| self.catch_up_session(effects, id));
+        let KeyRequest::Transact(transaction) = request else { return };
+        let selections: Vec<KeySelection> = transaction.selections().collect();
+        let view = self.view();
+        let candidates = selections.iter().flat_map(|keys| view.candidates(keys));
+        let names: Vec<_> = candidates.take(2 * RANGE_NAMES_MAX).map(|(name, _)| name.clone()).collect();
+        names.iter().for_each(|name| self.catch_up_resource(effects, name));
+    }
+}

@@ -1,0 +1,221 @@
+//! What a request about keys comes to, decided before anything changes.
+//!
+//! Owns: every refusal, and every answer that changes nothing. Reads and log entries both ask here, so they can't differ.
+//! Never: changes the table.
+
+use super::record::{Countdown, KeyEnd, KeyRecord, SessionRecord, is_of_other};
+use super::{
+    KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, OperationResult, Put,
+    RANGE_NAMES_MAX, SESSION_KEYS_MAX, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
+};
+use crate::reply::OverLimit;
+use crate::view::View;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use kunci_types::{
+    AccessMode, AccessRight, CallerName, ClusterTime, Origin, ResourceName, ResourceScope, SessionId, Ttl,
+};
+
+/// A request that isn't refused.
+pub(crate) enum KeyDecision<'a> {
+    /// It changes nothing, and has this answer.
+    Unchanged(KeyReply),
+    /// A branch of a transaction is to be carried out.
+    Write(Branch<'a>),
+    /// A session begins or is extended.
+    PutSession(SessionRecord),
+    EndSession(SessionId),
+}
+
+/// Operations that can all be carried out.
+pub(crate) struct Branch<'a> {
+    pub(crate) transaction: &'a Transaction,
+    pub(crate) succeeded: bool,
+    pub(crate) operations: &'a [KeyOperation],
+    /// The end that each put gives its key.
+    pub(crate) ends: BTreeMap<&'a ResourceName, KeyEnd>,
+}
+
+type Decided<'a> = Result<KeyDecision<'a>, KeyRefusal>;
+
+impl View<'_> {
+    /// Decides a request from `origin`. Nothing that it touches may be due.
+    pub(crate) fn decide<'r>(&self, request: &'r KeyRequest, origin: &Origin) -> Decided<'r> {
+        let caller = origin.caller.as_ref();
+        let with_session = |id: &SessionId, decide: &dyn Fn(&SessionRecord) -> KeyDecision<'r>| {
+            Ok(self.session_of(*id, caller).map_or(KeyDecision::Unchanged(KeyReply::UnknownSession), decide))
+        };
+        match request {
+            KeyRequest::Transact(transaction) => self.decide_transaction(transaction, origin),
+            KeyRequest::BeginSession { id, ttl } => self.begin_session(*id, *ttl, origin),
+            KeyRequest::KeepAlive(id) => with_session(id, &|session| self.keep_alive(session)),
+            KeyRequest::EndSession(id) => with_session(id, &|_| KeyDecision::EndSession(*id)),
+            KeyRequest::ReadSession(id) => with_session(id, &|session| {
+                let keys = self.books.keys_of(*id).cloned().collect();
+                KeyDecision::Unchanged(KeyReply::Session(self.session_view(session, keys)))
+            }),
+            KeyRequest::ListSessions => {
+                let sessions = self.books.records().sessions.into_iter();
+                let own = sessions.filter(|(_, session)| !is_of_other(&session.origin, caller));
+                Ok(KeyDecision::Unchanged(KeyReply::Sessions(own.map(|(id, _)| *id).collect())))
+            }
+        }
+    }
+
+    fn begin_session<'r>(&self, id: SessionId, ttl: Ttl, origin: &Origin) -> Decided<'r> {
+        if self.books.session(id).is_some() {
+            return Ok(KeyDecision::Unchanged(KeyReply::SessionExists));
+        }
+        self.check_room_for_session(origin).map_err(KeyRefusal::OverLimit)?;
+        let (now, policy) = (self.now(), self.policy());
+        let ttl = Ttl::from_ms(ttl.as_ms().max(policy.ttl_ms_min).min(policy.longest_key_life_ms(0)));
+        let countdown = Countdown::start(now, ttl);
+        Ok(KeyDecision::PutSession(SessionRecord { id, countdown, began_at: now, origin: origin.clone() }))
+    }
+
+    fn keep_alive<'r>(&self, session: &SessionRecord) -> KeyDecision<'r> {
+        let (now, ttl) = (self.now(), session.countdown.ttl);
+        // A client of etcd can't be told of less time than its TTL, so it is told that the session is over.
+        if self.policy().check_key_hold(now.ms_since(session.began_at), ttl).is_err() {
+            return KeyDecision::Unchanged(KeyReply::UnknownSession);
+        }
+        KeyDecision::PutSession(SessionRecord { countdown: Countdown::start(now, ttl), ..session.clone() })
+    }
+
+    fn decide_transaction<'r>(&self, transaction: &'r Transaction, origin: &Origin) -> Decided<'r> {
+        if transaction.size() > TRANSACTION_SIZE_MAX {
+            return Err(KeyRefusal::TooLarge);
+        }
+        let succeeded = transaction.compares.iter().all(|compare| self.holds(compare));
+        let operations = if succeeded { &transaction.then } else { &transaction.otherwise };
+        self.check_ranges(operations)?;
+        let mut branch = Branch { transaction, succeeded, operations, ends: BTreeMap::new() };
+        let (mut created, mut deleted) = (Vec::new(), Vec::new());
+        for operation in operations {
+            match operation {
+                KeyOperation::Range(_) => {}
+                KeyOperation::Delete(keys) => {
+                    if let Some(name) = branch.ends.keys().find(|name| keys.scope().contains(name)) {
+                        return Err(KeyRefusal::WrittenTwice((*name).clone()));
+                    }
+                    for (name, _) in self.selected(keys) {
+                        self.check_write(name, origin.caller.as_ref())?;
+                        deleted.push(name.clone());
+                    }
+                }
+                KeyOperation::Put(put) => {
+                    let before = self.books.key(&put.name).filter(|_| !deleted.contains(&put.name));
+                    self.check_put(&put.name, before.map(|key| &**key), origin.caller.as_ref())?;
+                    let Some(end) = self.end_of(put, before.map(|key| &**key), origin.caller.as_ref())?
+                    else {
+                        return Ok(KeyDecision::Unchanged(KeyReply::UnknownSession));
+                    };
+                    if branch.ends.insert(&put.name, end).is_some() {
+                        return Err(KeyRefusal::WrittenTwice(put.name.clone()));
+                    }
+                    created.extend(self.books.key(&put.name).is_none().then(|| put.name.clone()));
+                }
+            }
+        }
+        if branch.ends.is_empty() && deleted.is_empty() {
+            let results = operations.iter().map(|operation| self.read_only(operation)).collect();
+            return Ok(KeyDecision::Unchanged(KeyReply::Transacted(TransactionOutcome {
+                succeeded,
+                results,
+            })));
+        }
+        self.check_room_for_keys(&created, origin).map_err(KeyRefusal::OverLimit)?;
+        self.check_room_in_sessions(&branch).map_err(KeyRefusal::OverLimit)?;
+        Ok(KeyDecision::Write(branch))
+    }
+
+    /// The result of a range, or of a delete that finds no key.
+    fn read_only(&self, operation: &KeyOperation) -> OperationResult {
+        match operation {
+            KeyOperation::Range(range) => self.range(range),
+            KeyOperation::Put(_) | KeyOperation::Delete(_) => OperationResult { keys: Vec::new(), count: 0 },
+        }
+    }
+
+    fn check_ranges(&self, operations: &[KeyOperation]) -> Result<(), KeyRefusal> {
+        let prefixes = operations.iter().filter_map(KeyOperation::selection);
+        let mut names = prefixes
+            .filter(|keys| !matches!(keys, KeySelection::One(_)))
+            .flat_map(|keys| self.candidates(keys));
+        if names.nth(RANGE_NAMES_MAX).is_some() { Err(KeyRefusal::RangeTooLarge) } else { Ok(()) }
+    }
+
+    /// Whether the caller may change or end what has this name.
+    fn check_write(&self, name: &ResourceName, caller: Option<&CallerName>) -> Result<(), KeyRefusal> {
+        let Some(key) = self.books.key(name) else { return Err(self.blocked(name)) };
+        let is_own = !is_of_other(&key.origin, caller) || key.value.form().is_signal();
+        // Only the table knows whose key it is, so it asks the rules itself.
+        let may_force = |caller| {
+            self.access.rule_for(caller, AccessRight::Force, &ResourceScope::Resource(name.clone())).is_some()
+        };
+        if is_own || self.access.mode() == AccessMode::Trial || caller.is_some_and(may_force) {
+            return Ok(());
+        }
+        Err(KeyRefusal::OthersKey(name.clone()))
+    }
+
+    /// Whether a key may be put. `before` is the key that it changes; with none it is created.
+    fn check_put(
+        &self,
+        name: &ResourceName,
+        before: Option<&KeyRecord>,
+        caller: Option<&CallerName>,
+    ) -> Result<(), KeyRefusal> {
+        match before {
+            Some(_) => self.check_write(name, caller),
+            None if self.has_room_for_key(name) => Ok(()),
+            None => Err(self.blocked(name)),
+        }
+    }
+
+    fn blocked(&self, name: &ResourceName) -> KeyRefusal {
+        KeyRefusal::Blocked { resource: name.clone(), by: self.obstacle(name) }
+    }
+
+    /// The end that a put gives its key; `None` when it names a session that the caller doesn't have.
+    fn end_of(
+        &self,
+        put: &Put,
+        before: Option<&KeyRecord>,
+        caller: Option<&CallerName>,
+    ) -> Result<Option<KeyEnd>, KeyRefusal> {
+        let (now, policy) = (self.now(), self.policy());
+        let held_ms = now.ms_since(before.map_or(now, |key| key.created_at));
+        Ok(Some(match (put.life, before) {
+            (KeyLife::For(ttl), _) => self.end_after(now, held_ms, ttl)?,
+            (KeyLife::Session(id), _) => return Ok(self.session_of(id, caller).map(|_| KeyEnd::Session(id))),
+            (KeyLife::Kept, Some(before)) => before.end,
+            (KeyLife::Kept | KeyLife::Longest | KeyLife::Endless, _) if policy.allows_endless_keys() => {
+                KeyEnd::Never
+            }
+            (KeyLife::Kept | KeyLife::Longest, _) => {
+                self.end_after(now, held_ms, Ttl::from_ms(policy.longest_key_life_ms(held_ms).max(1)))?
+            }
+            (KeyLife::Endless, _) => return Err(KeyRefusal::Endless),
+        }))
+    }
+
+    fn end_after(&self, now: ClusterTime, held_ms: u64, ttl: Ttl) -> Result<KeyEnd, KeyRefusal> {
+        let policy = self.policy();
+        let checked = policy.check_key_life(ttl).and_then(|()| policy.check_key_hold(held_ms, ttl));
+        checked.map(|()| KeyEnd::Time(Countdown::start(now, ttl))).map_err(KeyRefusal::OutOfPolicy)
+    }
+
+    fn check_room_in_sessions(&self, branch: &Branch<'_>) -> Result<(), OverLimit> {
+        let mut counts = BTreeMap::new();
+        for (name, end) in &branch.ends {
+            let KeyEnd::Session(id) = *end else { continue };
+            let count = counts.entry(id).or_insert_with(|| self.books.keys_of(id).len());
+            *count += usize::from(self.books.key(name).and_then(|key| key.session()) != Some(id));
+            if *count > SESSION_KEYS_MAX {
+                return Err(OverLimit::KeysOfSession { max: SESSION_KEYS_MAX as u64 });
+            }
+        }
+        Ok(())
+    }
+}

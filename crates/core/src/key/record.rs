@@ -1,0 +1,124 @@
+//! The records of keys and sessions, and when they end.
+
+use super::{KeyView, ViewOf};
+use crate::head::Head;
+use crate::holding::{Grace, Holding};
+use alloc::format;
+use kunci_types::{
+    CallerName, ClusterTime, FencingToken, KeyValue, Origin, Owner, ResourceName, Revision, SessionId, Ttl,
+    ValueForm,
+};
+
+/// A key, as it is since its last put.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct KeyRecord {
+    pub(crate) name: ResourceName,
+    pub(crate) value: KeyValue,
+    pub(crate) token: FencingToken,
+    pub(crate) changed: Revision,
+    pub(crate) version: u64,
+    pub(crate) end: KeyEnd,
+    pub(crate) created_at: ClusterTime,
+    pub(crate) owner: Owner,
+    /// Who created it: the key belongs to this caller, and counts for it and its network.
+    pub(crate) origin: Origin,
+}
+
+/// What ends a key, unless it is deleted or forced before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum KeyEnd {
+    Time(Countdown),
+    Session(SessionId),
+    Never,
+}
+
+/// A session. The index knows its keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SessionRecord {
+    pub(crate) id: SessionId,
+    pub(crate) countdown: Countdown,
+    pub(crate) began_at: ClusterTime,
+    pub(crate) origin: Origin,
+}
+
+/// The time that a key has since its last put, or a session since its last keep-alive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Countdown {
+    /// When it must be looked at next. It ends then, unless it gets the failover grace.
+    pub(crate) until: ClusterTime,
+    pub(crate) ttl: Ttl,
+    pub(crate) grace: Grace,
+}
+
+impl Countdown {
+    pub(crate) fn start(now: ClusterTime, ttl: Ttl) -> Self {
+        Self { until: now.plus_ms(ttl.as_ms()), ttl, grace: Grace::Unused }
+    }
+
+    /// The countdown with the grace of the last takeover, if that extends it.
+    ///
+    /// The grace is given when the time is over, not at the takeover, which so costs nothing for keys and sessions. One that
+    /// started after the takeover ends later than its grace anyway.
+    pub(crate) fn graced(self, head: &Head) -> Option<Self> {
+        let until = head.taken_over_at.plus_ms(head.policy.failover_grace_ms.min(self.ttl.as_ms()));
+        (self.grace == Grace::Unused && until > self.until).then_some(Self {
+            until,
+            grace: Grace::Used,
+            ..self
+        })
+    }
+
+    /// When it ends, grace included.
+    pub(crate) fn end(self, head: &Head) -> ClusterTime {
+        self.graced(head).unwrap_or(self).until
+    }
+}
+
+impl KeyRecord {
+    pub(crate) fn session(&self) -> Option<SessionId> {
+        match self.end {
+            KeyEnd::Session(id) => Some(id),
+            KeyEnd::Time(_) | KeyEnd::Never => None,
+        }
+    }
+
+    pub(crate) fn view(&self, remaining_ms: Option<u64>) -> KeyView {
+        KeyView {
+            name: self.name.clone(),
+            value: self.value.clone(),
+            token: self.token,
+            changed: self.changed,
+            version: self.version,
+            session: self.session(),
+            remaining_ms,
+            of: ViewOf::Key,
+        }
+    }
+}
+
+impl KeyView {
+    /// A lease of `owner`, as clients of keys see it.
+    pub(crate) fn of_lease(name: &ResourceName, owner: &Owner, token: FencingToken) -> Self {
+        Self {
+            name: name.clone(),
+            value: KeyValue::from_log(ValueForm::Plain, format!("kunci:{owner}").as_bytes()),
+            token,
+            changed: token.revision(),
+            version: 1,
+            session: None,
+            remaining_ms: None,
+            of: ViewOf::Lease,
+        }
+    }
+
+    /// The same, with the time that it has left.
+    pub(crate) fn of_holding(name: &ResourceName, lease: &Holding, now: ClusterTime) -> Self {
+        let remaining_ms = Some(lease.until.ms_since(now));
+        Self { remaining_ms, ..Self::of_lease(name, &lease.terms.owner, lease.token) }
+    }
+}
+
+/// Whether what came from `origin` belongs to another caller than `caller`. Without authentication nothing does.
+pub(crate) fn is_of_other(origin: &Origin, caller: Option<&CallerName>) -> bool {
+    origin.caller.as_ref().zip(caller).is_some_and(|(own, caller)| own != caller)
+}

@@ -1,0 +1,53 @@
+//! Answers to commands that would change nothing. They need no log entry: a linearizable read gives them.
+//!
+//! Owns: which commands these are. Never: an answer that differs from that of an entry at the same instant.
+
+use crate::command::{Acquire, Command};
+use crate::key::decide::KeyDecision;
+use crate::key::{KeyRefusal, KeyReply, KeyRequest};
+use crate::reply::{AcquireRefusal, AcquireReply, Reply};
+use crate::request_key::RequestKey;
+use crate::view::View;
+use kunci_types::{Origin, Wait};
+
+impl View<'_> {
+    /// The reply to a try that is blocked, or to a request about keys that changes nothing. `None` for every other command.
+    ///
+    /// Also `None` while anything is due. Only the log ends a lease or a key: after a takeover cluster time may be behind
+    /// this view's, and what a reader was told is gone would be there again.
+    pub fn answer(&self, command: &Command, origin: &Origin) -> Option<Reply> {
+        if let Command::Keys(asked) = command {
+            let origin = Origin { caller: asked.caller.clone(), address: origin.address };
+            return self.answer_keys(&asked.request, &origin).map(Reply::Keys);
+        }
+        let Command::Acquire(acquire @ Acquire { wait: Wait::Try, .. }) = command else { return None };
+        self.refuse_try(acquire).map(|refusal| Reply::Acquire(AcquireReply::Refused(refusal)))
+    }
+
+    /// As [`Self::answer`], for a request about keys.
+    pub fn answer_keys(&self, request: &KeyRequest, origin: &Origin) -> Option<Result<KeyReply, KeyRefusal>> {
+        if self.is_anything_due() {
+            return None;
+        }
+        match self.decide(request, origin) {
+            Ok(KeyDecision::Unchanged(reply)) => Some(Ok(reply)),
+            Ok(KeyDecision::Write(_) | KeyDecision::PutSession(_) | KeyDecision::EndSession(_)) => None,
+            Err(refusal) => Some(Err(refusal)),
+        }
+    }
+
+    fn refuse_try(&self, acquire: &Acquire) -> Option<AcquireRefusal> {
+        let request = RequestKey::new(&acquire.caller, &acquire.request_id);
+        let resource = self.first_blocked(&request, &acquire.locks)?;
+        let is_refused_otherwise =
+            self.check_policy(acquire).is_err() || self.other_mode(&acquire.locks).is_some();
+        if is_refused_otherwise || self.remembers(&request) || self.is_anything_due() {
+            return None;
+        }
+        Some(AcquireRefusal::Blocked { resource: resource.clone(), by: self.obstacle(resource) })
+    }
+
+    fn is_anything_due(&self) -> bool {
+        self.next_change().is_some_and(|at| at <= self.now())
+    }
+}

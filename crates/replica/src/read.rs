@@ -1,0 +1,118 @@
+//! Answers without a log entry: the leader's proof that it leads, and the commands that need no more than that.
+//!
+//! Owns: when a command is answered as a read. Never: its answer; `View::answer` gives that.
+
+use crate::batcher::Proposal;
+use crate::leader::TIME_COMMITTED_EVERY_MS;
+use crate::log_answer::{LogAnswer, Refusal};
+use crate::replica::{Raft, Replica};
+use crate::state_machine::Machine;
+use crate::term::LeaderTerm;
+use kunci_core::command::{AskKeys, Command};
+use kunci_core::key::{KeyRefusal, KeyReply, KeyRequest};
+use kunci_core::reply::Reply;
+use kunci_process::timeout;
+use kunci_types::Origin;
+use openraft::errors::{LinearizableReadError, RaftError};
+use openraft::raft::ReadPolicy;
+use openraft::raft::linearizable_read::LinearizerOption;
+use std::time::Duration;
+
+/// How long a read may wait for the leader's proof that it leads.
+const READ_WITHIN: Duration = Duration::from_secs(2);
+
+/// Waits until a quorum has confirmed that this node leads, and all that was committed by then is applied.
+pub(crate) async fn prove_lead(raft: &Raft, term: &LeaderTerm) -> Result<(), Refusal> {
+    term.check_served()?;
+    // Read-index only: a lease read isn't safe in this version of the library (trap 4 of the design). The library's
+    // default wait is shorter than the time after which this node gives up its term, so a slow disk could end a read.
+    let patient = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_WITHIN);
+    let proved = tokio::select! {
+        biased;
+        proved = timeout(READ_WITHIN, raft.ensure_linearizable(patient)) => proved,
+        () = term.over() => return Err(term.refusal()),
+    };
+    match proved {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(_)) | RaftError::Fatal(_))) => {
+            Err(Refusal::NoLeader)
+        }
+        Ok(Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)))) | Err(_) => {
+            Err(Refusal::NoQuorum)
+        }
+    }
+}
+
+impl Replica {
+    /// Carries out a request about keys: as a linearizable read if it changes nothing, and otherwise through the log.
+    ///
+    /// # Errors
+    /// As [`Replica::propose`].
+    pub async fn ask_keys(
+        &self,
+        request: KeyRequest,
+        origin: Origin,
+    ) -> Result<LogAnswer<Result<KeyReply, KeyRefusal>>, Refusal> {
+        // The first look costs no round trip, so a request that will change something goes to the log at once.
+        let looks_unchanged = self.parts.term.now().is_some_and(|now| {
+            self.parts.machine.view(|state| state.table.seen_at(now).answer_keys(&request, &origin).is_some())
+        });
+        if looks_unchanged {
+            let mut read = self.read(|view| view.answer_keys(&request, &origin)).await?;
+            if let Some(reply) = read.value.take() {
+                return Ok(read.map(|_| reply));
+            }
+        }
+        let command = Command::Keys(AskKeys { caller: origin.caller.clone(), request });
+        let answered = self.propose_from(command, origin).await?;
+        let LogAnswer { value: Reply::Keys(value), position, revision, cluster_time } = answered else {
+            return Err(Refusal::OutcomeUnknown);
+        };
+        Ok(LogAnswer { value, position, revision, cluster_time })
+    }
+}
+
+/// The answers to commands that were gathered for an entry and that all would change nothing, such as tries on held locks.
+///
+/// The batcher finds these, not the callers: a try must not pass the release that its client has sent just before.
+pub(crate) struct UnchangedAnswers {
+    replies: LogAnswer<Vec<Reply>>,
+    is_time_due: bool,
+}
+
+impl UnchangedAnswers {
+    /// By the state as it is now; `None` when a command would change it.
+    pub(crate) fn of(proposals: &[Proposal], machine: &Machine, term: &LeaderTerm) -> Option<Self> {
+        let now = term.now()?;
+        let mut answered = machine.answered(|table| {
+            let view = table.seen_at(now);
+            proposals
+                .iter()
+                .map(|proposal| view.answer(&proposal.command, &proposal.origin))
+                .collect::<Option<_>>()
+        });
+        let replies = answered.value.take()?;
+        let is_time_due =
+            proposals.is_empty() || now.ms_since(answered.cluster_time) >= TIME_COMMITTED_EVERY_MS;
+        Some(Self { replies: answered.map(|_| replies), is_time_due })
+    }
+
+    /// Whether an entry is needed all the same, to commit the time.
+    pub(crate) fn is_time_due(&self) -> bool {
+        self.is_time_due
+    }
+
+    /// Gives the answers. `proved` must be of a proof that began after they were found: no other node led then.
+    pub(crate) fn give(self, proposals: Vec<Proposal>, machine: &Machine, proved: Result<(), Refusal>) {
+        if let Err(refusal) = proved {
+            return proposals.into_iter().for_each(|proposal| proposal.refuse(machine, refusal));
+        }
+        let LogAnswer { value: replies, position, revision, cluster_time } = self.replies;
+        for (proposal, value) in proposals.into_iter().zip(replies) {
+            if let Some(observer) = &machine.observer {
+                observer.answered(&proposal.command, &proposal.origin, &value);
+            }
+            drop(proposal.reply.send(Ok(LogAnswer { value, position, revision, cluster_time })));
+        }
+    }
+}
