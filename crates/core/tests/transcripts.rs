@@ -117,6 +117,66 @@ fn a_closure_too_many_is_refused_and_those_in_force_can_be_changed() {
     assert_eq!(replies, wanted);
 }
 
+/// Polls cost no entry; but only the log ends a key, so a poll that comes after its end goes there.
+#[test]
+fn what_changes_nothing_is_a_read_until_something_is_due() {
+    let (mut names, mut table) = (Names::default(), LockTable::new());
+    table.apply(&parse::entry("0 txn a then put:k:v:1s & acquire r a/q ttl=5s", &table, &mut names));
+    let mut is_read = |line: &str| {
+        let entry = parse::entry(line, &table, &mut names);
+        table.seen_at(entry.now).answer(&entry.commands[0], entry.provenance.origin(0)).is_some()
+    };
+
+    let polls =
+        ["txn b if k:created=0 then put:k:w:1s", "acquire k b/w", "acquire r b/w", "session b keep 7"];
+    for poll in polls {
+        assert!(is_read(&format!("999 {poll}")), "{poll}");
+        assert!(!is_read(&format!("1s {poll}")), "{poll}");
+    }
+    for change in ["txn a then del:k", "acquire r b/w wait=1s", "acquire r a/q ttl=5s", "acquire free b/w"] {
+        assert!(!is_read(&format!("999 {change}")), "{change}");
+    }
+}
+
+/// When more is due than one entry ends, a transaction still sees no key that is past its end.
+#[test]
+fn a_transaction_first_ends_the_keys_and_sessions_that_it_concerns() {
+    let (mut names, mut table) = (Names::default(), LockTable::new());
+    table.set_due_max(1);
+    let mut apply = |line: &str| {
+        let entry = parse::entry(line, &table, &mut names);
+        show::applied(&entry, &table.apply(&entry), &names)
+    };
+    apply("0 txn a then put:first:v:1s put:k:v:1s & session a begin 7 1s & txn a then put:p/7:v:s7");
+
+    let found = apply("1s txn b if k:created=0 then get:p/*");
+
+    assert!(found.starts_with("   -> then () "), "{found}");
+}
+
+#[test]
+fn transactions_sessions_and_ranges_have_bounds() {
+    let (mut names, mut table) = (Names::default(), LockTable::new());
+    let mut apply = |line: &str| {
+        let entry = parse::entry(line, &table, &mut names);
+        show::applied(&entry, &table.apply(&entry), &names)
+    };
+    for session in 1..=16 {
+        apply(&format!("0 session a begin {session} 1m"));
+        for part in 0..8 {
+            let puts: Vec<_> =
+                (0..128).map(|key| format!("put:p/{session}.{part}.{key}:v:s{session}")).collect();
+            assert!(apply(&format!("0 txn a then {}", puts.join(" "))).starts_with("   -> then"));
+        }
+    }
+
+    assert!(apply("0 txn a then put:more:v:s1").contains("keys of the session at most 1024"));
+    assert!(apply("0 txn a then put:p/1.0.0:w:s1").starts_with("   -> then"));
+    assert!(apply(&format!("0 txn a then{}", " get:k".repeat(129))).contains("TooLarge"));
+    assert!(apply("0 txn a then get:p/*:limit=0").contains("of=16384"));
+    assert!(apply("0 txn a then get:p/*:limit=0 del:p/1.*").contains("RangeTooLarge"));
+}
+
 /// The largest request there is goes through the log and through snapshots, while it waits, holds and keeps closed.
 #[test]
 fn sixteen_locks_are_one_request() {
@@ -173,8 +233,17 @@ fn apply(table: &mut LockTable, entry: &Entry, names: &Names) -> String {
     let digest_before = frozen.digest();
     let revision_before = table.revision();
 
+    let read = match &entry.commands[..] {
+        [command] => table.seen_at(entry.now).answer(command, entry.provenance.origin(0)),
+        _ => None,
+    };
+
     let applied = table.apply(entry);
 
+    if let Some(read) = read {
+        assert_eq!(read, applied.replies[0].value, "a read answers as the entry does");
+        assert_eq!(applied.events, [], "what is answered by a read changes nothing");
+    }
     table.check();
     assert_eq!(frozen.digest(), digest_before, "a snapshot doesn't change with the table");
     assert_eq!(twin.apply(entry), applied, "a restored table does the same");

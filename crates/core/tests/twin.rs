@@ -5,7 +5,7 @@
 mod twin_model;
 
 use kunci_core::command::{AccessChange, ChangeAccess, Command, Entry, Provenance};
-use kunci_core::event::{Event, EventKind};
+use kunci_core::event::{Event, EventKind, Requester};
 use kunci_core::reply::AppliedEntry;
 use kunci_core::view::ListedResource;
 use kunci_core::{LockTable, RequestKey, Restore};
@@ -141,10 +141,9 @@ fn comparable(events: &[Event]) -> Vec<Event> {
     let mut events = events.to_vec();
     for event in &mut events {
         event.place = 0;
-        if let EventKind::Resource { requester, .. } = &mut event.kind {
-            let caller =
-                Caller::Proven(CallerName::from_log(requester.request.proven_caller().unwrap_or("-")));
-            requester.request = RequestKey::new(&caller, &RequestId::from_log("-"));
+        if let EventKind::Resource { requester: Requester::Request { request, .. }, .. } = &mut event.kind {
+            let caller = Caller::Proven(CallerName::from_log(request.proven_caller().unwrap_or("-")));
+            *request = RequestKey::new(&caller, &RequestId::from_log("-"));
         }
     }
     events

@@ -72,6 +72,8 @@ fn command(text: &str, table: &LockTable, names: &mut Names) -> Command {
             reason: Reason::parse(words[2]).expect("a reason"),
         }),
         "access" => Command::ChangeAccess(super::access::change(words)),
+        "txn" => Command::Keys(super::keys::transaction(words)),
+        "session" => Command::Keys(super::keys::about_session(words)),
         "take-over" => Command::TakeOver,
         "policy" => Command::SetPolicy(SetPolicy {
             replaces: revision(option(words, "replaces").expect("replaces=")),
@@ -150,7 +152,7 @@ fn request(word: &str) -> (Caller, Owner, RequestId) {
     (caller, owner, RequestId::parse(request_id).expect("a request id"))
 }
 
-fn who_asks(who: &str) -> (Caller, Owner) {
+pub(crate) fn who_asks(who: &str) -> (Caller, Owner) {
     match who.split_once('@') {
         None => (Caller::Unproven(owner(who)), owner(who)),
         Some((shown, caller)) => (Caller::Proven(CallerName::parse(caller).expect("a caller")), owner(shown)),
@@ -186,6 +188,10 @@ fn policy(words: &[&str], current: &Policy) -> Policy {
             "waiters_per_caller" => policy.waiters_per_caller_max = number,
             "waiter_grace" => policy.waiter_grace_ms = number,
             "failover_grace" => policy.failover_grace_ms = number,
+            "key_life" => policy.key_life_ms_max = number,
+            "key_hold" => policy.key_hold_ms_max = number,
+            "sessions" => policy.sessions_max = number,
+            "endless" => policy.keys_without_end = number == 1,
             "owner_token" => policy.owner_token_proof = number == 1,
             other => panic!("no such policy field: {other}"),
         }

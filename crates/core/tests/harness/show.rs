@@ -88,6 +88,7 @@ fn reply(reply: &Reply, names: &Names) -> String {
             ForceReleaseReply::OtherToken { held_by } => format!("refused: other token, {}", held(held_by)),
             ForceReleaseReply::NotHeld => "refused: not held".to_owned(),
         },
+        Reply::Keys(reply) => super::keys::reply(reply),
         Reply::TakeOver => "taken over".to_owned(),
         Reply::SetPolicy(reply) => match reply {
             SetPolicyReply::Changed { .. } => "changed".to_owned(),
@@ -117,12 +118,7 @@ fn acquire(reply: &AcquireReply, names: &Names) -> String {
 
 fn refusal(refusal: &AcquireRefusal) -> String {
     match refusal {
-        AcquireRefusal::Blocked { by, .. } => match by {
-            Obstacle::Closed(view) => format!("under {}", closure(view)),
-            Obstacle::Held(by) => held(by),
-            Obstacle::LockDelay { remaining_ms } => format!("lock-delay left={remaining_ms}"),
-            Obstacle::WaitersAhead { queue_length } => format!("waiters ahead queue={queue_length}"),
-        },
+        AcquireRefusal::Blocked { by, .. } => obstacle(by),
         AcquireRefusal::OtherMode { in_force } => format!("other mode, {in_force}"),
         AcquireRefusal::TimedOut(repeated) => format!("timed out{}", again(*repeated)),
         AcquireRefusal::Cancelled(repeated) => format!("cancelled{}", again(*repeated)),
@@ -131,6 +127,15 @@ fn refusal(refusal: &AcquireRefusal) -> String {
         AcquireRefusal::RequestIdReused => "request id reused".to_owned(),
         AcquireRefusal::OutOfPolicy(out_of_policy) => out_of_policy.to_string(),
         AcquireRefusal::OverLimit(limit) => over_limit(*limit),
+    }
+}
+
+pub(crate) fn obstacle(by: &Obstacle) -> String {
+    match by {
+        Obstacle::Closed(view) => format!("under {}", closure(view)),
+        Obstacle::Held(by) => held(by),
+        Obstacle::LockDelay { remaining_ms } => format!("lock-delay left={remaining_ms}"),
+        Obstacle::WaitersAhead { queue_length } => format!("waiters ahead queue={queue_length}"),
     }
 }
 
@@ -197,7 +202,7 @@ fn end(how: LeaseEnd) -> &'static str {
     }
 }
 
-fn over_limit(limit: OverLimit) -> String {
+pub(crate) fn over_limit(limit: OverLimit) -> String {
     let (of, max) = match limit {
         OverLimit::WaitersOfResource { max } => ("waiters of the resource", max),
         OverLimit::WaitersOfNamespace { max } => ("waiters of the namespace", max),
@@ -206,6 +211,8 @@ fn over_limit(limit: OverLimit) -> String {
         OverLimit::Leases { max } => ("leases", max),
         OverLimit::LeasesOfCaller { max } => ("leases of the caller", max),
         OverLimit::WaitersOfCaller { max } => ("waiters of the caller", max),
+        OverLimit::Sessions { max } => ("sessions", max),
+        OverLimit::KeysOfSession { max } => ("keys of the session", max),
         OverLimit::Outcomes { max } => ("outcomes", max),
         OverLimit::Cancels { max } => ("cancels", max),
     };
@@ -241,6 +248,7 @@ fn show_change(change: &ResourceChange, revision: Revision) -> String {
             let earlier = field("token", (*token != revision.token()).then_some(token));
             format!("granted ttl={ttl_ms}{earlier}{}", epoch(*fence_epoch, *token))
         }
+        ResourceChange::Changed { token, ttl_ms } => format!("changed token={token} ttl={ttl_ms}"),
         ResourceChange::Released { token, closed_ms } => {
             format!("released token={token}{}", field("closed", *closed_ms))
         }

@@ -148,6 +148,7 @@ impl<'a> Judge<'a> {
         );
         let known = &mut self.memory.requests[request];
         match change {
+            ResourceChange::Changed { .. } => panic!("the model has no keys"),
             ResourceChange::Queued => known.place = Some(event.revision.get()),
             ResourceChange::TimedOut | ResourceChange::Cancelled | ResourceChange::Dropped => {
                 known.place = None;
@@ -160,7 +161,7 @@ impl<'a> Judge<'a> {
                     since: self.now,
                     until: self.now + TTL_MS,
                 };
-                self.granted(request, lease, requester.lease_id.as_bytes()[1].into());
+                self.granted(request, lease, requester.lease_id().unwrap().as_bytes()[1].into());
             }
             ResourceChange::Released { token, .. }
             | ResourceChange::Expired { token }

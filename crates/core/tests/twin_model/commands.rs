@@ -32,7 +32,9 @@ impl Twin {
                 Reply::RaiseFeatureLevel(self.level)
             }
             // The transcripts have it.
-            Command::ChangeAccess(_) => panic!("the naive table knows nothing of access"),
+            Command::ChangeAccess(_) | Command::Keys(_) => {
+                panic!("the naive table knows nothing of access and keys")
+            }
         };
         (reply, self.revision)
     }

@@ -222,7 +222,7 @@ impl Twin {
                 mode: terms.locks.mode(),
                 change: change.clone(),
                 span: ended.map(|(since, of)| Span { ms: self.now - since, of }),
-                requester: Requester {
+                requester: Requester::Request {
                     request: terms.request.clone(),
                     lease_id: terms.id,
                     address: terms.address,

@@ -1,6 +1,7 @@
 //! What can be read of a resource in the naive table.
 
 use super::{Call, Delay, Lease, State, Twin, Waiting, fence};
+use kunci_core::key::ViewOf;
 use kunci_core::reply::HeldBy;
 use kunci_core::view::{HeldView, ResourceStatus, WaiterView};
 use kunci_types::ResourceName;
@@ -60,6 +61,7 @@ impl Twin {
 
     pub(crate) fn holders(&self, resource: &ResourceName) -> Vec<HeldView> {
         let view = |lease: &Lease| HeldView {
+            of: ViewOf::Lease,
             owner: lease.terms.owner.clone(),
             token: fence(lease.token),
             fence_epoch: fence(lease.epoch),
