@@ -1,4 +1,4 @@
-//! One line of the audit log. Never: a lease id, a request id or metadata.
+//! One line of the audit log. Never: a lease id, a request id, metadata or the value of a key.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -47,6 +47,8 @@ record! {
     resource: String;
     /// The owner of the request or lease, as the client named it.
     owner: String;
+    /// `true` when it is about a key of a Redis or etcd client, in place of a lease.
+    key: bool;
     /// The caller's name, as authentication proved it.
     caller: String;
     /// Address and port of the client that asked: for `expired`, of the one that acquired.

@@ -1,4 +1,4 @@
-//! What happened, for watchers. Never: a lease id or a request id.
+//! What happened, for watchers. Never: a lease id, a request id or the value of a key.
 
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -12,9 +12,9 @@ pub struct EventBody {
     pub revision: u64,
     /// Cluster time at which it took effect, in ms since the cluster's first log entry.
     pub cluster_time_ms: u64,
-    /// What happened: `queued`, `granted`, `released`, `expired`, `forced`, `abandoned`, `transferred`, `timed_out`,
-    /// `cancelled`, `dropped`, `closed`, `opened`, `policy_changed`, `access_changed` or `revision_raised`; also the name
-    /// of the Server-Sent Event.
+    /// What happened: `queued`, `granted`, `changed`, `released`, `expired`, `forced`, `abandoned`, `transferred`,
+    /// `timed_out`, `cancelled`, `dropped`, `closed`, `opened`, `policy_changed`, `access_changed` or `revision_raised`; also
+    /// the name of the Server-Sent Event.
     #[schema(value_type = String)]
     pub kind: Cow<'static, str>,
     /// The resource's name.
@@ -25,11 +25,15 @@ pub struct EventBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub owner: Option<String>,
+    /// `true` when it is about a key of a Redis or etcd client, in place of a lease.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub key: Option<bool>,
     /// The token of the lease that began or ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub fencing_token: Option<u64>,
-    /// How long the lease that began lasts, in ms.
+    /// How long the lease that began, or the key that was put, lasts, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ttl_ms: Option<u64>,

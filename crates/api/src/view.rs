@@ -19,6 +19,11 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub holder: Option<String>,
+    /// `true` when a key of a Redis or etcd client holds it. The fields of the current lease are then the key's; one without
+    /// end is shown to last 366 days. The native protocol doesn't say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub key: Option<bool>,
     /// The token of the current lease: 1 to 2^53 − 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

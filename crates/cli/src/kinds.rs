@@ -14,6 +14,11 @@ pub(crate) fn mode(word: Option<&str>, permits: Option<u64>, total: Option<u64>)
     })
 }
 
+/// `key` for what a client of Redis or etcd holds; `None` for a lease.
+pub(crate) fn key(is_key: Option<bool>) -> Option<String> {
+    is_key.unwrap_or_default().then(|| "key".to_owned())
+}
+
 /// The oldest holder, with the others and their mode: `w-7 and 2 more (shared)`.
 pub(crate) fn holders(oldest: &str, count: Option<u64>, mode: Option<String>) -> String {
     let more = count.filter(|count| *count > 1).map(|count| format!(" and {} more", count - 1));
@@ -45,6 +50,7 @@ pub(crate) fn closure(closure: &ClosureBody) -> String {
 /// What an event says beyond its kind, scope, owner, token and reason.
 pub(crate) fn details(event: &EventBody) -> impl Iterator<Item = String> + use<> {
     let parts = [
+        key(event.key),
         mode(event.mode.as_deref(), event.permits, event.permits_of),
         event.fence_epoch.map(|epoch| format!("epoch {epoch}")),
         event.to.as_deref().map(|to| format!("to {}", quoted(to))),

@@ -4,10 +4,11 @@
 //! request.
 
 mod recognized;
-mod refusal;
+pub(crate) mod refusal;
 mod secured;
 mod tls;
 
+use crate::doors::{Door, DoorSettings, ForeignDoors, OpenDoors};
 use crate::http::HttpServer;
 use crate::native::NativeServer;
 use crate::streams::{ClientStream, Listener, end};
@@ -16,7 +17,7 @@ use kunci_api::Protocol;
 use kunci_process::{SharedSlots, sleep, timeout};
 use kunci_types::ClientAddress;
 use recognized::Recognized;
-use refusal::refusal;
+use refusal::Unserved;
 use secured::Secured;
 use std::io;
 use std::sync::Arc;
@@ -34,34 +35,41 @@ const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 /// Connections that a server hasn't taken yet. It takes them at once.
 const HANDED_MAX: usize = 64;
 
-/// Serves HTTP and the native protocol at one address until `stop`, and a moment longer if nobody called
-/// [`HttpServer::drain`] before; then sends the answers that are under way, for a limited time. To be called once for
-/// each server.
+/// Serves the open doors at one address until `stop`, and a moment longer if nobody called [`HttpServer::drain`] before;
+/// then sends the answers that are under way, for a limited time. To be called once for each server.
 ///
 /// Calls that wait are ended with a retriable refusal, and streams of events end. With `tls` clients speak TLS alone.
 pub async fn serve(
     listener: impl Listener,
     tls: Option<ClientTls>,
+    doors: DoorSettings,
     http: HttpServer,
     native: NativeServer,
     stop: CancellationToken,
 ) {
     let (to_http, from_http) = mpsc::channel(HANDED_MAX);
     let (to_native, from_native) = mpsc::channel(HANDED_MAX);
-    let places = SharedSlots::new(http.connections_max().saturating_add(native.connections_max()));
+    let (to_redis, from_redis) = mpsc::channel(HANDED_MAX);
+    let (to_etcd, from_etcd) = mpsc::channel(HANDED_MAX);
+    let foreign = ForeignDoors::new(doors, http.key_route());
+    let connections_max = [http.connections_max(), native.connections_max(), foreign.connections_max()];
     let dispatcher = Dispatcher {
         http: to_http,
         native: to_native,
+        redis: to_redis,
+        etcd: to_etcd,
+        open: doors.open,
         first_bytes_within: http.head_within(),
         stopping: CancellationToken::new(),
-        places,
+        places: SharedSlots::new(connections_max.into_iter().fold(0, usize::saturating_add)),
         tls,
     };
     let stopping = http.stopping();
     tokio::join!(
         accept(listener, dispatcher, stopping),
-        http.serve(from_http, stop.clone()),
-        native.serve(from_native, stop),
+        http.serve(from_http, doors.open, &foreign, stop.clone()),
+        native.serve(from_native, stop.clone()),
+        foreign.serve(from_redis, from_etcd, stop),
     );
 }
 
@@ -69,6 +77,9 @@ pub async fn serve(
 struct Dispatcher<S> {
     http: mpsc::Sender<Recognized<S>>,
     native: mpsc::Sender<Recognized<S>>,
+    redis: mpsc::Sender<Recognized<S>>,
+    etcd: mpsc::Sender<Recognized<S>>,
+    open: OpenDoors,
     /// How long a connection may take to say what it speaks.
     first_bytes_within: Duration,
     /// The node stops: who says nothing isn't waited for.
@@ -134,8 +145,8 @@ impl<S: ClientStream> Dispatcher<S> {
         let Some(protocol) = stream.read_first().await? else { return Ok(None) };
         match (protocol, &self.tls) {
             (Protocol::Tls, Some(tls)) => stream.secure(tls).await,
-            (Protocol::Http | Protocol::Native, Some(_)) => {
-                refuse(protocol, &stream).await;
+            (Protocol::Http | Protocol::Native | Protocol::Redis | Protocol::Http2, Some(_)) => {
+                refuse(&refusal::without_tls(protocol), &stream).await;
                 Ok(None)
             }
             _ => Ok(Some((protocol, stream))),
@@ -143,22 +154,26 @@ impl<S: ClientStream> Dispatcher<S> {
     }
 
     async fn hand_over(&self, protocol: Protocol, stream: Recognized<S>) {
-        let server = match protocol {
-            Protocol::Http => &self.http,
-            Protocol::Native => &self.native,
-            Protocol::Redis | Protocol::Http2 | Protocol::Tls | Protocol::Unknown => {
-                return refuse(protocol, &stream).await;
-            }
+        let (door, server) = match protocol {
+            // Some paths stay when this door is closed, so its server decides.
+            Protocol::Http => (None, &self.http),
+            Protocol::Native => (Some(Door::Native), &self.native),
+            Protocol::Redis => (Some(Door::Redis), &self.redis),
+            Protocol::Http2 => (Some(Door::Etcd), &self.etcd),
+            Protocol::Tls | Protocol::Unknown => return refuse(&refusal::unknown(), &stream).await,
         };
+        if let Some(closed) = door.filter(|door| !self.open.has(*door)) {
+            return refuse(&refusal::of(protocol, Unserved::Closed, &closed.closed()), &stream).await;
+        }
         // A server that has ended takes no connection; this one is then closed.
         drop(server.send(stream).await);
     }
 }
 
 /// Tells a connection why it isn't served, and ends it.
-async fn refuse(protocol: Protocol, stream: &impl ClientStream) {
+async fn refuse(words: &[u8], stream: &impl ClientStream) {
     // An empty socket takes this much at once.
-    if stream.try_write(&refusal(protocol)).is_ok() {
+    if stream.try_write(words).is_ok() {
         drop(timeout(REFUSAL_WITHIN, end(stream)).await);
     }
 }

@@ -18,6 +18,7 @@ mod context;
 mod credentials;
 mod dashboard;
 mod denied;
+mod doors;
 mod events;
 mod forward;
 mod health;
@@ -25,6 +26,7 @@ mod history;
 mod host;
 mod init;
 mod input;
+mod keys;
 mod leases;
 mod link;
 mod locks;
@@ -38,14 +40,17 @@ mod socket;
 
 pub(crate) use accept::unread_refusal;
 pub use init::FormRequest;
+pub(crate) use keys::KeyRoute;
 pub use openapi::openapi_json;
 
 use crate::certificates::Certificates;
 use crate::credentials::ProofSettings;
+use crate::doors::{ForeignDoors, OpenDoors};
 use crate::native::NativeServer;
 use crate::service::Service;
 use crate::streams::ClientStream;
 use connections::HttpConnections;
+use doors::HttpDoors;
 use kunci_replica::Member;
 use std::sync::Arc;
 use std::time::Duration;
@@ -173,13 +178,27 @@ impl HttpServer {
         self.shared.stop.clone()
     }
 
+    /// The way to the leader for the doors whose requests are about keys.
+    pub(crate) fn key_route(&self) -> KeyRoute {
+        KeyRoute(self.shared.clone())
+    }
+
     /// Serves the connections that come through `streams`, until it ends, for which `stop` is the sign; then lets the
     /// answers that are under way out. [`crate::clients::serve`] says the rest.
-    pub(crate) async fn serve(self, streams: mpsc::Receiver<impl ClientStream>, stop: CancellationToken) {
+    pub(crate) async fn serve(
+        self,
+        streams: mpsc::Receiver<impl ClientStream>,
+        open: OpenDoors,
+        foreign: &ForeignDoors,
+        stop: CancellationToken,
+    ) {
+        // Once said is enough.
+        self.shared.foreign.set(foreign.measures()).ok();
+        let doors = HttpDoors { shared: self.shared.clone(), open, gateway: foreign.gateway() };
         let stopped = async {
             stop.cancelled().await;
             self.shared.end().await;
         };
-        tokio::join!(accept::run(streams, self.shared.clone()), stopped);
+        tokio::join!(accept::run(streams, doors), stopped);
     }
 }

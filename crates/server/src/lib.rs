@@ -13,6 +13,7 @@ mod certificates;
 pub mod clients;
 pub mod config;
 mod credentials;
+pub mod doors;
 pub mod http;
 pub mod metrics;
 pub mod native;

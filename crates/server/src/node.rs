@@ -116,6 +116,7 @@ pub async fn live<L: Listener>(
         storage,
         mut replica,
         audit,
+        doors,
         http_limits,
         native_limits,
         founding,
@@ -135,13 +136,13 @@ pub async fn live<L: Listener>(
     let servers = running.servers.clone();
     let beginning = Beginning { storage, config: replica, founding, peers, servers: &servers };
     let begun = if beginning.is_awaited() {
-        running.serve(listener, certificates.clients());
+        running.serve(listener, certificates.clients(), doors);
         signals.or_else(beginning.wait(listen)).await
     } else {
         // Clients are answered only after that, so that nobody takes this node for one without a cluster.
         let begun = signals.or_else(beginning.at_once()).await;
         if let Ok(Ok(_)) = &begun {
-            running.serve(listener, certificates.clients());
+            running.serve(listener, certificates.clients(), doors);
         }
         begun
     };
@@ -194,6 +195,7 @@ pub fn raise_open_files_max() {
 mod tests {
     use super::*;
     use crate::clients::{ClientTls, ClientTlsFiles};
+    use crate::doors::DoorSettings;
     use crate::http::HttpLimits;
     use crate::native::NativeLimits;
     use kunci_replica::{Member, PeerEndpoint, PeerSecurity, ReplicaConfig, Storage};
@@ -230,6 +232,7 @@ mod tests {
             storage: Storage::system(),
             replica: ReplicaConfig::new(&data, Member::default()),
             audit: None,
+            doors: DoorSettings::default(),
             http_limits: HttpLimits::default(),
             native_limits: NativeLimits::default(),
             founding: Founding::WhenAsked,

@@ -12,6 +12,8 @@ mod closure;
 mod cluster;
 mod counters;
 mod draw;
+mod key_intent;
+mod keys;
 mod rate;
 mod read;
 mod refusal;
@@ -28,6 +30,7 @@ pub use admission::CallSource;
 pub(crate) use call_kind::CallKind;
 pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
+pub(crate) use key_intent::KeyIntent;
 pub use refusal::Refused;
 pub use view::event_body;
 

@@ -8,6 +8,7 @@ mod http_support;
 use http_support::{Node, SOON};
 use kunci_replica::Member;
 use kunci_server::clients::{self, ClientTls, ClientTlsFiles};
+use kunci_server::doors::DoorSettings;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -97,7 +98,14 @@ async fn silent_handshakes_hold_up_no_other() {
     let http = HttpServer::new(HttpLimits::default(), Member::default());
     let native = NativeServer::new(NativeLimits::default(), Member::default());
     let stop = CancellationToken::new();
-    let serving = tokio::spawn(clients::serve(listener, Some(tls.unwrap()), http, native, stop.clone()));
+    let serving = tokio::spawn(clients::serve(
+        listener,
+        Some(tls.unwrap()),
+        DoorSettings::default(),
+        http,
+        native,
+        stop.clone(),
+    ));
 
     let mut silent = Vec::new();
     for _ in 0..400 {

@@ -9,6 +9,7 @@ use kunci_process::Process;
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::Certificates;
+use kunci_server::doors::{DoorSettings, OpenDoors};
 use kunci_server::http::HttpLimits;
 use kunci_server::native::NativeLimits;
 use kunci_server::node::{Founding, NodeEnd, NodeInputs, StopSignals, live};
@@ -147,6 +148,7 @@ impl Machine {
             },
             // The audit log needs a thread and real files, which a world doesn't have.
             audit: None,
+            doors: DoorSettings::of(OpenDoors::ALL),
             http_limits: HttpLimits::default(),
             native_limits: NativeLimits::default(),
             founding,

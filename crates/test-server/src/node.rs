@@ -15,6 +15,7 @@ use kunci_core::reply::{
 };
 use kunci_core::view::ClosureView;
 use kunci_replica::{Member, PeerSecurity, Refusal, Replica, TestReplica};
+use kunci_server::doors::DoorSettings;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
 use kunci_server::service::Service;
@@ -74,7 +75,14 @@ impl TestNode {
         http.shows(&native, Certificates::new(None, PeerSecurity::Plain));
         http.enter(service.clone());
         native.enter(service);
-        tokio::spawn(clients::serve(listener, None, http, native, CancellationToken::new()));
+        tokio::spawn(clients::serve(
+            listener,
+            None,
+            DoorSettings::default(),
+            http,
+            native,
+            CancellationToken::new(),
+        ));
         Ok(node)
     }
 

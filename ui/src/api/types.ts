@@ -31,6 +31,8 @@ export interface Listed {
   resource: string;
   held: boolean;
   holder?: string;
+  /** A key of a Redis or etcd client holds it, in place of a lease. */
+  key?: boolean;
   fencingToken?: number;
   remainingMs?: number;
   heldMs?: number;
@@ -87,6 +89,7 @@ export interface QueueBody {
 
 /** What events and the audit log both say of some kinds. */
 export interface Detailed extends Moded {
+  key?: boolean;
   ttlMs?: number;
   fenceEpoch?: number;
   to?: string;

@@ -14,6 +14,7 @@ export function Details({ of, first = [] }: { of: Detailed; first?: (string | un
     ...first,
     of.reason,
     of.to !== undefined && `to ${of.to}`,
+    of.key === true && "key",
     of.mode !== undefined && modeWords(of),
     of.ttlMs !== undefined && `for ${duration(of.ttlMs)}`,
     of.fenceEpoch !== undefined && `fence epoch ${of.fenceEpoch}`,

@@ -99,6 +99,11 @@ function OnlyHolder({ body, sentAt }: { body: StatusBody; sentAt: number }) {
       <Fact name="holder">
         <Foreign text={body.holder ?? ""} />
       </Fact>
+      {body.key && (
+        <Fact name="held as">
+          <span class="tag">key</span> <span class="dim">of a Redis or etcd client</span>
+        </Fact>
+      )}
       <Fact name="token">
         <span class="mono" data-token={body.fencingToken}>
           {body.fencingToken}

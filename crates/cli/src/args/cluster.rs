@@ -4,6 +4,8 @@ use super::{AskArgs, PatienceArgs};
 use crate::duration::parse_positive;
 use crate::exit::CODES;
 use clap::{Args, Subcommand};
+use kunci_server::config::ValueKind;
+use kunci_server::doors::OpenDoors;
 use kunci_types::NodeId;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -188,4 +190,14 @@ pub(crate) struct DevClusterArgs {
     /// The first port. Node i, counted from 0, serves clients at this port + 10 * i and its peers at the next port.
     #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..), value_name = "PORT")]
     pub(crate) base_port: u16,
+    /// The protocols that clients may speak, with commas between them: http, native, redis, etcd.
+    #[arg(long, default_value_t, value_parser = doors, value_name = "DOOR,…")]
+    pub(crate) doors: OpenDoors,
+    /// Let the Redis door take KEYS, FLUSHDB and FLUSHALL, which test suites send.
+    #[arg(long)]
+    pub(crate) redis_flush: bool,
+}
+
+fn doors(text: &str) -> Result<OpenDoors, String> {
+    OpenDoors::parse(text).ok_or_else(|| format!("expected {}", ValueKind::Doors.expected()))
 }

@@ -7,6 +7,7 @@ use crate::args::DevClusterArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::{or_dash, table};
 use kunci_api::{ClusterBody, NodeBody};
+use kunci_server::doors::OpenDoors;
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -33,6 +34,10 @@ pub(super) struct NodeLayout {
     pub(super) index: usize,
     folder: PathBuf,
     port: u16,
+    /// The protocols that its clients may speak.
+    pub(super) doors: OpenDoors,
+    /// Whether its Redis door lists and deletes all keys.
+    pub(super) redis_flush: bool,
 }
 
 impl NodeLayout {
@@ -84,6 +89,8 @@ impl Layout {
             index: usize::from(index),
             folder: args.data.join(format!("node-{index}")),
             port: args.base_port + PORTS_EACH * index,
+            doors: args.doors,
+            redis_flush: args.redis_flush,
         };
         Ok(Self {
             folder: args.data.clone(),
@@ -208,7 +215,13 @@ mod tests {
     use super::*;
 
     fn layout(folder: &Path, nodes: u16, base_port: u16) -> Result<Layout, Failure> {
-        Layout::new(&DevClusterArgs { nodes, data: folder.to_owned(), base_port })
+        Layout::new(&DevClusterArgs {
+            nodes,
+            data: folder.to_owned(),
+            base_port,
+            doors: OpenDoors::default(),
+            redis_flush: false,
+        })
     }
 
     #[test]

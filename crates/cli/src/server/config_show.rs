@@ -93,6 +93,7 @@ fn value(setting: Setting, given: &GivenValue) -> Value {
         | ValueKind::Advertised
         | ValueKind::Name { .. }
         | ValueKind::Hosts
+        | ValueKind::Doors
         | ValueKind::Word(_)
         | ValueKind::Levels => Value::from(text),
     }

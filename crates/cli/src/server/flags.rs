@@ -78,6 +78,7 @@ fn value_name(kind: ValueKind) -> &'static str {
         ValueKind::Advertised => "HOST:PORT",
         ValueKind::Name { .. } => "NAME",
         ValueKind::Hosts => "HOST,…",
+        ValueKind::Doors => "DOOR,…",
         ValueKind::Switch => "BOOL",
         ValueKind::Word(_) => "FORMAT",
         ValueKind::Levels => "LEVEL",

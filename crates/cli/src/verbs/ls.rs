@@ -27,7 +27,10 @@ fn human_form(body: &ListBody) -> String {
             or_dash(lock.fencing_token),
             or_dash(lock.remaining_ms.map(human)),
             lock.queue_length.to_string(),
-            or_dash(kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of)),
+            or_dash(
+                kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of)
+                    .or(kinds::key(lock.key)),
+            ),
             or_dash(lock.holder_count),
             or_dash(lock.lock_delay_ms.map(human)),
             or_dash(lock.closure.as_ref().map(|closure| quoted(&closure.reason))),

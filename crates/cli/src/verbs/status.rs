@@ -31,6 +31,7 @@ fn human_form(resource: &str, body: &StatusBody) -> String {
     let Some(count) = status.holder_count else {
         let fields = [
             ("holder", status.holder.clone()),
+            ("held as", kinds::key(status.key)),
             ("token", status.fencing_token.map(|token| token.to_string())),
             ("ends in", status.remaining_ms.map(human)),
             ("held for", status.held_ms.map(human)),

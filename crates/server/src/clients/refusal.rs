@@ -1,48 +1,81 @@
-//! The answers to connections whose protocol isn't served here, each in its protocol's own words.
+//! The answers to connections that aren't served, each in its protocol's own words.
 
 use crate::http::unread_refusal;
 use kunci_api::native::{Answer, At, Outcome};
 use kunci_api::{Code, Problem, Protocol};
 
-/// The answer to a connection with a protocol that this node doesn't speak, or in plain text where it speaks TLS.
-pub(super) fn refusal(protocol: Protocol) -> Vec<u8> {
-    const SPOKEN: &str = "this address speaks HTTP/1.1 and kunci's native protocol (docs/protocol.md)";
+/// Why a connection isn't served.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unserved {
+    /// Its door is closed, or it has none.
+    Closed,
+    /// It came in plain text, and the node speaks TLS.
+    WithoutTls,
+    /// Its door has as many connections as it may.
+    TooMany,
+}
+
+/// The answer to a connection of this protocol; `text` says what to do.
+pub(super) fn of(protocol: Protocol, why: Unserved, text: &str) -> Vec<u8> {
+    let code = match why {
+        Unserved::Closed => Code::Invalid,
+        Unserved::WithoutTls => Code::TlsRequired,
+        Unserved::TooMany => Code::Overloaded,
+    };
     match protocol {
-        Protocol::Redis => format!("-ERR {SPOKEN}, and not Redis' protocol\r\n").into_bytes(),
-        Protocol::Http2 => http2_refusal(&format!("{SPOKEN}, and not HTTP/2")),
-        Protocol::Http => unread_refusal(&tls_required(), ""),
-        Protocol::Native => line(tls_required()),
+        Protocol::Redis => in_redis(why, text),
+        Protocol::Http2 => in_http2(why, text),
+        Protocol::Http => unread_refusal(&Problem::new(code, text), ""),
         // A client of TLS can't read this, but who looks at the connection can.
-        Protocol::Tls | Protocol::Unknown => {
-            line(Problem::new(Code::Invalid, format!("{SPOKEN}; the connection began with neither")))
+        Protocol::Native | Protocol::Tls | Protocol::Unknown => {
+            let mut line = Vec::new();
+            let outcome = Outcome::from(Problem::new(code, text));
+            Answer { subject: None, outcome, at: At::default(), tag: None }.write(&mut line);
+            line
         }
     }
 }
 
-fn tls_required() -> Problem {
-    let detail = "this node speaks TLS with its clients: use https:// or a client with TLS; nothing was read";
-    Problem::new(Code::TlsRequired, detail)
+/// The answer to a connection of no door.
+pub(super) fn unknown() -> Vec<u8> {
+    let text = "this address speaks HTTP/1.1 and kunci's native protocol (docs/protocol.md); the connection began with neither";
+    of(Protocol::Unknown, Unserved::Closed, text)
 }
 
-fn line(problem: Problem) -> Vec<u8> {
-    let mut line = Vec::new();
-    let outcome = Outcome::from(problem);
-    Answer { subject: None, outcome, at: At::default(), tag: None }.write(&mut line);
-    line
+/// The answer to plain text where the node speaks TLS.
+pub(super) fn without_tls(protocol: Protocol) -> Vec<u8> {
+    let scheme = if protocol == Protocol::Redis { "rediss" } else { "https" };
+    let text = format!(
+        "this node speaks TLS with its clients: use {scheme}:// or a client with TLS; nothing was read"
+    );
+    of(protocol, Unserved::WithoutTls, &text)
 }
 
-/// The shortest answer that HTTP/2 knows: empty settings, and a GOAWAY that names HTTP/1.1 as the way. RFC 9113, sections 6.5
-/// and 6.8.
-fn http2_refusal(why: &str) -> Vec<u8> {
+/// An error of RESP.
+pub(crate) fn in_redis(why: Unserved, text: &str) -> Vec<u8> {
+    // Clients know Redis' own words for this, and connect again.
+    let known = if why == Unserved::TooMany { "max number of clients reached: " } else { "" };
+    format!("-ERR {known}{text}\r\n").into_bytes()
+}
+
+/// The shortest answer that HTTP/2 knows: empty settings, and a GOAWAY. RFC 9113, sections 6.5, 6.8 and 7.
+pub(crate) fn in_http2(why: Unserved, text: &str) -> Vec<u8> {
     const SETTINGS: [u8; 9] = [0, 0, 0, 4, 0, 0, 0, 0, 0];
     const GOAWAY: u8 = 7;
+    const REFUSED_STREAM: u8 = 0x7;
+    const INADEQUATE_SECURITY: u8 = 0xc;
     const HTTP_1_1_REQUIRED: u8 = 0xd;
+    let error = match why {
+        Unserved::Closed => HTTP_1_1_REQUIRED,
+        Unserved::WithoutTls => INADEQUATE_SECURITY,
+        Unserved::TooMany => REFUSED_STREAM,
+    };
     // The last stream that was served, which is none, and the error's number stand before the words.
-    let length = u8::try_from(8 + why.len()).unwrap_or(u8::MAX);
+    let length = u8::try_from(8 + text.len()).unwrap_or(u8::MAX);
     let mut frames = SETTINGS.to_vec();
     frames.extend([0, 0, length, GOAWAY, 0, 0, 0, 0, 0]);
-    frames.extend([0, 0, 0, 0, 0, 0, 0, HTTP_1_1_REQUIRED]);
-    frames.extend(why.bytes().take(usize::from(length) - 8));
+    frames.extend([0, 0, 0, 0, 0, 0, 0, error]);
+    frames.extend(text.bytes().take(usize::from(length) - 8));
     frames
 }
 
@@ -52,11 +85,11 @@ mod tests {
 
     #[test]
     fn a_refusal_is_in_the_words_of_its_protocol() {
-        let http2 = refusal(Protocol::Http2);
+        let http2 = without_tls(Protocol::Http2);
         let length = usize::from(http2[11]);
         assert_eq!((http2[12], http2.len()), (7, 9 + 9 + length));
-        assert!(refusal(Protocol::Redis).starts_with(b"-ERR this address speaks HTTP/1.1"));
-        let unknown = String::from_utf8(refusal(Protocol::Unknown)).unwrap();
+        assert!(without_tls(Protocol::Redis).starts_with(b"-ERR this node speaks TLS"));
+        let unknown = String::from_utf8(unknown()).unwrap();
         assert!(unknown.starts_with("E ") && unknown.ends_with('\n'), "{unknown}");
     }
 }

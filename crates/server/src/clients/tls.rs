@@ -10,9 +10,10 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 
-/// The names that a client may ask for in the handshake (RFC 7301): HTTP, and the native protocol.
+/// The names that a client may ask for in the handshake (RFC 7301): HTTP, the native protocol, and gRPC.
 const HTTP: &[u8] = b"http/1.1";
 const NATIVE: &[u8] = b"kunci/1";
+const HTTP2: &[u8] = b"h2";
 
 /// The PEM files of TLS with clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,7 +147,8 @@ fn config(
     // No session is ever resumed: each connection shows certificates of now, and there is no cache to fill.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    config.alpn_protocols = vec![HTTP.to_vec(), NATIVE.to_vec()];
+    // The first of these that a client offers is taken. Browsers and curl offer both kinds of HTTP, gRPC only the second.
+    config.alpn_protocols = vec![HTTP.to_vec(), NATIVE.to_vec(), HTTP2.to_vec()];
     Ok(config)
 }
 
@@ -155,6 +157,7 @@ pub(super) fn asked_for(alpn: Option<&[u8]>) -> Option<super::Protocol> {
     match alpn {
         Some(HTTP) => Some(super::Protocol::Http),
         Some(NATIVE) => Some(super::Protocol::Native),
+        Some(HTTP2) => Some(super::Protocol::Http2),
         _ => None,
     }
 }

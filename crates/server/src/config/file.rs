@@ -62,6 +62,7 @@ fn text_of(kind: ValueKind, value: &DeValue<'_>) -> Option<OsString> {
         | ValueKind::Advertised
         | ValueKind::Name { .. }
         | ValueKind::Hosts
+        | ValueKind::Doors
         | ValueKind::Word(_)
         | ValueKind::Levels => value.as_str().map(OsString::from),
     }

@@ -20,6 +20,8 @@ pub enum Setting {
     Advertise,
     /// How the other members reach this one.
     AdvertisePeer,
+    /// The protocols that clients may speak.
+    Doors,
     /// The certificate that clients are shown.
     TlsCert,
     /// The key of that certificate.
@@ -90,18 +92,25 @@ pub enum Setting {
     NativeIdleMsMax,
     /// Time without progress in writing native answers.
     NativeWriteMsMax,
+    /// Connections of the Redis door at once.
+    RedisConnectionsMax,
+    /// Whether the Redis door lists and deletes all keys.
+    RedisFlush,
+    /// gRPC connections of the etcd door at once.
+    EtcdConnectionsMax,
     /// Commands that wait for a log entry.
     QueuedCommandsMax,
 }
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 41] = [
+    pub const ALL: [Self; 45] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
         Self::Advertise,
         Self::AdvertisePeer,
+        Self::Doors,
         Self::TlsCert,
         Self::TlsKey,
         Self::ClientCa,
@@ -137,6 +146,9 @@ impl Setting {
         Self::NativeConnectionsMax,
         Self::NativeIdleMsMax,
         Self::NativeWriteMsMax,
+        Self::RedisConnectionsMax,
+        Self::RedisFlush,
+        Self::EtcdConnectionsMax,
         Self::QueuedCommandsMax,
     ];
 

@@ -7,6 +7,7 @@ use super::{ConfigError, GivenValue, Layers, Origin, Setting, ValueKind, address
 use crate::audit::{AuditSettings, Renewals};
 use crate::clients::ClientTlsFiles;
 use crate::credentials::ProofSettings;
+use crate::doors::{DoorSettings, OpenDoors};
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
 use std::net::SocketAddr;
@@ -56,6 +57,8 @@ pub struct Settings {
     pub otlp: Option<String>,
     /// How the audit log is kept, if it is.
     pub audit: Option<AuditSettings>,
+    /// Which protocols clients may speak.
+    pub doors: DoorSettings,
     /// The limits of the HTTP server.
     pub http_limits: HttpLimits,
     /// The limits of the native protocol's server.
@@ -114,6 +117,7 @@ impl Settings {
             })?,
             otlp: optional(layers, Setting::Otlp, address::advertised)?,
             audit: audit(layers)?,
+            doors: doors(layers)?,
             http_limits: HttpLimits { proof: proof.clone(), ..http_limits(layers)? },
             native_limits: NativeLimits { proof, ..native_limits(layers)? },
             queued_commands_max: usize::try_from(number(layers, Setting::QueuedCommandsMax)?)
@@ -254,6 +258,16 @@ fn audit(layers: &Layers) -> Result<Option<AuditSettings>, ConfigError> {
     Ok(is_kept.then_some(settings))
 }
 
+fn doors(layers: &Layers) -> Result<DoorSettings, ConfigError> {
+    let count = |setting| number(layers, setting).map(|count| usize::try_from(count).unwrap_or(usize::MAX));
+    Ok(DoorSettings {
+        redis_flush: switch(layers, Setting::RedisFlush)?,
+        redis_connections_max: count(Setting::RedisConnectionsMax)?,
+        etcd_connections_max: count(Setting::EtcdConnectionsMax)?,
+        ..DoorSettings::of(parse(layers, Setting::Doors, OpenDoors::parse)?)
+    })
+}
+
 fn http_limits(layers: &Layers) -> Result<HttpLimits, ConfigError> {
     let size = |setting| number(layers, setting).map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
     let time = |setting| number(layers, setting).map(Duration::from_millis);
@@ -318,6 +332,7 @@ mod tests {
         let settings = Settings::check(&flags(&[])).unwrap();
         assert_eq!(format!("{:?}", settings.http_limits), format!("{:?}", HttpLimits::default()));
         assert_eq!(format!("{:?}", settings.native_limits), format!("{:?}", NativeLimits::default()));
+        assert_eq!(settings.doors, DoorSettings::default());
     }
 
     #[test]

@@ -20,6 +20,8 @@ pub enum ValueKind {
     Switch,
     /// Names or addresses of machines, with commas between them.
     Hosts,
+    /// Names of doors, with commas between them.
+    Doors,
     /// One of these words.
     Word(&'static [&'static str]),
     /// A log level, or directives as `RUST_LOG` has them.
@@ -51,6 +53,7 @@ impl ValueKind {
             Self::Hosts => {
                 "names or addresses without a port, with commas between them, such as locks.example.org,10.0.0.5".to_owned()
             }
+            Self::Doors => "some of http, native, redis and etcd, with commas between them".to_owned(),
             Self::Switch => "true or false".to_owned(),
             Self::Word(words) => words.join(" or "),
             Self::Levels => {

@@ -3,9 +3,11 @@
 //! Owns: how many there are, and what happens beyond that. Never: looks at a request.
 
 use super::connections::HttpConnections;
+use super::doors::{HttpDoors, through_door};
 use super::routes::router;
-use super::{calls, connection};
+use super::{calls, connection, keys};
 use crate::streams::{ClientStream, end};
+use axum::middleware::from_fn_with_state;
 use http::StatusCode;
 use kunci_api::{Code, Problem};
 use kunci_process::NoSlot;
@@ -24,11 +26,14 @@ const REFUSALS_AT_A_TIME: usize = 64;
 const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 
 /// Takes connections for as long as they come, then waits for those that are open, for a bounded time.
-pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, shared: HttpConnections) {
+pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, doors: HttpDoors) {
+    let shared = doors.shared.clone();
     let tasks = TaskTracker::new();
     let cut = CancellationToken::new();
     let routes = router(shared.clone());
-    kunci_process::spawn(tasks.track_future(calls::run(shared.clone(), routes.clone(), cut.clone())));
+    let on_links = keys::link_routes(shared.clone()).merge(routes.clone());
+    kunci_process::spawn(tasks.track_future(calls::run(shared.clone(), on_links, cut.clone())));
+    let routes = routes.layer(from_fn_with_state(doors, through_door));
     let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
     let take = |stream: S| {
         let client = stream.peer_address().map(ClientAddress::from);

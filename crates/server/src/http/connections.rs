@@ -7,7 +7,7 @@ use super::answer::HttpRefusal;
 use super::init::FormRequest;
 use super::link::LeaderLink;
 use crate::certificates::Certificates;
-use crate::metrics::{HttpNumbers, ProtocolMeasures, Sources, text};
+use crate::metrics::{DoorMeasures, HttpNumbers, ProtocolMeasures, Sources, text};
 use crate::service::{Refused, Service};
 use crate::trace::Traces;
 use kunci_api::{Code, Problem};
@@ -63,6 +63,8 @@ pub(super) struct HttpParts {
     pub(super) traces: Traces,
     /// The measurements of the native protocol, if it is served.
     pub(super) native: SetOnce<Arc<ProtocolMeasures>>,
+    /// The measurements of the doors for Redis and etcd.
+    pub(super) foreign: SetOnce<DoorMeasures>,
     /// Those of the node, where it is a whole one.
     pub(super) certificates: SetOnce<Certificates>,
     answers: [AtomicU64; 5],
@@ -83,6 +85,7 @@ impl HttpConnections {
             stop: CancellationToken::new(),
             measures: ProtocolMeasures::new(&connections),
             native: SetOnce::new(),
+            foreign: SetOnce::new(),
             certificates: SetOnce::new(),
             traces: Traces::new(limits.trace_one_in),
             connections,
@@ -173,7 +176,14 @@ impl HttpConnections {
             streams_too_many: self.streams_too_many.load(Ordering::Relaxed),
         };
         let native = self.native.get().map(|native| &**native);
-        text(&Sources::new(&self.measures, more, native, self.certificates.get(), self.service.get()))
+        text(&Sources::new(
+            &self.measures,
+            more,
+            native,
+            self.foreign.get(),
+            self.certificates.get(),
+            self.service.get(),
+        ))
     }
 }
 

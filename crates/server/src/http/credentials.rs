@@ -4,6 +4,7 @@
 //! the client came to. Never: whom it proves.
 
 use super::connections::HttpConnections;
+use super::link::CLIENT;
 use crate::service::CallSource;
 use http::header::{AUTHORIZATION, COOKIE, HOST, ORIGIN};
 use http::request::Parts;
@@ -70,8 +71,16 @@ fn is_of_dashboard(headers: &HeaderMap) -> bool {
     }
 }
 
-/// Puts what a client showed in place of its secrets, for the link to the leader.
-pub(super) fn pass_on(credentials: &Credentials, headers: &mut HeaderMap) {
+/// Says where a call comes from and what its client showed, for the link to the leader.
+pub(super) fn pass_on_source(from: &CallSource, headers: &mut HeaderMap) {
+    headers.remove(CLIENT);
+    let address = from.address.and_then(|address| HeaderValue::try_from(address.to_string()).ok());
+    headers.extend(address.map(|address| (CLIENT, address)));
+    pass_on(&from.credentials, headers);
+}
+
+/// Puts what a client showed in place of its secrets.
+fn pass_on(credentials: &Credentials, headers: &mut HeaderMap) {
     headers.remove(AUTHORIZATION);
     headers.remove(COOKIE);
     #[cfg(kunci_plants)]

@@ -1,19 +1,20 @@
 //! Forwards calls: a call is answered here when this node leads, and otherwise by the leader.
 //!
-//! Owns: how long a call waits for a leader, when it is tried again, and what its client is told when that can't be.
+//! Owns: a call's way there and back, whether a try took effect, and what its client is told when none does.
 //! Never: passes on what was passed on, or repeats a call that may have taken effect.
 
 mod request_id;
+pub(super) mod tries;
 
 use super::calls::PassedOn;
 use super::connections::HttpConnections;
 use super::context::{HandlerContext, PeerClosed};
 use super::credentials;
 use super::denied::of_call;
-use super::link::{CLIENT, Call, DRAWN_REQUEST_ID, REFUSAL, Unanswered};
+use super::link::{Call, DRAWN_REQUEST_ID, REFUSAL, Unanswered};
 use super::measured::Measured;
 use crate::audit::Denied;
-use crate::service::{CallSource, Service};
+use crate::service::CallSource;
 use crate::trace::{TRACEPARENT, Trace, pass_on};
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
@@ -27,8 +28,7 @@ use http_body::{Body as HttpBody, Frame, SizeHint};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use kunci_api::{Applied, Code, Problem};
-use kunci_process::{sleep_until, timeout_at};
-use kunci_replica::{Lead, NoLead};
+use kunci_replica::Lead;
 use kunci_types::{NodeId, Origin};
 use request_id::RequestId;
 use std::pin::Pin;
@@ -36,14 +36,8 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
-use tokio_util::sync::WaitForCancellationFutureOwned;
-
-/// A hand-over or a quick election takes less than this, so nobody needs to hear of it.
-const LEADERLESS_MAX: Duration = Duration::from_millis(400);
-/// How long a call is tried again that took no effect.
-const TRIES_WITHIN: Duration = Duration::from_secs(1);
-/// From one try to the next while the leader seems to be the same.
-const AGAIN_AFTER: Duration = Duration::from_millis(20);
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tries::{ForwardOutcome, LeaderCall, deposed, unreached, until_answered};
 
 /// What a connection's peers agree on, and no call.
 const OF_CONNECTION: [HeaderName; 8] = [
@@ -102,8 +96,8 @@ async fn led(way: LeaderRoute, gone: PeerClosed, request: Request, next: Next) -
         return next.run(Request::from_parts(parts, Body::from(body))).await;
     }
     let changes = context.service.lead_changes();
-    let asked = BufferedCall { context, answered: way.answer, gone, parts, body, request_id: None };
-    asked.be_answered(changes, next).await
+    let asked = BufferedCall { context, answered: way.answer, gone, parts, body, request_id: None, next };
+    until_answered(asked, changes).await
 }
 
 /// A call with its body.
@@ -115,51 +109,20 @@ struct BufferedCall {
     body: Bytes,
     /// Of an acquire or a transfer, once it was needed.
     request_id: Option<RequestId>,
+    /// Its handler at this node.
+    next: Next,
 }
 
-/// The outcome of one try.
-enum ForwardOutcome {
-    /// With the answer.
-    Over(Response),
-    /// It took no effect, and another try may. This is the answer if there is none.
-    InVain(Response),
-}
+impl LeaderCall for BufferedCall {
+    type Answer = Response;
 
-impl BufferedCall {
-    async fn be_answered(mut self, mut changes: watch::Receiver<Lead>, next: Next) -> Response {
-        let end = kunci_process::now() + TRIES_WITHIN;
-        loop {
-            let lead = changes.borrow_and_update().clone();
-            let until = if let Lead::Nobody { why, since } = lead {
-                let until = (since + LEADERLESS_MAX).min(end);
-                if why == NoLead::Removed || kunci_process::now() >= until {
-                    return self.refuse(Service::without_leader(why));
-                }
-                until
-            } else {
-                let tried = match lead {
-                    Lead::At { node_id, .. } => self.there(node_id, &mut changes, end).await,
-                    Lead::Here | Lead::Nobody { .. } => self.here(next.clone()).await,
-                };
-                match tried {
-                    ForwardOutcome::Over(response) => return response,
-                    ForwardOutcome::InVain(response) if kunci_process::now() >= end => {
-                        self.record_denied(Code::NoLeader);
-                        return response;
-                    }
-                    ForwardOutcome::InVain(_) => (kunci_process::now() + AGAIN_AFTER).min(end),
-                }
-            };
-            // Whichever comes first: news of the leader, or time for another look.
-            if let Ok(Err(_)) = timeout_at(until, changes.changed()).await {
-                sleep_until(until).await;
-            }
-        }
-    }
+    /// A hand-over or a quick election takes less than this, so nobody needs to hear of it.
+    const LEADERLESS_MAX: Duration = Duration::from_millis(400);
+    const TRIES_WITHIN: Duration = Duration::from_secs(1);
 
-    async fn here(&self, next: Next) -> ForwardOutcome {
+    async fn here(&mut self) -> ForwardOutcome<Response> {
         let request = Request::from_parts(self.parts.clone(), Body::from(self.body.clone()));
-        let response = next.run(request).await;
+        let response = self.next.clone().run(request).await;
         match response.extensions().get() {
             Some(Code::NoLeader) => ForwardOutcome::InVain(response),
             _ => ForwardOutcome::Over(response),
@@ -171,11 +134,10 @@ impl BufferedCall {
         node_id: NodeId,
         changes: &mut watch::Receiver<Lead>,
         end: Instant,
-    ) -> ForwardOutcome {
+    ) -> ForwardOutcome<Response> {
         self.find_request_id();
         self.context.count_passed_on();
         let (waits, is_read) = (self.answered == AnswerTime::WhileClientWaits, self.parts.method.is_safe());
-        let elsewhere = |lead: &Lead| !matches!(lead, Lead::At { node_id: at, .. } if *at == node_id);
         let connect = self.context.service.open_calls(node_id);
         let answered = tokio::select! {
             biased;
@@ -185,7 +147,7 @@ impl BufferedCall {
             }
             answered = pass_on(node_id, self.context.link.call(node_id, self.call(), connect, end)) => answered,
             // A leader that is mute may still have a link. What only reads needn't wait for that to break.
-            _ = changes.wait_for(elsewhere), if is_read => return ForwardOutcome::InVain(self.unreached()),
+            () = deposed(changes, node_id), if is_read => return ForwardOutcome::InVain(self.unreached()),
             () = self.context.waits_end(), if waits => {
                 return ForwardOutcome::Over(self.unknown(
                     "this node is stopping: ask again with the same request id, also at another node",
@@ -206,6 +168,18 @@ impl BufferedCall {
         }
     }
 
+    fn refuse(&mut self, problem: Problem) -> Response {
+        self.record_denied(problem.code);
+        self.find_request_id();
+        self.refusal(problem)
+    }
+
+    fn give_up(&self) {
+        self.record_denied(Code::NoLeader);
+    }
+}
+
+impl BufferedCall {
     /// The call as it goes to the leader.
     fn call(&self) -> Call {
         let mut call = Call::new(Full::new(self.body.clone()));
@@ -217,15 +191,11 @@ impl BufferedCall {
         headers.clone_from(&self.parts.headers);
         without_connection(headers);
         headers.remove(DRAWN_REQUEST_ID);
-        headers.remove(CLIENT);
         if let Some(trace) = self.parts.extensions.get::<Trace>().and_then(Trace::traceparent) {
             headers.insert(TRACEPARENT, trace);
         }
         let from = self.parts.extensions.get::<CallSource>().cloned().unwrap_or_default();
-        credentials::pass_on(&from.credentials, headers);
-        if let Some(address) = from.address {
-            headers.extend(HeaderValue::try_from(address.to_string()).ok().map(|address| (CLIENT, address)));
-        }
+        credentials::pass_on_source(&from, headers);
         if let Some(RequestId::Drawn(id)) = &self.request_id {
             headers.extend(HeaderValue::try_from(id.as_str()).ok().map(|id| (DRAWN_REQUEST_ID, id)));
         }
@@ -233,15 +203,14 @@ impl BufferedCall {
     }
 
     /// The leader's answer as it goes to the client.
-    fn passed_back(&self, answer: http::Response<Incoming>) -> ForwardOutcome {
+    fn passed_back(&self, answer: http::Response<Incoming>) -> ForwardOutcome<Response> {
         let (mut parts, body) = answer.into_parts();
         let refusal = parts.headers.remove(REFUSAL);
         without_connection(&mut parts.headers);
         let body = match self.answered {
             AnswerTime::AtOnce => Body::new(body),
             AnswerTime::WhileClientWaits => {
-                let (gone, stop) = (self.gone.0.clone(), self.context.stop.clone());
-                Body::new(PassedBody { body, ends: [gone, stop].map(|end| Box::pin(end.cancelled_owned())) })
+                Body::new(PassedBody::new(body, [self.gone.0.clone(), self.context.stop.clone()]))
             }
         };
         let mut response = Response::new(body);
@@ -274,8 +243,7 @@ impl BufferedCall {
     }
 
     fn unreached(&self) -> Response {
-        let detail = "this node can't reach the leader right now; nothing was proposed";
-        self.refusal(Problem::new(Code::NoLeader, detail))
+        self.refusal(unreached())
     }
 
     fn unknown(&self, detail: &str) -> Response {
@@ -290,12 +258,6 @@ impl BufferedCall {
         if let Some(denied) = denied {
             audit.denied(Denied { outcome: code.as_str(), origin: Origin::at(from), ..denied });
         }
-    }
-
-    fn refuse(&mut self, problem: Problem) -> Response {
-        self.record_denied(problem.code);
-        self.find_request_id();
-        self.refusal(problem)
     }
 
     fn refusal(&self, problem: Problem) -> Response {
@@ -319,19 +281,25 @@ fn without_connection(headers: &mut HeaderMap) {
 }
 
 /// A streamed answer. It ends when the client is gone, or this node stops.
-struct PassedBody {
-    body: Incoming,
+pub(super) struct PassedBody<B> {
+    body: B,
     ends: [Pin<Box<WaitForCancellationFutureOwned>>; 2],
 }
 
-impl HttpBody for PassedBody {
+impl<B> PassedBody<B> {
+    pub(super) fn new(body: B, ends: [CancellationToken; 2]) -> Self {
+        Self { body, ends: ends.map(|end| Box::pin(end.cancelled_owned())) }
+    }
+}
+
+impl<B: HttpBody<Data = Bytes> + Unpin> HttpBody for PassedBody<B> {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = B::Error;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
         // Spans that were received are sent first.
         if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
             return Poll::Ready(frame);

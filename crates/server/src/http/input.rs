@@ -101,7 +101,7 @@ impl HttpConnections {
 
 /// A body must be declared as JSON. A browser that shows a web page of another origin lends it every request that
 /// needs no permission, and those can't be declared so.
-fn undeclared(parts: &Parts) -> Option<Problem> {
+pub(super) fn undeclared(parts: &Parts) -> Option<Problem> {
     let mut all = parts.headers.get_all(CONTENT_TYPE).iter();
     let (first, second) = (all.next(), all.next());
     if second.is_some() {

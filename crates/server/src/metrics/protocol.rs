@@ -24,6 +24,15 @@ pub(crate) struct ProtocolMeasures {
     connections: Arc<SharedSlots>,
 }
 
+/// The measurements of the doors for Redis and etcd; none of one that is closed.
+#[derive(Debug)]
+pub(crate) struct DoorMeasures {
+    pub(crate) redis: Option<Arc<ProtocolMeasures>>,
+    pub(crate) etcd: Option<Arc<ProtocolMeasures>>,
+    /// One for each open watch of keys.
+    pub(crate) watches: Arc<SharedSlots>,
+}
+
 impl ProtocolMeasures {
     /// The measurements of a protocol whose connections have these places.
     pub(crate) fn new(connections: &Arc<SharedSlots>) -> Arc<Self> {

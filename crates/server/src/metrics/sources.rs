@@ -1,7 +1,7 @@
 //! What a scrape reads from.
 
 use super::process::ProcessReadings;
-use super::protocol::ProtocolMeasures;
+use super::protocol::{DoorMeasures, ProtocolMeasures};
 use crate::certificates::Certificates;
 use crate::service::{Service, wall_clock};
 use kunci_replica::{NodeStatus, Readings};
@@ -12,6 +12,7 @@ pub(crate) struct Sources<'a> {
     /// Numbers that only HTTP has.
     pub(super) more: HttpNumbers,
     pub(super) native: Option<&'a ProtocolMeasures>,
+    pub(super) foreign: Option<&'a DoorMeasures>,
     pub(super) certificates: Option<&'a Certificates>,
     /// None while the node belongs to no cluster.
     pub(super) member: Option<MemberSources<'a>>,
@@ -45,6 +46,7 @@ impl<'a> Sources<'a> {
         http: &'a ProtocolMeasures,
         more: HttpNumbers,
         native: Option<&'a ProtocolMeasures>,
+        foreign: Option<&'a DoorMeasures>,
         certificates: Option<&'a Certificates>,
         service: Option<&'a Service>,
     ) -> Self {
@@ -57,6 +59,7 @@ impl<'a> Sources<'a> {
             http,
             more,
             native,
+            foreign,
             certificates,
             member,
             process: ProcessReadings::read(),
@@ -66,7 +69,9 @@ impl<'a> Sources<'a> {
 
     /// Each protocol with its name.
     pub(super) fn protocols(&self) -> impl Iterator<Item = (&'static str, &'a ProtocolMeasures)> {
-        [("http", Some(self.http)), ("native", self.native)]
+        let redis = self.foreign.and_then(|foreign| foreign.redis.as_deref());
+        let etcd = self.foreign.and_then(|foreign| foreign.etcd.as_deref());
+        [("http", Some(self.http)), ("native", self.native), ("redis", redis), ("etcd", etcd)]
             .into_iter()
             .filter_map(|(name, measures)| measures.map(|measures| (name, measures)))
     }

@@ -5,6 +5,7 @@
 
 use crate::audit::AuditSettings;
 use crate::certificates::Certificates;
+use crate::doors::DoorSettings;
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
 use kunci_replica::{PeerEndpoint, ReplicaConfig, Storage};
@@ -26,6 +27,8 @@ pub struct NodeInputs<L> {
     pub replica: ReplicaConfig,
     /// How the audit log is kept, if it is. Its files are the system's, whatever `storage` is.
     pub audit: Option<AuditSettings>,
+    /// Which protocols clients may speak.
+    pub doors: DoorSettings,
     /// The limits of the HTTP server.
     pub http_limits: HttpLimits,
     /// The limits of the native protocol's server.

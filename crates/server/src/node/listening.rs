@@ -7,6 +7,7 @@ use super::secrets;
 use crate::certificates::Certificates;
 use crate::clients::ClientTls;
 use crate::config::Settings;
+use crate::doors::OpenDoors;
 use kunci_replica::{Member, PeerEndpoint, PeerSecurity, PeerTls, ReplicaConfig, Storage, TlsError};
 use std::io;
 use std::net::SocketAddr;
@@ -76,6 +77,7 @@ pub(super) async fn open(
             ..ReplicaConfig::new(&settings.data, me)
         },
         audit: settings.audit.clone(),
+        doors: settings.doors,
         http_limits: settings.http_limits.clone(),
         native_limits: settings.native_limits.clone(),
         founding: match (settings.wait_for_cluster, settings.is_on_loopback()) {
@@ -90,6 +92,9 @@ fn say(settings: &Settings, listen: SocketAddr, me: &Member) {
     let over = |is_tls| if is_tls { "over TLS" } else { "in plain text" };
     let (clients, members) = (over(settings.client_tls.is_some()), over(settings.peer_tls.is_some()));
     info!("clients on {listen}, reached at {}, {clients}; members at {}, {members}", me.address, me.peer);
+    if settings.doors.open != OpenDoors::default() {
+        info!("open doors: {}", settings.doors.open);
+    }
     if !listen.ip().is_loopback() && !settings.http_limits.proof.must_prove {
         warn!(
             "{listen} is open to other machines without access: while the cluster's mode is open, anybody who can reach it may \

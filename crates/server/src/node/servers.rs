@@ -7,6 +7,7 @@ use super::inputs::StopSignals;
 use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::clients::{self, ClientTls};
+use crate::doors::DoorSettings;
 use crate::http::{HttpLimits, HttpServer};
 use crate::native::{NativeLimits, NativeServer};
 use crate::service::Service;
@@ -71,11 +72,11 @@ impl RunningServers {
         Self { servers, stop: CancellationToken::new(), served: JoinSet::new() }
     }
 
-    pub(super) fn serve(&mut self, listener: impl Listener, tls: Option<ClientTls>) {
+    pub(super) fn serve(&mut self, listener: impl Listener, tls: Option<ClientTls>, doors: DoorSettings) {
         let Servers { http, native, .. } = self.servers.clone();
         kunci_process::spawn_into(
             &mut self.served,
-            clients::serve(listener, tls, http, native, self.stop.clone()),
+            clients::serve(listener, tls, doors, http, native, self.stop.clone()),
         );
     }
 

@@ -3,6 +3,8 @@
 //! Owns: that nothing reaches the replica without an [`AdmittedCall`], and that only the rules in force make one. Never: a rule;
 //! those are in the log, and `call_kind` says what a call needs.
 
+mod keys;
+
 use super::{CallKind, Refused, Service, refusal};
 use crate::audit::Denied;
 use kunci_api::{Applied, Code, Problem};

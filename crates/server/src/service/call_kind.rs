@@ -7,8 +7,11 @@ use kunci_types::{AccessRight, ResourceScope};
 /// What a client can ask for, by whichever protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallKind {
+    /// Also: create a key, or begin a session.
     Acquire,
+    /// Also: put a key that is there, or keep a session alive.
     Renew,
+    /// Also: delete keys, or end a session.
     Release,
     Cancel,
     /// Pass a lease on to another owner.
@@ -17,6 +20,10 @@ pub(crate) enum CallKind {
     AwaitEnd,
     /// Report that a protected resource refused a stale fencing token.
     ReportRejection,
+    /// Read or watch keys, or read sessions. A value proves its key, so the right to read locks is not enough.
+    ReadKeys,
+    /// Read keys that one holds oneself, as a script does before it extends or deletes them.
+    ReadOwnKeys,
     Status,
     Queue,
     History,
@@ -64,7 +71,9 @@ impl CallKind {
             | Self::Cancel
             | Self::Transfer
             | Self::AwaitEnd
-            | Self::ReportRejection => Needed::Right(AccessRight::Lock),
+            | Self::ReportRejection
+            | Self::ReadKeys
+            | Self::ReadOwnKeys => Needed::Right(AccessRight::Lock),
             Self::Status
             | Self::Queue
             | Self::History
@@ -100,6 +109,7 @@ impl CallKind {
         match self {
             Self::Acquire
             | Self::ReportRejection
+            | Self::ReadKeys
             | Self::Status
             | Self::Queue
             | Self::History
@@ -115,6 +125,7 @@ impl CallKind {
             | Self::Cancel
             | Self::Transfer
             | Self::AwaitEnd
+            | Self::ReadOwnKeys
             | Self::ForceRelease
             | Self::Close
             | Self::Open
@@ -148,6 +159,7 @@ impl CallKind {
             Self::ReadAccess | Self::ChangeAccess | Self::CheckAccess => Action::Access,
             Self::AwaitEnd
             | Self::ReportRejection
+            | Self::ReadKeys
             | Self::Status
             | Self::Queue
             | Self::History
@@ -162,6 +174,7 @@ impl CallKind {
             | Self::ReadMetrics
             | Self::WhoAmI
             | Self::Login
+            | Self::ReadOwnKeys
             | Self::Logout => Action::Read,
         }
     }

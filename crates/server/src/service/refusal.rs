@@ -72,7 +72,7 @@ fn repeated(problem: Problem, is_repeated: Repeated) -> Problem {
     Problem { repeated: (is_repeated == Repeated::Yes).then_some(true), ..problem }
 }
 
-fn obstacle(by: &Obstacle) -> Problem {
+pub(super) fn obstacle(by: &Obstacle) -> Problem {
     match by {
         Obstacle::Closed(closure) => {
             let until = closure.remaining_ms.map(|ms| format!(" for another {ms} ms")).unwrap_or_default();
@@ -195,6 +195,8 @@ pub(super) fn out_of_policy(out: OutOfPolicy) -> Problem {
         "lock-delay" => Some("lockDelayMs"),
         "closing time" => Some("closeMs"),
         "closure" => Some("forMs"),
+        "life of a key" => Some("keyLifeMsMax"),
+        "total hold of a key" => Some("keyHoldMsMax"),
         _ => None,
     };
     Problem {

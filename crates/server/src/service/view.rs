@@ -4,7 +4,8 @@
 
 use super::wall_clock;
 use kunci_api::{ClosureBody, EventBody, HolderBody, ListedBody, ModeFields, WaiterBody, prefix_or_resource};
-use kunci_core::event::{Event, EventKind, ResourceChange};
+use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
+use kunci_core::key::ViewOf;
 use kunci_core::view::{ClosureView, HeldView, ListedResource, WaiterView};
 use kunci_types::Permits;
 
@@ -21,6 +22,7 @@ pub(super) fn listed(ListedResource { resource, status }: ListedResource) -> Lis
     ListedBody {
         held: true,
         holder: Some(held.owner.to_string()),
+        key: (held.of == ViewOf::Key).then_some(true),
         fencing_token: Some(held.token.get()),
         remaining_ms: Some(held.remaining_ms),
         expires_at: Some(wall_clock::in_ms(held.remaining_ms)),
@@ -85,10 +87,11 @@ pub fn event_body(event: &Event) -> EventBody {
     };
     match &event.kind {
         EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => body,
-        EventKind::Resource { resource, owner, mode, change, .. } => {
+        EventKind::Resource { resource, owner, mode, change, requester, .. } => {
+            let key = matches!(requester, Requester::Key(_)).then_some(true);
             let (resource, owner) = (Some(resource.to_string()), Some(owner.to_string()));
             let ModeFields { mode, permits, permits_of } = (*mode).into();
-            change_body(change, EventBody { resource, owner, mode, permits, permits_of, ..body })
+            change_body(change, EventBody { resource, owner, key, mode, permits, permits_of, ..body })
         }
         EventKind::Closed(closure) => {
             let ClosureBody { id, resource, prefix, reason, remaining_ms: closed_ms } = closure_body(closure);

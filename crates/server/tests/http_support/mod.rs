@@ -8,6 +8,7 @@ pub(crate) mod wire;
 
 use kunci_replica::{Member, PeerEndpoint, Replica, ReplicaConfig};
 use kunci_server::clients;
+use kunci_server::doors::DoorSettings;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
 use kunci_server::service::Service;
@@ -62,8 +63,14 @@ impl Opening {
         let (http, stop) = (HttpServer::new(limits, me.clone()), CancellationToken::new());
         let native_limits = NativeLimits { proof: proof.clone(), ..NativeLimits::default() };
         let native = NativeServer::new(native_limits, me.clone());
-        let serving =
-            tokio::spawn(clients::serve(listener, None, http.clone(), native.clone(), stop.clone()));
+        let serving = tokio::spawn(clients::serve(
+            listener,
+            None,
+            DoorSettings::default(),
+            http.clone(),
+            native.clone(),
+            stop.clone(),
+        ));
         Self { address, me, http, native, peers, stop, serving, wire, data }
     }
 

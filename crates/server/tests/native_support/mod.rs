@@ -5,6 +5,7 @@
 
 use kunci_replica::{Lead, Member, NodeRole, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::clients;
+use kunci_server::doors::DoorSettings;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
 use kunci_server::service::{CallSource, Service};
@@ -50,7 +51,14 @@ impl Opening {
         let me = Member { address: address.to_string(), peer, ..Member::default() };
         let (native, stop) = (NativeServer::new(limits, me.clone()), CancellationToken::new());
         let http = HttpServer::new(HttpLimits::default(), me.clone());
-        let serving = tokio::spawn(clients::serve(listener, None, http, native.clone(), stop.clone()));
+        let serving = tokio::spawn(clients::serve(
+            listener,
+            None,
+            DoorSettings::default(),
+            http,
+            native.clone(),
+            stop.clone(),
+        ));
         Self { address, native, me, peers, stop, serving, data: tempfile::tempdir().unwrap() }
     }
 

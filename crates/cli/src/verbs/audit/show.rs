@@ -68,9 +68,9 @@ pub(super) fn text(record: &AuditRecord) -> String {
 
 /// The details that a record has in common with its event.
 fn as_event(record: &AuditRecord) -> EventBody {
-    let AuditRecord { permits, permits_of, fence_epoch, closed_ms, .. } = *record;
+    let AuditRecord { key, permits, permits_of, fence_epoch, closed_ms, .. } = *record;
     let (mode, to) = (record.mode.clone(), record.to.clone());
-    EventBody { mode, permits, permits_of, fence_epoch, to, closed_ms, ..EventBody::default() }
+    EventBody { key, mode, permits, permits_of, fence_epoch, to, closed_ms, ..EventBody::default() }
 }
 
 #[cfg(test)]

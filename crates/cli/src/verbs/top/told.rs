@@ -68,6 +68,8 @@ pub(super) struct Lock {
     pub(super) epoch: Option<u64>,
     /// How many permits are taken.
     pub(super) permits_used: Option<u64>,
+    /// Whether a key holds it, in place of a lease.
+    pub(super) key: Option<bool>,
     /// How many permits it has.
     pub(super) permits_of: Option<u64>,
     /// A sentence about the closure that it is under.
@@ -172,6 +174,7 @@ impl From<ListedBody> for Lock {
             resource: body.resource,
             holder: cleaned(body.holder.as_ref()),
             mode: cleaned(body.mode.as_ref()),
+            key: body.key,
             holder_count: body.holder_count,
             epoch: body.fence_epoch,
             permits_used: body.permits_used,

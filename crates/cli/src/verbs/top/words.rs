@@ -59,7 +59,7 @@ pub(super) fn node(row: &NodeRow) -> [String; 10] {
 
 /// Who holds a lock, and in which mode.
 pub(super) fn holders(lock: &Lock) -> Option<String> {
-    let mode = kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of);
+    let mode = kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of).or(kinds::key(lock.key));
     Some(kinds::holders(lock.holder.as_ref()?, lock.holder_count, mode))
 }
 

@@ -3,7 +3,7 @@
 use super::{EntryContext, from};
 use crate::audit::line::Line;
 use crate::audit::outcome::Action;
-use kunci_core::event::{Event, EventKind, ResourceChange};
+use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_types::{AuditKind, ClosureId, FencingToken, LockMode, Origin, Permits, ResourceScope, WaitEnd};
 
 impl EntryContext<'_> {
@@ -20,6 +20,9 @@ impl EntryContext<'_> {
                     line.text("outcome", outcome);
                     line.text("resource", resource.as_str());
                     line.text("owner", owner.as_str());
+                    if let Requester::Key(_) = requester {
+                        line.json("key", "true");
+                    }
                     // For an end that was asked for, the line names who asked; for everything else the client of the request.
                     if matches!(kind, AuditKind::Released | AuditKind::Forced | AuditKind::Transferred) {
                         from(line, asked_by);
@@ -50,7 +53,8 @@ impl EntryContext<'_> {
     }
 }
 
-/// The kind and the outcome of its record, and the lease that it is about. Joining a queue has no record.
+/// The kind and the outcome of its record, and the lease that it is about. Joining a queue has no record, nor has a
+/// put over a key, which keeps its holder and its token.
 fn recorded_as(change: &ResourceChange) -> Option<(AuditKind, &'static str, Option<FencingToken>)> {
     Some(match change {
         ResourceChange::Queued | ResourceChange::Changed { .. } => return None,

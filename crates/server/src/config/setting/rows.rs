@@ -19,7 +19,7 @@ impl Setting {
                 "listen",
                 Some("127.0.0.1:7400"),
                 ValueKind::Address,
-                "Where clients connect to, whether they speak HTTP or the native protocol; port 0 takes a free one",
+                "Where clients connect to, whatever protocol they speak; port 0 takes a free one",
             ),
             Self::Peer => (
                 "peer",
@@ -39,6 +39,13 @@ impl Setting {
                 None,
                 ValueKind::Advertised,
                 "The same for the address of --peer: how the other members reach this one",
+            ),
+            Self::Doors => (
+                "doors",
+                Some("http,native"),
+                ValueKind::Doors,
+                "The protocols that clients may speak, with commas between them: http, native, redis (lock clients of Redis) \
+                 and etcd (those of etcd); without http the paths that operate the cluster stay",
             ),
             Self::TlsCert => (
                 "tls_cert",
@@ -244,6 +251,24 @@ impl Setting {
                 Some("10000"),
                 MS,
                 "Milliseconds that writing native answers may stand still before the connection is cut off",
+            ),
+            Self::RedisConnectionsMax => (
+                "redis_connections_max",
+                Some("10000"),
+                ValueKind::Number { least: 1, most: 1_000_000 },
+                "Connections of the Redis door at once, at most half of them from one address of another machine; more are told so and closed",
+            ),
+            Self::RedisFlush => (
+                "redis_flush",
+                Some("false"),
+                ValueKind::Switch,
+                "Let the Redis door take KEYS, FLUSHDB and FLUSHALL, which test suites send: a flush ends the locks of other clients",
+            ),
+            Self::EtcdConnectionsMax => (
+                "etcd_connections_max",
+                Some("10000"),
+                ValueKind::Number { least: 1, most: 1_000_000 },
+                "gRPC connections of the etcd door at once, at most half of them from one address of another machine; more are told so and closed",
             ),
             Self::QueuedCommandsMax => (
                 "queued_commands_max",

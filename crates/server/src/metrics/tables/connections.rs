@@ -8,7 +8,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_connections",
         &[label("protocol", "`http`, `native`")],
-        "Open connections of clients.",
+        "Open connections of clients. `protocol` is also `redis` or `etcd` where that door is open, in every metric that has this label.",
         |from, out| {
             for (protocol, measures) in from.protocols() {
                 out.under(
@@ -38,6 +38,15 @@ const ROWS: &[Row] = &[
         |from, out| {
             from.protocols()
                 .for_each(|(protocol, measures)| out.under(&[("protocol", protocol)], measures.opened.get()));
+        },
+    ),
+    Row::gauge(
+        "kunci_key_watches",
+        &[],
+        "Open watches of keys, for clients of Redis and etcd that wait.",
+        |from, out| {
+            let open = from.foreign.iter().map(|foreign| foreign.watches.taken());
+            open.for_each(|watches| out.one(u64::try_from(watches).unwrap_or(u64::MAX)));
         },
     ),
     Row::counter(

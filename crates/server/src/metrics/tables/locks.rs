@@ -19,6 +19,12 @@ const ROWS: &[Row] = &[
         let held = from.member.iter().flat_map(|member| member.readings.held_by_mode);
         held.for_each(|(mode, count)| out.under(&[("mode", mode.as_str())], count));
     }),
+    Row::gauge("kunci_keys", &[], "Keys of Redis and etcd clients.", |from, out| {
+        from.member.iter().for_each(|member| out.one(member.service.key_counts().0));
+    }),
+    Row::gauge("kunci_sessions", &[], "Sessions of etcd clients, which etcd calls leases.", |from, out| {
+        from.member.iter().for_each(|member| out.one(member.service.key_counts().1));
+    }),
     Row::gauge("kunci_closures", &[], "Closures in force.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.readings.closures));
     }),
@@ -43,7 +49,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_events_total",
         &[label("kind", "")],
-        "Events that were applied, by kind as in `GET /events`: `queued`, `granted`, `released`, `expired`, `forced`, \
+        "Events that were applied, by kind as in `GET /events`: `queued`, `granted`, `changed`, `released`, `expired`, `forced`, \
          `abandoned`, `transferred`, `timed_out`, `cancelled`, `dropped`, `closed`, `opened`, `policy_changed`, \
          `revision_raised`, `access_changed`.",
         |from, out| {

@@ -23,6 +23,10 @@ const BELOW: &str = "
 | `rejected` | all | Any other refusal: the request was wrong. |
 | `unknown` | all | `outcome_unknown`: the request may have taken effect. |
 | `gone` | acquire | The client went away before its answer. |
+
+For `redis` and `etcd` a request is one transaction, or one call about a session; a script may make several. It is an `acquire`
+when it would create a key or a session, a `renew` when it puts a key that is there or keeps a session alive, and a `release`
+when it ends either. When its compares fail or its session is gone, an `acquire` is `refused` and the others are `lost`.
 ";
 
 const ROWS: &[Row] = &[
@@ -75,7 +79,7 @@ const ROWS: &[Row] = &[
         "kunci_limits_hit_total",
         &[label("limit", "")],
         "Refusals because of a limit. `limit` is the limit's name in the policy, `closures`, or a limit of this node: \
-         `batcher_queue`, `storage`, `event_streams`, `http_connections`, `native_connections`, \
+         `batcher_queue`, `storage`, `event_streams`, `http_connections`, `native_connections`, `redis_connections`, `etcd_connections`, \
          `native_unread_answers`, `native_bad_lines`.",
         |from, out| {
             if let Some(member) = &from.member {
@@ -84,9 +88,10 @@ const ROWS: &[Row] = &[
                 out.under(&[("limit", "batcher_queue")], member.service.measures().batcher_full.get());
             }
             out.under(&[("limit", "event_streams")], from.more.streams_too_many);
-            out.under(&[("limit", "http_connections")], from.http.too_many.get());
+            for (protocol, measures) in from.protocols() {
+                out.under(&[("limit", &format!("{protocol}_connections"))], measures.too_many.get());
+            }
             if let Some(native) = from.native {
-                out.under(&[("limit", "native_connections")], native.too_many.get());
                 out.under(&[("limit", "native_unread_answers")], native.unread.get());
                 out.under(&[("limit", "native_bad_lines")], native.bad_lines.get());
             }

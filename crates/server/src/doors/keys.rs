@@ -1,0 +1,129 @@
+//! The node as a foreign door sees it.
+//!
+//! Owns: whose requests they are, and their place in the metrics. Never: decides one; the leader's service does.
+
+use super::watch;
+use super::watchers::KeyWatchers;
+use crate::http::KeyRoute;
+use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
+use crate::service::{CallSource, KeyIntent};
+use futures::future::BoxFuture;
+use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
+use kunci_door::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+use kunci_types::{Owner, ResourceName, Revision};
+use std::sync::Arc;
+
+/// The node behind one door.
+#[derive(Clone)]
+pub(super) struct NodeBehindDoor {
+    route: KeyRoute,
+    watchers: Arc<KeyWatchers>,
+    measures: Arc<ProtocolMeasures>,
+}
+
+/// The keys, for one client.
+struct ClientKeys {
+    node: NodeBehindDoor,
+    source: CallSource,
+}
+
+impl NodeBehindDoor {
+    pub(super) fn new(
+        route: KeyRoute,
+        watchers: Arc<KeyWatchers>,
+        measures: Arc<ProtocolMeasures>,
+    ) -> Arc<Self> {
+        Arc::new(Self { route, watchers, measures })
+    }
+}
+
+impl DoorNode for NodeBehindDoor {
+    fn keys_for(&self, client: &DoorClient, access_token: Option<&str>) -> Arc<dyn Keys> {
+        let credentials = self.route.proof().credentials(access_token, &client.identities);
+        Arc::new(ClientKeys {
+            node: self.clone(),
+            source: CallSource { address: client.address, credentials },
+        })
+    }
+
+    fn leaderless(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.route.leaderless())
+    }
+}
+
+impl Keys for ClientKeys {
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>> {
+        Box::pin(async move {
+            let NodeBehindDoor { route, measures, .. } = &self.node;
+            let began = kunci_process::now();
+            let op = operation(KeyIntent::of(&request, |name| self.guess(name).is_some()));
+            let answered = route.ask(&request, &self.source).await;
+            let took = kunci_process::now().saturating_duration_since(began);
+            measures.requests.record(op, outcome(op, &request, &answered), took);
+            answered
+        })
+    }
+
+    fn guess(&self, name: &ResourceName) -> Option<KeyView> {
+        self.node.route.service().ok()?.guess_key(name)
+    }
+
+    fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
+        Box::pin(async move {
+            let NodeBehindDoor { route, watchers, .. } = &self.node;
+            let place = watchers.take_place(self.source.address)?;
+            let revision = self.admitted(Some(keys.clone())).await?;
+            let wanted = watch::WantedWatch { keys, after: after.unwrap_or(revision), admitted_at: revision };
+            let events = watch::begin(wanted, route, watchers, self.source.clone(), place)?;
+            Ok(KeyWatch { revision, events })
+        })
+    }
+
+    fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
+        Box::pin(async move { self.admitted(None).await.map(drop) })
+    }
+
+    fn cluster(&self) -> DoorResult<ClusterFacts> {
+        self.node.route.service()?.cluster_facts(&self.source).map_err(|refused| Box::new(refused.problem))
+    }
+}
+
+impl ClientKeys {
+    /// Has the leader admit the client, for these keys if any; the cluster's revision then.
+    async fn admitted(&self, keys: Option<KeySelection>) -> DoorResult<Revision> {
+        // Both branches of a transaction need their rights, and without compares the second one is never taken.
+        let otherwise = keys.map(|keys| KeyOperation::Range(KeyRange::of(keys))).into_iter().collect();
+        let nothing =
+            Transaction { owner: Owner::from_log("door"), compares: Vec::new(), then: Vec::new(), otherwise };
+        Ok(self.node.route.ask(&KeyRequest::Transact(nothing), &self.source).await?.revision)
+    }
+}
+
+fn operation(intent: KeyIntent) -> RequestOperation {
+    match intent {
+        KeyIntent::Create => RequestOperation::Acquire,
+        KeyIntent::Extend => RequestOperation::Renew,
+        KeyIntent::End => RequestOperation::Release,
+        KeyIntent::Read | KeyIntent::Nothing => RequestOperation::Read,
+    }
+}
+
+fn outcome(op: RequestOperation, request: &KeyRequest, answered: &DoorResult<KeyAnswer>) -> RequestOutcome {
+    let reply = match answered {
+        Ok(answer) => &answer.reply,
+        Err(problem) => return RequestOutcome::refused(problem.code),
+    };
+    let has_written = match (request, reply) {
+        (KeyRequest::Transact(asked), KeyReply::Transacted(outcome)) => {
+            let taken = if outcome.succeeded { &asked.then } else { &asked.otherwise };
+            taken.iter().any(|operation| !matches!(operation, KeyOperation::Range(_)))
+        }
+        (_, reply) => !matches!(reply, KeyReply::UnknownSession | KeyReply::SessionExists),
+    };
+    match (op, has_written) {
+        (RequestOperation::Acquire, true) => RequestOutcome::Granted,
+        (RequestOperation::Acquire, false) => RequestOutcome::Refused,
+        (RequestOperation::Renew | RequestOperation::Release, false) => RequestOutcome::Lost,
+        _ => RequestOutcome::Done,
+    }
+}

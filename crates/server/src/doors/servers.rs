@@ -1,0 +1,184 @@
+//! The connections of the Redis door and of the etcd door.
+//!
+//! Owns: how many there are, what happens beyond that, and how long a stop waits for them. Never: reads a request.
+
+use super::keys::NodeBehindDoor;
+use super::stream::DoorStream;
+use super::watchers::KeyWatchers;
+use super::{Door, DoorSettings};
+use crate::clients::refusal::{self, Unserved};
+use crate::http::KeyRoute;
+use crate::metrics::{DoorMeasures, ProtocolMeasures};
+use crate::streams::{ClientStream, end};
+use kunci_door::DoorClient;
+use kunci_etcd::EtcdDoor;
+use kunci_process::{SharedSlots, timeout};
+use kunci_redis::{RedisDoor, RedisSettings};
+use kunci_types::ClientAddress;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, mpsc};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// How many connections are told at a time that there are too many; the rest is only closed.
+const REFUSALS_AT_A_TIME: usize = 64;
+/// How long a peer has to read the last word.
+const LAST_WORD_WITHIN: Duration = Duration::from_secs(1);
+/// How long a stop waits for answers that are under way.
+const DRAIN_WITHIN: Duration = Duration::from_secs(5);
+
+/// The servers of those foreign doors that are open.
+pub(crate) struct ForeignDoors {
+    redis: Option<ForeignServer<RedisDoor>>,
+    etcd: Option<ForeignServer<EtcdDoor>>,
+    route: KeyRoute,
+    watchers: Arc<KeyWatchers>,
+}
+
+/// One open door.
+struct ForeignServer<D> {
+    name: Door,
+    door: Arc<D>,
+    /// One for each open connection.
+    connections: Arc<SharedSlots>,
+    measures: Arc<ProtocolMeasures>,
+}
+
+impl ForeignDoors {
+    /// Opens what the settings name. Requests go to the leader by `route`.
+    pub(crate) fn new(settings: DoorSettings, route: KeyRoute) -> Self {
+        let watchers = KeyWatchers::new(settings.watches_max);
+        let node = |measures| NodeBehindDoor::new(route.clone(), Arc::clone(&watchers), measures);
+        let redis = settings.open.has(Door::Redis).then(|| {
+            ForeignServer::new(Door::Redis, settings.redis_connections_max, |measures| {
+                RedisDoor::new(node(measures), RedisSettings { flush: settings.redis_flush })
+            })
+        });
+        let etcd = settings.open.has(Door::Etcd).then(|| {
+            ForeignServer::new(Door::Etcd, settings.etcd_connections_max, |measures| {
+                EtcdDoor::new(node(measures))
+            })
+        });
+        Self { redis, etcd, route, watchers }
+    }
+
+    /// The etcd door, for the paths of its gateway.
+    pub(crate) fn gateway(&self) -> Option<Arc<EtcdDoor>> {
+        self.etcd.as_ref().map(|server| Arc::clone(&server.door))
+    }
+
+    /// What `/metrics` shows of them.
+    pub(crate) fn measures(&self) -> DoorMeasures {
+        DoorMeasures {
+            redis: self.redis.as_ref().map(|server| Arc::clone(&server.measures)),
+            etcd: self.etcd.as_ref().map(|server| Arc::clone(&server.measures)),
+            watches: self.watchers.places(),
+        }
+    }
+
+    /// How many connections they may have together.
+    pub(crate) fn connections_max(&self) -> usize {
+        let redis = self.redis.as_ref().map_or(0, |server| server.connections.max());
+        redis.saturating_add(self.etcd.as_ref().map_or(0, |server| server.connections.max()))
+    }
+
+    /// Serves the connections that come through `redis` and `etcd` until those end, for which `stop` is the sign; then
+    /// lets the answers that are under way out.
+    pub(crate) async fn serve<S: ClientStream>(
+        &self,
+        redis: mpsc::Receiver<S>,
+        etcd: mpsc::Receiver<S>,
+        stop: CancellationToken,
+    ) {
+        if self.redis.is_none() && self.etcd.is_none() {
+            return;
+        }
+        let redis = async {
+            let Some(server) = &self.redis else { return };
+            let stop = &stop;
+            let serve = |door: Arc<RedisDoor>, stream, client| {
+                let stop = stop.clone();
+                async move { door.serve(stream, client, stop).await }
+            };
+            server.accept(redis, serve, refusal::in_redis).await;
+        };
+        let etcd = async {
+            let Some(server) = &self.etcd else { return };
+            let stop = &stop;
+            let serve = |door: Arc<EtcdDoor>, stream, client| {
+                let stop = stop.clone();
+                async move { door.serve(stream, client, stop).await }
+            };
+            server.accept(etcd, serve, refusal::in_http2).await;
+        };
+        // A task of its own, so that a flood of events doesn't delay new connections.
+        let (route, watchers) = (self.route.clone(), Arc::clone(&self.watchers));
+        kunci_process::spawn(async move { watchers.dispatch(&route).await });
+        tokio::join!(redis, etcd);
+    }
+}
+
+impl<D> ForeignServer<D> {
+    fn new(name: Door, connections_max: usize, door: impl FnOnce(Arc<ProtocolMeasures>) -> D) -> Self {
+        let connections = SharedSlots::new(connections_max);
+        let measures = ProtocolMeasures::new(&connections);
+        Self { name, door: Arc::new(door(Arc::clone(&measures))), connections, measures }
+    }
+
+    /// Takes connections for as long as they come, then waits for those that are open, for a bounded time.
+    async fn accept<S: ClientStream, F: Future<Output = ()> + Send + 'static>(
+        &self,
+        mut streams: mpsc::Receiver<S>,
+        serve: impl Fn(Arc<D>, DoorStream<S>, DoorClient) -> F,
+        words: fn(Unserved, &str) -> Vec<u8>,
+    ) {
+        let (tasks, cut, name) = (TaskTracker::new(), CancellationToken::new(), self.name.as_str());
+        let refusals = Arc::new(Semaphore::new(REFUSALS_AT_A_TIME));
+        while let Some(stream) = streams.recv().await {
+            let address = stream.peer_address().map(ClientAddress::from);
+            match self.connections.take(address) {
+                Ok(_) if stream.prepare().is_err() => {}
+                Ok(place) => {
+                    self.measures.opened.count();
+                    let client = DoorClient { address, identities: stream.identities().to_vec() };
+                    let (stream, cut) = (Arc::new(stream), cut.clone());
+                    let bytes = DoorStream::new(Arc::clone(&stream), Arc::clone(&self.measures));
+                    let served = serve(Arc::clone(&self.door), bytes, client);
+                    kunci_process::spawn(tasks.track_future(async move {
+                        let _place = place;
+                        cut.run_until_cancelled(served).await;
+                        last_word(&*stream).await;
+                    }));
+                }
+                Err(no_place) => {
+                    self.measures.too_many.count();
+                    let Ok(permit) = Arc::clone(&refusals).try_acquire_owned() else { continue };
+                    let why = no_place.detail(format_args!("{name} connections"));
+                    let text = words(
+                        Unserved::TooMany,
+                        &format!("{why}; close some, or raise {name}_connections_max"),
+                    );
+                    kunci_process::spawn(tasks.track_future(async move {
+                        let _permit = permit;
+                        // An empty socket takes this much at once.
+                        if stream.try_write(&text).is_ok() {
+                            last_word(&stream).await;
+                        }
+                    }));
+                }
+            }
+        }
+        tasks.close();
+        if timeout(DRAIN_WITHIN, tasks.wait()).await.is_err() {
+            tracing::info!(open = tasks.len(), "the stop doesn't wait longer for open {name} connections");
+            cut.cancel();
+            tasks.wait().await;
+        }
+    }
+}
+
+/// Ends a connection from this side, once its peer has read the last word or has had time to.
+async fn last_word(stream: &impl ClientStream) {
+    drop(timeout(LAST_WORD_WITHIN, end(stream)).await);
+}

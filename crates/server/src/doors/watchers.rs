@@ -1,0 +1,183 @@
+//! Wakes the watches of keys, each for the events of its own names only.
+//!
+//! Owns: the one reader of this node's events that all watches share, and who waits for which name. Never: keeps an
+//! event; a watch that is woken reads the ring by itself, so each costs the same memory however slow its client is.
+
+use crate::http::KeyRoute;
+use kunci_api::{Code, Problem};
+use kunci_core::event::{Event, EventKind};
+use kunci_core::key::KeySelection;
+use kunci_door::DoorResult;
+use kunci_process::{SharedSlots, Slot};
+use kunci_types::{ClientAddress, Revision};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::sync::oneshot;
+
+/// The watches of one node.
+pub(super) struct KeyWatchers {
+    /// One for each open watch.
+    places: Arc<SharedSlots>,
+    waiting: Mutex<WaitingWatches>,
+}
+
+/// The watches that wait for one text, by their numbers. Each is sent the revision up to which it has missed nothing.
+type Wakers = BTreeMap<u64, oneshot::Sender<Revision>>;
+
+struct WaitingWatches {
+    /// The events up to this one have woken their watches.
+    dispatched: Revision,
+    next_number: u64,
+    names: BTreeMap<Arc<str>, Wakers>,
+    /// By their lengths first: an event looks only for those beginnings of its name that have such a length.
+    prefixes: BTreeMap<usize, BTreeMap<Arc<str>, Wakers>>,
+}
+
+/// A watch that waits. Dropping it takes it off the lists.
+pub(super) struct WaitingWatch {
+    watchers: Arc<KeyWatchers>,
+    keys: KeySelection,
+    number: u64,
+    woken: oneshot::Receiver<Revision>,
+}
+
+impl KeyWatchers {
+    pub(super) fn new(watches_max: usize) -> Arc<Self> {
+        let waiting = WaitingWatches {
+            dispatched: Revision::ZERO,
+            next_number: 0,
+            names: BTreeMap::new(),
+            prefixes: BTreeMap::new(),
+        };
+        Arc::new(Self { places: SharedSlots::new(watches_max), waiting: Mutex::new(waiting) })
+    }
+
+    /// One place for each open watch.
+    pub(super) fn places(&self) -> Arc<SharedSlots> {
+        Arc::clone(&self.places)
+    }
+
+    /// Takes the place of a new watch.
+    pub(super) fn take_place(&self, client: Option<ClientAddress>) -> DoorResult<Slot> {
+        self.places.take(client).map_err(|no_place| {
+            let detail = format!("{}; end some, or use more nodes", no_place.detail("watches of keys"));
+            Box::new(Problem::new(Code::Overloaded, detail))
+        })
+    }
+
+    /// Waits for the next event of `keys`, for a watch that has read up to `seen`.
+    ///
+    /// # Errors
+    /// When it has to read on first, up to this revision: later events have been dispatched without it.
+    pub(super) fn wait(
+        self: &Arc<Self>,
+        keys: &KeySelection,
+        seen: Revision,
+    ) -> Result<WaitingWatch, Revision> {
+        let mut waiting = self.waiting();
+        if seen < waiting.dispatched {
+            return Err(waiting.dispatched);
+        }
+        let number = waiting.next_number;
+        waiting.next_number += 1;
+        let wakers = match keys {
+            KeySelection::One(name) => waiting.names.entry(name.as_str().into()),
+            KeySelection::WithSession(prefix) | KeySelection::WithoutSession(prefix) => {
+                waiting.prefixes.entry(prefix.len()).or_default().entry(Arc::clone(prefix))
+            }
+        };
+        let (wake, woken) = oneshot::channel();
+        wakers.or_default().insert(number, wake);
+        drop(waiting);
+        Ok(WaitingWatch { watchers: Arc::clone(self), keys: keys.clone(), number, woken })
+    }
+
+    /// Wakes watches until the node stops.
+    pub(super) async fn dispatch(&self, route: &KeyRoute) {
+        let dispatching = async {
+            let service = route.entered().await;
+            loop {
+                // At first, and after events were missed: a snapshot has replaced the state, or this task was too slow.
+                let revision = service.local_revision();
+                let Ok(mut events) = service.watch_here(revision) else { continue };
+                self.waiting().begin_at(revision);
+                loop {
+                    match events.next().await {
+                        Some(Ok(event)) => self.waiting().wake(&event),
+                        Some(Err(_)) => break,
+                        None => return,
+                    }
+                    tokio::task::consume_budget().await;
+                }
+            }
+        };
+        route.stopping().run_until_cancelled(dispatching).await;
+    }
+
+    fn waiting(&self) -> MutexGuard<'_, WaitingWatches> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl WaitingWatches {
+    /// Wakes all: each has to find out from the ring whether it has missed something.
+    fn begin_at(&mut self, revision: Revision) {
+        let prefixes = std::mem::take(&mut self.prefixes).into_values().flatten();
+        for (_, wakers) in std::mem::take(&mut self.names).into_iter().chain(prefixes) {
+            wake_all(Some(wakers), self.dispatched);
+        }
+        self.dispatched = revision;
+    }
+
+    fn wake(&mut self, event: &Event) {
+        let before = std::mem::replace(&mut self.dispatched, event.revision);
+        let EventKind::Resource { resource, .. } = &event.kind else { return };
+        let name = resource.as_str();
+        wake_all(self.names.remove(name), before);
+        self.prefixes.retain(|length, prefixes| {
+            wake_all(name.get(..*length).and_then(|prefix| prefixes.remove(prefix)), before);
+            !prefixes.is_empty()
+        });
+    }
+
+    fn forget(&mut self, keys: &KeySelection, number: u64) {
+        let from = |texts: &mut BTreeMap<Arc<str>, Wakers>, text: &str| {
+            if texts.get_mut(text).is_some_and(|wakers| wakers.remove(&number).is_some() && wakers.is_empty())
+            {
+                texts.remove(text);
+            }
+            texts.is_empty()
+        };
+        match keys {
+            KeySelection::One(name) => {
+                from(&mut self.names, name.as_str());
+            }
+            KeySelection::WithSession(prefix) | KeySelection::WithoutSession(prefix) => {
+                if self.prefixes.get_mut(&prefix.len()).is_some_and(|prefixes| from(prefixes, prefix)) {
+                    self.prefixes.remove(&prefix.len());
+                }
+            }
+        }
+    }
+}
+
+fn wake_all(wakers: Option<Wakers>, missed_nothing_until: Revision) {
+    for (_, wake) in wakers.into_iter().flatten() {
+        // A watch that is being dropped needs no word.
+        wake.send(missed_nothing_until).ok();
+    }
+}
+
+impl WaitingWatch {
+    /// Waits until there may be an event for it, and says up to which revision there is none. Safe to drop while it
+    /// waits.
+    pub(super) async fn woken(&mut self) -> Revision {
+        (&mut self.woken).await.unwrap_or(Revision::ZERO)
+    }
+}
+
+impl Drop for WaitingWatch {
+    fn drop(&mut self) {
+        self.watchers.waiting().forget(&self.keys, self.number);
+    }
+}

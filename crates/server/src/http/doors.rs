@@ -1,0 +1,86 @@
+//! What the setting `doors` means for HTTP: the paths of etcd's gateway, and those that a closed door keeps.
+//!
+//! Owns: which requests of clients go to the etcd door, and which are refused. Never: a call that another member passed
+//! on; its client came through that member's door.
+
+use super::connections::HttpConnections;
+use super::context::PeerClosed;
+use super::forward::PassedBody;
+use super::input::undeclared;
+use crate::doors::{Door, OpenDoors};
+use crate::service::CallSource;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use http::header::{CONNECTION, CONTENT_TYPE, ORIGIN};
+use http::{HeaderValue, StatusCode};
+use kunci_api::{Code, Problem};
+use kunci_door::DoorClient;
+use kunci_etcd::{EtcdDoor, is_gateway_path};
+use std::sync::Arc;
+
+/// The first segments of the paths that stay when the door `http` is closed: a cluster can't be run without them.
+const OPERATING: [&str; 8] = ["livez", "readyz", "metrics", "cluster", "policy", "access", "whoami", "audit"];
+
+/// The answer of etcd's gateway to a call that a stop has ended.
+const STOPPED: &str =
+    r#"{"error":"etcdserver: server stopped","code":14,"message":"etcdserver: server stopped"}"#;
+
+/// The doors that HTTP's connections lead to.
+#[derive(Clone)]
+pub(super) struct HttpDoors {
+    pub(super) shared: HttpConnections,
+    pub(super) open: OpenDoors,
+    /// There when the etcd door is open.
+    pub(super) gateway: Option<Arc<EtcdDoor>>,
+}
+
+/// Passes a client's request to its door.
+pub(super) async fn through_door(State(doors): State<HttpDoors>, request: Request, next: Next) -> Response {
+    let HttpDoors { shared, open, gateway } = doors;
+    let path = request.uri().path();
+    let closed = match (is_gateway_path(path), gateway) {
+        (true, Some(door)) => return Box::pin(to_gateway(&shared, &door, request)).await,
+        (true, None) => Door::Etcd,
+        (false, _) if open.has(Door::Http) || is_operating(path) => return next.run(request).await,
+        (false, _) => Door::Http,
+    };
+    let mut response = shared.refuse(Problem::new(Code::NotFound, closed.closed())).into_response();
+    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    response
+}
+
+fn is_operating(path: &str) -> bool {
+    path.split('/').nth(1).is_some_and(|first| OPERATING.contains(&first))
+}
+
+async fn to_gateway(shared: &HttpConnections, door: &EtcdDoor, request: Request) -> Response {
+    let (parts, body) = request.into_parts();
+    // etcd takes a body however it is declared, and `curl -d` relies on that. A web page has to declare JSON as for every
+    // other path, which its browser allows only at the page's own origin.
+    if parts.headers.contains_key(ORIGIN)
+        && !parts.method.is_safe()
+        && let Some(problem) = undeclared(&parts)
+    {
+        return shared.refuse(problem).into_response();
+    }
+    let body = match shared.read(&parts, body, shared.limits.body_bytes_max).await {
+        Ok(body) => body,
+        Err(refusal) => return refusal.into_response(),
+    };
+    let PeerClosed(gone) = parts.extensions.get().cloned().unwrap_or_default();
+    let CallSource { address, credentials } = parts.extensions.get().cloned().unwrap_or_default();
+    let identities = credentials.identities.iter().map(ToString::to_string).collect();
+    let stopped =
+        || (StatusCode::SERVICE_UNAVAILABLE, [(CONTENT_TYPE, "application/json")], STOPPED).into_response();
+    tokio::select! {
+        biased;
+        response = door.gateway(http::Request::from_parts(parts, body), DoorClient { address, identities }) => {
+            response.map(|body| Body::new(PassedBody::new(body, [gone, shared.stop.clone()])))
+        }
+        // A call that waits for a lock leaves the queue when it is dropped.
+        () = gone.clone().cancelled_owned() => stopped(),
+        () = shared.waits_end() => stopped(),
+    }
+}

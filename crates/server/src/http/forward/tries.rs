@@ -1,0 +1,98 @@
+//! Tries a call until a leader has answered it.
+//!
+//! Owns: how long a call waits for a leader, and when it is tried again. Never: whether a try took effect; the call says
+//! that.
+
+use crate::service::Service;
+use kunci_api::{Code, Problem};
+use kunci_process::{sleep_until, timeout_at};
+use kunci_replica::{Lead, NoLead};
+use kunci_types::NodeId;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// From one try to the next while the leader seems to be the same.
+const AGAIN_AFTER: Duration = Duration::from_millis(20);
+
+/// The outcome of one try.
+pub(in crate::http) enum ForwardOutcome<T> {
+    /// With the answer.
+    Over(T),
+    /// It took no effect, and another try may. This is the answer if there is none.
+    InVain(T),
+}
+
+/// A call that the leader decides.
+pub(in crate::http) trait LeaderCall: Send {
+    /// What its client gets.
+    type Answer: Send;
+
+    /// For how long a cluster may have had no leader, until the client is told so.
+    const LEADERLESS_MAX: Duration;
+    /// How long it is tried again while it takes no effect.
+    const TRIES_WITHIN: Duration;
+
+    /// One try at this node.
+    fn here(&mut self) -> impl Future<Output = ForwardOutcome<Self::Answer>> + Send;
+
+    /// One try at another member, which has to be reached by `end`.
+    fn there(
+        &mut self,
+        node_id: NodeId,
+        changes: &mut watch::Receiver<Lead>,
+        end: Instant,
+    ) -> impl Future<Output = ForwardOutcome<Self::Answer>> + Send;
+
+    /// The answer while nobody leads.
+    fn refuse(&mut self, problem: Problem) -> Self::Answer;
+
+    /// The last try was in vain.
+    fn give_up(&self);
+}
+
+/// Lets the leader answer a call, whichever member that is or will be in a moment.
+pub(in crate::http) async fn until_answered<C: LeaderCall>(
+    mut call: C,
+    mut changes: watch::Receiver<Lead>,
+) -> C::Answer {
+    let end = kunci_process::now() + C::TRIES_WITHIN;
+    loop {
+        let lead = changes.borrow_and_update().clone();
+        let until = if let Lead::Nobody { why, since } = lead {
+            let until = (since + C::LEADERLESS_MAX).min(end);
+            if why == NoLead::Removed || kunci_process::now() >= until {
+                return call.refuse(Service::without_leader(why));
+            }
+            until
+        } else {
+            let tried = match lead {
+                Lead::At { node_id, .. } => call.there(node_id, &mut changes, end).await,
+                Lead::Here | Lead::Nobody { .. } => call.here().await,
+            };
+            match tried {
+                ForwardOutcome::Over(answer) => return answer,
+                ForwardOutcome::InVain(answer) if kunci_process::now() >= end => {
+                    call.give_up();
+                    return answer;
+                }
+                ForwardOutcome::InVain(_) => (kunci_process::now() + AGAIN_AFTER).min(end),
+            }
+        };
+        // Whichever comes first: news of the leader, or time for another look.
+        if let Ok(Err(_)) = timeout_at(until, changes.changed()).await {
+            sleep_until(until).await;
+        }
+    }
+}
+
+/// Waits until this member is no longer known to lead.
+pub(in crate::http) async fn deposed(changes: &mut watch::Receiver<Lead>, node_id: NodeId) {
+    // A replica that is gone knows no leader either.
+    drop(changes.wait_for(|lead| !matches!(lead, Lead::At { node_id: at, .. } if *at == node_id)).await);
+}
+
+/// The refusal of a call that didn't get to the leader.
+pub(in crate::http) fn unreached() -> Problem {
+    Problem::new(Code::NoLeader, "this node can't reach the leader right now; nothing was proposed")
+}

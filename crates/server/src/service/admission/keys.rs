@@ -1,0 +1,94 @@
+//! Admission of requests about keys and sessions.
+//!
+//! Owns: which names a request needs its right for. Never: whose key it is; the log decides that.
+
+use super::{AccessDecision, AdmittedCall, CallSource};
+use crate::service::{CallKind, KeyIntent, Refused, Service};
+use kunci_api::Problem;
+use kunci_core::LockTable;
+use kunci_core::access::{AccessNeed, AccessVerdict};
+use kunci_core::key::{KeyRequest, KeySelection, Transaction};
+use kunci_replica::{AccessInForce, LogAnswer};
+use kunci_types::{AccessRight, ResourceScope};
+
+impl Service {
+    /// Admits a request for all that it names. It counts once against the caller's requests a second, if at all.
+    pub(in crate::service) async fn admit_keys(
+        &self,
+        source: &CallSource,
+        intent: KeyIntent,
+        request: &KeyRequest,
+    ) -> Result<AdmittedCall, Box<Refused>> {
+        let is_own_read =
+            intent == KeyIntent::Read && request.transaction().is_some_and(|asked| self.holds_all(asked));
+        let kind = if is_own_read { CallKind::ReadOwnKeys } else { intent.kind() };
+        let mut scopes = match request {
+            KeyRequest::Transact(transaction) => scopes_of(transaction),
+            // A session has no name, so any right to lock will do.
+            KeyRequest::BeginSession { .. }
+            | KeyRequest::KeepAlive(_)
+            | KeyRequest::EndSession(_)
+            | KeyRequest::ReadSession(_)
+            | KeyRequest::ListSessions => self.lock_scope(source).into_iter().collect(),
+        }
+        .into_iter();
+        let first = scopes.next().unwrap_or_else(ResourceScope::everything);
+        let mut admitted = self.admit(source, kind, first).await?;
+        for scope in scopes {
+            Box::pin(self.admit_also(&mut admitted, kind, scope)).await?;
+        }
+        Ok(admitted)
+    }
+
+    /// Why this node's state doesn't allow a client to watch these keys, if it doesn't.
+    pub(crate) fn key_watch_refusal(
+        &self,
+        source: &CallSource,
+        keys: &KeySelection,
+    ) -> LogAnswer<Option<Problem>> {
+        let need = CallKind::ReadKeys.need(keys.scope());
+        let watch = AdmittedCall { source: source.clone(), caller: None, need, also: Vec::new() };
+        self.replica.local_view(AccessInForce::of).map(|access| watch.refusal(&access))
+    }
+
+    /// Refuses a client that proves no caller where it has to, by this node's state. It goes with calls that are
+    /// admitted on their own, so one that is let through isn't counted again.
+    pub(in crate::service) fn admit_beside(&self, source: &CallSource) -> Result<(), Box<Refused>> {
+        let decision = AccessDecision::of(&self.replica.access().borrow(), source, &AccessNeed::AnyCaller);
+        match decision.verdict {
+            AccessVerdict::Allowed | AccessVerdict::AllowedInTrial(_) => Ok(()),
+            AccessVerdict::Refused(_) => {
+                self.admitted(source, CallKind::WhoAmI, AccessNeed::AnyCaller, decision).map(drop)
+            }
+        }
+    }
+
+    /// Whether the owner of a transaction holds each name in it.
+    fn holds_all(&self, transaction: &Transaction) -> bool {
+        let holds = |table: &LockTable, keys| match keys {
+            KeySelection::One(name) => {
+                table.view().status(&name).holder.is_some_and(|held| held.owner == transaction.owner)
+            }
+            KeySelection::WithSession(_) | KeySelection::WithoutSession(_) => false,
+        };
+        self.replica.local_view(|table| transaction.selections().all(|keys| holds(table, keys))).value
+    }
+
+    /// One scope in which the client's caller may lock.
+    fn lock_scope(&self, source: &CallSource) -> Option<ResourceScope> {
+        let access = self.replica.access();
+        let state = &access.borrow().state;
+        state.scopes_of(&state.prove(&source.credentials)?.name, AccessRight::Lock).into_iter().next()
+    }
+}
+
+/// The names and prefixes of the compares and of both branches, each once.
+fn scopes_of(transaction: &Transaction) -> Vec<ResourceScope> {
+    let mut scopes = Vec::new();
+    for scope in transaction.selections().map(|keys| keys.scope()) {
+        if !scopes.contains(&scope) {
+            scopes.push(scope);
+        }
+    }
+    scopes
+}

@@ -1,0 +1,112 @@
+//! What a request about keys is for, in the words of leases.
+//!
+//! Owns: which requests count against a caller's rate, and how audit and metrics name them. Never: what a request does.
+
+use super::CallKind;
+use kunci_core::key::{Compare, Compared, KeyOperation, KeyRequest, Relation, Transaction};
+use kunci_types::ResourceName;
+
+/// What a request about keys or sessions is for. Of several purposes the first here counts, so that a creation can't
+/// pass for something else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum KeyIntent {
+    /// To make a key or a session.
+    Create,
+    /// To put a key that is there, or to keep a session alive.
+    Extend,
+    /// To end keys or a session.
+    End,
+    /// To look.
+    Read,
+    /// It names no key, so it only shows whether its client proves a caller.
+    Nothing,
+}
+
+impl KeyIntent {
+    /// `is_there` says whether a name is held.
+    pub(crate) fn of(request: &KeyRequest, is_there: impl Fn(&ResourceName) -> bool) -> Self {
+        match request {
+            KeyRequest::Transact(transaction) => Self::of_transaction(transaction, is_there),
+            KeyRequest::BeginSession { .. } => Self::Create,
+            KeyRequest::KeepAlive(_) => Self::Extend,
+            KeyRequest::EndSession(_) => Self::End,
+            KeyRequest::ReadSession(_) | KeyRequest::ListSessions => Self::Read,
+        }
+    }
+
+    /// Whether a request changes nothing, whatever the state is.
+    pub(crate) fn only_reads(request: &KeyRequest) -> bool {
+        Self::of(request, |_| false) >= Self::Read
+    }
+
+    /// The row of the table of calls.
+    pub(super) const fn kind(self) -> CallKind {
+        match self {
+            Self::Create => CallKind::Acquire,
+            Self::Extend => CallKind::Renew,
+            Self::End => CallKind::Release,
+            Self::Read => CallKind::ReadKeys,
+            Self::Nothing => CallKind::WhoAmI,
+        }
+    }
+
+    fn of_transaction(transaction: &Transaction, is_there: impl Fn(&ResourceName) -> bool) -> Self {
+        let Transaction { compares, then, otherwise, .. } = transaction;
+        // A poll of a held lock puts a key that is there, but only if it weren't.
+        let is_polled =
+            |name: &ResourceName| compares.iter().any(|compare| compare.name == *name && wants_none(compare));
+        let intents = then.iter().chain(otherwise).map(|operation| match operation {
+            KeyOperation::Put(put) if is_polled(&put.name) || !is_there(&put.name) => Self::Create,
+            KeyOperation::Put(_) => Self::Extend,
+            KeyOperation::Delete(_) => Self::End,
+            KeyOperation::Range(_) => Self::Read,
+        });
+        intents.chain(compares.first().map(|_| Self::Read)).min().unwrap_or(Self::Nothing)
+    }
+}
+
+/// Whether it holds only for a key that isn't there.
+fn wants_none(compare: &Compare) -> bool {
+    let (Compared::Created(number) | Compared::Changed(number) | Compared::Version(number)) = compare.with
+    else {
+        return false;
+    };
+    matches!((compare.relation, number), (Relation::Equal, 0) | (Relation::Less, 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kunci_core::key::{KeyLife, KeyRange, KeySelection, Put};
+    use kunci_types::{KeyValue, Owner, ValueForm};
+
+    #[test]
+    fn only_what_keeps_or_ends_a_key_is_free_of_the_rate() {
+        let (held, free) = (ResourceName::from_log("held"), ResourceName::from_log("free"));
+        let put = |name: &ResourceName| {
+            let value = KeyValue::from_log(ValueForm::Plain, b"v");
+            KeyOperation::Put(Put { name: name.clone(), value, life: KeyLife::Longest })
+        };
+        let delete = KeyOperation::Delete(KeySelection::One(held.clone()));
+        let range = KeyOperation::Range(KeyRange::of(KeySelection::One(held.clone())));
+        let changed =
+            |at| vec![Compare { name: held.clone(), relation: Relation::Equal, with: Compared::Changed(at) }];
+        for (compares, then, intent) in [
+            (changed(7), vec![put(&held)], KeyIntent::Extend),
+            (changed(0), vec![put(&held)], KeyIntent::Create),
+            (changed(7), vec![range.clone(), delete.clone()], KeyIntent::End),
+            (vec![], vec![delete, put(&free)], KeyIntent::Create),
+            (vec![], vec![range], KeyIntent::Read),
+            (changed(7), vec![], KeyIntent::Read),
+            (vec![], vec![], KeyIntent::Nothing),
+        ] {
+            let owner = Owner::from_log("a");
+            let request = KeyRequest::Transact(Transaction { owner, compares, then, otherwise: Vec::new() });
+            assert_eq!(KeyIntent::of(&request, |name| *name == held), intent, "{request:?}");
+            assert_eq!(
+                KeyIntent::only_reads(&request),
+                matches!(intent, KeyIntent::Read | KeyIntent::Nothing)
+            );
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! Keys and sessions, for the Redis door and the etcd door.
+//!
+//! Owns: the way from a request to the replica, and the words and the audit record of each refusal. Never: a value of
+//! a key in either.
+
+use super::{CallSource, KeyIntent, Outcome, Refused, Service, Stamped, refusal};
+use crate::audit::Denied;
+use kunci_api::{Code, Problem};
+use kunci_core::key::{KeyRefusal, KeyRequest, KeyView, RANGE_NAMES_MAX, TRANSACTION_SIZE_MAX};
+use kunci_door::{ClusterFacts, KeyAnswer};
+use kunci_replica::{Compacted, Watch};
+use kunci_types::{AccessRight, Origin, Quoted, ResourceName, Revision};
+use twox_hash::XxHash3_64;
+
+impl Service {
+    /// Carries out a request about keys or sessions.
+    ///
+    /// # Errors
+    /// When the rules or the state don't allow it, or the node can't decide.
+    pub async fn ask_keys(&self, request: KeyRequest, from: &CallSource) -> Outcome<KeyAnswer> {
+        // Before admission, whose work grows with the names.
+        if let KeyRequest::Transact(asked) = &request
+            && asked.size() > TRANSACTION_SIZE_MAX
+        {
+            return Err(self.counted(Refused::without_state(not_done(&KeyRefusal::TooLarge))));
+        }
+        let intent = KeyIntent::of(&request, |name| self.guess_key(name).is_some());
+        let admitted = self.admit_keys(from, intent, &request).await?;
+        let denied = denial_of(&request, intent, admitted.origin());
+        let answered = self.replica.ask_keys(request, admitted.origin()).await;
+        let answered = answered.map_err(|refusal| self.undecided(refusal))?;
+        let (revision, position) = (answered.revision, answered.position);
+        let refusal = match answered.value {
+            Ok(reply) => return Ok(Stamped { body: KeyAnswer { reply, revision }, position }),
+            Err(ref refusal) => refusal,
+        };
+        let problem = not_done(refusal);
+        // Most refusals are found by reading and have no log entry, so this node records all of them.
+        if let Some(audit) = &self.audit {
+            let resource = problem.resource.as_deref().map(ResourceName::from_log).or(denied.resource);
+            audit.denied(Denied { outcome: problem.code.as_str(), resource, ..denied });
+        }
+        Err(self.refused_at(problem, &answered))
+    }
+
+    /// What this node's state has under a name.
+    pub(crate) fn guess_key(&self, name: &ResourceName) -> Option<KeyView> {
+        self.replica.local_view(|table| table.view().key(name)).value
+    }
+
+    /// How many keys and how many sessions this node's state has.
+    pub(crate) fn key_counts(&self) -> (u64, u64) {
+        self.replica.local_view(|table| (table.key_count(), table.session_count())).value
+    }
+
+    /// The revision of this node's state.
+    pub(crate) fn local_revision(&self) -> Revision {
+        self.replica.local_view(|_| ()).revision
+    }
+
+    /// This node's events after a revision, which it may not have reached yet. The caller sees to the reader's rights.
+    pub(crate) fn watch_here(&self, after: Revision) -> Result<Watch, Compacted> {
+        self.replica.watch(Some(after))
+    }
+
+    /// The cluster as this node knows it.
+    pub(crate) fn cluster_facts(&self, from: &CallSource) -> Result<ClusterFacts, Box<Refused>> {
+        self.admit_beside(from)?;
+        let status = self.status_of_node();
+        Ok(ClusterFacts {
+            cluster_id: XxHash3_64::oneshot(status.cluster_id.to_string().as_bytes()).max(1),
+            node_id: status.node_id,
+            leader: status.leader,
+            term: self.readings().term,
+            revision: status.revision,
+            members: status.members.into_iter().map(|member| (member.id, member.address)).collect(),
+        })
+    }
+
+    /// Records a request that no leader got to decide, unless it only reads.
+    pub(crate) fn record_undecided_keys(&self, request: &KeyRequest, from: &CallSource, code: Code) {
+        let intent = KeyIntent::of(request, |name| self.guess_key(name).is_some());
+        if let Some(audit) = self.audit.as_ref().filter(|_| intent < KeyIntent::Read) {
+            audit.denied(Denied {
+                outcome: code.as_str(),
+                ..denial_of(request, intent, Origin::at(from.address))
+            });
+        }
+    }
+}
+
+/// The audit record of a request that is denied, without its outcome. Of several names the first stands for all.
+fn denial_of(request: &KeyRequest, intent: KeyIntent, origin: Origin) -> Denied {
+    let (resource, owner) = if let KeyRequest::Transact(asked) = request {
+        let put = request.puts().next().map(|put| &put.name);
+        (put.or(asked.compares.first().map(|compare| &compare.name)).cloned(), Some(asked.owner.clone()))
+    } else {
+        (None, None)
+    };
+    Denied {
+        action: intent.kind().action(),
+        outcome: "",
+        resource,
+        owner,
+        token: None,
+        lease_id: None,
+        origin,
+        access_token: None,
+        reason: None,
+    }
+}
+
+fn not_done(refusal: &KeyRefusal) -> Problem {
+    let about =
+        |resource: &ResourceName, problem| Problem { resource: Some(resource.to_string()), ..problem };
+    let too_large =
+        |max: usize, detail| Problem { max: Some(max as u64), ..Problem::new(Code::TooLarge, detail) };
+    match refusal {
+        KeyRefusal::Blocked { resource, by } => about(resource, refusal::obstacle(by)),
+        KeyRefusal::OthersKey(resource) => {
+            let right = AccessRight::Force.as_str();
+            let detail = format!(
+                "key {} is another caller's: changing or deleting it needs the right `{right}`",
+                Quoted(resource.as_str())
+            );
+            about(
+                resource,
+                Problem { right: Some(right.to_owned()), ..Problem::new(Code::Forbidden, detail) },
+            )
+        }
+        KeyRefusal::WrittenTwice(resource) => {
+            let detail = format!(
+                "key {} is written twice in one transaction: expected one put, or only deletes",
+                Quoted(resource.as_str())
+            );
+            about(resource, Problem::new(Code::Invalid, detail))
+        }
+        KeyRefusal::TooLarge => too_large(
+            TRANSACTION_SIZE_MAX,
+            format!(
+                "the transaction has more than {TRANSACTION_SIZE_MAX} compares and operations: name fewer keys"
+            ),
+        ),
+        KeyRefusal::RangeTooLarge => too_large(
+            RANGE_NAMES_MAX,
+            format!(
+                "more than {RANGE_NAMES_MAX} names begin with the prefixes of the request: use longer prefixes"
+            ),
+        ),
+        KeyRefusal::Endless => {
+            let detail =
+                "the policy allows no key without end: give it a life or a session, or set keysWithoutEnd";
+            Problem { field: Some("keysWithoutEnd".to_owned()), ..Problem::new(Code::OutOfPolicy, detail) }
+        }
+        KeyRefusal::OutOfPolicy(out) => {
+            // Clients of Redis and etcd see the words alone.
+            let problem = refusal::out_of_policy(*out);
+            let limit = problem.field.as_ref().map(|field| format!("; the policy's {field} sets the limit"));
+            Problem { detail: format!("{}{}", problem.detail, limit.unwrap_or_default()), ..problem }
+        }
+        KeyRefusal::OverLimit(limit) => refusal::over_limit(*limit),
+    }
+}

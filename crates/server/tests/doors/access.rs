@@ -1,0 +1,125 @@
+//! Callers, rights and quotas hold at the foreign doors as at the others.
+
+use crate::http_support::until;
+use crate::support::{Resp, WholeNode, token};
+use serde_json::{Value, json};
+use tokio::net::TcpStream;
+
+/// Delete if mine, as every tutorial has it, without a space.
+const RELEASE: &str =
+    "if(redis.call('get',KEYS[1])==ARGV[1])then\treturn\tredis.call('del',KEYS[1])else\treturn(0)end";
+
+fn bearer(caller: &str) -> String {
+    format!("authorization: Bearer {}\r\n", token(caller).reveal())
+}
+
+async fn put(node: &WholeNode, path: &str, body: Value) {
+    let reply = node.call_with(&bearer("root"), "PUT", &format!("/access/{path}"), body).await;
+    assert_eq!(reply.status, 200, "{path}: {}", reply.text);
+}
+
+/// Makes a caller with one role of its own, and its access token.
+async fn make(node: &WholeNode, caller: &str, rules: Value, limits: Value) {
+    put(node, &format!("roles/{caller}"), json!({ "rules": rules })).await;
+    put(node, &format!("callers/{caller}"), json!({ "roles": [caller], "limits": limits })).await;
+    let token = token(caller);
+    put(node, &format!("tokens/{}", token.id()), json!({"caller": caller, "sha256": token.hash().hex()}))
+        .await;
+}
+
+/// From now on nobody is served without proof. `a` and `b` may lock `jobs/`, and `viewer` may read all.
+async fn close(node: &WholeNode) {
+    make(node, "root", json!([{"rights": ["access", "audit", "monitor"], "prefix": ""}]), json!({})).await;
+    make(node, "viewer", json!([{"rights": ["read"], "prefix": ""}]), json!({})).await;
+    for caller in ["a", "b"] {
+        make(node, caller, json!([{"rights": ["lock"], "prefix": "jobs/"}]), json!({})).await;
+    }
+    put(node, "mode", json!({"mode": "required"})).await;
+}
+
+async fn redis_as(node: &WholeNode, caller: &str) -> Resp<TcpStream> {
+    let mut redis = node.redis().await;
+    assert_eq!(redis.say(&format!("AUTH {}", token(caller).reveal())).await, "+OK");
+    redis
+}
+
+#[track_caller]
+fn begins(answer: &str, with: &str) {
+    assert!(answer.starts_with(with), "{answer}");
+}
+
+#[tokio::test]
+async fn a_redis_client_needs_the_right_to_lock_for_each_name() {
+    let [leader, node, third] = WholeNode::three().await;
+    close(&leader).await;
+    let mut stranger = node.redis().await;
+    begins(&stranger.say("GET jobs/1").await, "-NOAUTH");
+    begins(&stranger.say(&format!("AUTH {}", token("nobody").reveal())).await, "-WRONGPASS");
+    let (mut a, mut b) = (redis_as(&node, "a").await, redis_as(&node, "b").await);
+
+    assert_eq!(a.say("SET jobs/1 v NX PX 600000").await, "+OK");
+
+    begins(&a.say("SET other v NX PX 600000").await, "-NOPERM");
+    begins(&a.say("DEL jobs/1 other").await, "-NOPERM");
+    begins(&redis_as(&node, "viewer").await.say("GET jobs/1").await, "-NOPERM");
+    assert!(b.say("DEL jobs/1").await.contains("needs the right `force`"));
+    assert_eq!(a.say("GET jobs/1").await, "v");
+    for fields in [
+        json!({"kind": "granted", "resource": "jobs/1", "caller": "a"}),
+        json!({"kind": "denied", "outcome": "forbidden", "resource": "other", "caller": "a"}),
+        json!({"kind": "denied", "outcome": "forbidden", "action": "release", "resource": "jobs/1", "caller": "b"}),
+    ] {
+        leader.audited(&bearer("root"), fields).await;
+    }
+    drop((stranger, a, b));
+    tokio::join!(leader.stop(), node.stop(), third.stop());
+}
+
+#[tokio::test]
+async fn a_session_needs_the_right_to_lock_something() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    for (headers, is_granted) in [(bearer("a"), true), (bearer("viewer"), false), (String::new(), false)] {
+        let reply = node.call_with(&headers, "POST", "/v3/lease/grant", json!({"TTL": 30})).await;
+        assert_eq!(reply.status == 200, is_granted, "{}", reply.text);
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn quotas_refuse_new_keys_and_polls_and_never_an_extension_or_a_release() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    let rules = json!([{"rights": ["lock"], "prefix": ""}]);
+    make(&node, "few", rules.clone(), json!({"leasesMax": 1})).await;
+    make(&node, "slow", rules, json!({"requestsPerSecondMax": 1})).await;
+    let (mut few, mut slow) = (redis_as(&node, "few").await, redis_as(&node, "slow").await);
+    assert_eq!(few.say("SET one v NX PX 600000").await, "+OK");
+    assert!(few.say("SET two v NX PX 600000").await.contains("leases of the caller"));
+
+    assert_eq!(slow.say("SET mine v NX PX 600000").await, "+OK");
+    until("a poll is one too many", async || slow.say("SET one w NX PX 600000").await.contains("a second"))
+        .await;
+
+    for _ in 0..5 {
+        assert_eq!(slow.say("GET mine").await, "v");
+        assert_eq!(slow.say("PEXPIRE mine 600000").await, ":1");
+    }
+    assert_eq!(slow.say(&format!("EVAL {RELEASE} 1 mine v")).await, ":1");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_wait_ends_with_its_right() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    let mut a = redis_as(&node, "a").await;
+    a.send("BLPOP jobs/signal 0").await;
+    let metrics = async || node.call_with(&bearer("root"), "GET", "/metrics", Value::Null).await.text;
+    until("it waits", async || metrics().await.contains("\nkunci_key_watches 1\n")).await;
+
+    put(&node, "roles/a", json!({"rules": []})).await;
+
+    begins(&a.answer().await, "-NOPERM");
+    node.stop().await;
+}

@@ -1,0 +1,44 @@
+//! Doors at nodes that don't lead.
+
+use crate::http_support::until;
+use crate::support::WholeNode;
+use kunci_replica::Lead;
+use serde_json::json;
+
+#[tokio::test]
+async fn a_redis_connection_at_a_follower_outlives_the_leader_and_so_does_its_lock() {
+    let [leader, second, third] = WholeNode::three().await;
+    let (mut holder, mut other) = (second.redis().await, third.redis().await);
+    assert_eq!(holder.say("SET job mine NX PX 600000").await, "+OK");
+    let token = holder.say("KUNCI.TOKEN job mine").await;
+    let granted = leader.audited("", json!({"kind": "granted", "resource": "job"})).await;
+    assert!(
+        granted.contains("\"address\":\"127.0.0.1:"),
+        "the leader is told the client's address: {granted}"
+    );
+    let mut waiting = third.redis().await;
+    waiting.send("BLPOP signal 0").await;
+    until("it waits", async || third.get("/metrics").await.text.contains("\nkunci_key_watches 1\n")).await;
+
+    leader.wire.cut();
+
+    // A read that was on its way to the dead leader is asked again; a slow election may outlast its patience.
+    until("the same connection is answered", async || {
+        let value = holder.say("GET job").await;
+        assert!(value == "mine" || value.starts_with('-'), "{value:?}");
+        value == "mine"
+    })
+    .await;
+    let gone = leader.replica().await.node_id();
+    until("both know the new leader", async || match third.replica().await.lead() {
+        Lead::At { node_id, .. } => node_id != gone,
+        lead => lead == Lead::Here,
+    })
+    .await;
+    assert_eq!(holder.say("KUNCI.TOKEN job mine").await, token);
+    assert_eq!(other.say("SET job theirs NX PX 600000").await, "$-1");
+    assert_eq!(holder.say("LPUSH signal 1").await, ":1");
+    assert_eq!(waiting.answer().await, "*2", "the watch has outlived the leader too");
+    drop((holder, other, waiting));
+    tokio::join!(leader.stop(), second.stop(), third.stop());
+}
