@@ -8,10 +8,12 @@ mod cluster_words;
 mod replica_support;
 
 use cluster_support::{Cluster, Node, until};
-use cluster_words::{grant, held};
+use cluster_words::{acquire, grant, held};
+use kunci_core::command::{Acquire, Command};
+use kunci_core::key::KeyRequest;
 use kunci_core::reply::Repeated;
 use kunci_replica::{ChangeRefused, Lead, NoLead, NodeRole, Refusal, Removal, Replica, ReplicaConfig};
-use kunci_types::NodeId;
+use kunci_types::{NodeId, Origin, Wait};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -222,6 +224,25 @@ async fn a_leader_that_lost_its_quorum_refuses_at_once() {
 
     cluster.cuts.heal();
     until("the old leader follows", || matches!(leader.replica.lead(), Lead::At { .. })).await;
+}
+
+/// A leader that is cut off doesn't know what was released since, so it can't tell a try that the lock is held.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_is_cut_off_answers_nothing_from_its_own_state() {
+    let cluster = Cluster::of(3).await;
+    let leader = cluster.led().await;
+    grant(&leader.replica, 1).await.unwrap();
+    for other in cluster.nodes.iter().filter(|node| node.replica.node_id() != leader.replica.node_id()) {
+        cluster.cuts.cut_both_ways(&leader.member.peer, &other.member.peer);
+    }
+
+    let on_held = Acquire { locks: acquire(1).locks, wait: Wait::Try, ..acquire(2) };
+    let (tried, listed) = tokio::join!(
+        leader.replica.propose(Command::Acquire(on_held)),
+        leader.replica.ask_keys(KeyRequest::ListSessions, Origin::UNKNOWN),
+    );
+
+    assert!(tried.is_err() && listed.is_err(), "{tried:?} {listed:?}");
 }
 
 /// Case C50(c): a member that starts at another address is found there.

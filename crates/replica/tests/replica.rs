@@ -408,3 +408,55 @@ async fn however_late_a_request_comes_that_is_known_it_gets_its_own_answer() {
     assert_eq!(answers[4], AcquireReply::Refused(AcquireRefusal::TimedOut(Repeated::No)));
     replica.stop().await;
 }
+
+/// The log index of each answer, for acquires that are all submitted before the first is proposed.
+async fn decided_together(replica: &Replica, acquires: Vec<Acquire>) -> Vec<(AcquireReply, u64)> {
+    let answers = acquires.into_iter().map(|acquire| replica.propose(Command::Acquire(acquire)));
+    let answers = futures::future::join_all(answers).await.into_iter().map(Result::unwrap);
+    answers
+        .map(|answer| match answer.value {
+            Reply::Acquire(reply) => (reply, answer.position.index.get()),
+            other => panic!("{other:?}"),
+        })
+        .collect()
+}
+
+#[tokio::test]
+async fn tries_on_a_held_lock_cost_no_log_entry() {
+    let data = tempfile::tempdir().unwrap();
+    let replica = open(data.path()).await;
+    granted(&replica, acquire("a", Wait::Try)).await;
+    let (began, before) = (std::time::Instant::now(), replica.local_view(|_| ()).position.index.get());
+
+    let mut last = before;
+    for _ in 0..300 {
+        for (reply, index) in decided_together(&replica, vec![acquire("b", Wait::Try); 3]).await {
+            assert!(matches!(reply, AcquireReply::Refused(AcquireRefusal::Blocked { .. })), "{reply:?}");
+            last = index;
+        }
+    }
+
+    // The time is committed once a second: by a tick, by the tries that come then, or by both.
+    assert!(last - before <= 3 * (began.elapsed().as_secs() + 1), "{} entries", last - before);
+    replica.stop().await;
+}
+
+/// A client may send a release and a try without waiting in between. The try is submitted a few turns later here, so that
+/// it finds the release in the same entry, on its way to the disk, or applied.
+#[tokio::test]
+async fn a_try_never_passes_the_release_before_it() {
+    let data = tempfile::tempdir().unwrap();
+    let replica = open(data.path()).await;
+    let mut held = granted(&replica, acquire("first", Wait::Try)).await;
+
+    for turns in 0..20 {
+        let next = async {
+            for _ in 0..turns {
+                tokio::task::yield_now().await;
+            }
+            granted(&replica, acquire(&format!("next-{turns}"), Wait::Try)).await
+        };
+        (_, held) = futures::future::join(release(&replica, held), next).await;
+    }
+    replica.stop().await;
+}

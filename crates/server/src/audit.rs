@@ -178,7 +178,9 @@ impl Observer for Audit {
     }
 
     fn answered(&self, command: &Command, origin: &Origin, reply: &Reply) {
-        self.queue_denied(denied::answered(command, origin, reply));
+        if let Some(denied) = denied::answered(command, origin, reply) {
+            self.queue.push_refused_try(denied);
+        }
     }
 
     fn refused(&self, command: &Command, origin: &Origin, why: Option<Refusal>) {

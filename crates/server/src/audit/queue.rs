@@ -80,6 +80,8 @@ struct WaitingRecords {
     weight_max: usize,
     missing: MissingRecords,
     denied: DenialBudget,
+    /// Tries on held locks have a budget of their own, so that polling displaces no refusal of access.
+    tries: DenialBudget,
     /// Up to which entry one may wait for room, and for how much longer in all.
     starting: Option<(LogIndex, Duration)>,
     phase: QueuePhase,
@@ -161,6 +163,14 @@ impl Queue {
         }
         drop(waiting);
         self.push(AuditInput::Denied(Box::new(denied)), 1);
+    }
+
+    /// Polling is ordinary use, so the tries beyond the budget are left out without a gap: a gap puts holders in doubt.
+    pub(super) fn push_refused_try(&self, denied: Denied) {
+        let has_room = self.waiting().tries.take(&denied.origin, kunci_process::now());
+        if has_room {
+            self.push(AuditInput::Denied(Box::new(denied)), 1);
+        }
     }
 
     fn push(&self, said: AuditInput, weight: usize) {
