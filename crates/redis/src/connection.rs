@@ -299,7 +299,10 @@ impl RedisConnection {
             }
             let answers = self.user.decide(&self.jobs).await?;
             self.jobs.drain(..answers.len());
-            answers.iter().for_each(|answer| self.wire.answer(answer));
+            for answer in answers {
+                self.wire.answer(&answer);
+                self.wire.flush_if_much().await?;
+            }
             // A grant doesn't wait for the commit of the commands behind it.
             self.wire.flush().await?;
             // Scripts that touch no key wait for nothing, and would keep the thread.

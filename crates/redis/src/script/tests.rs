@@ -6,7 +6,7 @@ async fn eval(script: &str) -> String {
     FakeNode::default().connect().eval(script, "2 a b x 5").await
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_script_is_refused_with_the_word_that_is_not_known() {
     for (script, said) in [
         ("local a = 1\nwhile true do end", "line 2 of the script: the word 'while'"),
@@ -29,7 +29,7 @@ async fn a_script_is_refused_with_the_word_that_is_not_known() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn steps_depth_and_text_are_bounded() {
     let nested = |open: &str, close: &str| format!("return {}1{}", open.repeat(1_000), close.repeat(1_000));
     for (script, said) in [
@@ -50,7 +50,7 @@ async fn steps_depth_and_text_are_bounded() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_mistake_keeps_the_writes_before_it_and_a_refusal_keeps_none() {
     let mut client = FakeNode::default().connect();
     client.eval("redis.call('set', 'refused', 1) redis.call('incr', 'n')", "0").await;
@@ -58,7 +58,7 @@ async fn a_mistake_keeps_the_writes_before_it_and_a_refusal_keeps_none() {
     assert_eq!(client.ask("GET refused; GET mistaken").await, "$-1; 1");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn select_in_a_script_ends_with_it() {
     let mut client = FakeNode::default().connect();
     client.eval("redis.pcall('SELECT', tonumber(ARGV[1])) redis.call('set', KEYS[1], 'one')", "1 k 1").await;

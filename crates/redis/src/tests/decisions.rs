@@ -16,7 +16,7 @@ fn puts(transaction: &Transaction, name: &str) -> bool {
         .any(|operation| matches!(operation, KeyOperation::Put(put) if put.name.as_str() == name))
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_grant_and_a_release_are_one_write_each_and_a_refused_poll_is_one_read() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -26,7 +26,7 @@ async fn a_grant_and_a_release_are_one_write_each_and_a_refused_poll_is_one_read
     assert_eq!((client.eval(RELEASE, "1 k a").await, node.asked()), (":1".into(), "write".into()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stale_guess_costs_a_round_and_changes_no_answer() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -42,7 +42,7 @@ async fn a_stale_guess_costs_a_round_and_changes_no_answer() {
     assert_eq!(client.ask("GET moved; GET is").await, "b; a");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_remaining_time_is_read_and_never_guessed() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -54,7 +54,7 @@ async fn a_remaining_time_is_read_and_never_guessed() {
     assert_eq!(client.ask("PTTL k").await, ":105");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refusal_quotes_nothing_that_was_guessed() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -69,7 +69,7 @@ async fn a_refusal_quotes_nothing_that_was_guessed() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_pipeline_shares_transactions_until_a_name_is_written_again() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -81,7 +81,7 @@ async fn a_pipeline_shares_transactions_until_a_name_is_written_again() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_refusal_in_a_pipeline_is_only_that_commands() {
     let node = FakeNode::default();
     let forbidden = Problem::new(Code::Forbidden, "not b");
@@ -90,7 +90,7 @@ async fn a_refusal_in_a_pipeline_is_only_that_commands() {
     assert_eq!(answers, "+OK; -NOPERM kunci: not b; see docs/redis.md; +OK");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_blocked_name_looks_held_for_as_long_as_it_is_blocked() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -105,7 +105,7 @@ async fn a_blocked_name_looks_held_for_as_long_as_it_is_blocked() {
     assert!(node.world().keys.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_lease_is_seen_by_every_kind_of_client_and_written_by_none() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -121,7 +121,7 @@ async fn a_lease_is_seen_by_every_kind_of_client_and_written_by_none() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_unknown_outcome_closes_the_connection_and_nothing_proposed_is_loading() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -132,7 +132,7 @@ async fn an_unknown_outcome_closes_the_connection_and_nothing_proposed_is_loadin
     assert_eq!(client.ask("SELECT 0; SET k a NX; PING").await, "+OK; closed; closed");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_command_that_always_loses_gives_up() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -147,7 +147,7 @@ async fn a_command_that_always_loses_gives_up() {
     assert_eq!(node.asked().split(' ').count(), ROUNDS_MAX);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn as_many_keys_as_a_transaction_holds_are_decided_even_on_a_stale_guess() {
     let node = FakeNode::default();
     let mut client = node.connect();
@@ -164,7 +164,7 @@ async fn as_many_keys_as_a_transaction_holds_are_decided_even_on_a_stale_guess()
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn exec_changes_nothing_after_a_change_of_a_watched_key_or_a_refusal() {
     let node = FakeNode::default();
     let (mut client, mut other) = (node.connect(), node.connect());

@@ -12,6 +12,7 @@ use kunci_door::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyW
 use kunci_types::{NodeId, RaftTerm, ResourceName, Revision};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -196,7 +197,8 @@ impl Talker {
         let (mut parts, mut missing) = (Vec::new(), 1);
         while missing > 0 {
             let mut line = String::new();
-            if self.0.read_line(&mut line).await.unwrap() == 0 {
+            let read = kunci_process::timeout(Duration::from_secs(60 * 60), self.0.read_line(&mut line));
+            if read.await.expect("an answer comes, by the paused clock").unwrap() == 0 {
                 return "closed".to_owned();
             }
             match (&line[..1], line[1..].trim_end().parse::<usize>()) {
