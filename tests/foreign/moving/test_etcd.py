@@ -43,7 +43,7 @@ def encoded(text):
     return base64.b64encode(text.encode()).decode()
 
 
-@pytest.mark.parametrize("service", ["lock/lock", "election/campaign"])
+@pytest.mark.parametrize("service", ["lock/lock", "election/campaign"], ids=["Lock", "Campaign"])
 def test_only_etcd_grants_to_a_waiter_whose_lease_ran_out(calls, tell, service):
     first = calls.grant()
     calls.post(service, name=calls.name, lease=first)
