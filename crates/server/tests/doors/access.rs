@@ -27,10 +27,10 @@ async fn make(node: &WholeNode, caller: &str, rules: Value, limits: Value) {
         .await;
 }
 
-/// From now on nobody is served without proof. `a` and `b` may lock `jobs/`, and `viewer` may read all.
+/// From now on nobody is served without proof. `a` and `b` may lock `jobs/`, and `reader` may read all.
 async fn close(node: &WholeNode) {
     make(node, "root", json!([{"rights": ["access", "audit", "monitor"], "prefix": ""}]), json!({})).await;
-    make(node, "viewer", json!([{"rights": ["read"], "prefix": ""}]), json!({})).await;
+    make(node, "reader", json!([{"rights": ["read"], "prefix": ""}]), json!({})).await;
     for caller in ["a", "b"] {
         make(node, caller, json!([{"rights": ["lock"], "prefix": "jobs/"}]), json!({})).await;
     }
@@ -61,7 +61,7 @@ async fn a_redis_client_needs_the_right_to_lock_for_each_name() {
 
     begins(&a.say("SET other v NX PX 600000").await, "-NOPERM");
     begins(&a.say("DEL jobs/1 other").await, "-NOPERM");
-    begins(&redis_as(&node, "viewer").await.say("GET jobs/1").await, "-NOPERM");
+    begins(&redis_as(&node, "reader").await.say("GET jobs/1").await, "-NOPERM");
     assert!(b.say("DEL jobs/1").await.contains("needs the right `force`"));
     assert_eq!(a.say("GET jobs/1").await, "v");
     for fields in [
@@ -79,7 +79,7 @@ async fn a_redis_client_needs_the_right_to_lock_for_each_name() {
 async fn a_session_needs_the_right_to_lock_something() {
     let node = WholeNode::start().await;
     close(&node).await;
-    for (headers, is_granted) in [(bearer("a"), true), (bearer("viewer"), false), (String::new(), false)] {
+    for (headers, is_granted) in [(bearer("a"), true), (bearer("reader"), false), (String::new(), false)] {
         let reply = node.call_with(&headers, "POST", "/v3/lease/grant", json!({"TTL": 30})).await;
         assert_eq!(reply.status == 200, is_granted, "{}", reply.text);
     }

@@ -37,7 +37,7 @@ async fn a_key_is_shown_forced_and_audited_and_its_value_never() {
         (node.get("/locks/job").await, node.get("/locks").await, node.get("/metrics").await);
     let token = status.body["fencingToken"].clone();
     assert_eq!((&status.body["key"], &list.body["locks"][0]["key"]), (&json!(true), &json!(true)));
-    assert!(metrics.text.contains("\nkunci_keys 1\n"));
+    assert!(metrics.text.contains("\nkunci_keys 1\n") && metrics.text.contains("\nkunci_leases 1\n"));
     for counted in ["op=\"acquire\",outcome=\"granted\"} 1\n", "op=\"renew\",outcome=\"done\"} 1\n"] {
         assert!(
             metrics.text.contains(&format!("kunci_requests_total{{protocol=\"redis\",{counted}")),
@@ -78,8 +78,8 @@ async fn a_thousand_polls_of_a_held_lock_add_no_log_entry() {
         assert_eq!(poller.say("SET job w NX PX 600000").await, "$-1");
     }
 
-    // While anything is held, the leader commits its time once a second.
-    let (after, ticks) = (replica.status(), began.elapsed().as_secs() + 2);
+    // While anything is held, the leader commits its time twice a second.
+    let (after, ticks) = (replica.status(), 2 * began.elapsed().as_secs() + 4);
     assert!(after.applied_index.get() - before.applied_index.get() <= ticks, "{before:?} {after:?}");
     assert_eq!(after.revision, before.revision);
     node.stop().await;

@@ -12,10 +12,12 @@ A request for several resources counts for each of them among the leases, waiter
 const MODE: Label = label("mode", "`exclusive`, `shared`, `permits`");
 
 const ROWS: &[Row] = &[
-    Row::gauge("kunci_leases", &[], "Current leases, which are the held locks.", |from, out| {
-        from.member.iter().for_each(|member| out.one(member.status.counts.held));
+    Row::gauge("kunci_leases", &[], "Current leases and keys, which are the held locks.", |from, out| {
+        from.member
+            .iter()
+            .for_each(|member| out.one(member.status.counts.held + member.service.key_counts().0));
     }),
-    Row::gauge("kunci_leases_by_mode", &[MODE], "Current leases of each mode.", |from, out| {
+    Row::gauge("kunci_leases_by_mode", &[MODE], "Current leases of each mode, without keys.", |from, out| {
         let held = from.member.iter().flat_map(|member| member.readings.held_by_mode);
         held.for_each(|(mode, count)| out.under(&[("mode", mode.as_str())], count));
     }),
