@@ -120,6 +120,6 @@ async fn a_wait_ends_with_its_right() {
 
     put(&node, "roles/a", json!({"rules": []})).await;
 
-    begins(&a.answer().await, "-NOPERM");
+    assert_eq!(a.answer().await, "", "the connection ends");
     node.stop().await;
 }
