@@ -27,6 +27,7 @@ use kunci_door::DoorClient;
 use multi::MultiState;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+pub(crate) use waiting::PopTurns;
 pub(crate) use wire::RedisStream;
 use wire::RespWire;
 

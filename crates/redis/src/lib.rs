@@ -21,7 +21,7 @@ mod script;
 #[cfg(test)]
 mod tests;
 
-use connection::RedisConnection;
+use connection::{PopTurns, RedisConnection};
 use kunci_door::{DoorClient, DoorNode};
 use script::ScriptCache;
 use std::sync::Arc;
@@ -42,13 +42,20 @@ pub struct RedisDoor {
     node: Arc<dyn DoorNode>,
     settings: RedisSettings,
     scripts: Arc<ScriptCache>,
+    pop_turns: Arc<PopTurns>,
     connections: Arc<AtomicU64>,
 }
 
 impl RedisDoor {
     /// A door to the keys of `node`.
     pub fn new(node: Arc<dyn DoorNode>, settings: RedisSettings) -> Self {
-        Self { node, settings, scripts: Arc::default(), connections: Arc::default() }
+        Self {
+            node,
+            settings,
+            scripts: Arc::default(),
+            pop_turns: Arc::default(),
+            connections: Arc::default(),
+        }
     }
 
     /// Serves one connection, from its first byte, until it ends. Once `stop` is cancelled, the commands that are being

@@ -41,6 +41,8 @@ pub(crate) const ROUNDS_MAX: usize = 32;
 pub(crate) const QUEUED_MAX: usize = 128;
 /// The channels of one connection, and the keys of one `BLPOP`: each is a watch.
 pub(crate) const WATCHES_MAX: usize = 32;
+/// The events that a connection takes in before it looks at its client again.
+pub(crate) const EVENTS_AT_ONCE_MAX: usize = 64;
 /// Subscribers take a message from its event, so its key needn't last. Messages within this time share one key.
 pub(crate) const MESSAGE_LIFE_MS: u64 = 1_000;
 

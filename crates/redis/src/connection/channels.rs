@@ -3,21 +3,19 @@
 //! Owns: one watch for each channel of a connection. A message is a put of the channel's key, so it reaches the
 //! subscribers of every node. Never: skips a message; a subscriber that falls too far behind is cut off, as in Redis.
 
-use super::waiting::watch_puts;
+use super::waiting::watch_changes;
 use super::{Hangup, RedisConnection, Served};
 use crate::answer::{RedisAnswer, RespVersion};
 use crate::fault::CommandFault;
-use crate::limits::WATCHES_MAX;
+use crate::limits::{EVENTS_AT_ONCE_MAX, WATCHES_MAX};
 use crate::names::channel_name;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{FutureExt as _, StreamExt as _};
+use kunci_core::key::KeyEvent;
 use kunci_types::ValueForm;
 use std::collections::VecDeque;
 use std::task::Poll;
-
-/// The messages that are written before the connection's commands get their turn.
-const MESSAGES_AT_ONCE_MAX: usize = 64;
 
 /// The channels of one connection, each with its messages; `None` ends them.
 #[derive(Default)]
@@ -61,12 +59,10 @@ impl RedisConnection {
                         format!("a connection can SUBSCRIBE to {WATCHES_MAX} channels: open another");
                     return Err(CommandFault::refused(too_many).into());
                 }
-                let puts = watch_puts(&*self.user.keys, channel_name(channel)?).await?;
-                // Another door may put a key or a lease under the same name.
-                let puts = puts.filter(|put| {
-                    std::future::ready(put.as_ref().is_none_or(|key| key.value.form() == ValueForm::Message))
+                let changes = watch_changes(&*self.user.keys, channel_name(channel)?).await?;
+                let messages = changes.filter_map(|change| {
+                    std::future::ready(change.map_or(Some(None), |change| message_of(change).map(Some)))
                 });
-                let messages = puts.map(|put| put.map(|key| Bytes::copy_from_slice(key.value.as_bytes())));
                 self.subscriptions.0.push_back((channel.clone(), messages.boxed()));
             }
             self.confirm("subscribe", Some(channel));
@@ -88,7 +84,7 @@ impl RedisConnection {
     }
 
     pub(super) fn deliver_ready_messages(&mut self) -> Result<(), Hangup> {
-        for _ in 0..MESSAGES_AT_ONCE_MAX {
+        for _ in 0..EVENTS_AT_ONCE_MAX {
             let Some(message) = self.subscriptions.next().now_or_never() else { break };
             self.wire.answer(&message?);
         }
@@ -108,4 +104,10 @@ impl RedisConnection {
 /// The answer to `PING` while a connection only listens.
 pub(super) fn pong(text: Option<&Bytes>) -> RedisAnswer {
     RedisAnswer::List(vec![RedisAnswer::text("pong"), RedisAnswer::Text(text.cloned().unwrap_or_default())])
+}
+
+/// The message that a change carries. Another door may put a key or a lease under a channel's name.
+fn message_of(change: KeyEvent) -> Option<Bytes> {
+    let value = change.after?.value;
+    (value.form() == ValueForm::Message).then(|| Bytes::copy_from_slice(value.as_bytes()))
 }

@@ -8,7 +8,7 @@ use tokio::io::AsyncWriteExt as _;
 
 /// Ends when every task waits.
 async fn settle() {
-    sleep(Duration::from_millis(1)).await;
+    sleep(Duration::from_millis(50)).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -95,6 +95,26 @@ async fn a_signal_goes_to_one_waiter_and_never_to_one_that_has_left() {
     let began = now();
     assert_eq!(pusher.ask("BLPOP signal 1.5; BLPOP signal 1.5").await, "*2 signal two; *-1");
     assert_eq!(since(began).as_millis() / 100, 15);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_signal_costs_one_request_however_many_wait_and_every_waiter_gets_one() {
+    let node = FakeNode::default();
+    let (mut pusher, mut waiters) = (node.connect(), [(); 50].map(|()| node.connect()));
+    for waiter in &mut waiters {
+        waiter.send("BLPOP signal 0").await;
+    }
+    settle().await;
+    node.asked();
+    pusher.ask("LPUSH signal 1").await;
+    settle().await;
+    assert_eq!(node.asked(), "write write");
+    for _ in 0..7 {
+        pusher.ask("LPUSH signal 1 1 1 1 1 1 1").await;
+    }
+    for waiter in &mut waiters {
+        assert_eq!(waiter.answer().await, "*2 signal 1");
+    }
 }
 
 #[tokio::test(start_paused = true)]

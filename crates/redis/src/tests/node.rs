@@ -11,7 +11,7 @@ use kunci_core::key::{
 use kunci_door::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
 use kunci_types::{NodeId, RaftTerm, ResourceName, Revision};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
 use tokio::sync::mpsc;
@@ -37,6 +37,7 @@ pub(crate) struct World {
 pub(crate) struct FakeNode {
     world: Arc<Mutex<World>>,
     token: Option<String>,
+    door: Arc<OnceLock<RedisDoor>>,
 }
 
 impl FakeNode {
@@ -51,8 +52,8 @@ impl FakeNode {
 
     pub(crate) fn connect(&self) -> Talker {
         let (near, far) = tokio::io::duplex(64 << 10);
-        let (door, stop) =
-            (RedisDoor::new(Arc::new(self.clone()), RedisSettings::default()), self.world().stop.clone());
+        let door = self.door.get_or_init(|| RedisDoor::new(Arc::new(self.clone()), RedisSettings::default()));
+        let (door, stop) = (door.clone(), self.world().stop.clone());
         drop(kunci_process::spawn(async move { door.serve(far, DoorClient::default(), stop).await }));
         Talker(BufReader::new(near))
     }
@@ -80,7 +81,11 @@ impl World {
                 KeyOperation::Range(KeyRange { keys: KeySelection::One(name), .. }) => {
                     self.keys.get(name).cloned()
                 }
-                KeyOperation::Delete(KeySelection::One(name)) => self.keys.remove(name),
+                KeyOperation::Delete(KeySelection::One(name)) => {
+                    let before = self.keys.remove(name);
+                    self.tell(name, before.as_ref(), None);
+                    before
+                }
                 KeyOperation::Put(put) => self.put(put),
                 other => panic!("{other:?}"),
             };
@@ -106,20 +111,21 @@ impl World {
             },
             of: ViewOf::Key,
         };
-        for (_, watch) in self.watches.iter().filter(|(keys, _)| *keys == KeySelection::One(name.clone())) {
-            drop(watch.send(KeyEvent {
-                revision: changed,
-                before: before.clone(),
-                after: Some(key.clone()),
-            }));
-        }
+        self.tell(name, before.as_ref(), Some(&key));
         self.keys.insert(name.clone(), key)
+    }
+
+    fn tell(&self, name: &ResourceName, before: Option<&KeyView>, after: Option<&KeyView>) {
+        let event = KeyEvent { revision: Revision::ZERO, before: before.cloned(), after: after.cloned() };
+        for (_, watch) in self.watches.iter().filter(|(keys, _)| *keys == KeySelection::One(name.clone())) {
+            drop(watch.send(event.clone()));
+        }
     }
 }
 
 impl DoorNode for FakeNode {
     fn keys_for(&self, _: &DoorClient, access_token: Option<&str>) -> Arc<dyn Keys> {
-        Arc::new(Self { world: self.world.clone(), token: access_token.map(str::to_owned) })
+        Arc::new(Self { token: access_token.map(str::to_owned), ..self.clone() })
     }
 
     fn leaderless(&self) -> BoxFuture<'_, ()> {
@@ -130,10 +136,13 @@ impl DoorNode for FakeNode {
 impl Keys for FakeNode {
     fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>> {
         let KeyRequest::Transact(transaction) = request else { panic!("{request:?}") };
-        let outcome = self.admit().and_then(|()| self.world().transact(&transaction));
-        let answer = outcome
-            .map(|outcome| KeyAnswer { reply: KeyReply::Transacted(outcome), revision: Revision::ZERO });
-        std::future::ready(answer).boxed()
+        Box::pin(async move {
+            // Other connections run while a request is on its way.
+            kunci_process::sleep(Duration::from_micros(1)).await;
+            self.admit()?;
+            let reply = KeyReply::Transacted(self.world().transact(&transaction)?);
+            Ok(KeyAnswer { reply, revision: Revision::ZERO })
+        })
     }
 
     fn guess(&self, name: &ResourceName) -> Option<KeyView> {
