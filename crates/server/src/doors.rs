@@ -121,17 +121,3 @@ impl Default for DoorSettings {
         Self::of(OpenDoors::default())
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn doors_are_named_with_commas_in_any_order() {
-        assert_eq!(OpenDoors::parse("etcd, http,etcd").unwrap().to_string(), "http,etcd");
-        assert_eq!(OpenDoors::parse("http,native"), Some(OpenDoors::default()));
-        for bad in ["", "http,", "Redis", "grpc", "http native"] {
-            assert_eq!(OpenDoors::parse(bad), None, "{bad}");
-        }
-    }
-}

@@ -1,5 +1,6 @@
-//! Watches, on a real replica and without a protocol.
+//! The names of doors, and watches on a real replica without a protocol.
 
+use super::OpenDoors;
 use super::keys::NodeBehindDoor;
 use super::watchers::KeyWatchers;
 use crate::http::{HttpLimits, HttpServer};
@@ -64,6 +65,15 @@ fn one(name: &str) -> KeySelection {
 
 async fn next(watch: &mut KeyWatch) -> u64 {
     tokio::time::timeout(SOON, watch.events.next()).await.unwrap().unwrap().unwrap().revision.get()
+}
+
+#[test]
+fn doors_are_named_with_commas_in_any_order() {
+    assert_eq!(OpenDoors::parse("etcd, http,etcd").unwrap().to_string(), "http,etcd");
+    assert_eq!(OpenDoors::parse("http,native"), Some(OpenDoors::default()));
+    for bad in ["", "http,", "Redis", "grpc", "http native"] {
+        assert_eq!(OpenDoors::parse(bad), None, "{bad}");
+    }
 }
 
 #[tokio::test]
