@@ -7,7 +7,8 @@ use crate::refusal::{self, LEASE_NOT_FOUND, NO_LEADER, NO_USER, STOPPED};
 use crate::wire::ResponseHeader;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
-use http::HeaderMap;
+use http::Request;
+use http::uri::Scheme;
 use kunci_api::{Applied, Code, Problem};
 use kunci_core::key::{
     Compare, KeyLife, KeyOperation, KeyReply, KeyRequest, Transaction, TransactionOutcome,
@@ -32,14 +33,17 @@ pub(crate) struct EtcdCall {
     pub(crate) node: Arc<dyn DoorNode>,
     pub(crate) peer: Arc<EtcdPeer>,
     pub(crate) keys: Arc<dyn Keys>,
+    /// `http` or `https`, as the client names its connection. The gateway's requests name none.
+    pub(crate) scheme: Option<Scheme>,
     has_token: bool,
     /// Whether the client wants its call ended when the node knows no leader: the metadata `hasleader`.
     needs_leader: bool,
 }
 
 impl EtcdCall {
-    /// The call with this metadata.
-    pub(crate) fn new(node: Arc<dyn DoorNode>, peer: Arc<EtcdPeer>, headers: &HeaderMap) -> Self {
+    /// The call that a request makes.
+    pub(crate) fn new<B>(node: Arc<dyn DoorNode>, peer: Arc<EtcdPeer>, request: &Request<B>) -> Self {
+        let (headers, scheme) = (request.headers(), request.uri().scheme().cloned());
         let first = |names: &[&str]| {
             let value = names.iter().find_map(|name| headers.get(*name))?;
             Some(String::from_utf8_lossy(value.as_bytes()))
@@ -49,7 +53,7 @@ impl EtcdCall {
         let needs_leader =
             first(&["hasleader", "grpc-metadata-hasleader"]).is_some_and(|value| value == "true");
         let keys = node.keys_for(&peer.client, token);
-        Self { node, peer, keys, has_token: token.is_some(), needs_leader }
+        Self { node, peer, keys, scheme, has_token: token.is_some(), needs_leader }
     }
 
     /// The node's refusal in etcd's terms.

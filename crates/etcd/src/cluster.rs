@@ -45,11 +45,11 @@ impl EtcdCall {
     /// `MemberList`. Clients dial these addresses in the way that they dialled this node.
     pub(crate) fn member_list(&self) -> Result<MemberListResponse, Status> {
         let facts = self.facts()?;
-        let scheme = "http";
+        let scheme = self.scheme.as_ref().map_or_else(String::new, |scheme| format!("{scheme}://"));
         let members = facts.members.iter().map(|(id, address)| EtcdMember {
             id: id.get(),
             name: format!("kunci-{id}"),
-            client_urls: vec![format!("{scheme}://{address}")],
+            client_urls: vec![format!("{scheme}{address}")],
         });
         Ok(MemberListResponse { header: self.header(facts.revision), members: members.collect() })
     }

@@ -102,7 +102,7 @@ impl Service<Request<Incoming>> for GrpcService {
 
     fn call(&self, request: Request<Incoming>) -> Self::Future {
         self.was_used.store(true, Ordering::Relaxed);
-        let call = EtcdCall::new(self.node.clone(), self.peer.clone(), request.headers());
+        let call = EtcdCall::new(self.node.clone(), self.peer.clone(), &request);
         grpc::serve(call, request.map(Body::new)).map(Ok).boxed()
     }
 }

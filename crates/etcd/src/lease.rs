@@ -10,7 +10,6 @@ use crate::wire::{
     LeaseTimeToLiveResponse,
 };
 use futures::{StreamExt as _, TryStreamExt as _};
-use kunci_api::Code;
 use kunci_core::key::{KeyLife, KeyOperation, KeyReply, KeyRequest, KeySelection, Put};
 use kunci_door::KeyAnswer;
 use kunci_types::{Revision, SessionId, Ttl};
@@ -99,10 +98,6 @@ impl EtcdCall {
             }
             Ok(KeyAnswer { reply: KeyReply::UnknownSession, revision }) => answer(revision, 0),
             Ok(_) => Err(refusal::unexpected_reply()),
-            // The limit on the total hold: the client must take its session for lost, and its others go on.
-            Err(problem) if matches!(problem.code, Code::OutOfPolicy | Code::OverLimit) => {
-                answer(self.facts()?.revision, 0)
-            }
             Err(problem) => Err(self.refusal(&problem)),
         }
     }

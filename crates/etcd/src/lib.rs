@@ -28,7 +28,7 @@ pub use gateway::is_gateway_path;
 
 use bytes::Bytes;
 use call::EtcdCall;
-use http::{HeaderMap, Request, Response};
+use http::{Request, Response};
 use http_body_util::combinators::UnsyncBoxBody;
 use kunci_door::{DoorClient, DoorNode};
 use peer::EtcdPeer;
@@ -65,16 +65,16 @@ impl EtcdDoor {
         request: Request<Bytes>,
         client: DoorClient,
     ) -> Response<UnsyncBoxBody<Bytes, Infallible>> {
-        gateway::serve(self.lone_call(request.headers(), client), request).await
+        gateway::serve(self.lone_call(&request, client), request).await
     }
 
     /// Answers one gRPC call whose messages are all in the body, without a connection. The fuzz target enters here.
     pub async fn grpc(&self, request: Request<Bytes>, client: DoorClient) -> Response<tonic::body::Body> {
-        let call = self.lone_call(request.headers(), client);
+        let call = self.lone_call(&request, client);
         grpc::serve(call, request.map(|body| tonic::body::Body::new(http_body_util::Full::new(body)))).await
     }
 
-    fn lone_call(&self, headers: &HeaderMap, client: DoorClient) -> EtcdCall {
-        EtcdCall::new(self.node.clone(), EtcdPeer::new(client, CancellationToken::new()), headers)
+    fn lone_call(&self, request: &Request<Bytes>, client: DoorClient) -> EtcdCall {
+        EtcdCall::new(self.node.clone(), EtcdPeer::new(client, CancellationToken::new()), request)
     }
 }
