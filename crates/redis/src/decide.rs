@@ -49,7 +49,7 @@ impl KeyUser {
             }
             let (answers, footprint) = self.run(jobs, &mut knowledge);
             let is_certain = footprint.looked.keys().all(|name| knowledge.facts.contains_key(name));
-            let is_too_large = footprint.looked.len() + footprint.written.len() > TRANSACTION_SIZE_MAX;
+            let is_too_large = footprint.looked.len() + footprint.write_count() > TRANSACTION_SIZE_MAX;
             let is_worth_a_try = knowledge.trust == GuessUse::Writes
                 && !(footprint.is_timed || is_too_large)
                 && !answers.iter().any(|answer| matches!(answer, RedisAnswer::Error(_)));
@@ -104,7 +104,7 @@ impl KeyUser {
     /// Runs jobs from the first on, as many as one transaction can decide.
     fn run(&self, jobs: &[KeyJob], knowledge: &mut NameKnowledge<'_>) -> (Vec<RedisAnswer>, Footprint) {
         let (mut answers, mut all) = (Vec::new(), Footprint::default());
-        let size = |footprint: &Footprint| 2 * footprint.looked.len() + footprint.written.len();
+        let size = |footprint: &Footprint| 2 * footprint.looked.len() + footprint.write_count();
         knowledge.guesses.clear();
         for job in jobs {
             let (answer, mut one) = job.run(knowledge, self.database);
@@ -117,19 +117,20 @@ impl KeyUser {
             answers.push(answer);
             all.looked.append(&mut one.looked);
             all.written.append(&mut one.written);
+            all.replaced.append(&mut one.replaced);
             all.is_timed |= one.is_timed;
         }
         (answers, all)
     }
 
     async fn write(&self, footprint: &Footprint) -> DoorResult<TransactionOutcome> {
-        let Footprint { looked, written, .. } = footprint;
+        let looked = &footprint.looked;
         let compares = looked.iter().map(|(name, changed)| Compare {
             name: name.clone(),
             relation: Relation::Equal,
             with: Compared::Changed(*changed),
         });
-        let has_room = 2 * looked.len() + written.len() <= TRANSACTION_SIZE_MAX;
+        let has_room = 2 * looked.len() + footprint.write_count() <= TRANSACTION_SIZE_MAX;
         self.transact(Transaction {
             owner: self.owner.clone(),
             compares: compares.collect(),

@@ -7,8 +7,8 @@ use crate::fault::{CommandFault, CommandResult};
 use crate::limits::{NAMES_MAX, STEPS_MAX};
 use crate::names::RedisDatabase;
 use kunci_core::key::{KeyLife, KeyOperation, KeySelection, KeyView, Put, ViewOf};
-use kunci_types::{FencingToken, KeyValue, ResourceName, ValueForm};
-use std::collections::BTreeMap;
+use kunci_types::{FencingToken, KeyValue, ResourceName, Ttl, ValueForm};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What is under a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,16 +56,26 @@ pub(crate) struct Footprint {
     pub(crate) looked: BTreeMap<ResourceName, u64>,
     /// What each name that it wrote ends as; `None` when it is deleted.
     pub(crate) written: BTreeMap<ResourceName, Option<(KeyValue, KeyLife)>>,
+    /// Those of them whose key gives way to another holder's, which must not have the same fencing token.
+    pub(crate) replaced: BTreeSet<ResourceName>,
     /// Whether it looked at a remaining time, which no compare can check.
     pub(crate) is_timed: bool,
 }
 
 impl Footprint {
     pub(crate) fn operations(&self) -> impl Iterator<Item = KeyOperation> {
-        self.written.iter().map(|(name, after)| match after.clone() {
-            Some((value, life)) => KeyOperation::Put(Put { name: name.clone(), value, life }),
-            None => KeyOperation::Delete(KeySelection::One(name.clone())),
-        })
+        let delete = |name: &ResourceName| KeyOperation::Delete(KeySelection::One(name.clone()));
+        self.replaced.iter().map(delete).chain(self.written.iter().map(move |(name, after)| {
+            match after.clone() {
+                Some((value, life)) => KeyOperation::Put(Put { name: name.clone(), value, life }),
+                None => delete(name),
+            }
+        }))
+    }
+
+    /// How many [`Self::operations`] it has.
+    pub(crate) fn write_count(&self) -> usize {
+        self.replaced.len() + self.written.len()
     }
 }
 
@@ -129,8 +139,8 @@ impl<'a> KeyDraft<'a> {
     /// The fencing token of the key that has this name.
     pub(crate) fn token(&mut self, name: &ResourceName) -> CommandResult<FencingToken> {
         match self.before(name)? {
-            NameState::Held(key) => Ok(key.token),
-            NameState::Free | NameState::Blocked { .. } => Err(CommandFault::refused(
+            NameState::Held(key) if !self.footprint.replaced.contains(name) => Ok(key.token),
+            NameState::Held(_) | NameState::Free | NameState::Blocked { .. } => Err(CommandFault::refused(
                 "a key gets its fencing token when it is committed: ask in a command of its own",
             )),
         }
@@ -139,17 +149,36 @@ impl<'a> KeyDraft<'a> {
     pub(crate) fn put(&mut self, name: &ResourceName, value: KeyValue, life: KeyLife) -> CommandResult<()> {
         self.check_write(name)?;
         // The transaction has one put for all that the run did to the name, so `Kept` must mean the life in between.
-        let life = match (life, self.footprint.written.get(name)) {
+        let mut life = match (life, self.footprint.written.get(name)) {
             (KeyLife::Kept, Some(Some((_, earlier)))) => *earlier,
             (KeyLife::Kept, Some(None)) => KeyLife::Longest,
             (life, _) => life,
         };
+        if self.is_new_holder(name, &value)? {
+            self.footprint.replaced.insert(name.clone());
+            if life == KeyLife::Kept {
+                life = self
+                    .remaining_ms(name)?
+                    .map_or(KeyLife::Longest, |ms| KeyLife::For(Ttl::from_ms(ms.max(1))));
+            }
+        }
         self.footprint.written.insert(name.clone(), Some((value, life)));
         Ok(())
     }
 
+    /// Whether a put takes a lock from its holder: it has another plain value, or the run has deleted the key before.
+    fn is_new_holder(&mut self, name: &ResourceName, value: &KeyValue) -> CommandResult<bool> {
+        if value.form().is_signal() {
+            return Ok(false);
+        }
+        let NameState::Held(before) = self.before(name)? else { return Ok(false) };
+        let was_deleted = matches!(self.footprint.written.get(name), Some(None));
+        Ok(was_deleted || (value.form() == ValueForm::Plain && before.value != *value))
+    }
+
     pub(crate) fn delete(&mut self, name: &ResourceName) -> CommandResult<()> {
         self.check_write(name)?;
+        self.footprint.replaced.remove(name);
         if self.footprint.looked.get(name) == Some(&0) {
             self.footprint.written.remove(name);
         } else {

@@ -115,6 +115,11 @@ impl Audit {
         self.queue_denied(Some(denied));
     }
 
+    /// Records a request for a lock that can't be had now. Clients poll, so not all of them are recorded.
+    pub(crate) fn refused_try(&self, denied: Denied) {
+        self.queue.push_refused_try(denied);
+    }
+
     fn queue_denied(&self, denied: Option<Denied>) {
         if let Some(denied) = denied {
             self.queue.push_denied(denied);
@@ -179,7 +184,7 @@ impl Observer for Audit {
 
     fn answered(&self, command: &Command, origin: &Origin, reply: &Reply) {
         if let Some(denied) = denied::answered(command, origin, reply) {
-            self.queue.push_refused_try(denied);
+            self.refused_try(denied);
         }
     }
 

@@ -58,7 +58,6 @@ pub(super) fn set(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     let name = draft.name(&words[0])?;
     let value = value(ValueForm::Plain, &words[1])?;
     let old = if options.answers_old { Some(plain(draft, &name)?) } else { None };
-    // A plain SET doesn't look, so it needs no compare and loses no race.
     if (options.if_free || options.if_held) && draft.look(&name)?.is_some() != options.if_held {
         return Ok(old.unwrap_or(RedisAnswer::Nil));
     }

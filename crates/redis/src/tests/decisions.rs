@@ -183,3 +183,22 @@ async fn exec_changes_nothing_after_a_change_of_a_watched_key_or_a_refusal() {
         "+OK; +OK; +QUEUED; +QUEUED; *2 :1 $-1"
     );
 }
+
+/// With its predecessor's token, a client that takes a lock over couldn't be told from it at a fence.
+#[tokio::test(start_paused = true)]
+async fn another_value_gets_a_larger_token_and_an_extension_keeps_its_own() {
+    let node = FakeNode::default();
+    let mut client = node.connect();
+    let mut token_after = async |commands: &str, value: &str| {
+        let answers = client.ask(&format!("{commands}; KUNCI.TOKEN k {value}")).await;
+        answers.rsplit_once(':').unwrap().1.parse::<u64>().unwrap()
+    };
+    let first = token_after("SET k a PX 900", "a").await;
+
+    assert_eq!(token_after("SET k a PX 800; PEXPIRE k 700", "a").await, first);
+    let taken = token_after("SET k b KEEPTTL", "b").await;
+    let again = token_after("MULTI; DEL k; SET k b KEEPTTL; PEXPIRE k 600; EXEC", "b").await;
+
+    assert!(first < taken && taken < again, "{first} {taken} {again}");
+    assert_eq!(client.ask("SET k c KEEPTTL; PTTL k").await, "+OK; :600");
+}

@@ -38,7 +38,11 @@ impl Service {
         // Most refusals are found by reading and have no log entry, so this node records all of them.
         if let Some(audit) = &self.audit {
             let resource = problem.resource.as_deref().map(ResourceName::from_log).or(denied.resource);
-            audit.denied(Denied { outcome: problem.code.as_str(), resource, ..denied });
+            let denied = Denied { outcome: problem.code.as_str(), resource, ..denied };
+            match refusal {
+                KeyRefusal::Blocked { .. } => audit.refused_try(denied),
+                _ => audit.denied(denied),
+            }
         }
         Err(self.refused_at(problem, &answered))
     }
