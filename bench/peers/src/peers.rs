@@ -2,6 +2,7 @@
 //!
 //! Owns: which there are, what each can do, and what each promises in the mode that is measured. Never: how one is loaded.
 
+mod door;
 mod etcd;
 mod kunci;
 mod redis;
@@ -19,6 +20,8 @@ use std::process::Command;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Peer {
     Kunci,
+    RedisDoor,
+    EtcdDoor,
     Etcd,
     #[value(name = "zookeeper")]
     ZooKeeper,
@@ -26,11 +29,14 @@ pub(crate) enum Peer {
 }
 
 impl Peer {
-    pub(crate) const ALL: [Self; 4] = [Self::Kunci, Self::Etcd, Self::ZooKeeper, Self::Redis];
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Kunci, Self::RedisDoor, Self::Redis, Self::EtcdDoor, Self::Etcd, Self::ZooKeeper];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Kunci => "kunci",
+            Self::RedisDoor => "kunci's Redis door",
+            Self::EtcdDoor => "kunci's etcd door",
             Self::Etcd => "etcd",
             Self::ZooKeeper => "ZooKeeper",
             Self::Redis => "Redis",
@@ -43,6 +49,14 @@ impl Peer {
             Self::Kunci => {
                 "three nodes; a grant is on the disks of two before it is answered; a lease per lock, a fencing token, \
                  waiters in order"
+            }
+            Self::RedisDoor => {
+                "kunci's three nodes under the client and commands of Redis, its connections spread over the nodes; a grant is \
+                 on the disks of two; no queue"
+            }
+            Self::EtcdDoor => {
+                "kunci's three nodes under the client and calls of etcd; a grant is on the disks of two; waiters in order; the \
+                 key's revision is the fencing token"
             }
             Self::Etcd => {
                 "three nodes, `Lock` and `Unlock` of its own lock service; a grant is on the disks of two; one lease per caller, \
@@ -63,6 +77,8 @@ impl Peer {
     pub(crate) fn can(self, workload: &Workload) -> bool {
         match workload {
             Workload::Cycles { .. } => true,
+            // Its callers know one address each, and a poll in a loop would measure the loop.
+            Workload::HandOff { .. } | Workload::LeaderKilled { .. } if self == Self::RedisDoor => false,
             // Redis has nobody wait in order; a poll in a loop would measure the loop. The largest queue is measured against
             // kunci's own small one.
             Workload::HandOff { callers } => self == Self::Kunci || (self != Self::Redis && *callers <= 100),
@@ -75,7 +91,9 @@ impl Peer {
     /// What is installed.
     pub(crate) fn version(self, args: &Args) -> anyhow::Result<String> {
         match self {
-            Self::Kunci => first_line(Command::new(&args.kunci).arg("--version")),
+            Self::Kunci | Self::RedisDoor | Self::EtcdDoor => {
+                first_line(Command::new(&args.kunci).arg("--version"))
+            }
             Self::Etcd => first_line(Command::new(&args.etcd).arg("--version")),
             Self::ZooKeeper => zookeeper::version(),
             Self::Redis => first_line(Command::new("redis-server").arg("--version")),
@@ -86,6 +104,8 @@ impl Peer {
     pub(crate) async fn start(self, args: &Args, folder: &Path) -> anyhow::Result<Box<dyn System>> {
         Ok(match self {
             Self::Kunci => Box::new(kunci::Kunci::start(&args.kunci, folder).await?),
+            Self::RedisDoor => Box::new(door::Door::start(&args.kunci, folder, door::Protocol::Redis).await?),
+            Self::EtcdDoor => Box::new(door::Door::start(&args.kunci, folder, door::Protocol::Etcd).await?),
             Self::Etcd => Box::new(etcd::Etcd::start(&args.etcd, folder).await?),
             Self::ZooKeeper => Box::new(zookeeper::ZooKeeper::start(folder).await?),
             Self::Redis => Box::new(redis::Redis::start(folder).await?),

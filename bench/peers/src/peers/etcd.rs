@@ -30,27 +30,39 @@ impl Etcd {
             let client = format!("http://127.0.0.1:{}", clients[node]);
             let peer = format!("http://127.0.0.1:{}", peers[node]);
             let mut command = Command::new(program);
-            command.args(["--name", &format!("n{node}"), "--log-level", "error"]);
+            command.args(["--name", &format!("n{node}"), "--logger", "zap", "--log-level", "error"]);
             command.arg("--data-dir").arg(folder.join(format!("node-{node}")));
             command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
             command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
             command.args(["--initial-cluster", &members.join(","), "--initial-cluster-state", "new"]);
             servers.start(&mut command, &folder.join(format!("node-{node}.log")))?;
         }
-        let etcd = Self { servers, clients };
         until("wait for etcd", || async {
-            let mut client = etcd.connect().await?;
-            client.put("ready", "yes", None).await?;
+            connect(clients).await?.put("ready", "yes", None).await?;
             Ok(())
         })
         .await?;
-        Ok(etcd)
+        Ok(Self { servers, clients })
     }
+}
 
-    async fn connect(&self) -> anyhow::Result<Client> {
-        let endpoints = self.clients.map(|port| format!("http://127.0.0.1:{port}"));
-        Ok(Client::connect(endpoints, None).await?)
+async fn connect(ports: [u16; 3]) -> anyhow::Result<Client> {
+    Ok(Client::connect(ports.map(|port| format!("http://127.0.0.1:{port}")), None).await?)
+}
+
+/// Callers whose clients know all three ports.
+pub(crate) async fn callers(ports: [u16; 3], count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
+    let mut clients = Vec::new();
+    for _ in 0..count.min(CONNECTIONS) {
+        clients.push(connect(ports).await?);
     }
+    let mut callers: Vec<Box<dyn Caller>> = Vec::new();
+    for caller in 0..count {
+        let mut client = clients[caller % clients.len()].clone();
+        let session = Lease::grant(&mut client, SESSION).await?;
+        callers.push(Box::new(OneCaller { client, session, held: HashMap::new(), own: HashMap::new() }));
+    }
+    Ok(callers)
 }
 
 #[async_trait]
@@ -60,17 +72,7 @@ impl System for Etcd {
     }
 
     async fn callers(&self, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
-        let mut clients = Vec::new();
-        for _ in 0..count.min(CONNECTIONS) {
-            clients.push(self.connect().await?);
-        }
-        let mut callers: Vec<Box<dyn Caller>> = Vec::new();
-        for caller in 0..count {
-            let mut client = clients[caller % clients.len()].clone();
-            let session = Lease::grant(&mut client, SESSION).await?;
-            callers.push(Box::new(OneCaller { client, session, held: HashMap::new(), own: HashMap::new() }));
-        }
-        Ok(callers)
+        callers(self.clients, count).await
     }
 
     async fn leader(&self) -> anyhow::Result<usize> {

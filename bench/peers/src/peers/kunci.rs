@@ -30,6 +30,7 @@ impl Kunci {
         for node in 0..3 {
             let mut command = Command::new(program);
             command.args(["server", "--wait-for-cluster", "--log-level", "warn"]);
+            command.args(["--doors", "http,native,redis,etcd"]);
             command.arg("--data").arg(folder.join(format!("node-{node}")));
             for (setting, port) in [("--listen", listen[node]), ("--peer", peer[node])] {
                 command.arg(setting).arg(format!("127.0.0.1:{port}"));
@@ -44,6 +45,11 @@ impl Kunci {
         }
         kunci.let_many_wait()?;
         Ok(kunci)
+    }
+
+    /// Where each node serves clients, in the order of its servers.
+    pub(crate) fn ports(&self) -> [u16; 3] {
+        self.listen
     }
 
     async fn retried(&self, what: &str, arguments: &[&str]) -> anyhow::Result<String> {

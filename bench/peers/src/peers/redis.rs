@@ -5,7 +5,7 @@ use crate::servers::{Servers, free_ports, until};
 use anyhow::{Context, ensure};
 use async_trait::async_trait;
 use redis::aio::MultiplexedConnection;
-use redis::{ExistenceCheck, Script, SetExpiry, SetOptions};
+use redis::{AsyncConnectionConfig, ExistenceCheck, Script, SetExpiry, SetOptions};
 use std::collections::HashMap;
 use std::path::Path;
 use std::process::Command;
@@ -24,7 +24,6 @@ const AGAIN_AFTER: Duration = Duration::from_millis(10);
 pub(crate) struct Redis {
     servers: Servers,
     port: u16,
-    scripts: Arc<Scripts>,
 }
 
 struct Scripts {
@@ -40,18 +39,11 @@ impl Redis {
         command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""]);
         command.args(["--appendonly", "yes", "--appendfsync", "always"]).arg("--dir").arg(folder);
         servers.start(&mut command, &folder.join("redis.log"))?;
-        let scripts = Arc::new(Scripts { release: Script::new(RELEASE), renew: Script::new(RENEW) });
-        let redis = Self { servers, port, scripts };
         until("wait for Redis", || async {
-            redis::cmd("PING").query_async::<String>(&mut redis.connect().await?).await.context("ping")
+            redis::cmd("PING").query_async::<String>(&mut connect(port).await?).await.context("ping")
         })
         .await?;
-        Ok(redis)
-    }
-
-    async fn connect(&self) -> anyhow::Result<MultiplexedConnection> {
-        let client = redis::Client::open(format!("redis://127.0.0.1:{}", self.port))?;
-        Ok(client.get_multiplexed_async_connection().await?)
+        Ok(Self { servers, port })
     }
 }
 
@@ -62,22 +54,35 @@ impl System for Redis {
     }
 
     async fn callers(&self, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
-        let mut connections = Vec::new();
-        for _ in 0..count.min(CONNECTIONS) {
-            connections.push(self.connect().await?);
-        }
-        Ok((0..count)
-            .map(|caller| {
-                Box::new(OneCaller {
-                    connection: connections[caller % connections.len()].clone(),
-                    scripts: Arc::clone(&self.scripts),
-                    id: caller,
-                    acquired: 0,
-                    held: HashMap::new(),
-                }) as Box<dyn Caller>
-            })
-            .collect())
+        callers(&[self.port], count).await
     }
+}
+
+async fn connect(port: u16) -> anyhow::Result<MultiplexedConnection> {
+    let client = redis::Client::open(format!("redis://127.0.0.1:{port}"))?;
+    // By default the client gives up after half a second; a slow answer is to be measured.
+    let patient = AsyncConnectionConfig::new().set_response_timeout(Some(TTL));
+    Ok(client.get_multiplexed_async_connection_with_config(&patient).await?)
+}
+
+/// Callers whose connections go to these ports in turn.
+pub(crate) async fn callers(ports: &[u16], count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
+    let scripts = Arc::new(Scripts { release: Script::new(RELEASE), renew: Script::new(RENEW) });
+    let mut connections = Vec::new();
+    for port in ports.iter().cycle().take(count.min(CONNECTIONS)) {
+        connections.push(connect(*port).await?);
+    }
+    Ok((0..count)
+        .map(|caller| {
+            Box::new(OneCaller {
+                connection: connections[caller % connections.len()].clone(),
+                scripts: Arc::clone(&scripts),
+                id: caller,
+                acquired: 0,
+                held: HashMap::new(),
+            }) as Box<dyn Caller>
+        })
+        .collect())
 }
 
 struct OneCaller {

@@ -1,0 +1,50 @@
+//! kunci's three nodes under the very callers that load Redis and etcd.
+
+use super::kunci::Kunci;
+use super::{etcd, redis};
+use crate::driver::{Caller, System};
+use crate::servers::Servers;
+use async_trait::async_trait;
+use std::path::Path;
+
+/// Whose callers come.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Protocol {
+    Redis,
+    Etcd,
+}
+
+/// Three nodes, and the door that is loaded.
+pub(crate) struct Door {
+    kunci: Kunci,
+    protocol: Protocol,
+}
+
+impl Door {
+    pub(crate) async fn start(program: &Path, folder: &Path, protocol: Protocol) -> anyhow::Result<Self> {
+        Ok(Self { kunci: Kunci::start(program, folder).await?, protocol })
+    }
+}
+
+#[async_trait]
+impl System for Door {
+    fn servers(&mut self) -> &mut Servers {
+        self.kunci.servers()
+    }
+
+    async fn callers(&self, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
+        let mut ports = self.kunci.ports();
+        match self.protocol {
+            Protocol::Redis => {
+                // A single caller meets a follower, as two of three would behind a load balancer.
+                ports.rotate_left(self.leader().await? + 1);
+                redis::callers(&ports, count).await
+            }
+            Protocol::Etcd => etcd::callers(ports, count).await,
+        }
+    }
+
+    async fn leader(&self) -> anyhow::Result<usize> {
+        self.kunci.leader().await
+    }
+}
