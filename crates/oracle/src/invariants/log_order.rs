@@ -5,7 +5,7 @@
 
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
-use crate::history::ParsedAnswer;
+use crate::history::{Operation, ParsedAnswer};
 
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut breaches = against_time(facts);
@@ -45,9 +45,14 @@ fn may_follow(before: &Fact<'_>, after: &Fact<'_>) -> bool {
     before.at < after.at || (both_read && before.at == after.at)
 }
 
-/// An open that finds no closure may be answered by a read.
+/// An open that finds no closure may be answered by a read, and so may a try that finds something in its way.
 fn is_read(fact: &Fact<'_>) -> bool {
-    fact.call.op.is_read() || fact.told == ParsedAnswer::Opened
+    match (&fact.call.op, &fact.told) {
+        (Operation::Acquire { wait_ms: 0, .. }, ParsedAnswer::Refused(refused)) => {
+            ["held", "lock_delay", "closed", "waiters_ahead"].contains(&refused.code.as_str())
+        }
+        (op, told) => op.is_read() || *told == ParsedAnswer::Opened,
+    }
 }
 
 /// A request that waited too long in its node before it was proposed is timed out by the node, and has no place in the
@@ -82,6 +87,7 @@ fn revisions(facts: &HistoryFacts<'_>) -> Vec<Breach> {
 mod tests {
     use super::super::script::Script;
     use super::*;
+    use crate::history::AskedMode::Exclusive;
 
     #[test]
     fn an_answer_from_before_an_earlier_answer_is_found() {
@@ -117,6 +123,26 @@ mod tests {
         let mut script = Script::new();
         script.at(0, 10).grant("r", "a", 5, (20, 0));
         script.at(20, 30).grant("s", "b", 6, (20, 0));
+
+        assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), 1);
+    }
+
+    #[test]
+    fn only_a_blocked_try_shares_its_place_with_reads() {
+        for (code, breaches) in [("held", 0), ("closed", 0), ("other_mode", 1), ("over_limit", 1)] {
+            let mut script = Script::new();
+            script.at(0, 10).try_refused("r", Exclusive, code, (20, 1));
+            script.at(20, 30).status_free("s", (20, 1));
+
+            assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{code}");
+        }
+    }
+
+    #[test]
+    fn a_blocked_try_never_shares_the_place_of_an_earlier_grant() {
+        let mut script = Script::new();
+        script.at(0, 10).grant("r", "a", 5, (20, 0));
+        script.at(20, 30).try_refused("r", Exclusive, "held", (20, 0));
 
         assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), 1);
     }
