@@ -2,6 +2,7 @@
 //! and token; through restores from snapshots too. And bytes of any kind, which are refused and never a panic.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
+mod key_model;
 mod twin_model;
 
 use kunci_core::command::{AccessChange, ChangeAccess, Command, Entry, Provenance};

@@ -133,7 +133,7 @@ pub enum Compared {
     Version(u64),
     /// Its session; none is less than any.
     Session(Option<SessionId>),
-    /// Its value, byte by byte.
+    /// Its value, byte by byte, and then its form.
     Value(KeyValue),
 }
 
