@@ -46,6 +46,8 @@ impl LockTable {
         let is_behind = self.is_behind();
         for ((at, command), reply) in entry.commands.iter().enumerate().zip(&mut replies) {
             if reply.is_none() {
+                #[cfg(kunci_plants)]
+                self.overlook_keys(command);
                 if is_behind {
                     self.catch_up_for(&mut effects, command);
                 }

@@ -256,6 +256,12 @@ impl Event {
         let EventKind::Resource { resource, owner, change, span, requester, .. } = &self.kind else {
             return None;
         };
+        #[cfg(kunci_plants)]
+        if matches!(change, ResourceChange::Expired { .. })
+            && crate::planted::is(crate::planted::Bug::WatchMissesDelete)
+        {
+            return None;
+        }
         let is_selected = |has_session: bool| match keys {
             KeySelection::One(name) => name == resource,
             KeySelection::WithSession(prefix) => has_session && resource.as_str().starts_with(&**prefix),

@@ -5,7 +5,11 @@
 //! product.
 
 use crate::books::RequestState;
-use crate::holding::Holding;
+use crate::command::Command;
+use crate::effects::Effects;
+use crate::holding::{Grace, Holding};
+use crate::key::change::KeyEnding;
+use crate::key::record::{Countdown, KeyEnd, KeyRecord, SessionRecord};
 use crate::outcome::RequestEnd;
 use crate::reply::{Grant, Repeated};
 use crate::request::LeaseTerms;
@@ -13,7 +17,8 @@ use crate::request_key::RequestKey;
 use crate::table::LockTable;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicU8, Ordering};
-use kunci_types::{ClusterTime, LeaseId, LockMode, ResourceName, Revision};
+use kunci_types::{ClusterTime, LeaseId, LockMode, ResourceName, Revision, SessionId};
+use triomphe::Arc;
 
 /// A bug inside of one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +56,18 @@ pub enum Bug {
     ClosedGrants,
     /// The lock-delay of a shared lease never ends.
     SharedDelayForEver,
+    /// A transaction takes its first branch, whatever its compares say.
+    CompareIgnored,
+    /// A key that is due gets its life once more.
+    KeyPastItsEnd,
+    /// A request for a lease doesn't see a key.
+    LeaseBesideKey,
+    /// Time ends the keys of a session, and the session goes on.
+    SessionOutlivesKeys,
+    /// A session that a client ends leaves its keys.
+    KeysOutliveSession,
+    /// A watch isn't told of the keys that time ends.
+    WatchMissesDelete,
 }
 
 static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);
@@ -100,6 +117,53 @@ pub(crate) fn transferred(terms: LeaseTerms, old: LeaseId) -> LeaseTerms {
 impl LockTable {
     pub(crate) fn ignores_closures(&self, request: &RequestKey) -> bool {
         is(Bug::ClosedGrants) && self.books.waiter(request).is_some()
+    }
+
+    /// Makes room for a request's lease without a word to the holder of a key.
+    pub(crate) fn overlook_keys(&mut self, command: &Command) {
+        let (true, Command::Acquire(acquire)) = (is(Bug::LeaseBesideKey), command) else { return };
+        for name in acquire.locks.resources() {
+            if self.books.key(name).is_some() {
+                self.books.set_key(name, None);
+            }
+        }
+    }
+
+    /// Whether a key that is due goes on.
+    pub(crate) fn keeps_due_key(&mut self, key: &KeyRecord, countdown: Countdown) -> bool {
+        let stays = is(Bug::KeyPastItsEnd) && countdown.grace == Grace::Unused;
+        if stays {
+            let end =
+                KeyEnd::Time(Countdown { grace: Grace::Used, ..Countdown::start(self.now(), countdown.ttl) });
+            self.books.set_key(&key.name, Some(&Arc::new(KeyRecord { end, ..key.clone() })));
+        }
+        stays
+    }
+
+    /// Whether the end of a session is done, by ending only its keys or only the session.
+    pub(crate) fn ends_half_a_session(
+        &mut self,
+        effects: &mut Effects,
+        id: SessionId,
+        ending: KeyEnding<'_>,
+    ) -> bool {
+        let names: Vec<ResourceName> = self.books.keys_of(id).cloned().collect();
+        let Some(session) = self.books.session(id).filter(|_| !names.is_empty()).cloned() else {
+            return false;
+        };
+        let rest = match ending {
+            KeyEnding::Released if is(Bug::KeysOutliveSession) => None,
+            KeyEnding::Expired if is(Bug::SessionOutlivesKeys) => {
+                names.iter().for_each(|name| self.end_key(effects, name, ending));
+                Some(SessionRecord {
+                    countdown: Countdown::start(self.now(), session.countdown.ttl),
+                    ..session
+                })
+            }
+            KeyEnding::Released | KeyEnding::Expired | KeyEnding::Forced(_) => return false,
+        };
+        self.books.set_session(id, rest);
+        true
     }
 
     /// Forgets every request that isn't waiting and has no current lease.

@@ -16,6 +16,13 @@ mod closures;
 mod committed;
 mod every_answer;
 mod fence_epoch;
+mod key_life;
+mod key_one_holder;
+mod key_reads;
+mod key_sessions;
+mod key_states;
+mod key_tokens;
+mod key_watches;
 mod l1_hand_over;
 mod l2_one_answer;
 mod l3_waiters_leave;
@@ -38,10 +45,11 @@ mod s7_lease_time;
 mod s8_reads;
 mod s9_fence;
 
-use crate::workload::{AccessRecord, Write};
+use crate::workload::{AccessRecord, KeyRecord, Write};
 use crate::world::World;
 use apply_record::ApplyRecord;
 use committed::CommittedHistory;
+use key_states::KeyStates;
 use kunci_oracle::{Breach, RecordedCall, judge_in_order};
 use std::ops::Range;
 
@@ -53,6 +61,8 @@ pub(crate) struct LoadRecord {
     pub(crate) writes: Vec<Write>,
     /// The work of callers whose rights change; empty in a world that doesn't require access.
     pub(crate) access: AccessRecord,
+    /// What the clients of the Redis door and the etcd door were told; empty in a world without them.
+    pub(crate) keys: KeyRecord,
     /// The time without any fault, in µs of the world.
     pub(crate) well: Option<Range<u64>>,
 }
@@ -63,6 +73,7 @@ struct Evidence<'a> {
     breaches: &'a [Breach],
     committed: &'a CommittedHistory,
     watched: &'a ApplyRecord,
+    keys: &'a KeyStates,
 }
 
 /// A violation of a property.
@@ -85,6 +96,12 @@ impl Evidence<'_> {
         of_rule.map(|breach| Violation { text: breach.text.clone(), calls: breach.calls.clone() }).collect()
     }
 
+    /// The revision of all entries that a node had applied before a moment of the world; `None` after a gap.
+    fn revision_before(&self, at_us: u64) -> Option<u64> {
+        let revision = self.watched.revision_before(at_us)?.unwrap_or(self.committed.last);
+        self.committed.is_whole(0, revision).then_some(revision)
+    }
+
     fn calls(&self) -> &[RecordedCall] {
         &self.gathered.calls
     }
@@ -94,7 +111,7 @@ impl Evidence<'_> {
 type Property = (&'static str, fn(&Evidence<'_>) -> Vec<Violation>);
 
 /// Every property of a load.
-const ALL: [Property; 20] = [
+const ALL: [Property; 26] = [
     ("s1_one_holder", s1_one_holder::check),
     ("s2_tokens", s2_tokens::check),
     ("s3_proof", s3_proof::check),
@@ -115,6 +132,12 @@ const ALL: [Property; 20] = [
     ("lost_wake_up", lost_wake_up::check),
     ("policy", policy::check),
     ("caller_limits", caller_limits::check),
+    ("key_one_holder", key_one_holder::check),
+    ("key_tokens", key_tokens::check),
+    ("key_life", key_life::check),
+    ("key_sessions", key_sessions::check),
+    ("key_reads", key_reads::check),
+    ("key_watches", key_watches::check),
 ];
 
 /// The most violations of one property that are shown.
@@ -125,7 +148,9 @@ pub(crate) fn judge(world: &World, gathered: &LoadRecord) {
     let (summary, breaches) = judge_in_order(&gathered.calls);
     let committed = CommittedHistory::of(world);
     let watched = world.watched();
-    let case = Evidence { gathered, breaches: &breaches, committed: &committed, watched: &watched };
+    let keys = if world.plan().has_keys { KeyStates::of(&committed) } else { KeyStates::default() };
+    let case =
+        Evidence { gathered, breaches: &breaches, committed: &committed, watched: &watched, keys: &keys };
     world.tell(|| format!("judged: {summary}; {} writes", gathered.writes.len()));
     for (property, check) in ALL {
         for found in check(&case).iter().take(TOLD_MAX) {

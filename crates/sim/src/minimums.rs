@@ -4,7 +4,7 @@
 
 use clap::Args;
 use kunci_sim::faults;
-use kunci_sim::report::{KindUse, SentOver, WorldCounts};
+use kunci_sim::report::{KeyUse, KindUse, SentOver, WorldCounts};
 
 /// The minimums of a run.
 #[derive(Args, Clone, Debug, Default)]
@@ -31,6 +31,9 @@ pub(crate) struct RunMinimums {
     /// Fail unless each kind of lock was used at least this many times over each protocol.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     kinds_least: u64,
+    /// Fail unless keys were used at least this many times in each way.
+    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    keys_least: u64,
 }
 
 impl RunMinimums {
@@ -70,6 +73,10 @@ impl RunMinimums {
                 format!("{} of {kind:?} over {over:?}, found {count}", self.kinds_least),
             );
         }
+        for used in KeyUse::ALL {
+            let count = counts.key_use_count(used);
+            want(count >= self.keys_least, format!("{} of {used:?}, found {count}", self.keys_least));
+        }
         for kind in faults::ALL {
             let count = counts.faults.get(kind.name).copied().unwrap_or(0);
             want(
@@ -100,6 +107,7 @@ mod tests {
             fives_least: 50,
             log_steps_least: 3,
             kinds_least: 4,
+            keys_least: 5,
         };
         let mut counts =
             WorldCounts { seeds: 2, seeds_of_five: 1, operations: 36_000, ..WorldCounts::default() };
@@ -107,6 +115,10 @@ mod tests {
         (counts.log_files_begun, counts.log_files_purged, counts.snapshots_installed) = (3, 3, 3);
         counts.faults = faults::ALL.iter().map(|kind| (kind.name, 2)).collect();
         counts.kinds = all_uses().map(|used| (used, 4)).collect();
+        counts.key_uses = KeyUse::ALL.map(|used| (used, 5)).into();
+        counts.key_uses.insert(KeyUse::LockService, 4);
+        assert_eq!(least.lacks(&counts), ["5 of LockService, found 4"]);
+        counts.key_uses.insert(KeyUse::LockService, 5);
         counts.kinds.insert((SentOver::Native, KindUse::Transfer), 3);
         assert_eq!(least.lacks(&counts), ["4 of Transfer over Native, found 3"]);
         counts.kinds.insert((SentOver::Native, KindUse::Transfer), 4);

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 /// One of this many worlds requires access.
 const ACCESS_ONE_OF: u64 = 4;
+/// One of this many worlds has clients of the Redis door and the etcd door. They make it dearer by a third.
+const KEYS_ONE_OF: u64 = 8;
 
 /// The parameters of a world.
 #[derive(Clone, Debug)]
@@ -36,6 +38,8 @@ pub struct Plan {
     pub fault_every: Duration,
     /// Whether the cluster requires access. Then callers with changing rights work there too.
     pub requires_access: bool,
+    /// Whether the Redis door and the etcd door have clients.
+    pub has_keys: bool,
     /// How many of a hundred jobs of the HTTP clients are about the resources that are used with all kinds of locks.
     pub mixed_percent: u64,
     /// The bug that is planted in it; empty for none.
@@ -95,6 +99,8 @@ impl Plan {
             fault_every: Duration::from_millis(random.between(270, 680)),
             // It has its own random sequence, so that it changes no other draw.
             requires_access: Seeded::of(seed, "access").below(ACCESS_ONE_OF) == 0,
+            // Every range of seeds has its share, also that of `--meta`.
+            has_keys: seed % KEYS_ONE_OF == 1,
             mixed_percent: random.between(30, 70),
             plant: "",
         }

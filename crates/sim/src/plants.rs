@@ -10,6 +10,8 @@ mod access;
 mod answers;
 mod clocks;
 #[cfg(kunci_plants)]
+mod keys;
+#[cfg(kunci_plants)]
 mod kinds;
 #[cfg(kunci_plants)]
 mod log;
@@ -115,7 +117,9 @@ pub fn named(name: &str) -> Option<&'static Plant> {
 pub fn all() -> impl Iterator<Item = &'static Plant> {
     #[cfg(kunci_plants)]
     let of_the_product =
-        [access::ALL, answers::ALL, kinds::ALL, log::ALL, replica::ALL, state::ALL].into_iter().flatten();
+        [access::ALL, answers::ALL, keys::ALL, kinds::ALL, log::ALL, replica::ALL, state::ALL]
+            .into_iter()
+            .flatten();
     #[cfg(not(kunci_plants))]
     let of_the_product = std::iter::empty();
     SEAMS.iter().chain(of_the_product)
@@ -138,6 +142,7 @@ impl Plant {
         plan.nodes = 3;
         // Most bugs show soonest where all clients contend for a few exclusive locks.
         plan.mixed_percent = 0;
+        plan.has_keys = false;
         (self.aim)(&mut plan);
         plan
     }

@@ -48,6 +48,56 @@ impl KindUse {
     ];
 }
 
+/// A use of keys, as its client was told of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum KeyUse {
+    /// `SET NX` took a name that only keys hold.
+    RedisLock,
+    /// It took a name that leases hold too.
+    RedisBesideLeases,
+    /// A script extended or released its key.
+    ScriptInTime,
+    /// A script found its key gone.
+    ScriptTooLate,
+    /// `GET` showed a lease.
+    LeaseSeen,
+    /// A transaction of etcd took a name that only keys hold.
+    EtcdKey,
+    /// It took a name that leases hold too.
+    EtcdBesideLeases,
+    /// A client's key was the only one in the queue.
+    QueueAtOnce,
+    /// A client got the lock after it had watched the older keys end.
+    QueueAfterWait,
+    /// `v3lock` gave a lock.
+    LockService,
+    /// A session was kept alive.
+    KeepAlive,
+    /// A keep-alive found its session over.
+    KeepAliveTooLate,
+    /// A watch told a change.
+    ChangeWatched,
+}
+
+impl KeyUse {
+    /// All of them.
+    pub const ALL: [Self; 13] = [
+        Self::RedisLock,
+        Self::RedisBesideLeases,
+        Self::ScriptInTime,
+        Self::ScriptTooLate,
+        Self::LeaseSeen,
+        Self::EtcdKey,
+        Self::EtcdBesideLeases,
+        Self::QueueAtOnce,
+        Self::QueueAfterWait,
+        Self::LockService,
+        Self::KeepAlive,
+        Self::KeepAliveTooLate,
+        Self::ChangeWatched,
+    ];
+}
+
 /// The protocol of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SentOver {
@@ -78,6 +128,8 @@ pub struct WorldCounts {
     pub expiries: u64,
     /// Uses of the kinds of locks.
     pub kinds: BTreeMap<(SentOver, KindUse), u64>,
+    /// Uses of keys.
+    pub key_uses: BTreeMap<KeyUse, u64>,
     /// Comparisons of two nodes' states at the same index.
     pub digests_compared: u64,
     /// Files of the log that were begun behind another one.
@@ -104,6 +156,16 @@ impl WorldCounts {
         *self.kinds.entry((over, kind)).or_default() += 1;
     }
 
+    /// How often keys were used in one way.
+    pub fn key_use_count(&self, used: KeyUse) -> u64 {
+        self.key_uses.get(&used).copied().unwrap_or(0)
+    }
+
+    /// Counts a use of keys.
+    pub(crate) fn add_key_use(&mut self, used: KeyUse) {
+        *self.key_uses.entry(used).or_default() += 1;
+    }
+
     /// Adds what was done with the log on a disk.
     pub(crate) fn add_disk(&mut self, disk: disk::DiskCounts) {
         self.log_files_begun += disk.log_files_begun;
@@ -125,6 +187,9 @@ impl WorldCounts {
         self.snapshots_installed += other.snapshots_installed;
         for (kind, count) in &other.kinds {
             *self.kinds.entry(*kind).or_default() += count;
+        }
+        for (used, count) in &other.key_uses {
+            *self.key_uses.entry(*used).or_default() += count;
         }
         for (kind, count) in &other.faults {
             *self.faults.entry(kind).or_default() += count;
@@ -162,6 +227,8 @@ impl fmt::Display for WorldCounts {
             let uses = KindUse::ALL.map(|kind| format!("{kind:?} {}", self.kind_count(over, kind)));
             writeln!(f, "{head:<16} {}", uses.join(", "))?;
         }
+        let uses = KeyUse::ALL.map(|used| format!("{used:?} {}", self.key_use_count(used)));
+        writeln!(f, "keys             {}", uses.join(", "))?;
         writeln!(f, "states compared  {}", self.digests_compared)?;
         write!(
             f,

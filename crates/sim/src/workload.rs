@@ -2,7 +2,8 @@
 //!
 //! Owns: their number, their processes, and the check of all their answers. Never: a rule; those are in `invariants`.
 //! Next: `workload/jobs.rs` has the work of the HTTP clients, whose calls are all recorded; `workload/holders.rs` the
-//! work of programs with the product's own client, `workload/access.rs` the callers of worlds that require access.
+//! work of programs with the product's own client, `workload/access.rs` the callers of worlds that require access,
+//! `workload/keys.rs` the clients of the Redis door and the etcd door.
 
 mod access;
 mod beliefs;
@@ -10,6 +11,7 @@ mod connection;
 mod finish;
 mod holders;
 mod jobs;
+mod keys;
 mod kinds;
 mod policy;
 mod recording_client;
@@ -18,10 +20,13 @@ mod store;
 
 pub(crate) use access::{AccessRecord, LEASES_MAX, LIMITED, token_with_all_rights};
 pub(crate) use beliefs::{Belief, Beliefs};
+pub(crate) use keys::{
+    KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, RangePick, SeenKey, Sighting, WatchRecord,
+};
 pub(crate) use store::Write;
 
 use crate::invariants::{self, LoadRecord};
-use crate::network::HostEnd;
+use crate::network::{HostEnd, HostNetwork};
 use crate::world::World;
 use finish::Finish;
 use holders::HolderContext;
@@ -51,6 +56,7 @@ pub(crate) async fn run(world: World) {
         world: world.clone(),
         beliefs: Beliefs::default(),
         store: store::Store::default(),
+        keys: keys::KeyHistory::default(),
         transferred: Arc::default(),
         finish: Finish::watch(&world),
     };
@@ -62,6 +68,7 @@ pub(crate) async fn run(world: World) {
     for number in 1..=HOLDERS {
         clients.spawn(holders::live(shared.clone(), number));
     }
+    keys::begin(&shared, &mut clients);
     let looking = tokio::spawn(look(shared.clone()));
     tokio::spawn(crate::plants::provoke(world.clone()));
     let all = async {
@@ -78,24 +85,35 @@ pub(crate) async fn run(world: World) {
     looking.abort();
     let well = shared.finish.well_us(&world);
     let (calls, writes, access) = (history.calls(), shared.store.journal(), access.record());
-    let gathered = LoadRecord { calls, writes, access, well };
+    let keys = shared.keys.lock().clone();
+    let gathered = LoadRecord { calls, writes, access, keys, well };
     invariants::judge(&world, &gathered);
 }
 
 /// Runs one HTTP client, with all its restarts.
 async fn call(world: World, number: u64, history: History, finish: Finish) {
-    let name = format!("c{number}");
-    let mut random = world.random(&format!("fate of {name}"));
-    for life in 1_u64.. {
-        let host = world.network().attach_host(&name);
-        let process = Process::new(format!("{name}.{life}"));
-        let mut worker = Worker::new(&world, number, life, host, &history);
-        let working = finish.clone();
-        let running = process.spawn(async move {
-            while !working.is_finished() {
+    restart_until_calm(&world, &format!("c{number}"), |host, life| {
+        let (mut worker, finish) = (Worker::new(&world, number, life, host, &history), finish.clone());
+        async move {
+            while !finish.is_finished() {
                 worker.job().await;
             }
-        });
+        }
+    })
+    .await;
+}
+
+/// Runs `work` in one process after another, which are paused and killed until the world is calm. It gets the host and
+/// the number of each.
+async fn restart_until_calm<F>(world: &World, name: &str, work: impl Fn(HostNetwork, u64) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let mut random = world.random(&format!("fate of {name}"));
+    for life in 1_u64.. {
+        let host = world.network().attach_host(name);
+        let process = Process::new(format!("{name}.{life}"));
+        let running = process.spawn(work(host, life));
         loop {
             let quiet = Duration::from_millis(random.between(5_000, 40_000));
             if timeout(quiet, world.calm().cancelled()).await.is_ok() {
@@ -106,9 +124,9 @@ async fn call(world: World, number: u64, history: History, finish: Finish) {
                 return;
             }
             if random.below(3) == 0 {
-                world.network().detach_host(&name, HostEnd::Process);
+                world.network().detach_host(name, HostEnd::Process);
                 process.kill();
-                world.trace().tell(&name, || "dies".to_owned());
+                world.trace().tell(name, || "dies".to_owned());
                 break;
             }
             process.pause();
@@ -123,11 +141,17 @@ async fn call(world: World, number: u64, history: History, finish: Finish) {
 async fn look(shared: HolderContext) {
     loop {
         sleep(LOOK_EVERY).await;
-        check_beliefs(&shared.world, &shared.beliefs);
+        check_beliefs(&shared);
     }
 }
 
-/// Checks the holders' current beliefs.
-fn check_beliefs(world: &World, beliefs: &Beliefs) {
-    invariants::beliefs::check(world, &beliefs.ask());
+/// Checks the holders' current beliefs, and keeps those that keys may contradict.
+fn check_beliefs(shared: &HolderContext) {
+    let beliefs = shared.beliefs.ask();
+    invariants::beliefs::check(&shared.world, &beliefs);
+    if shared.world.plan().has_keys {
+        let now_us = recording_client::now_us(&shared.world);
+        let believed = beliefs.into_iter().filter(|belief| belief.believes);
+        shared.keys.lock().beliefs.extend(believed.map(|belief| (now_us, belief)));
+    }
 }

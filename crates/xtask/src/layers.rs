@@ -48,6 +48,7 @@ const LAYERS: [(&str, &[&str]); 19] = [
             "kunci-replica",
             "kunci-api",
             "kunci-server",
+            "kunci-etcd",
             "kunci-client",
             "kunci-oracle",
         ],

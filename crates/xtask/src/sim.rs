@@ -16,7 +16,7 @@ const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
 const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-plants"]];
 
 /// The worlds of every CI run. The run also fails when a change makes it smaller than these minimums.
-const BUDGET: [&str; 16] = [
+const BUDGET: [&str; 18] = [
     "--seeds",
     "0..2500",
     "--hours-least",
@@ -33,6 +33,8 @@ const BUDGET: [&str; 16] = [
     "900",
     "--kinds-least",
     "300",
+    "--keys-least",
+    "100",
 ];
 
 /// Starts CI's worlds in the simulator that [`check`] has built. A world is the same however slowly it runs.

@@ -90,6 +90,10 @@ impl LockTable {
         id: SessionId,
         ending: KeyEnding<'_>,
     ) -> usize {
+        #[cfg(kunci_plants)]
+        if self.ends_half_a_session(effects, id, ending) {
+            return 0;
+        }
         let names: Vec<ResourceName> = self.books.keys_of(id).cloned().collect();
         names.iter().for_each(|name| self.end_key(effects, name, ending));
         self.books.set_session(id, None);
@@ -102,6 +106,10 @@ impl LockTable {
         if let Some(graced) = countdown.graced(&self.head).filter(|graced| graced.until > self.now()) {
             let graced = Arc::new(KeyRecord { end: KeyEnd::Time(graced), ..key.clone() });
             self.books.set_key(&key.name, Some(&graced));
+            return 0;
+        }
+        #[cfg(kunci_plants)]
+        if self.keeps_due_key(key, countdown) {
             return 0;
         }
         effects.step();

@@ -87,6 +87,8 @@ impl View<'_> {
             return Err(KeyRefusal::TooLarge);
         }
         let succeeded = transaction.compares.iter().all(|compare| self.holds(compare));
+        #[cfg(kunci_plants)]
+        let succeeded = succeeded || crate::planted::is(crate::planted::Bug::CompareIgnored);
         let operations = if succeeded { &transaction.then } else { &transaction.otherwise };
         self.check_ranges(operations)?;
         let mut branch = Branch { transaction, succeeded, operations, ends: BTreeMap::new() };

@@ -39,6 +39,8 @@ pub(crate) struct ApplyRecord {
     applied_us: BTreeMap<LogIndex, u64>,
     /// The times at which entries were first applied: the world's time in µs, and the cluster time in ms.
     times: Vec<(u64, u64)>,
+    /// The revision before each of those entries.
+    revisions: Vec<u64>,
     /// When leaders took over, in cluster time.
     take_overs_ms: Vec<u64>,
     #[cfg(kunci_plants)]
@@ -61,6 +63,13 @@ impl ApplyRecord {
         let after = self.times.partition_point(|(seen_us, _)| *seen_us < at_us);
         // Each was seen before its entry took effect, and the next one shows that entry's own time.
         self.times.get(after + 1).map(|(_, ms)| *ms)
+    }
+
+    /// The revision of all entries that were applied before a moment of the world. The outer `None` says that nothing
+    /// was observed; the inner one that no entry followed.
+    pub(super) fn revision_before(&self, at_us: u64) -> Option<Option<u64>> {
+        let next = self.times.partition_point(|(seen_us, _)| *seen_us < at_us);
+        (!self.times.is_empty()).then(|| self.revisions.get(next).copied())
     }
 
     /// The last cluster time that was seen.
@@ -142,6 +151,7 @@ impl ApplyRecord {
         }
         let now_ms = table.now().as_ms();
         self.times.push((now_us, now_ms));
+        self.revisions.push(table.revision().get());
         self.applied_us.insert(entry.index, now_us);
         if table.take_overs() > self.take_overs {
             self.take_overs = table.take_overs();

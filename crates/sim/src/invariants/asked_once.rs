@@ -10,7 +10,7 @@ use kunci_oracle::{Operation, ParsedAnswer, RecordedCall};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The calls of such waiters.
-pub(super) fn by_request<'a>(case: &'a Evidence<'_>) -> BTreeMap<&'a RequestKey, &'a RecordedCall> {
+pub(super) fn by_request<'a>(case: &'a Evidence<'_>) -> BTreeMap<&'a Option<RequestKey>, &'a RecordedCall> {
     let mut count: BTreeMap<&str, u32> = BTreeMap::new();
     for (owner, _) in case.calls().iter().filter_map(|call| call.op.request()) {
         *count.entry(owner).or_default() += 1;

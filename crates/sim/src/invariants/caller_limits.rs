@@ -38,7 +38,8 @@ fn lease_counts(case: &Evidence<'_>) -> BTreeMap<u64, u64> {
             | ResourceChange::Expired { token }
             | ResourceChange::Forced { token, .. }
             | ResourceChange::Abandoned { token } => drop(held.remove(&token.get())),
-            ResourceChange::Queued
+            ResourceChange::Changed { .. }
+            | ResourceChange::Queued
             | ResourceChange::TimedOut
             | ResourceChange::Cancelled
             | ResourceChange::Dropped => {}

@@ -6,15 +6,19 @@
 use crate::world::World;
 use kunci_core::RequestKey;
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
+use kunci_core::key::KeySelection;
 use kunci_oracle::{AskedMode, AskedScope};
-use kunci_types::{ClosureId, LockMode, ResourceScope};
+use kunci_types::{ClosureId, LockMode, ResourceScope, SessionId};
 use std::collections::BTreeMap;
 
 /// One event about one resource.
 pub(super) struct CommittedEvent {
     pub(super) resource: String,
     pub(super) owner: String,
-    pub(super) request: RequestKey,
+    /// A key has none.
+    pub(super) request: Option<RequestKey>,
+    /// The value and the session of a key.
+    pub(super) key: Option<(String, Option<u64>)>,
     pub(super) mode: AskedMode,
     pub(super) change: ResourceChange,
     /// Cluster time in ms.
@@ -137,21 +141,21 @@ fn closure(event: &Event) -> Option<(ClosureId, Option<AskedScope>)> {
 }
 
 fn happened(event: &Event) -> Option<CommittedEvent> {
-    let EventKind::Resource {
-        resource,
-        owner,
-        mode,
-        change,
-        requester: Requester::Request { request, .. },
-        ..
-    } = &event.kind
-    else {
+    let EventKind::Resource { resource, owner, mode, change, requester, .. } = &event.kind else {
         return None;
     };
+    let (request, key) = match requester {
+        Requester::Request { request, .. } => (Some(request.clone()), None),
+        Requester::Key(_) => (None, event.of_key(&KeySelection::One(resource.clone()))),
+    };
+    let key = key.and_then(|change| change.after.or(change.before)).map(|key| {
+        (String::from_utf8_lossy(key.value.as_bytes()).into_owned(), key.session.map(SessionId::get))
+    });
     Some(CommittedEvent {
         resource: resource.to_string(),
         owner: owner.to_string(),
-        request: request.clone(),
+        request,
+        key,
         mode: match mode {
             LockMode::Exclusive => AskedMode::Exclusive,
             LockMode::Shared => AskedMode::Shared,

@@ -15,5 +15,9 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
         matches!(call.outcome, RecordedOutcome::Unknown(_))
             && call.ended_us - call.began_us >= WITHIN_US + wait_us
     });
-    silent.map(|call| Violation::new("nothing was answered", &[call])).collect()
+    let of_keys =
+        case.gathered.keys.silences.iter().filter(|(_, us)| us.start > well.start && us.end < well.end);
+    let of_keys = of_keys.map(|(who, us)| format!("{who} has no answer at {:.3} s", super::seconds(us.end)));
+    let silent = silent.map(|call| Violation::new("nothing was answered", &[call]));
+    silent.chain(of_keys.map(|text| Violation::new(text, &[]))).collect()
 }

@@ -25,7 +25,7 @@ pub(super) struct ReplayedLocks<'a> {
 /// The state of one resource.
 #[derive(Default)]
 pub(super) struct ReplayedResource<'a> {
-    /// The mode and fence epoch of each current lease, by token.
+    /// The mode and fence epoch of each current lease, by token. A key counts as an exclusive one.
     pub(super) leases: BTreeMap<u64, (AskedMode, u64)>,
     /// The events by which its waiters joined the queue, in order.
     pub(super) queue: Vec<&'a CommittedEvent>,
@@ -130,12 +130,17 @@ impl<'a> ReplayedResource<'a> {
             }
             ResourceChange::Expired { token } | ResourceChange::Forced { token, .. } => {
                 self.leases.remove(&token.get());
-                self.lock_delays.push((event.mode, event.at_ms + LOCK_DELAY_MS_MAX));
+                // A key leaves no delay.
+                let delay = event.request.is_some().then_some((event.mode, event.at_ms + LOCK_DELAY_MS_MAX));
+                self.lock_delays.extend(delay);
             }
             ResourceChange::Abandoned { token } | ResourceChange::Transferred { token, .. } => {
                 self.leases.remove(&token.get());
             }
-            ResourceChange::TimedOut | ResourceChange::Cancelled | ResourceChange::Dropped => {}
+            ResourceChange::Changed { .. }
+            | ResourceChange::TimedOut
+            | ResourceChange::Cancelled
+            | ResourceChange::Dropped => {}
         }
     }
 }

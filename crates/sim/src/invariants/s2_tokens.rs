@@ -6,8 +6,8 @@ use kunci_core::event::ResourceChange;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     let mut found = case.breaches_of("S2");
-    for write in &case.gathered.writes {
-        if let Some(happened) = case.committed.grant(write.grant_token, &write.resource) {
+    for write in case.gathered.writes.iter().map(|write| &write.sent) {
+        if let Some(happened) = case.committed.grant(write.grant_token, &write.held_name) {
             let is_grant = happened.is_some_and(|happened| {
                 matches!(happened.change, ResourceChange::Granted { fence_epoch, .. } if fence_epoch.get() == write.token) && happened.owner == write.who
             });

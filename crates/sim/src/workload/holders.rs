@@ -6,10 +6,11 @@
 use super::access;
 use super::beliefs::Beliefs;
 use super::finish::Finish;
+use super::keys::KeyHistory;
 use super::kinds::{CLOSED_MS_MAX, WantedLocks};
 use super::recording_client::now_us;
 use super::service_probe::ServiceProbe;
-use super::store::Store;
+use super::store::{SentWrite, Store};
 use crate::invariants::renewing_holder::{self, LostLock};
 use crate::network::{HostEnd, HostNetwork};
 use crate::randomness::Seeded;
@@ -42,9 +43,25 @@ pub(super) struct HolderContext {
     pub(super) world: World,
     pub(super) beliefs: Beliefs,
     pub(super) store: Store,
+    pub(super) keys: KeyHistory,
     pub(super) finish: Finish,
     /// Leases that wait for a program to adopt them.
     pub(super) transferred: Arc<Mutex<Vec<(Transferred, AskedMode)>>>,
+}
+
+impl HolderContext {
+    /// Sends a write to the protected store. It has left the program, so the program's death doesn't stop it.
+    pub(super) fn send(&self, write: SentWrite, after_ms: u64) {
+        let shared = self.clone();
+        self.finish.deliver(async move {
+            sleep(Duration::from_millis(after_ms)).await;
+            let is_in = shared.store.write(&write, now_us(&shared.world));
+            shared.world.counts().operations += 1;
+            let (what, SentWrite { resource, token, who, .. }) =
+                (if is_in { "lets in" } else { "refuses" }, write);
+            shared.world.trace().tell("store", || format!("{what} token {token} of {who} for {resource}"));
+        });
+    }
 }
 
 /// What a program knows about a lock beyond what the lock tells.
@@ -245,7 +262,7 @@ impl Holder {
         let was_well = self.shared.finish.is_well() && ttl >= SURVIVES;
         self.tell(|| format!("holds {resource} with token {token}"));
         self.shared.beliefs.add(&self.process, &self.name, terms.mode, &lock);
-        super::check_beliefs(&self.shared.world, &self.shared.beliefs);
+        super::check_beliefs(&self.shared);
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
         let witness = (ttl >= SURVIVES).then(|| ServiceProbe::begin(&self.shared.world, &self.host, &lock));
         let steps = match self.random.below(4) {
@@ -296,16 +313,7 @@ impl Holder {
         let (token, grant_token) = (lock.token().get(), lock.grant_token().get());
         let ms =
             if self.random.below(10) == 0 { self.random.below(ttl_ms * 2) } else { self.random.below(20) };
-        let (shared, name, resource) = (self.shared.clone(), owner.to_owned(), resource.to_string());
-        // The write has left the program, so the program's death doesn't stop it.
-        let arrival = async move {
-            sleep(Duration::from_millis(ms)).await;
-            let now = now_us(&shared.world);
-            let is_in = shared.store.write(&resource, (token, grant_token), &name, now);
-            shared.world.counts().operations += 1;
-            let what = if is_in { "lets in" } else { "refuses" };
-            shared.world.trace().tell("store", || format!("{what} token {token} of {name} for {resource}"));
-        };
-        self.shared.finish.deliver(arrival);
+        let (resource, held_name) = (resource.to_string(), resource.to_string());
+        self.shared.send(SentWrite { resource, held_name, token, grant_token, who: owner.to_owned() }, ms);
     }
 }

@@ -26,7 +26,7 @@ const POLICY_CHANGES: u64 = 4;
 /// Resources change after this time, so that the history of each stays short.
 const EPOCH: Duration = Duration::from_secs(15);
 /// Contended resources at a time that are only ever one exclusive lock. The oracle times their hand-overs.
-const HOT: u64 = 2;
+pub(super) const HOT: u64 = 2;
 
 /// One client and its random choices.
 pub(super) struct Worker {
@@ -49,6 +49,20 @@ struct HeldLease {
     resource: String,
     lease: String,
     ttl_ms: u64,
+}
+
+/// The prefix of the contended resources that are only ever one exclusive lock, at this time.
+pub(super) fn plain_prefix(world: &World) -> String {
+    format!("hot/{}-", epoch(world))
+}
+
+/// The prefix of the contended resources with all kinds of locks, at this time.
+pub(super) fn mixed_prefix(world: &World) -> String {
+    format!("hot/mixed-{}-", epoch(world))
+}
+
+fn epoch(world: &World) -> u64 {
+    world.began().elapsed().as_secs() / EPOCH.as_secs()
 }
 
 impl Worker {
@@ -85,8 +99,7 @@ impl Worker {
 
     /// The prefix of the resources that the current job contends for.
     fn prefix(&self) -> String {
-        let epoch = self.world.began().elapsed().as_secs() / EPOCH.as_secs();
-        format!("hot/{}{epoch}-", if self.is_mixed { "mixed-" } else { "" })
+        if self.is_mixed { mixed_prefix(&self.world) } else { plain_prefix(&self.world) }
     }
 
     fn hot(&mut self) -> WantedLocks {

@@ -6,17 +6,26 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// One write.
+/// One write, as its holder sent it.
 #[derive(Clone, Debug)]
-pub(crate) struct Write {
+pub(crate) struct SentWrite {
     /// The resource that it changes.
     pub(crate) resource: String,
+    /// The name that the writer holds, for the journal only. In etcd's queue each holder has a key of its own.
+    pub(crate) held_name: String,
     /// The fencing token.
     pub(crate) token: u64,
     /// The token of the writer's own lease, for the journal only.
     pub(crate) grant_token: u64,
     /// The owner of that lease.
     pub(crate) who: String,
+}
+
+/// One write that has arrived.
+#[derive(Clone, Debug)]
+pub(crate) struct Write {
+    /// The write.
+    pub(crate) sent: SentWrite,
     /// When it arrived.
     pub(crate) at_us: u64,
     /// Whether it was accepted.
@@ -35,19 +44,12 @@ struct StoreState {
 
 impl Store {
     /// Writes, unless a larger token was accepted before.
-    pub(super) fn write(
-        &self,
-        resource: &str,
-        (token, grant_token): (u64, u64),
-        who: &str,
-        at_us: u64,
-    ) -> bool {
+    pub(super) fn write(&self, sent: &SentWrite, at_us: u64) -> bool {
         let mut inner = self.lock();
-        let largest = inner.largest.entry(resource.to_owned()).or_default();
-        let is_accepted = lets_in(token, *largest);
-        *largest = token.max(*largest);
-        let (resource, who) = (resource.to_owned(), who.to_owned());
-        inner.journal.push(Write { resource, token, grant_token, who, at_us, is_accepted });
+        let largest = inner.largest.entry(sent.resource.clone()).or_default();
+        let is_accepted = lets_in(sent.token, *largest);
+        *largest = sent.token.max(*largest);
+        inner.journal.push(Write { sent: sent.clone(), at_us, is_accepted });
         is_accepted
     }
 

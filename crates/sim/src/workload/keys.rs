@@ -1,0 +1,184 @@
+//! The clients of the Redis door and of the etcd door.
+//!
+//! Owns: their number, their names for locks, and what they do alike. Never: a verdict; those are in `invariants`.
+//! Next: `keys/redis.rs` and `keys/recipes.rs` have their work, `keys/watcher.rs` watches, and `keys/record.rs` is what
+//! they were told.
+
+mod etcd;
+mod grpc;
+mod recipes;
+mod record;
+mod redis;
+mod resp;
+mod watcher;
+
+pub(super) use record::KeyHistory;
+pub(crate) use record::{
+    KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, RangePick, SeenKey, Sighting, WatchRecord,
+};
+
+use super::holders::{HolderContext, SHORT_HOLDS};
+use super::kinds::WantedLocks;
+use super::recording_client::now_us;
+use super::store::SentWrite;
+use super::{jobs, restart_until_calm};
+use crate::network::{CLIENTS, HostNetwork, SimStream};
+use crate::randomness::Seeded;
+use crate::report::KeyUse;
+use crate::world::World;
+use std::io;
+use std::sync::MutexGuard;
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+/// The number of Redis clients.
+const REDIS_CLIENTS: u64 = 2;
+/// The number of etcd clients that lock.
+const ETCD_CLIENTS: u64 = 3;
+/// The prefix of the names that only keys hold.
+const KEYS_ONLY: &str = "keys/";
+/// The name of the lock whose clients queue with a key each.
+const QUEUE: &str = "queue/0";
+/// Clients begin their jobs at multiples of this time, so that some ask within one commit.
+const BEAT_US: u64 = 400_000;
+/// How long a client waits for a connection.
+const CONNECT_WITHIN: Duration = Duration::from_millis(500);
+
+/// Starts the clients, if the world's plan says so.
+pub(super) fn begin(shared: &HolderContext, clients: &mut JoinSet<()>) {
+    if !shared.world.plan().has_keys {
+        return;
+    }
+    for number in 1..=REDIS_CLIENTS {
+        clients.spawn(live(shared.clone(), format!("r{number}"), redis::work));
+    }
+    for number in 1..=ETCD_CLIENTS {
+        clients.spawn(live(shared.clone(), format!("e{number}"), recipes::work));
+    }
+    clients.spawn(live(shared.clone(), "w1".to_owned(), watcher::work));
+}
+
+async fn live<F>(shared: HolderContext, name: String, work: fn(KeyClient) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    restart_until_calm(&shared.world, &name, |host, life| {
+        let name = format!("{name}.{life}");
+        let random = shared.world.random(&name);
+        work(KeyClient { link: KeyLink { shared: shared.clone(), host, name }, random })
+    })
+    .await;
+}
+
+/// One life of a client, and its random choices.
+struct KeyClient {
+    link: KeyLink,
+    random: Seeded,
+}
+
+/// A client's way to the nodes and to the record.
+#[derive(Clone)]
+struct KeyLink {
+    shared: HolderContext,
+    host: HostNetwork,
+    name: String,
+}
+
+impl KeyLink {
+    fn world(&self) -> &World {
+        &self.shared.world
+    }
+
+    fn now_us(&self) -> u64 {
+        now_us(self.world())
+    }
+
+    fn record(&self) -> MutexGuard<'_, KeyRecord> {
+        self.shared.keys.lock()
+    }
+
+    fn count(&self, used: KeyUse) {
+        self.world().counts().add_key_use(used);
+    }
+
+    fn tell(&self, what: impl FnOnce() -> String) {
+        self.world().trace().tell(&self.name, what);
+    }
+
+    /// Reports an answer that the protocol doesn't have for this request.
+    fn nonsense(&self, what: impl std::fmt::Debug) {
+        self.world().broken("every_answer", || format!("{} is answered {what:?}", self.name));
+    }
+
+    /// Connects to any node.
+    async fn connect(&self, random: u64) -> io::Result<SimStream> {
+        let names = self.world().names();
+        let node = names.get(random as usize % names.len().max(1)).ok_or(io::ErrorKind::NotFound)?;
+        self.tell(|| format!("connects to {node}"));
+        let address = format!("{node}:{CLIENTS}");
+        let stream = kunci_process::timeout(CONNECT_WITHIN, self.host.connect(&address)).await;
+        stream.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
+    }
+
+    /// Records what a call that has just ended says of some names.
+    fn saw(&self, began_us: u64, names: NameSet, claim: KeyClaim, revision: Option<u64>) {
+        let (who, during_us) = (self.name.clone(), began_us..self.now_us());
+        self.tell(|| format!("sees {claim:?} of {names:?} at revision {revision:?}"));
+        self.record().sightings.push(Sighting { who, during_us, names, claim, revision });
+    }
+
+    /// Records that the client holds a lock from now on. Returns the number of that hold.
+    fn holds(&self, lock: &str, key: SeenKey, life: LifeOf, asked_us: u64) -> usize {
+        self.tell(|| format!("holds {lock} by {key:?}"));
+        let (who, lock, told_us) = (self.name.clone(), lock.to_owned(), self.now_us());
+        let mut record = self.record();
+        record.holds.push(KeyHold { who, lock, key, life, asked_us, told_us, ending_us: u64::MAX });
+        record.holds.len() - 1
+    }
+
+    /// Records that the client is about to end a hold.
+    fn lets_go(&self, hold: usize) {
+        let now_us = self.now_us();
+        let hold = &mut self.record().holds[hold];
+        hold.ending_us = hold.ending_us.min(now_us);
+    }
+}
+
+impl KeyClient {
+    fn is_finished(&self) -> bool {
+        self.link.shared.finish.is_finished()
+    }
+
+    fn percent(&mut self, of_hundred: u64) -> bool {
+        self.random.below(100) < of_hundred
+    }
+
+    async fn pause(&mut self, from_ms: u64, to_ms: u64) {
+        kunci_process::sleep(Duration::from_millis(self.random.between(from_ms, to_ms))).await;
+    }
+
+    async fn next_beat(&self) {
+        kunci_process::sleep(Duration::from_micros(BEAT_US - self.link.now_us() % BEAT_US)).await;
+    }
+
+    /// The name of a lock that is one key. Half of them are names that HTTP and native clients ask for too.
+    fn lock_name(&mut self) -> String {
+        let world = self.link.world();
+        match self.random.below(6) {
+            0 => format!("{}{}", jobs::plain_prefix(world), self.random.below(jobs::HOT)),
+            1 => WantedLocks::drawn(&jobs::mixed_prefix(world), &mut self.random).resource,
+            2 => WantedLocks::drawn(SHORT_HOLDS, &mut self.random).resource,
+            _ => format!("{KEYS_ONLY}{}", self.random.below(2)),
+        }
+    }
+
+    /// Writes to the protected store under the token of a hold, if the client knows it. The write may arrive after the
+    /// hold's end.
+    fn write(&mut self, hold: usize, owner: String) {
+        let KeyHold { lock, key, .. } = self.link.record().holds[hold].clone();
+        let Some(token) = key.token else { return };
+        let after_ms = if self.percent(15) { self.random.below(4_000) } else { self.random.below(20) };
+        let write = SentWrite { resource: lock, held_name: key.name, token, grant_token: token, who: owner };
+        self.link.shared.send(write, after_ms);
+    }
+}

@@ -1,0 +1,34 @@
+//! An etcd client that only watches and reads.
+//!
+//! Owns: one watch after another, each at any node, and from where the last one of its names ended. Never: writes.
+
+use super::etcd::EtcdCalls;
+use super::{KEYS_ONLY, KeyClient, NameSet, QUEUE, RangePick};
+use crate::workload::jobs;
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+/// Works until the load finishes.
+pub(super) async fn work(mut client: KeyClient) {
+    let calls = EtcdCalls::new(&client.link);
+    while !client.is_finished() {
+        let names = match client.random.below(4) {
+            0 => NameSet::One(format!("{KEYS_ONLY}0")),
+            1 => NameSet::One(format!("{}0", jobs::plain_prefix(client.link.world()))),
+            _ => NameSet::Prefix(format!("{QUEUE}/")),
+        };
+        // As a cache does: it reads, and goes on from that revision, which another node may not have yet.
+        let read = if client.percent(70) { calls.range(&names, RangePick::All).await.ok() } else { None };
+        let mut from = read.map_or(0, |(_, revision)| revision + 1);
+        for _ in 0..client.random.between(1, 2) {
+            calls.channel.turn();
+            let patience = Duration::from_millis(client.random.between(500, 6_000));
+            let watching = calls.watch((&names, from), patience, |revision, _| {
+                from = revision + 1;
+                ControlFlow::Continue(())
+            });
+            let _ = watching.await;
+            client.pause(50, 500).await;
+        }
+    }
+}
