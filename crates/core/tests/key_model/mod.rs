@@ -145,11 +145,11 @@ impl KeyModel {
                     self.happened(EventName::Queued, [None, None]);
                 }
             }
-            Command::ForceRelease(force) => {
-                if self.names.get(&force.resource).is_some_and(|key| key.token == force.token.get()) {
-                    self.end(&force.resource, EventName::Forced);
-                    self.hand_on(&force.resource);
-                }
+            Command::ForceRelease(force)
+                if self.names.get(&force.resource).is_some_and(|key| key.token == force.token.get()) =>
+            {
+                self.end(&force.resource, EventName::Forced);
+                self.hand_on(&force.resource);
             }
             Command::Close(_) => {
                 self.closed.insert(history::name(history::CLOSABLE));
