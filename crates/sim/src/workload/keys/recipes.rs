@@ -58,7 +58,7 @@ pub(super) async fn work(mut client: KeyClient) {
             }
             Err(EtcdFailure::SessionOver) => calls.told_over(session),
             Err(EtcdFailure::Blocked) => {
-                client.link.nonsense("that a name is blocked which no lease has had")
+                client.link.nonsense("that a name is blocked which no lease has had");
             }
             Ok(SessionEnd::Revoked) | Err(EtcdFailure::Unknown) => calls.revoke(session).await,
         }
