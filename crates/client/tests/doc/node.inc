@@ -35,7 +35,7 @@ mod node {
         let http = HttpServer::new(HttpLimits::default(), me.clone());
         let native = NativeServer::new(NativeLimits::default(), me.clone());
         let stop = tokio_util::sync::CancellationToken::new();
-        tokio::spawn(kunci_server::clients::serve(listener, None, http.clone(), native.clone(), stop));
+        tokio::spawn(kunci_server::clients::serve(listener, None, Default::default(), http.clone(), native.clone(), stop));
         let peers = PeerEndpoint::bind(([127, 0, 0, 1], 0).into(), PeerSecurity::Plain).await.unwrap();
         let data = tempfile::tempdir().unwrap();
         let replica = Replica::form(ReplicaConfig::new(data.path(), me), peers, None).await.unwrap();
