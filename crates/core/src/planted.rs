@@ -64,7 +64,7 @@ pub enum Bug {
     LeaseBesideKey,
     /// Time ends the keys of a session, and the session goes on.
     SessionOutlivesKeys,
-    /// A session that a client ends leaves its keys.
+    /// A session that a client ends leaves its keys until its time would be over.
     KeysOutliveSession,
     /// A watch isn't told of the keys that time ends.
     WatchMissesDelete,
@@ -152,7 +152,16 @@ impl LockTable {
             return false;
         };
         let rest = match ending {
-            KeyEnding::Released if is(Bug::KeysOutliveSession) => None,
+            KeyEnding::Released if is(Bug::KeysOutliveSession) => {
+                for name in &names {
+                    let key = self
+                        .books
+                        .key(name)
+                        .map(|key| KeyRecord { end: KeyEnd::Time(session.countdown), ..(**key).clone() });
+                    self.books.set_key(name, key.map(Arc::new).as_ref());
+                }
+                None
+            }
             KeyEnding::Expired if is(Bug::SessionOutlivesKeys) => {
                 names.iter().for_each(|name| self.end_key(effects, name, ending));
                 Some(SessionRecord {

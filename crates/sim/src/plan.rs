@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// One of this many worlds requires access.
 const ACCESS_ONE_OF: u64 = 4;
-/// One of this many worlds has clients of the Redis door and the etcd door. They make it dearer by a third.
+/// One of this many worlds has clients of the Redis door and the etcd door. They make it dearer by a quarter.
 const KEYS_ONE_OF: u64 = 8;
 
 /// The parameters of a world.

@@ -34,7 +34,7 @@ const BUDGET: [&str; 18] = [
     "--kinds-least",
     "300",
     "--keys-least",
-    "100",
+    "400",
 ];
 
 /// Starts CI's worlds in the simulator that [`check`] has built. A world is the same however slowly it runs.

@@ -76,10 +76,8 @@ impl RedisWorker {
         let asked = kunci_process::timeout(ANSWER_WITHIN, asking).await;
         let link = &self.client.link;
         link.world().counts().operations += commands.len() as u64;
-        let is_loading =
-            |answer: &RespAnswer| matches!(answer, RespAnswer::Error(text) if text.starts_with("-LOADING"));
         match asked {
-            Ok(Ok((answers, stream))) if !answers.iter().any(is_loading) => {
+            Ok(Ok((answers, stream))) if !answers.iter().any(is_put_off) => {
                 self.connection = Some((stream, link.now_us()));
                 return Some(answers);
             }
@@ -233,4 +231,9 @@ impl RedisWorker {
             life.lasts(began_us, left_ms.unsigned_abs());
         }
     }
+}
+
+/// Whether a command was refused because the cluster can't serve it now: it has no leader, or no room on a disk.
+fn is_put_off(answer: &RespAnswer) -> bool {
+    matches!(answer, RespAnswer::Error(text) if text.starts_with("-LOADING") || text.contains("nothing was proposed"))
 }
