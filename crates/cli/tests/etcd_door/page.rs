@@ -13,7 +13,9 @@ fn each_command_of_the_page_says_what_the_page_shows() {
     assert_eq!(server.command, format!("kunci server {}", DOORS.join(" ")));
     for step in steps {
         let command = step.command.replace("127.0.0.1:7400", &node.http().to_string());
-        let said = words(&Command::new("sh").args(["-c", &command]).output().unwrap());
+        let script = format!("kunci() {{ \"$0\" \"$@\"; }}; {command}");
+        let mut shell = Command::new("sh");
+        let said = words(&shell.args(["-c", &script, env!("CARGO_BIN_EXE_kunci")]).output().unwrap());
         assert!(is_as_shown(&step.shown.join("\n"), said.trim()), "line {}: {said}", step.line);
     }
 }
