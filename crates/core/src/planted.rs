@@ -64,8 +64,6 @@ pub enum Bug {
     LeaseBesideKey,
     /// Time ends the keys of a session, and the session goes on.
     SessionOutlivesKeys,
-    /// A session that a client ends leaves its keys until its time would be over.
-    KeysOutliveSession,
     /// A watch isn't told of the keys that time ends.
     WatchMissesDelete,
 }
@@ -140,7 +138,7 @@ impl LockTable {
         stays
     }
 
-    /// Whether the end of a session is done, by ending only its keys or only the session.
+    /// Whether the end of a session is done, by ending only its keys.
     pub(crate) fn ends_half_a_session(
         &mut self,
         effects: &mut Effects,
@@ -151,27 +149,12 @@ impl LockTable {
         let Some(session) = self.books.session(id).filter(|_| !names.is_empty()).cloned() else {
             return false;
         };
-        let rest = match ending {
-            KeyEnding::Released if is(Bug::KeysOutliveSession) => {
-                for name in &names {
-                    let key = self
-                        .books
-                        .key(name)
-                        .map(|key| KeyRecord { end: KeyEnd::Time(session.countdown), ..(**key).clone() });
-                    self.books.set_key(name, key.map(Arc::new).as_ref());
-                }
-                None
-            }
-            KeyEnding::Expired if is(Bug::SessionOutlivesKeys) => {
-                names.iter().for_each(|name| self.end_key(effects, name, ending));
-                Some(SessionRecord {
-                    countdown: Countdown::start(self.now(), session.countdown.ttl),
-                    ..session
-                })
-            }
-            KeyEnding::Released | KeyEnding::Expired | KeyEnding::Forced(_) => return false,
-        };
-        self.books.set_session(id, rest);
+        if !(is(Bug::SessionOutlivesKeys) && matches!(ending, KeyEnding::Expired)) {
+            return false;
+        }
+        names.iter().for_each(|name| self.end_key(effects, name, ending));
+        let countdown = Countdown::start(self.now(), session.countdown.ttl);
+        self.books.set_session(id, Some(SessionRecord { countdown, ..session }));
         true
     }
 

@@ -50,13 +50,6 @@ pub(super) static ALL: &[Plant] = &[
         begin: || plant(Bug::SessionOutlivesKeys),
     },
     Plant {
-        name: "keys_outlive_their_session",
-        what: "a session that its client revokes leaves its keys",
-        breaks: &["key_sessions"],
-        aim: with_keys,
-        begin: || plant(Bug::KeysOutliveSession),
-    },
-    Plant {
         name: "watch_misses_a_delete",
         what: "a watch isn't told of the keys that time ends",
         breaks: &["key_watches"],
