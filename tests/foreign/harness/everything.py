@@ -11,7 +11,7 @@ import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
@@ -56,8 +56,11 @@ def main() -> int:
         return report(installed, time.monotonic() - began, logs)
 
     # Suites mostly wait, so the groups run side by side. The comparisons measure, so they run alone.
+    together = [replace(group, suites=[s for s in group.suites if not s.runs_alone]) for group in groups]
     with ThreadPoolExecutor(len(groups)) as pool:
-        rows = [row for rows in pool.map(partial(run_group, room, logs), groups) for row in rows]
+        rows = [row for rows in pool.map(partial(run_group, room, logs), together) for row in rows]
+    for group in groups:
+        rows += run_group(room, logs, replace(group, suites=[s for s in group.suites if s.runs_alone]))
     if moving:
         rows += run_group(room, logs, Group("moving", partial(Kunci, program=kunci()), moving))
     return report(rows, time.monotonic() - began, logs)
@@ -105,7 +108,7 @@ def run_group(room: Room, all_logs: Path, group: Group) -> list[Row]:
     if not group.suites:
         return []
     logs, rows = all_logs / group.name, []
-    logs.mkdir()
+    logs.mkdir(exist_ok=True)
     try:
         with group.server(logs) as server:
             for suite in group.suites:

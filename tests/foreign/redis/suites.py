@@ -122,7 +122,7 @@ SUITES = [
     Suite("redis-py-resp2", f"redis-py {REDIS_PY}, both, RESP2", redis_py(SYNC + ASYNCIO, "--protocol", "2"), 92),
     Suite("tooz-redis", "tooz 9.1.0, its own tests of the redis driver", tooz, 27),
     Suite("python-redis-lock", f"python-redis-lock {PYTHON_REDIS_LOCK}, its own tests, each once",
-          python_redis_lock("-k", "not False"), 52, seconds_max=180),
+          python_redis_lock("-k", "not False"), 52, seconds_max=180, runs_alone=True),
     Suite("python-redis-lock-all", "the same with every parameter (2 min)", python_redis_lock(), 175,
           seconds_max=400, on_request=True),
     Suite("pottery", "pottery 3.0.1 Redlock, own tests", own_pytest("test_pottery.py", "python-redis-lock.txt"), 6),

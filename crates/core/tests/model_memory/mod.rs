@@ -148,7 +148,7 @@ impl<'a> Judge<'a> {
         );
         let known = &mut self.memory.requests[request];
         match change {
-            ResourceChange::Changed { .. } => panic!("the model has no keys"),
+            ResourceChange::Changed { .. } => unreachable!("the model has no keys"),
             ResourceChange::Queued => known.place = Some(event.revision.get()),
             ResourceChange::TimedOut | ResourceChange::Cancelled | ResourceChange::Dropped => {
                 known.place = None;
