@@ -58,15 +58,16 @@ fn a_newcomer_is_caught_up_by_a_snapshot_once_the_log_is_gone() {
         let ask = Ask { resource: "c47/r", owner: "a", ttl_ms: 60_000, wait_ms: 0 };
         acquire(&mut client(1, &addresses, &history), ask).await
     });
-    // A disk that is getting low makes snapshots early, which is the only way to them with so little in the log; and
-    // renewals, which go on, are what fills the log quickly.
-    (1..=3).for_each(|number| scene.world.disk(number).fill_to(60));
+    // Renewals fill the log quickly.
     let leader = scene.world.leader();
     let lease = json!({ "resource": "c47/r", "leaseId": mine.lease });
     let many = json!({ "leases": vec![lease; 8_000] });
     for _ in 0..30 {
         scene.world.ask(leader, "POST", "/leases/renew", Some(many.clone()));
     }
+    // A disk that is getting low makes snapshots early, which is the only way to them with so little in the log. It also
+    // refuses acquires, so it is low only now: on a slow machine the renewals outlast the clients' retries.
+    (1..=3).for_each(|number| scene.world.disk(number).fill_to(60));
     let made = wait_for(Duration::from_secs(10), || has_snapshot(&mut scene, leader).then_some(()));
     assert!(made.is_some(), "node {leader} makes no snapshot:\n{}", scene.world.node(leader).words());
     (1..=3).for_each(|number| scene.world.disk(number).empty());
