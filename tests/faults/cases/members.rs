@@ -68,8 +68,11 @@ fn a_newcomer_is_caught_up_by_a_snapshot_once_the_log_is_gone() {
     // A disk that is getting low makes snapshots early, which is the only way to them with so little in the log. It also
     // refuses acquires, so it is low only now: on a slow machine the renewals outlast the clients' retries.
     (1..=3).for_each(|number| scene.world.disk(number).fill_to(60));
-    let made = wait_for(Duration::from_secs(10), || has_snapshot(&mut scene, leader).then_some(()));
-    assert!(made.is_some(), "node {leader} makes no snapshot:\n{}", scene.world.node(leader).words());
+    // On each node, since any of them may lead when the newcomer comes.
+    for number in 1..=3 {
+        let made = wait_for(Duration::from_secs(10), || has_snapshot(&mut scene, number).then_some(()));
+        assert!(made.is_some(), "node {number} makes no snapshot:\n{}", scene.world.node(number).words());
+    }
     (1..=3).for_each(|number| scene.world.disk(number).empty());
 
     let leader = scene.world.leader();
@@ -102,9 +105,11 @@ fn applied(scene: &Scene) -> u64 {
     cluster.map_or(0, |(_, cluster)| cluster["nodes"][0]["appliedIndex"].as_u64().unwrap_or_default())
 }
 
+/// Whether a node has a whole snapshot. One that is still being written lets no entry leave the log.
 fn has_snapshot(scene: &mut Scene, number: usize) -> bool {
     let snapshots = scene.world.node(number).data().join("snapshots");
-    std::fs::read_dir(snapshots).is_ok_and(|mut entries| entries.next().is_some())
+    let mut files = std::fs::read_dir(snapshots).into_iter().flatten().flatten();
+    files.any(|file| file.path().extension().is_some_and(|end| end != "tmp"))
 }
 
 /// C86: a cluster is built anew under the same addresses. It is another one, and says so; leases of the old one are
