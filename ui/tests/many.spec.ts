@@ -5,8 +5,9 @@ import { Native } from "./world/native";
 const LOCKS = 10_000;
 /** Rows that may exist at a time, in a window of 800 pixels. */
 const ROWS_MAX = 100;
-/** Milliseconds. CI draws without a graphics card, on two cores that three nodes share: a third of the screen's rate, and few late. */
-const FRAME_MS_MAX = 50;
+/** Milliseconds. CI draws without a graphics card, on two cores that three nodes share: a third of the screen's rate, and few late.
+ * Frames come in steps of 16.7 ms, so the bound lies between three steps and four. */
+const FRAME_MS_MAX = 58;
 const LATE_FRAME_MS_MAX = 200;
 
 test("ten thousand locks scroll smoothly, and few rows exist", async ({ page, cluster }) => {
