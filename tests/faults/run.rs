@@ -57,8 +57,8 @@ impl Run {
                 std::fs::copy(&path, kept.join(name))?;
             }
         }
-        let again =
-            format!("KUNCI_FAULTS_SEED={} cargo test -p kunci-cli --test faults {}", self.seed, self.name);
+        let (seed, name) = (self.seed, self.name);
+        let again = format!("KUNCI_FAULTS_SEED={seed} cargo xtask test -- -p kunci-cli --test faults {name}");
         std::fs::write(kept.join("again"), format!("{again}\n"))?;
         eprintln!(
             "kept {}: history.jsonl and the words of each node\nrun it again with: {again}",

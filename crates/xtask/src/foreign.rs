@@ -33,8 +33,7 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let starts_kunci = !arguments.iter().any(|argument| WITHOUT_KUNCI.contains(&argument.as_str()));
     if starts_kunci && std::env::var_os(KUNCI).is_none() {
         // The suites have locks of 100 ms, which unoptimised nodes on a busy machine would outlast.
-        sim::build(repo, "kunci")?;
-        command.env(KUNCI, repo.target().join("sim/kunci"));
+        command.env(KUNCI, sim::build(repo, "kunci")?);
     }
     command.args(arguments);
     run::shown(command)

@@ -9,6 +9,7 @@
 
 mod background;
 mod bench_peers;
+mod ci;
 mod deny;
 mod dist;
 mod docs;
@@ -48,7 +49,7 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run every step in CI's order; stop at the first that fails and say how to run it alone.
+    /// Run every step in CI's order; say what each took, and how to run one alone that failed.
     Ci,
     /// Format the code; with --check only say what isn't formatted.
     Fmt {
@@ -189,7 +190,7 @@ fn main() -> ExitCode {
 fn perform(task: &Task) -> anyhow::Result<()> {
     let repo = Repo::find()?;
     match task {
-        Task::Ci => step::run_all(&repo),
+        Task::Ci => ci::run(&repo),
         Task::Fmt { check: false } => run::cargo(&repo, &["fmt", "--all"]),
         Task::Fmt { check: true } => CiStep::Fmt.run(&repo),
         Task::Tidy => CiStep::Tidy.run(&repo),

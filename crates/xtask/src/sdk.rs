@@ -56,8 +56,6 @@ pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<(
         ensure!(repo.root().join(player).exists(), "{player} is missing: `cargo xtask sdk` builds it");
     }
     run::build_programs(repo, &["kunci-conformance", "rust-player"])?;
-    // Three unoptimised nodes take a quarter of a core while they do nothing, and each scenario has its own.
-    sim::build(repo, "kunci")?;
     if !arguments.is_empty() {
         return harness(repo, arguments);
     }
@@ -70,7 +68,8 @@ pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<(
 
 fn harness(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {
     let mut command = Command::new(repo.target().join("debug/kunci-conformance"));
-    command.args(arguments).env("KUNCI_BIN", repo.target().join("sim/kunci"));
+    // Three unoptimised nodes take a quarter of a core while they do nothing, and each scenario has its own.
+    command.args(arguments).env("KUNCI_BIN", sim::build(repo, "kunci")?);
     command.current_dir(repo.root()).stdin(Stdio::null());
     run::shown(command)
 }

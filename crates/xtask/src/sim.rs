@@ -7,6 +7,7 @@ use crate::background::Background;
 use crate::repo::Repo;
 use crate::run;
 use std::ffi::{OsStr, OsString};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 /// Lets the simulator seed tokio's own generator (see crates/sim/src/runtime.rs), and plant bugs (crates/sim/src/plants.rs).
@@ -59,14 +60,13 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
 }
 
 fn simulate(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {
-    build(repo, "kunci-sim")?;
-    let mut command = Command::new(repo.target().join("sim/kunci-sim"));
+    let mut command = Command::new(build(repo, "kunci-sim")?);
     command.args(arguments).current_dir(repo.root()).stdin(Stdio::null());
     run::shown(command)
 }
 
-/// Builds `kunci-sim` or `kunci` into `target/sim`: optimised, and with every assertion.
-pub(crate) fn build(repo: &Repo, program: &str) -> anyhow::Result<()> {
+/// Builds `kunci-sim` or `kunci`, optimised and with every assertion, and returns its path.
+pub(crate) fn build(repo: &Repo, program: &str) -> anyhow::Result<PathBuf> {
     let mut command = run::cargo_command(repo);
     command.args(["build", "--locked", "--profile", "sim", "--bin", program]);
     // With both packages named, both programs get the same features, and share what is compiled.
@@ -77,5 +77,6 @@ pub(crate) fn build(repo: &Repo, program: &str) -> anyhow::Result<()> {
     }
     flags.push(FLAG);
     command.env("RUSTFLAGS", flags);
-    run::shown(command)
+    run::shown(command)?;
+    Ok(repo.target().join("sim").join(program))
 }

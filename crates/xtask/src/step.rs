@@ -1,14 +1,12 @@
 //! The steps of CI.
 //!
-//! Owns: their order, names and timing. Never: how a step does its work.
+//! Owns: their order and names. Never: how a step does its work.
 
-use crate::background::Background;
 use crate::repo::Repo;
 use crate::{
     deny, docs, examples, foreign, fuzz, growth, layers, openapi, run, sdk, sim, test, tidy, ui, zombie,
 };
 use anyhow::Context;
-use std::time::{Duration, Instant};
 
 /// One thing CI checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,50 +112,4 @@ impl CiStep {
             CiStep::Deny => deny::run(repo),
         }
     }
-}
-
-/// Runs every step in order and stops at the first that fails. The simulator's worlds and the installations for the last
-/// steps run beside the others, but not beside the browser and the foreign clients, whose tests are timed.
-pub(crate) fn run_all(repo: &Repo) -> anyhow::Result<()> {
-    let (mut done, mut worlds, mut installations) = (Vec::new(), None, Vec::new());
-    for step in CiStep::ALL {
-        if let Some(worlds) = worlds.take_if(|_| step == CiStep::Ui) {
-            done.push(("the wait for the last worlds", timed(CiStep::Sim, || Background::finish(worlds))?));
-            let took = timed(CiStep::Foreign, || {
-                // What failed here is installed by its own step, which says why if it fails again.
-                installations.drain(..).for_each(|installation| drop(Background::finish(installation)));
-                Ok(())
-            })?;
-            done.push(("the wait for the installations", took));
-        }
-        done.push((step.command(), timed(step, || step.run(repo))?));
-        if step == CiStep::Sim {
-            worlds = Some(sim::start_worlds(repo)?);
-        } else if step == CiStep::Zombie {
-            // Not earlier: they write gigabytes, and tests of faults time their disks.
-            let log = |name: &str| repo.target().join(format!("installation-{name}.log"));
-            installations.push(Background::start(&foreign::installation(repo), log("foreign"))?);
-            installations.push(Background::start(&deny::installation(repo), log("deny"))?);
-        }
-    }
-    println!("==> all {} steps passed", CiStep::ALL.len());
-    for (name, took) in done {
-        println!("{:>8.1} s  {name}", took.as_secs_f64());
-    }
-    Ok(())
-}
-
-/// Does a step's work, and says how long it took.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "how long a step took is for people; no product code runs here"
-)]
-fn timed(step: CiStep, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<Duration> {
-    let (command, started) = (step.command(), Instant::now());
-    println!("==> {command}");
-    let (result, took) = (work(), started.elapsed());
-    let seconds = took.as_secs_f64();
-    result.with_context(|| format!("step failed after {seconds:.1} s; to run only it again: {command}"))?;
-    println!("==> ok in {seconds:.1} s");
-    Ok(took)
 }

@@ -3,7 +3,7 @@
 //! Owns: how `cargo test` is called and its closing line. Never: a test.
 
 use crate::repo::Repo;
-use crate::{programs, run};
+use crate::{programs, run, sim};
 use anyhow::{Context, bail};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -43,6 +43,9 @@ impl Tally {
         let mut command = run::cargo_command(repo);
         command.args(["test", "--locked", "--no-fail-fast"]).args(arguments);
         let mut command = with_default_signals(&command);
+        if runs_faults(arguments) {
+            command.env("KUNCI_BIN", sim::build(repo, "kunci")?);
+        }
         let mut child = command.spawn().with_context(|| format!("start {}", run::words(&command)))?;
         let stdout = child.stdout.take().context("read the output of cargo test: it has none")?;
         for line in BufReader::new(stdout).split(b'\n') {
@@ -73,6 +76,11 @@ impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "tests: {} passed, {} failed, {} skipped", self.passed, self.failed, self.skipped)
     }
+}
+
+/// Whether these arguments of `cargo test` choose the tests under faults, whose nodes are optimised.
+fn runs_faults(arguments: &[String]) -> bool {
+    arguments == ["--workspace"] || arguments.iter().any(|argument| argument == "faults")
 }
 
 /// The same command where signals do what they do by default. A shell ignores some for what it runs in the background, and

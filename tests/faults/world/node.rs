@@ -2,7 +2,7 @@
 //!
 //! Owns: its life, its folder and its words. Never: signals a process that it didn't start.
 
-use super::{DiskFault, FalseTime, SlowDisk, inside};
+use super::{DiskFault, FalseTime, SlowDisk, inside, programs};
 use crate::clock::wait_for;
 use rustix::process::Signal;
 use std::fs::File;
@@ -94,7 +94,7 @@ impl Node {
             command.arg(variable);
         }
         command
-            .arg(env!("CARGO_BIN_EXE_kunci"))
+            .arg(programs::kunci())
             .args(["server", "--without-tls", "--without-access", "--data"])
             .arg(&self.data);
         for (setting, port) in [("--listen", LISTEN), ("--peer", PEER)] {

@@ -17,6 +17,14 @@ const PROGRAMS: [(&str, &str); 8] = [
     ("tc", "iproute2"),
 ];
 
+/// The program of the nodes: what `KUNCI_BIN` names, or else the one of this build.
+///
+/// `cargo xtask test` names an optimised one. Three unoptimised nodes under load use up two slow processors, and a test that
+/// compares times then measures the machine.
+pub(crate) fn kunci() -> PathBuf {
+    std::env::var_os("KUNCI_BIN").unwrap_or_else(|| env!("CARGO_BIN_EXE_kunci").into()).into()
+}
+
 /// Looks for them all, once.
 pub(crate) fn find() {
     static FOUND: OnceLock<Result<(), String>> = OnceLock::new();
