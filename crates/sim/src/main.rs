@@ -21,6 +21,10 @@ use minimums::RunMinimums;
 use std::ops::Range;
 use std::process::ExitCode;
 
+/// With the system's allocator a tenth of a world's time goes into allocating.
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 /// Runs the product's own replica, server and clients in a simulated world that follows from a seed.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask sim")]
