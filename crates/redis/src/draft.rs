@@ -63,6 +63,11 @@ pub(crate) struct Footprint {
 }
 
 impl Footprint {
+    /// What is left of a run that is to change nothing.
+    pub(crate) fn without_writes(self) -> Self {
+        Self { looked: self.looked, is_timed: self.is_timed, ..Self::default() }
+    }
+
     pub(crate) fn operations(&self) -> impl Iterator<Item = KeyOperation> {
         let delete = |name: &ResourceName| KeyOperation::Delete(KeySelection::One(name.clone()));
         self.replaced.iter().map(delete).chain(self.written.iter().map(move |(name, after)| {

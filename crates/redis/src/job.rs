@@ -36,13 +36,11 @@ impl KeyJob {
         database: RedisDatabase,
     ) -> (RedisAnswer, Footprint) {
         let mut draft = KeyDraft::new(source, database);
-        let answer = self.on(&mut draft).unwrap_or_else(|fault| {
-            if matches!(fault, CommandFault::Refused(_)) {
-                draft.footprint.written.clear();
-            }
-            fault.into()
-        });
-        (answer, draft.footprint)
+        match self.on(&mut draft) {
+            Ok(answer) => (answer, draft.footprint),
+            Err(fault @ CommandFault::Mistake(_)) => (fault.into(), draft.footprint),
+            Err(fault @ CommandFault::Refused(_)) => (fault.into(), draft.footprint.without_writes()),
+        }
     }
 
     fn on(&self, draft: &mut KeyDraft<'_>) -> CommandResult {

@@ -91,6 +91,18 @@ async fn a_refusal_in_a_pipeline_is_only_that_commands() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refused_script_leaves_nothing_in_the_transaction_of_the_next_command() {
+    let node = FakeNode::default();
+    let mut client = node.connect();
+    client.ask("SET k holder").await;
+    for writes in ["redis.call('set','k','other')", "redis.call('del','k')redis.call('hset','k','a',1)"] {
+        let answers = client.ask(&format!("EVAL {writes}redis.call('get','db1/k') 0; SET next 1")).await;
+        assert!(answers.starts_with("-ERR kunci: a name that") && answers.ends_with("; +OK"), "{answers}");
+        assert_eq!(client.ask("GET k").await, "holder");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_blocked_name_looks_held_for_as_long_as_it_is_blocked() {
     let node = FakeNode::default();
     let mut client = node.connect();
