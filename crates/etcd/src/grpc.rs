@@ -18,8 +18,8 @@ use tonic::codec::{BufferSettings, EncodeBody, SingleMessageCompressionOverride}
 use tonic::{Code, Status, Streaming};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-/// The most bytes of a request. The largest transaction has about 170 KiB.
-pub(crate) const REQUEST_BYTES_MAX: usize = 256 << 10;
+/// The most bytes of a request. The largest transaction has about 340 KiB.
+pub(crate) const REQUEST_BYTES_MAX: usize = 512 << 10;
 /// The most bytes of one message on a stream, which names at most one range.
 const STREAMED_BYTES_MAX: usize = 4 << 10;
 /// How long a client may take to send a request that isn't a stream.

@@ -54,7 +54,7 @@ pub(crate) const SCRIPTS_MAX: usize = 256;
 pub(crate) const OWN_SCRIPTS_MAX: usize = 8;
 /// Blocks and expressions within each other. The parser and the evaluator recurse, so this bounds their stack.
 pub(crate) const SCRIPT_DEPTH_MAX: usize = 32;
-/// The statements and expressions of one run. Renewing 64 locks of Redisson takes 1,400.
+/// The statements and expressions of one run. Renewing 100 locks of Redisson takes 2,200.
 pub(crate) const STEPS_MAX: usize = 10_000;
 /// Text that a script copies costs a step for so many bytes, which bounds its memory.
 pub(crate) const STEP_BYTES: usize = 64;

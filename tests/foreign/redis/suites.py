@@ -146,6 +146,6 @@ SUITES = [
     Suite("redlock-rs", "redlock 2.0.0 (Rust), own tests", rust("redlock"), 4, needs=("cargo",)),
     Suite("shedlock", "ShedLock 6.6.1 with its Jedis provider 5.12.0, its own tests of a provider",
           java("ShedLockOnJedis"), 15, needs=JAVA),
-    Suite("redisson", "Redisson 3.52.0 RLock, own tests", java("RedissonLocks"), 9, needs=JAVA),
+    Suite("redisson", "Redisson 3.52.0 RLock, own tests", java("RedissonLocks"), 10, needs=JAVA),
     Suite("redsync", "redsync 4.18.1 on go-redis 9.24, own tests", redsync, 6, needs=("go",)),
 ]

@@ -13,7 +13,7 @@ fn range() -> RangeRequest {
 #[tokio::test(start_paused = true)]
 async fn a_request_that_is_too_large_too_slow_or_unknown_is_refused_in_words() {
     let mut scene = Scene::new().await;
-    let large = PutRequest { key: b"k".into(), value: vec![0; 300 << 10], ..PutRequest::default() };
+    let large = PutRequest { key: b"k".into(), value: vec![0; 600 << 10], ..PutRequest::default() };
     let refused = scene.client.call::<_, HeaderResponse>("KV/Put", large).await.unwrap_err();
     assert_eq!(refused.message(), "etcdserver: request is too large");
     let slow = scene.client.begin::<_, HeaderResponse>("KV/Put", stream::pending::<PutRequest>());

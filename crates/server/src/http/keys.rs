@@ -32,7 +32,7 @@ use tokio_util::sync::CancellationToken;
 /// Takes the bytes of a request. Its answer is the revision in 8 bytes and then those of the reply, or a problem.
 const PATH: &str = "/link/keys";
 const URI: &str = "http://leader/link/keys";
-/// Four times the largest transaction.
+/// Three times the largest transaction.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
 /// Twice what the ranges of a transaction can read.
 const ANSWER_BYTES_MAX: usize = 64 << 20;

@@ -11,6 +11,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.redisson.Redisson;
@@ -88,6 +89,16 @@ class RedissonLocks {
     Thread.sleep(WATCHDOG_MS + 1000);
     assertTrue(mine.isHeldByCurrentThread());
     mine.unlock();
+  }
+
+  /** It renews them in scripts of a hundred each. */
+  @Test
+  void theWatchdogKeepsManyLocks() throws Exception {
+    var locks = IntStream.range(0, 150).mapToObj(number -> one.getLock(name + "/" + number)).toList();
+    locks.forEach(RLock::lock);
+    Thread.sleep(WATCHDOG_MS + 1000);
+    assertEquals(locks.size(), locks.stream().filter(RLock::isHeldByCurrentThread).count());
+    locks.forEach(RLock::unlock);
   }
 
   /** Without the message the waiter would sleep for the whole minute. */
