@@ -95,6 +95,6 @@ pub struct ClusterFacts {
     pub term: RaftTerm,
     /// The revision of this node's state.
     pub revision: Revision,
-    /// Each member with its address for clients, as `host:port`.
+    /// Each member with the URL at which clients reach it.
     pub members: Vec<(NodeId, String)>,
 }

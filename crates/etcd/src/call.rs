@@ -8,7 +8,6 @@ use crate::wire::ResponseHeader;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
 use http::Request;
-use http::uri::Scheme;
 use kunci_api::{Applied, Code, Problem};
 use kunci_core::key::{
     Compare, KeyLife, KeyOperation, KeyReply, KeyRequest, Transaction, TransactionOutcome,
@@ -33,8 +32,6 @@ pub(crate) struct EtcdCall {
     pub(crate) node: Arc<dyn DoorNode>,
     pub(crate) peer: Arc<EtcdPeer>,
     pub(crate) keys: Arc<dyn Keys>,
-    /// `http` or `https`, as the client names its connection. The gateway's requests name none.
-    pub(crate) scheme: Option<Scheme>,
     has_token: bool,
     /// Whether the client wants its call ended when the node knows no leader: the metadata `hasleader`.
     needs_leader: bool,
@@ -43,7 +40,7 @@ pub(crate) struct EtcdCall {
 impl EtcdCall {
     /// The call that a request makes.
     pub(crate) fn new<B>(node: Arc<dyn DoorNode>, peer: Arc<EtcdPeer>, request: &Request<B>) -> Self {
-        let (headers, scheme) = (request.headers(), request.uri().scheme().cloned());
+        let headers = request.headers();
         let first = |names: &[&str]| {
             let value = names.iter().find_map(|name| headers.get(*name))?;
             Some(String::from_utf8_lossy(value.as_bytes()))
@@ -53,7 +50,7 @@ impl EtcdCall {
         let needs_leader =
             first(&["hasleader", "grpc-metadata-hasleader"]).is_some_and(|value| value == "true");
         let keys = node.keys_for(&peer.client, token);
-        Self { node, peer, keys, scheme, has_token: token.is_some(), needs_leader }
+        Self { node, peer, keys, has_token: token.is_some(), needs_leader }
     }
 
     /// The node's refusal in etcd's terms.

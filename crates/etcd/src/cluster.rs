@@ -42,14 +42,13 @@ impl EtcdCall {
         })
     }
 
-    /// `MemberList`. Clients dial these addresses in the way that they dialled this node.
+    /// `MemberList`.
     pub(crate) fn member_list(&self) -> Result<MemberListResponse, Status> {
         let facts = self.facts()?;
-        let scheme = self.scheme.as_ref().map_or_else(String::new, |scheme| format!("{scheme}://"));
-        let members = facts.members.iter().map(|(id, address)| EtcdMember {
+        let members = facts.members.iter().map(|(id, url)| EtcdMember {
             id: id.get(),
             name: format!("kunci-{id}"),
-            client_urls: vec![format!("{scheme}{address}")],
+            client_urls: vec![url.clone()],
         });
         Ok(MemberListResponse { header: self.header(facts.revision), members: members.collect() })
     }

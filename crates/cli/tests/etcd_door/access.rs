@@ -1,5 +1,6 @@
 //! Access tokens and rights at the door.
 
+use crate::callers::Callers;
 use crate::client::Client;
 use crate::door::{DOORS, soon, under};
 use crate::support::{Single, done};
@@ -29,17 +30,7 @@ fn text<T: std::fmt::Debug>(answer: Result<T, Status>) -> String {
 async fn each_call_needs_an_access_token_in_force_and_its_right() {
     let folder = tempfile::tempdir().unwrap();
     let node = Single::start(folder.path(), "a", &DOORS);
-    let file = |name: &str| folder.path().join(name).display().to_string();
-    done(&format!("cluster init --endpoints {} --admin-token-file {}", node.url(), file("admin")));
-    let admin = format!("--endpoints {} --access-token-file {}", node.url(), file("admin"));
-    let mut role = Command::new(env!("CARGO_BIN_EXE_kunci"));
-    role.args(["access", "role", "put", "jobs", "--rule", "lock prefix jobs/"]).args(admin.split(' '));
-    assert!(role.output().unwrap().status.success());
-    let [one, two] = ["one", "two"].map(|caller| {
-        done(&format!("access caller put {caller} --role jobs {admin}"));
-        done(&format!("access token new {caller} --file {} {admin}", file(caller)));
-        std::fs::read_to_string(file(caller)).unwrap().trim().to_owned()
-    });
+    let Callers { as_admin, tokens: [one, two] } = Callers::form(&node, folder.path());
 
     let nobody = Client::to(node.http()).await;
     assert_eq!(text(nobody.grant(600).await), "etcdserver: user name is empty");
@@ -78,7 +69,7 @@ async fn each_call_needs_an_access_token_in_force_and_its_right() {
     );
     requests.unbounded_send(watch("jobs/b")).unwrap();
     assert!(!next().await.canceled);
-    done(&format!("access caller remove two --end-leases {admin}"));
+    done(&format!("access caller remove two --end-leases {as_admin}"));
     assert!(next().await.canceled);
     assert_eq!(text(second.grant(600).await), "etcdserver: invalid auth token");
     assert!(!node.node.words().contains(&one));

@@ -4,6 +4,8 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
 mod access;
+#[path = "../callers/mod.rs"]
+mod callers;
 #[path = "../../../etcd/src/tests/client.rs"]
 mod client;
 #[path = "../console/mod.rs"]
@@ -17,3 +19,4 @@ mod page;
 #[path = "../cluster/support.rs"]
 #[expect(dead_code, reason = "the tests of clusters use the rest")]
 mod support;
+mod tls;

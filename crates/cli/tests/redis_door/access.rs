@@ -1,8 +1,8 @@
 //! Access tokens and rights at the door.
 
+use crate::callers::Callers;
 use crate::client::{Client, DOORS};
 use crate::support::{Single, done, until};
-use std::process::Command;
 
 #[test]
 fn each_command_needs_an_access_token_in_force_and_its_right() {
@@ -10,16 +10,7 @@ fn each_command_needs_an_access_token_in_force_and_its_right() {
     let node = Single::start(folder.path(), "a", &DOORS);
     assert!(Client::to(node.http()).ask("GET a").starts_with("-LOADING"));
     let file = |name: &str| folder.path().join(name).display().to_string();
-    done(&format!("cluster init --endpoints {} --admin-token-file {}", node.url(), file("admin")));
-    let admin = format!("--endpoints {} --access-token-file {}", node.url(), file("admin"));
-    let mut role = Command::new(env!("CARGO_BIN_EXE_kunci"));
-    role.args(["access", "role", "put", "jobs", "--rule", "lock prefix jobs/"]).args(admin.split(' '));
-    assert!(role.output().unwrap().status.success());
-    let [one, two] = ["one", "two"].map(|caller| {
-        done(&format!("access caller put {caller} --role jobs {admin}"));
-        done(&format!("access token new {caller} --file {} {admin}", file(caller)));
-        std::fs::read_to_string(file(caller)).unwrap().trim().to_owned()
-    });
+    let Callers { as_admin, tokens: [one, two] } = Callers::form(&node, folder.path());
 
     let [mut first, mut second, mut listening, mut forcing] = [(); 4].map(|()| Client::to(node.http()));
     assert_eq!(first.ask("GET jobs/a"), "-NOAUTH Authentication required.");
@@ -45,7 +36,7 @@ fn each_command_needs_an_access_token_in_force_and_its_right() {
 
     assert_eq!(listening.ask(&format!("AUTH user {one}")), "+OK");
     assert_eq!(listening.ask("SUBSCRIBE jobs/c"), "*3 $subscribe $jobs/c :1");
-    done(&format!("access token remove {} {admin}", one.split('_').nth(1).unwrap()));
+    done(&format!("access token remove {} {as_admin}", one.split('_').nth(1).unwrap()));
     assert_eq!(first.ask("GET jobs/a"), "-NOAUTH Authentication required.");
     assert_eq!(listening.answer(), "closed");
 

@@ -10,6 +10,8 @@
 )]
 
 mod access;
+#[path = "../callers/mod.rs"]
+mod callers;
 mod client;
 #[path = "../console/mod.rs"]
 mod console;

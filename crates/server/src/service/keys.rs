@@ -71,13 +71,17 @@ impl Service {
     pub(crate) fn cluster_facts(&self, from: &CallSource) -> Result<ClusterFacts, Box<Refused>> {
         self.admit_beside(from)?;
         let status = self.status_of_node();
+        let members = status.members.into_iter().map(|member| {
+            let scheme = if member.tls { "https" } else { "http" };
+            (member.id, format!("{scheme}://{}", member.address))
+        });
         Ok(ClusterFacts {
             cluster_id: XxHash3_64::oneshot(status.cluster_id.to_string().as_bytes()).max(1),
             node_id: status.node_id,
             leader: status.leader,
             term: self.readings().term,
             revision: status.revision,
-            members: status.members.into_iter().map(|member| (member.id, member.address)).collect(),
+            members: members.collect(),
         })
     }
 
