@@ -33,8 +33,8 @@ pub(crate) const UNSENT_BYTES_MAX: usize = 64 << 10;
 
 /// One transaction reads them all.
 pub(crate) const NAMES_MAX: usize = TRANSACTION_SIZE_MAX;
-/// The commands of a pipeline that one transaction decides: each takes a compare, a write and a read.
-pub(crate) const BATCH_MAX: usize = TRANSACTION_SIZE_MAX / 3;
+/// The commands of a pipeline that one transaction decides. They run without a pause, and each may be a script.
+pub(crate) const BATCH_MAX: usize = 40;
 /// How often a command runs before its client is told to try again. A lost round means that another client won one.
 pub(crate) const ROUNDS_MAX: usize = 32;
 /// The commands between `MULTI` and `EXEC`.
