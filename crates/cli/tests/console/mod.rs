@@ -48,8 +48,13 @@ fn prompt(text: &str) -> Option<(&str, &str)> {
 }
 
 /// Whether `found` matches the shown output. `…` stands for any text, and the width of gaps between columns doesn't
-/// count.
+/// count. Nor does the line with which a command tells of a wait, since a slow disk is enough to bring it.
 pub(crate) fn is_as_shown(shown: &str, found: &str) -> bool {
+    let at_once: Vec<_> = found.lines().filter(|line| !line.starts_with("kunci: waiting for ")).collect();
+    fits(shown, found) || fits(shown, &at_once.join("\n"))
+}
+
+fn fits(shown: &str, found: &str) -> bool {
     let (shown, found) = (narrow(shown), narrow(found));
     let mut parts = shown.split('…');
     let Some(mut rest) = parts.next().and_then(|first| found.strip_prefix(first)) else { return false };
@@ -76,6 +81,12 @@ fn an_ellipsis_stands_for_anything_and_nothing_else_does() {
     assert!(!is_as_shown("token …", "no token 7"));
     assert!(!is_as_shown("a…b", "a1bc"));
     assert!(!is_as_shown("same", "same and more"));
+}
+
+#[test]
+fn a_wait_may_be_told_where_the_page_shows_none_but_not_be_missing() {
+    assert!(is_as_shown("done", "kunci: waiting for a\ndone"));
+    assert!(!is_as_shown("kunci: waiting for a\ndone", "done"));
 }
 
 #[test]
