@@ -111,6 +111,11 @@ impl Batch {
 }
 
 impl BatchResult {
+    /// How many worlds ran to their end.
+    pub(crate) fn seeds(&self) -> u64 {
+        self.counts.seeds
+    }
+
     /// Prints the total, and returns whether all properties held and the run was large enough.
     pub(crate) fn is_well(&self, least: &RunMinimums) -> bool {
         println!("{}", self.counts);

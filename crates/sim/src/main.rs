@@ -19,6 +19,7 @@ use kunci_sim::trace::TraceLines;
 use kunci_sim::{randomness, runtime, world};
 use minimums::RunMinimums;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// With the system's allocator a tenth of a world's time goes into allocating.
@@ -38,6 +39,9 @@ struct Arguments {
     /// Run many worlds, from the first seed to the last, that one not included.
     #[arg(long, value_name = "A..B", value_parser = range, conflicts_with = "seed")]
     seeds: Option<Range<u64>>,
+    /// Begin no more of these worlds once this file exists. The minimums that are totals then shrink with the run.
+    #[arg(long, value_name = "FILE", requires = "seeds")]
+    stop_file: Option<PathBuf>,
     /// Run worlds of new seeds until this many hours are simulated.
     #[arg(long, conflicts_with_all = ["seed", "seeds"])]
     hours: Option<f64>,
@@ -91,9 +95,7 @@ fn main() -> ExitCode {
     let is_well = match &cli {
         Arguments { seed: Some(seed), trace, .. } => one(*seed, *trace),
         Arguments { meta: Some(seeds), .. } => meta::check(seeds.clone()),
-        Arguments { seeds: Some(seeds), .. } => {
-            Batch::new(cli.threads).run(seeds.clone(), |_| false).is_well(&cli.least)
-        }
+        Arguments { seeds: Some(seeds), .. } => many(seeds, &cli),
         Arguments { plant: Some(name), .. } => planting::run(name),
         Arguments { plants: true, .. } => planting::list(),
         Arguments { check_plants: true, .. } => planting::check(),
@@ -118,6 +120,22 @@ fn one(seed: u64, trace: bool) -> bool {
             false
         }
     }
+}
+
+/// Runs a range of seeds, or as many of them as begin before the stop file appears.
+fn many(seeds: &Range<u64>, cli: &Arguments) -> bool {
+    let stop_file = || cli.stop_file.as_ref().filter(|file| file.exists());
+    let result = Batch::new(cli.threads).run(seeds.clone(), |_| stop_file().is_some());
+    let (ran, planned) = (result.seeds(), seeds.end - seeds.start);
+    if let Some(file) = stop_file().filter(|_| ran < planned) {
+        println!(
+            "warning: only {ran} of {planned} worlds ran, since {} exists; the others: cargo xtask sim --seeds {}..{}",
+            file.display(),
+            seeds.start + ran,
+            seeds.end
+        );
+    }
+    result.is_well(&cli.least.of_share(ran, planned))
 }
 
 /// Runs seeds that nobody ran before.

@@ -9,6 +9,9 @@ use kunci_sim::report::{KeyUse, KindUse, SentOver, WorldCounts};
 /// The minimums of a run.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct RunMinimums {
+    /// Fail unless at least this many worlds ran, also when the stop file ended the run.
+    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    seeds_least: u64,
     /// Fail unless each kind of fault struck at least this many times.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     faults_least: u64,
@@ -37,6 +40,19 @@ pub(crate) struct RunMinimums {
 }
 
 impl RunMinimums {
+    /// The minimums of a run that was stopped after `ran` of its `planned` worlds: each total shrinks by that share.
+    pub(crate) fn of_share(&self, ran: u64, planned: u64) -> Self {
+        let share = |total: u64| total.saturating_mul(ran) / planned;
+        Self {
+            faults_least: share(self.faults_least),
+            hours_least: share(self.hours_least),
+            log_steps_least: share(self.log_steps_least),
+            kinds_least: share(self.kinds_least),
+            keys_least: share(self.keys_least),
+            ..self.clone()
+        }
+    }
+
     /// The minimums that the run didn't reach.
     pub(crate) fn lacks(&self, counts: &WorldCounts) -> Vec<String> {
         let seconds = counts.time.as_secs();
@@ -46,6 +62,7 @@ impl RunMinimums {
                 lacks.push(what);
             }
         };
+        want(counts.seeds >= self.seeds_least, format!("{} seeds", self.seeds_least));
         want(seconds >= self.hours_least * 3_600, format!("{} simulated hours", self.hours_least));
         want(
             counts.operations >= self.operations_least * seconds,
@@ -100,6 +117,7 @@ mod tests {
     #[test]
     fn a_run_that_is_too_small_says_in_what() {
         let least = RunMinimums {
+            seeds_least: 2,
             faults_least: 2,
             faults_a_seed_least: 1,
             hours_least: 1,
@@ -133,5 +151,14 @@ mod tests {
         counts.time -= std::time::Duration::from_secs(1);
         assert_eq!(least.lacks(&counts).len(), 5 + faults::ALL.len());
         assert_eq!(RunMinimums::default().lacks(&WorldCounts::default()), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_run_that_was_stopped_needs_its_share_of_each_total_and_all_of_its_least_seeds() {
+        let least = RunMinimums { seeds_least: 10, hours_least: 30, ..RunMinimums::default() };
+        let time = std::time::Duration::from_secs(8 * 3_600);
+        let counts = WorldCounts { seeds: 9, time, ..WorldCounts::default() };
+
+        assert_eq!(least.of_share(9, 30).lacks(&counts), ["10 seeds", "9 simulated hours"]);
     }
 }

@@ -34,6 +34,11 @@ impl Background {
         Ok(Self { process, words, log })
     }
 
+    /// Whether it is still at work.
+    pub(crate) fn runs(&mut self) -> bool {
+        matches!(self.process.try_wait(), Ok(None))
+    }
+
     /// Waits for its end, and shows what it said.
     pub(crate) fn finish(mut self) -> anyhow::Result<()> {
         let status = self.process.wait().with_context(|| format!("wait for {}", self.words))?;

@@ -20,13 +20,8 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
 /// Builds the targets, then runs each for `seconds` over its corpus.
 pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
     let (folder, target) = (repo.root().join("fuzz"), repo.target().join("fuzz"));
-    let host = host(repo)?;
-    let mut command = run::cargo_command(repo);
-    // With `--target` the flags leave build scripts alone, which have no fuzzer to count for.
-    command.args(["build", "--release", "--locked", "--target", &host]);
-    command.current_dir(&folder).env("RUSTFLAGS", FLAGS).env("CARGO_TARGET_DIR", &target);
-    run::shown(command)?;
-    let programs = target.join(&host).join("release");
+    run::shown(building(repo)?)?;
+    let programs = target.join(host(repo)?).join("release");
     let fuzz_named = |name: &String| {
         let fuzzed = Target { name: name.clone(), program: programs.join(name) };
         fuzz(&folder, &target, &fuzzed, seconds.unwrap_or(SECONDS))
@@ -39,6 +34,16 @@ pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
             running.into_iter().try_for_each(|one| one.join().map_err(|_| anyhow!("a thread panicked"))?)
         })
     })
+}
+
+/// The command that builds the targets.
+pub(crate) fn building(repo: &Repo) -> anyhow::Result<Command> {
+    let mut command = run::cargo_command(repo);
+    // With `--target` the flags leave build scripts alone, which have no fuzzer to count for.
+    command.args(["build", "--release", "--locked", "--target", &host(repo)?]);
+    command.current_dir(repo.root().join("fuzz"));
+    command.env("RUSTFLAGS", FLAGS).env("CARGO_TARGET_DIR", repo.target().join("fuzz"));
+    Ok(command)
 }
 
 /// One program that tries inputs.

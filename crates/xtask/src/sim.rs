@@ -3,7 +3,6 @@
 //! Owns: the profile and the flag that a reproducible world needs. Never: an argument's meaning; the simulator has its own
 //! `--help`.
 
-use crate::background::Background;
 use crate::repo::Repo;
 use crate::run;
 use std::ffi::{OsStr, OsString};
@@ -17,9 +16,11 @@ const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
 const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-plants"]];
 
 /// The worlds of every CI run. The run also fails when a change makes it smaller than these minimums.
-const BUDGET: [&str; 18] = [
+const BUDGET: [&str; 20] = [
     "--seeds",
     "0..2500",
+    "--seeds-least",
+    "1000",
     "--hours-least",
     "30",
     "--fives-least",
@@ -38,23 +39,17 @@ const BUDGET: [&str; 18] = [
     "400",
 ];
 
-/// Starts CI's worlds in the simulator that [`check`] has built. A world is the same however slowly it runs.
-pub(crate) fn start_worlds(repo: &Repo) -> anyhow::Result<Background> {
-    let mut command = Command::new(repo.target().join("sim/kunci-sim"));
-    command.args(BUDGET);
-    Background::start(&command, repo.target().join("sim/worlds.log"))
-}
-
-/// Builds the simulator and checks it.
-pub(crate) fn check(repo: &Repo) -> anyhow::Result<()> {
-    CHECKS.into_iter().try_for_each(|arguments| simulate(repo, arguments))
+/// The file that CI makes when the machine is too slow for all worlds.
+pub(crate) fn stop_file(repo: &Repo) -> PathBuf {
+    repo.target().join("stop-worlds")
 }
 
 /// Builds the simulator and runs it with `arguments`; with none, what CI does.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     if arguments.is_empty() {
-        check(repo)?;
-        return simulate(repo, &BUDGET);
+        CHECKS.into_iter().try_for_each(|check| simulate(repo, check))?;
+        let stop = ["--stop-file".into(), stop_file(repo).into()];
+        return simulate(repo, &[&BUDGET.map(OsString::from)[..], &stop].concat());
     }
     simulate(repo, arguments)
 }

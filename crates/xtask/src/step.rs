@@ -1,6 +1,6 @@
 //! The steps of CI.
 //!
-//! Owns: their order and names. Never: how a step does its work.
+//! Owns: their names. Never: how a step does its work, or when.
 
 use crate::repo::Repo;
 use crate::{
@@ -31,27 +31,6 @@ pub(crate) enum CiStep {
 }
 
 impl CiStep {
-    /// CI's order: what fails fast and often comes first, what costs minutes comes last.
-    pub(crate) const ALL: [CiStep; 17] = [
-        CiStep::Fmt,
-        CiStep::Tidy,
-        CiStep::Layers,
-        CiStep::Clippy,
-        CiStep::Docs,
-        CiStep::Sim,
-        CiStep::Test,
-        CiStep::Zombie,
-        CiStep::Fuzz,
-        CiStep::Growth,
-        CiStep::Examples,
-        CiStep::Openapi,
-        CiStep::Sdk,
-        CiStep::Conformance,
-        CiStep::Ui,
-        CiStep::Foreign,
-        CiStep::Deny,
-    ];
-
     /// The command that runs only this step.
     pub(crate) fn command(self) -> &'static str {
         match self {
@@ -98,8 +77,8 @@ impl CiStep {
                 ],
             ),
             CiStep::Docs => docs::run(repo),
-            CiStep::Test => test::run(repo, &[]),
-            CiStep::Sim => sim::check(repo),
+            CiStep::Test => test::run(repo, &[], || ()),
+            CiStep::Sim => sim::run(repo, &[]),
             CiStep::Zombie => zombie::check(),
             CiStep::Fuzz => fuzz::run(repo, None),
             CiStep::Growth => growth::run(repo),

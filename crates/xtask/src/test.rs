@@ -38,8 +38,9 @@ impl Tally {
 }
 
 impl Tally {
-    /// Runs `cargo test` with these arguments, shows what it says, and adds up the closing lines.
-    fn run(&mut self, repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
+    /// Runs `cargo test` with these arguments, shows what it says, and adds up the closing lines. Calls
+    /// `once_running` at the first line of a test.
+    fn run(&mut self, repo: &Repo, arguments: &[String], once_running: impl FnOnce()) -> anyhow::Result<()> {
         let mut command = run::cargo_command(repo);
         command.args(["test", "--locked", "--no-fail-fast"]).args(arguments);
         let mut command = with_default_signals(&command);
@@ -48,7 +49,10 @@ impl Tally {
         }
         let mut child = command.spawn().with_context(|| format!("start {}", run::words(&command)))?;
         let stdout = child.stdout.take().context("read the output of cargo test: it has none")?;
-        for line in BufReader::new(stdout).split(b'\n') {
+        let mut lines = BufReader::new(stdout).split(b'\n').peekable();
+        lines.peek();
+        once_running();
+        for line in lines {
             let line = line.context("read the output of cargo test")?;
             let line = String::from_utf8_lossy(&line);
             println!("{line}");
@@ -95,17 +99,23 @@ fn with_default_signals(command: &Command) -> Command {
     env
 }
 
+/// Builds all that the whole suite needs.
+pub(crate) fn build(repo: &Repo) -> anyhow::Result<()> {
+    run::cargo(repo, &["test", "--locked", "--workspace", "--no-run"])?;
+    sim::build(repo, "kunci").map(drop)
+}
+
 /// Runs the whole suite, or what `arguments` choose, and closes with one line that adds it up. Installs the programs that
-/// tests start, where it can.
-pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
+/// tests start, where it can. Calls `once_running` when cargo has built all and holds no lock any more.
+pub(crate) fn run(repo: &Repo, arguments: &[String], once_running: impl FnOnce()) -> anyhow::Result<()> {
     if arguments.is_empty() {
         programs::require_root()?;
     }
     programs::provide_for_tests()?;
     let mut tally = Tally::default();
     let done = match arguments {
-        [] => tally.run(repo, &["--workspace".to_owned()]),
-        _ => tally.run(repo, arguments),
+        [] => tally.run(repo, &["--workspace".to_owned()], once_running),
+        _ => tally.run(repo, arguments, once_running),
     };
     tally.close(done)
 }
@@ -122,7 +132,7 @@ pub(crate) fn run_here(repo: &Repo) -> anyhow::Result<()> {
     chosen.extend(skipped.iter().flat_map(|(test, _)| ["--skip", test]).map(str::to_owned));
     let mut tally = Tally::default();
     let of_docs = ["--workspace", "--doc"].map(str::to_owned);
-    let done = tally.run(repo, &chosen).and_then(|()| tally.run(repo, &of_docs));
+    let done = tally.run(repo, &chosen, || ()).and_then(|()| tally.run(repo, &of_docs, || ()));
     for (test, lacks) in lacking.into_iter().chain(skipped) {
         println!("left out: {test}, for want of {lacks}");
     }
