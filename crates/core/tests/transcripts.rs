@@ -172,7 +172,8 @@ fn transactions_sessions_and_ranges_have_bounds() {
 
     assert!(apply("0 txn a then put:more:v:s1").contains("keys of the session at most 1024"));
     assert!(apply("0 txn a then put:p/1.0.0:w:s1").starts_with("   -> then"));
-    assert!(apply(&format!("0 txn a then{}", " get:k".repeat(129))).contains("TooLarge"));
+    assert!(apply(&format!("0 txn a then{}", " get:k".repeat(256))).starts_with("   -> then"));
+    assert!(apply(&format!("0 txn a then{}", " get:k".repeat(257))).contains("TooLarge"));
     assert!(apply("0 txn a then get:p/*:limit=0").contains("of=16384"));
     assert!(apply("0 txn a then get:p/*:limit=0 del:p/1.*").contains("RangeTooLarge"));
 }
