@@ -19,8 +19,8 @@ pub(crate) struct RunMinimums {
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     faults_a_seed_least: u64,
     /// Fail unless at least this many hours were simulated.
-    #[arg(long, value_name = "HOURS", default_value_t = 0)]
-    hours_least: u64,
+    #[arg(long, value_name = "HOURS", default_value_t = 0.0)]
+    hours_least: f64,
     /// Fail unless at least this many operations of clients were checked for each simulated second.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     operations_least: u64,
@@ -45,7 +45,7 @@ impl RunMinimums {
         let share = |total: u64| total.saturating_mul(ran) / planned;
         Self {
             faults_least: share(self.faults_least),
-            hours_least: share(self.hours_least),
+            hours_least: self.hours_least * ran as f64 / planned as f64,
             log_steps_least: share(self.log_steps_least),
             kinds_least: share(self.kinds_least),
             keys_least: share(self.keys_least),
@@ -63,7 +63,8 @@ impl RunMinimums {
             }
         };
         want(counts.seeds >= self.seeds_least, format!("{} seeds", self.seeds_least));
-        want(seconds >= self.hours_least * 3_600, format!("{} simulated hours", self.hours_least));
+        let hours = counts.time.as_secs_f64() / 3_600.0;
+        want(hours >= self.hours_least, format!("{:.1} simulated hours", self.hours_least));
         want(
             counts.operations >= self.operations_least * seconds,
             format!("{} operations a simulated second", self.operations_least),
@@ -120,7 +121,7 @@ mod tests {
             seeds_least: 2,
             faults_least: 2,
             faults_a_seed_least: 1,
-            hours_least: 1,
+            hours_least: 1.0,
             operations_least: 10,
             fives_least: 50,
             log_steps_least: 3,
@@ -155,10 +156,10 @@ mod tests {
 
     #[test]
     fn a_run_that_was_stopped_needs_its_share_of_each_total_and_all_of_its_least_seeds() {
-        let least = RunMinimums { seeds_least: 10, hours_least: 30, ..RunMinimums::default() };
+        let least = RunMinimums { seeds_least: 10, hours_least: 30.0, ..RunMinimums::default() };
         let time = std::time::Duration::from_secs(8 * 3_600);
         let counts = WorldCounts { seeds: 9, time, ..WorldCounts::default() };
 
-        assert_eq!(least.of_share(9, 30).lacks(&counts), ["10 seeds", "9 simulated hours"]);
+        assert_eq!(least.of_share(9, 32).lacks(&counts), ["10 seeds", "8.4 simulated hours"]);
     }
 }

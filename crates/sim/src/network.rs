@@ -119,9 +119,15 @@ impl Network {
         self.shared.with(|state| state.mend(from, to));
     }
 
-    /// Ends every cut, and gives every route its usual quality.
+    /// Ends every cut, and gives every route its usual quality. What a slow connection has in flight stays late, and
+    /// holds up what is sent behind it until [`Self::last_arrival`].
     pub fn mend_all(&self) {
         self.shared.with(NetworkState::mend_all);
+    }
+
+    /// When the last of the data in flight is due, if there is any.
+    pub fn last_arrival(&self) -> Option<Instant> {
+        self.shared.with(|state| state.last_arrival())
     }
 
     /// Changes the quality of one route.

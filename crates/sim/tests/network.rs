@@ -146,6 +146,21 @@ async fn an_old_connections_bytes_may_come_after_a_newer_ones() {
     assert_eq!(pair.far.read(&mut read).await.unwrap(), 0);
 }
 
+/// Seed 2379 once took this silence for a node's.
+#[tokio::test(start_paused = true)]
+async fn a_late_reset_keeps_a_mended_connection_silent_until_the_last_arrival() {
+    let mut pair = Pair::connected(CLIENTS).await;
+    pair.network.slow_one("a", Duration::from_secs(7), &mut Seeded::new(1)).unwrap();
+    pair.network.break_one("a", &mut Seeded::new(1)).unwrap();
+    pair.network.mend_all();
+    let last = pair.network.last_arrival().unwrap();
+    assert!(last > Instant::now() + Duration::from_secs(7));
+
+    assert_eq!(pair.near.read_u8().await.unwrap_err().kind(), ErrorKind::ConnectionReset);
+
+    assert!(Instant::now().max(last) - Instant::now().min(last) < Duration::from_millis(20));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_connection_may_break_in_the_middle_of_a_message() {
     let mut broken_in_the_middle = false;

@@ -46,6 +46,11 @@ impl NetworkState {
         self.connections.values_mut().for_each(|connection| connection.slow_by = Duration::ZERO);
     }
 
+    pub(super) fn last_arrival(&self) -> Option<Instant> {
+        let ends = self.connections.values().flat_map(|connection| [&connection.caller, &connection.called]);
+        ends.filter_map(|end| Some(end.flight.back()?.due)).max()
+    }
+
     fn mend_way(&mut self, (from, to): Route) {
         if let Some(cut_for) = self.routes.mend(from, to, Instant::now()) {
             let asleep = self.waiting_for(|sender, receiver| (sender, receiver) == (from, to));

@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 /// How long the cluster may take to be well after the last fault.
@@ -56,7 +56,9 @@ impl Finish {
         while !is_whole(&world) {
             sleep(Duration::from_millis(50)).await;
         }
-        sleep(SETTLES_WITHIN).await;
+        // A slow connection is silent until its late data has arrived, and no node is to blame for that.
+        let settled = Instant::now() + SETTLES_WITHIN;
+        sleep_until(world.network().last_arrival().map_or(settled, |late| late.max(settled))).await;
         self.well().since = Some(Instant::now());
         sleep(WELL_FOR).await;
         self.well().until = Some(Instant::now());
