@@ -22,9 +22,9 @@ const BESIDE_CLIENTS: [CiStep; 2] = [CiStep::Growth, CiStep::Deny];
 /// These are timed, so nothing runs beside them.
 const ALONE: [CiStep; 3] = [CiStep::Fuzz, CiStep::Ui, CiStep::Foreign];
 
-/// CI waits for the worlds until so long after its start. A machine of half the usual speed needs a quarter of an hour
-/// for the steps that follow, and `.ci/run` ends at 88 minutes.
-const WORLDS_WITHIN: Duration = Duration::from_secs(66 * 60);
+/// CI waits for the worlds until so long after its start. A machine of half the usual speed needs ten minutes for the steps
+/// that follow, and a run is to take less than 70.
+const WORLDS_WITHIN: Duration = Duration::from_secs(59 * 60);
 /// The unit of the times in `/proc`, on every architecture that Linux has today.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -150,14 +150,14 @@ fn processor_time_of_children() -> anyhow::Result<Duration> {
 mod tests {
     use super::*;
     use anyhow::bail;
-    use clap::Parser as _;
+    use clap::{Parser as _, ValueEnum as _};
 
     #[test]
-    fn every_step_can_be_run_alone_by_the_command_it_names() {
-        for step in
-            [&FIRST[..], &[CiStep::Test, CiStep::Zombie], &BESIDE_TESTS, &CLIENTS, &BESIDE_CLIENTS, &ALONE]
-                .concat()
-        {
+    fn every_step_runs_once_and_can_be_run_alone_by_the_command_it_names() {
+        let tests = [CiStep::Test, CiStep::Zombie];
+        let all = [&FIRST[..], &tests, &BESIDE_TESTS, &CLIENTS, &BESIDE_CLIENTS, &ALONE].concat();
+        for step in CiStep::value_variants() {
+            assert_eq!(all.iter().filter(|listed| *listed == step).count(), 1, "{step:?}");
             let words = step.command().split(' ').skip(1);
             assert!(crate::Cli::try_parse_from(words).is_ok(), "{} isn't a command", step.command());
         }

@@ -47,6 +47,8 @@ pub(crate) fn stop_file(repo: &Repo) -> PathBuf {
 /// Builds the simulator and runs it with `arguments`; with none, what CI does.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     if arguments.is_empty() {
+        // A run of CI that was killed may have left it. If it stays, the simulator names it.
+        drop(std::fs::remove_file(stop_file(repo)));
         CHECKS.into_iter().try_for_each(|check| simulate(repo, check))?;
         let stop = ["--stop-file".into(), stop_file(repo).into()];
         return simulate(repo, &[&BUDGET.map(OsString::from)[..], &stop].concat());

@@ -10,6 +10,7 @@ use anyhow::Context;
 
 /// One thing CI checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(test, derive(clap::ValueEnum))]
 pub(crate) enum CiStep {
     Fmt,
     Tidy,
