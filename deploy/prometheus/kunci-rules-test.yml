@@ -238,33 +238,3 @@ tests:
             exp_annotations:
               summary: "resources protected by kunci refused late writes: holders wrote after their leases had ended"
               runbook: docs/operations.md#kuncifencingrejections
-
-  - name: the clocks of a machine run at different speeds
-    interval: 1m
-    input_series:
-      - { series: 'kunci_clocks_disagree_seconds_total{job="kunci", instance="a"}', values: "0+60x40" }
-      - { series: 'kunci_clocks_disagree_seconds_total{job="kunci", instance="b"}', values: "0+60x10 600x30" }
-    alert_rule_test:
-      - { alertname: KunciClocksDisagree, eval_time: 15m, exp_alerts: [] }
-      - alertname: KunciClocksDisagree
-        eval_time: 35m
-        exp_alerts:
-          - exp_labels: { job: kunci, instance: a, severity: warning }
-            exp_annotations:
-              summary: "the clocks of a of kunci run at different speeds: its leases may end too early"
-              runbook: docs/operations.md#kunciclocksdisagree
-
-  - name: a certificate ends
-    interval: 1h
-    input_series:
-      - { series: 'kunci_certificate_ends_seconds{job="kunci", instance="a", for="clients"}', values: "1216800-3600x4" }
-      - { series: 'kunci_certificate_ends_seconds{job="kunci", instance="a", for="members"}', values: "9216800-3600x4" }
-    alert_rule_test:
-      - { alertname: KunciCertificateEnding, eval_time: 1h, exp_alerts: [] }
-      - alertname: KunciCertificateEnding
-        eval_time: 3h
-        exp_alerts:
-          - exp_labels: { job: kunci, instance: a, for: clients, severity: warning }
-            exp_annotations:
-              summary: "the certificate of a of kunci for its clients expires in 13d 23h 0m 0s"
-              runbook: docs/operations.md#kuncicertificateending

@@ -128,3 +128,14 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.instance }} of {{ $labels.job }} for its {{ $labels.for }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/operations.md#kuncicertificateending
+
+      - alert: KunciBackupOld
+        # A nightly backup may be two hours late. A cluster that is younger than that misses none yet.
+        expr: |
+          sum by (job) (increase(kunci_backups_total[26h])) == 0
+          and on (job) kunci_backups_total offset 26h
+        labels:
+          severity: warning
+        annotations:
+          summary: "no backup of {{ $labels.job }} was saved for 26 hours"
+          runbook: docs/operations.md#kuncibackupold

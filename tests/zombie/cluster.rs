@@ -1,7 +1,8 @@
 //! Three kunci nodes on this machine, by `kunci dev-cluster`.
 //!
-//! Owns: starting and ending them. Never: a lock.
+//! Owns: starting, restoring and ending them. Never: a lock.
 
+use crate::worker::TTL;
 use std::fs::File;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -27,9 +28,31 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts it in a folder of its own and waits until it serves.
     pub(crate) fn start(folder: &Path) -> Self {
+        Self::start_prepared(folder, |_| ())
+    }
+
+    /// Saves a backup, and returns its file.
+    pub(crate) fn backup(&self) -> PathBuf {
+        let file = self.folder.join("backup");
+        succeed(kunci().args(["backup", "save", "--endpoints", &self.endpoints().join(",")]).arg(&file));
+        file
+    }
+
+    /// Kills this cluster, and starts a new one from a backup.
+    pub(crate) fn replace_by(&self, backup: &Path, folder: &Path) -> Self {
+        succeed(Command::new("kill").args(["-KILL", &self.process.id().to_string()]));
+        Self::start_prepared(folder, |folder| {
+            let mut restore = kunci();
+            restore.args(["backup", "restore", "--close-for", &format!("{}ms", TTL.as_millis())]).arg(backup);
+            succeed(restore.arg("--data").arg(folder.join("dev/node-0/data")));
+        })
+    }
+
+    fn start_prepared(folder: &Path, prepare: impl Fn(&Path)) -> Self {
         for attempt in 0..TRIES {
             let folder = folder.join(format!("cluster-{attempt}"));
             std::fs::create_dir_all(&folder).unwrap();
+            prepare(&folder);
             let mut cluster = Self::spawn(folder);
             if cluster.is_up() {
                 return cluster;
@@ -85,6 +108,15 @@ impl Drop for Cluster {
         drop(self.process.kill());
         drop(self.process.wait());
     }
+}
+
+fn kunci() -> Command {
+    Command::new(env!("CARGO_BIN_EXE_kunci"))
+}
+
+fn succeed(command: &mut Command) {
+    let output = command.stdin(Stdio::null()).output().unwrap();
+    assert!(output.status.success(), "{command:?}: {output:?}");
 }
 
 /// A block of ports that was free a moment ago, below those that the system gives to connections.

@@ -5,7 +5,9 @@
 use crate::cluster::Cluster;
 use crate::target::{Fence, Rejected, Target};
 use crate::worker::{Order, TTL, Worker};
+use std::borrow::Borrow;
 use std::fmt;
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -38,11 +40,30 @@ fn last_of_b(token: u64) -> String {
 
 /// Plays one round over an item that nobody has used.
 pub(crate) fn play<T: Target>(cluster: &Cluster, target: &T, item: &str, fence: Fence) -> Outcome {
+    play_over(|| cluster, cluster, target, item, fence)
+}
+
+/// The same, where A's cluster is lost while A is stopped, and B asks one that was restored from a backup. The backup is older
+/// than A's lease. Both clusters live in `folder`.
+pub(crate) fn play_across_restore<T: Target>(folder: &Path, target: &T, item: &str) -> Outcome {
+    let old = Cluster::start(&folder.join("old"));
+    let backup = old.backup();
+    play_over(|| old.replace_by(&backup, &folder.join("new")), &old, target, item, Fence::On)
+}
+
+/// `of_b` gives B's cluster, once A is stopped.
+fn play_over<T: Target, C: Borrow<Cluster>>(
+    of_b: impl FnOnce() -> C,
+    of_a: &Cluster,
+    target: &T,
+    item: &str,
+    fence: Fence,
+) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let value = || runtime.block_on(target.value(item));
-    let order = |owner: &str| Order::new(cluster, target, item, owner, fence);
+    let order = |cluster: &Cluster, owner: &str| Order::new(cluster, target, item, owner, fence);
 
-    let mut a = Worker::start(&order("A"));
+    let mut a = Worker::start(&order(of_a, "A"));
     let older = a.granted().token;
     assert_ne!(a.looked(), "Lost", "{item}: A looks at its lock");
     a.tell(&format!("A's work under token {older}"));
@@ -52,7 +73,8 @@ pub(crate) fn play<T: Target>(cluster: &Cluster, target: &T, item: &str, fence: 
     a.stop();
     let stopped_at = Instant::now();
 
-    let mut b = Worker::start(&order("B"));
+    let of_b = of_b();
+    let mut b = Worker::start(&order(of_b.borrow(), "B"));
     let newer = b.granted().token;
     assert_ne!(b.looked(), "Lost", "{item}: B looks at its lock");
     b.tell(&first_of_b(newer));

@@ -70,7 +70,7 @@ fn replaced(replaces: Option<u64>) -> Result<Option<Revision>, Invalid> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RuleBody {
-    /// `lock`, `read`, `force`, `audit`; and for the whole cluster `policy`, `access`, `cluster`, `monitor`.
+    /// `lock`, `read`, `force`, `audit`; and for the whole cluster `policy`, `access`, `cluster`, `monitor`, `backup`.
     #[schema(min_items = 1, example = json!(["lock", "read"]))]
     pub rights: Vec<String>,
     /// For all resources whose names begin with this; an empty one is everything.

@@ -36,6 +36,7 @@ use crate::server::{ConfigArgs, ServerArgs};
 use crate::test_server::TestServerArgs;
 use crate::verbs::access::AccessArgs;
 use crate::verbs::audit::AuditArgs;
+use crate::verbs::backup::BackupArgs;
 use crate::verbs::cert::CertArgs;
 use crate::verbs::close::CloseArgs;
 use crate::verbs::closures::ClosuresArgs;
@@ -117,6 +118,9 @@ pub(crate) enum Verb {
     /// Form a cluster, change its members, show its state.
     #[command(arg_required_else_help = true)]
     Cluster(ClusterArgs),
+    /// Save the state of a cluster to a file, check such a file, or begin a new cluster from one.
+    #[command(arg_required_else_help = true)]
+    Backup(BackupArgs),
     /// Make the certificates by which the members know each other.
     #[command(arg_required_else_help = true)]
     Cert(CertArgs),
@@ -170,6 +174,7 @@ impl Verb {
             Self::Closures(args) => args.ask.form(),
             Self::Policy(args) => args.ask.form(),
             Self::Cluster(args) => args.ask().form(),
+            Self::Backup(args) => args.form(),
             Self::Config(args) => args.form(),
             Self::Cert(args) => args.form(),
             Self::Access(args) => args.form(),

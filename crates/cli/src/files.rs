@@ -6,6 +6,7 @@ use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use tempfile::NamedTempFile;
 
 /// Rights of a file that only its owner may read.
 pub(crate) const SECRET: u32 = 0o600;
@@ -20,14 +21,18 @@ pub(crate) fn write(file: &Path, text: &str, rights: u32) -> io::Result<()> {
 
 /// Writes a draft of a file into the same folder, and returns its name.
 pub(crate) fn write_beside(file: &Path, text: &str, rights: u32) -> io::Result<PathBuf> {
-    let mut prefix = file.file_name().unwrap_or_default().to_owned();
-    prefix.push(".new-");
-    let rights = Permissions::from_mode(rights);
-    let mut draft =
-        tempfile::Builder::new().prefix(&prefix).permissions(rights).tempfile_in(folder_of(file))?;
+    let mut draft = draft(file, rights)?;
     draft.write_all(text.as_bytes())?;
     draft.as_file().sync_all()?;
     Ok(draft.into_temp_path().keep()?)
+}
+
+/// Begins a draft of a file in the same folder. It is removed when it is dropped.
+pub(crate) fn draft(file: &Path, rights: u32) -> io::Result<NamedTempFile> {
+    let mut prefix = file.file_name().unwrap_or_default().to_owned();
+    prefix.push(".new-");
+    let rights = Permissions::from_mode(rights);
+    tempfile::Builder::new().prefix(&prefix).permissions(rights).tempfile_in(folder_of(file))
 }
 
 /// Replaces a file by its draft, so that a loss of power doesn't bring the old one back.

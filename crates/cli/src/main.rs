@@ -118,6 +118,7 @@ async fn talk(verb: Verb, output: &Output) -> Result<Exit, Failure> {
         Verb::Closures(args) => verbs::closures::run(&args, output).await,
         Verb::Top(args) => verbs::top::run(&args, output).await,
         Verb::Cluster(args) => verbs::cluster::run(&args, output).await,
+        Verb::Backup(args) => verbs::backup::run(&args, output).await,
         Verb::DevCluster(args) => dev_cluster::run(&args, output).await,
         Verb::TestServer(args) => test_server::run(&args, output).await,
         Verb::Access(args) => verbs::access::run(&args, output).await,

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod acquire;
 pub(crate) mod audit;
+pub(crate) mod backup;
 pub(crate) mod bench;
 pub(crate) mod cancel;
 pub(crate) mod cert;

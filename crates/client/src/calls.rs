@@ -3,6 +3,7 @@
 //! Owns: one typed function for each call that a server has. Never: keeps a lease.
 
 use crate::acquire::{self, as_ms};
+use crate::backup::BackupStream;
 use crate::client::{Client, Core};
 use crate::cluster_calls::ClusterCalls;
 use crate::decide;
@@ -284,6 +285,14 @@ impl Calls {
     /// When others are, the new ones can't work, or nobody decides.
     pub async fn change_policy(&self, change: &PolicyChangeRequest) -> Result<PolicyAnswer, Error> {
         self.call(HttpCall::put("/policy", change)).await
+    }
+
+    /// Begins to fetch a backup of the cluster.
+    ///
+    /// # Errors
+    /// When it is refused, or no server can send one.
+    pub async fn backup(&self) -> Result<BackupStream, Error> {
+        BackupStream::begin(self.core()).await
     }
 
     /// The members and the policy.

@@ -5,8 +5,10 @@
 
 mod events;
 mod stream;
+mod streamed;
 
 pub(crate) use events::{Events, SentEvent};
+pub(crate) use streamed::StreamedBody;
 
 use crate::access_secret::AccessSecret;
 use crate::connector::NodeConnector;
@@ -153,21 +155,22 @@ impl HttpServer {
         Ok((response.status(), self.body(response).await?))
     }
 
-    /// Opens a stream of the events after this id, or returns the refusal.
-    pub(crate) async fn events(
+    /// Sends a call whose answer comes bit by bit, such as the events after this id, or returns the refusal.
+    pub(crate) async fn stream(
         &self,
         call: &HttpCall,
         last_event_id: Option<u64>,
-    ) -> Result<Result<Events, Box<Problem>>, CallError> {
+    ) -> Result<Result<StreamedBody, Box<Problem>>, CallError> {
         let response = self.send(call, last_event_id).await?;
         let status = response.status();
         if status.is_success() {
-            return Ok(Ok(Events::new(self.clone(), cluster_of(&response), response.into_body())));
+            let cluster = cluster_of(&response);
+            return Ok(Ok(StreamedBody { server: self.clone(), cluster, body: response.into_body() }));
         }
         let body = self.body(response).await?;
         match Decision::read(&Request::Call(call.clone()), status, body) {
             Ok(Some(Decision::Refused(problem))) => Ok(Err(problem)),
-            _ => Err(self.no_answer("neither events nor a refusal")),
+            _ => Err(self.no_answer("neither a stream nor a refusal")),
         }
     }
 

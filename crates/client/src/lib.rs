@@ -29,6 +29,7 @@ mod access;
 mod access_secret;
 mod acquire;
 mod adopt;
+mod backup;
 pub mod blocking;
 mod calls;
 mod client;

@@ -4,6 +4,7 @@
 //! The next release may change any of this. Programs use the crate's root.
 
 pub use crate::access::{AskedRight, LeasesOfCaller};
+pub use crate::backup::BackupStream;
 pub use crate::calls::{Calls, PageRequest};
 pub use crate::clock::{Alarm, BootClock, Clock, Moment, MovableClock, RuntimeClock};
 pub use crate::cluster_calls::ClusterCalls;

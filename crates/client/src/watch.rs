@@ -155,11 +155,11 @@ impl Watch {
         let Some(server) = self.servers.get(self.turn % self.servers.len().max(1)) else {
             return Err(Error::astray());
         };
-        match server.events(&call, self.last_seen).await {
+        match server.stream(&call, self.last_seen).await {
             Ok(Ok(mut stream)) => {
                 (self.is_interrupted, self.begins_anew) = (false, false);
                 self.cluster = stream.cluster.take().or(self.cluster.take());
-                self.stream = Some(stream);
+                self.stream = Some(Events::new(stream));
                 Ok(Watched::Connected)
             }
             Ok(Err(problem)) => self.refused(*problem),

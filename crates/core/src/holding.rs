@@ -55,7 +55,7 @@ pub(crate) enum HoldingKind {
     Lease(Lease),
     /// The lease expired or was forced, and its holder may still be at work.
     LockDelay,
-    /// The holder released the lease, and asked that its resources stay closed.
+    /// The holder released the lease and asked that its resources stay closed, or a restore has ended it.
     StaysClosed,
 }
 

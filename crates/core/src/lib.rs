@@ -16,6 +16,7 @@ pub mod reply;
 pub mod view;
 
 mod apply;
+mod backup;
 mod books;
 mod broken;
 mod budget;

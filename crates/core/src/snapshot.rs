@@ -14,6 +14,7 @@ use crate::codec::{ByteReader, ByteWriter, DecodeError, SNAPSHOT_FORMAT};
 use crate::head::Head;
 use crate::holding::Holding;
 use crate::key::record::{KeyRecord, SessionRecord};
+use crate::outcome::OutcomeQueue;
 use crate::request::Waiter;
 use crate::table::LockTable;
 use alloc::boxed::Box;
@@ -98,6 +99,15 @@ impl Snapshot {
             .chain(from_fn(move || fill(SESSIONS, &mut sessions, write_session)))
             .chain(from_fn(move || fill(KEYS, &mut keys, write_key)))
             .chain(once([END].to_vec()))
+    }
+
+    /// The same without the ended requests, which are most of a busy cluster's bytes. For a backup: a restore drops them.
+    #[must_use]
+    pub fn without_outcomes(mut self) -> Self {
+        self.records.outcomes = OutcomeQueue::default();
+        let [_, _, _, outcomes, _, _] = &mut self.counts;
+        *outcomes = 0;
+        self
     }
 
     /// See [`LockTable::digest`].

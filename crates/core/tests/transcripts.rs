@@ -11,7 +11,7 @@ use harness::names::Names;
 use harness::{parse, reading, show};
 use kunci_core::command::{Command, Entry};
 use kunci_core::{LockTable, Restore};
-use kunci_types::ClusterTime;
+use kunci_types::{CloseFor, ClusterTime, Revision};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
@@ -219,6 +219,8 @@ fn run(script: &str) -> String {
             output.push_str(&found);
         } else if let Some(question) = line.strip_prefix("? ") {
             output.push_str(&reading::read(&table, question));
+        } else if let Some(arguments) = line.strip_prefix("! restore ") {
+            table = after_restore(&table, arguments);
         } else {
             assert!(line.is_empty() || line.starts_with('#'), "not a line of a transcript: {line}");
         }
@@ -257,6 +259,19 @@ fn apply(table: &mut LockTable, entry: &Entry, names: &Names) -> String {
     assert!(revisions.is_sorted_by(|a, b| a < b) && revisions.iter().all(|at| *at > revision_before));
     assert_eq!(applied.replies.len(), entry.commands.len(), "every command has one reply");
     show::applied(entry, &applied, names)
+}
+
+/// The table of a cluster that is restored from a backup of this one: `REVISION`, or `REVISION CLOSE_FOR`.
+fn after_restore(table: &LockTable, arguments: &str) -> LockTable {
+    let mut backup = Restore::default();
+    table.snapshot().without_outcomes().chunks().for_each(|chunk| backup.chunk(&chunk).unwrap());
+    let backup = backup.finish().unwrap();
+    let mut words = arguments.split(' ');
+    let revision = Revision::new(words.next().unwrap().parse().unwrap()).unwrap();
+    let close_for = words.next().map(|text| CloseFor::from_ms(parse::duration_ms(text)));
+    let table = backup.after_restore(revision, close_for.unwrap_or_else(|| backup.close_after_restore()));
+    table.check();
+    table
 }
 
 fn restored(table: &LockTable) -> LockTable {

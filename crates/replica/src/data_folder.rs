@@ -6,6 +6,7 @@
 
 mod durable;
 mod error;
+mod filled;
 mod identity;
 mod lock;
 mod private;
@@ -148,15 +149,8 @@ async fn new_identity(files: &dyn Files, path: &Path, expected: Expected) -> Res
     if let Some(found) = existing_data(files, path)? {
         return Err(FolderError::IdentityMissing { folder: path.to_owned(), found });
     }
-    let random = || {
-        ClusterId::random().map_err(|error| FolderError::Io {
-            what: "draw a cluster id for",
-            path: path.to_owned(),
-            source: std::io::Error::other(error.to_string()),
-        })
-    };
     let identity = Identity {
-        cluster_id: expected.cluster_id.map_or_else(random, Ok)?,
+        cluster_id: expected.cluster_id.map_or_else(|| ClusterId::draw_for(path), Ok)?,
         node_id: expected.node_id.unwrap_or(NodeId::new(1)),
         token_floor: expected.token_floor.unwrap_or(Revision::ZERO),
         has_started: false,

@@ -8,6 +8,7 @@
     expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")
 )]
 
+pub mod backup;
 pub mod data_folder;
 pub mod log_store;
 pub mod measures;

@@ -30,7 +30,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 /// The node that founds a cluster. Those that join get larger ids.
-const FOUNDER: NodeId = NodeId::new(1);
+pub(crate) const FOUNDER: NodeId = NodeId::new(1);
 /// Connections of other members that wait to be served, and those for calls that wait to be taken.
 const INCOMING_MAX: usize = 64;
 

@@ -172,7 +172,7 @@ impl SnapshotStore {
         let file = self.files().open(path, Access::Read).map_err(|error| in_file("open", path, &error))?;
         let bytes = file.bytes().map_err(|error| in_file("open", path, &error))?;
         let from = BufReader::new(FileReader { file: Arc::clone(&file), at: 0 });
-        let whole = SnapshotReader::begin(from).and_then(|mut reader| {
+        let whole = SnapshotReader::<_, Header>::begin(from).and_then(|mut reader| {
             while reader.next_chunk()?.is_some() {}
             Ok(reader)
         });

@@ -1,6 +1,6 @@
 //! The wall clock, which goes into each entry for the people who read the audit log.
 //!
-//! Never: decides anything; it may jump.
+//! A restore also reads it, only to go further ahead than it must. Never: decides about a lock; it may jump.
 
 use kunci_types::WallTime;
 use std::time::{SystemTime, UNIX_EPOCH};

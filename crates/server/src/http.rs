@@ -9,6 +9,7 @@ mod access;
 mod acquire;
 mod answer;
 mod audit;
+mod backup;
 mod calls;
 mod closures;
 mod cluster;

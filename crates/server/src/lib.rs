@@ -29,5 +29,6 @@ mod trace;
 
 pub use certificates::Certificates;
 pub use credentials::ProofSettings;
+pub use kunci_replica::backup;
 pub use kunci_replica::repair::{RepairReport, repair};
 pub use streams::{ClientStream, Listener};

@@ -7,6 +7,7 @@ mod access;
 mod acquire;
 mod admission;
 mod answer;
+mod backup;
 mod call_kind;
 mod closure;
 mod cluster;
@@ -50,6 +51,7 @@ use kunci_replica::{ClusterId, LogAnswer, NodeStatus, Position, Readings, Refusa
 use kunci_types::{RequestId, ResourceName, ResourceScope};
 use rate::RequestRates;
 use std::sync::Arc;
+use tokio::sync::Semaphore;
 
 /// The calls that every protocol offers. A clone is another handle to the same.
 #[derive(Clone)]
@@ -58,6 +60,8 @@ pub struct Service {
     counters: Arc<Counters>,
     audit: Option<Audit>,
     rates: Arc<RequestRates>,
+    /// One permit for each backup that may be under way.
+    backups: Arc<Semaphore>,
 }
 
 /// An answer, and its place in the order that histories are checked against.
@@ -80,7 +84,8 @@ impl Service {
 
     /// The same, with the audit log that the replica shows what it applies.
     pub fn audited(replica: Replica, audit: Option<Audit>) -> Self {
-        Self { replica, counters: Arc::default(), audit, rates: Arc::default() }
+        let backups = Arc::new(Semaphore::new(backup::BACKUPS_AT_ONCE));
+        Self { replica, counters: Arc::default(), audit, rates: Arc::default(), backups }
     }
 
     /// This node's audit log, if it keeps one.

@@ -69,6 +69,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
         ("POST", "/cluster/replace", json!({"nodeId": 99, "peer": "127.0.0.1:1"}), "cluster"),
         ("POST", "/cluster/remove", json!({"nodeId": 99}), "cluster"),
         ("POST", "/cluster/transfer", json!({"to": 99}), "cluster"),
+        ("GET", "/backup", Value::Null, "backup"),
         ("POST", "/cluster/init", json!({}), PUBLIC),
         ("GET", "/livez", Value::Null, PUBLIC),
         ("GET", "/readyz", Value::Null, PUBLIC),
@@ -76,7 +77,8 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
     ]
 }
 
-const RIGHTS: [&str; 8] = ["lock", "read", "force", "audit", "policy", "access", "cluster", "monitor"];
+const RIGHTS: [&str; 9] =
+    ["lock", "read", "force", "audit", "policy", "access", "cluster", "monitor", "backup"];
 /// Those that can be given for some resources alone.
 const OF_RESOURCES: [&str; 4] = ["lock", "read", "force", "audit"];
 
@@ -89,11 +91,15 @@ fn token(caller: &str) -> AccessToken {
     AccessToken::new(&random)
 }
 
+fn is_stream(path: &str) -> bool {
+    path.starts_with("/events") || path == "/backup"
+}
+
 async fn call_as(at: SocketAddr, caller: &str, method: &str, path: &str, body: &Value) -> Reply {
     let mut connection = connect(at).await;
     say_as(&mut connection, caller, method, path, body).await;
-    if path.starts_with("/events") {
-        // A stream has no end: its head tells.
+    if is_stream(path) {
+        // The head of a stream tells enough.
         let (status, headers) = connection.head().await.unwrap();
         return Reply { status, headers, body: Value::Null, text: String::new() };
     }
@@ -201,7 +207,7 @@ async fn walk_calls(node: &Node) {
                 "{method} {path} with {right}: {} {}",
                 reply.status, reply.text
             );
-            if is_refused && of_one.is_null() && !path.starts_with("/events") {
+            if is_refused && of_one.is_null() && !is_stream(path) {
                 assert!(reply.is(403, "forbidden") && reply.body["right"] == needed, "{}", reply.text);
             }
         }

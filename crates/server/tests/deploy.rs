@@ -47,7 +47,7 @@ fn metrics_there_are() -> Vec<(String, String)> {
 fn each_alert_comes_when_it_should() {
     // The files that it names are an operator's own.
     promtool(&["check", "config", "--syntax-only", "prometheus.yml"]);
-    promtool(&["test", "rules", "kunci-rules-test.yml"]);
+    promtool(&["test", "rules", "kunci-rules-test.yml", "kunci-slow-rules-test.yml"]);
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn rules_and_panels_name_only_metrics_that_there_are() {
 fn each_alert_has_a_test_and_a_runbook() {
     let (rules, tests, page) = (
         read("deploy/prometheus/kunci-rules.yml"),
-        read("deploy/prometheus/kunci-rules-test.yml"),
+        read("deploy/prometheus/kunci-rules-test.yml") + &read("deploy/prometheus/kunci-slow-rules-test.yml"),
         read("docs/operations.md"),
     );
     let alerts: Vec<_> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();

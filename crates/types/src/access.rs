@@ -229,6 +229,8 @@ rights! {
     Cluster = "cluster", cluster;
     /// Read metrics, and the state of the cluster.
     Monitor = "monitor", cluster;
+    /// Save a backup, which has every lease id and the value of every key.
+    Backup = "backup", cluster;
 }
 
 impl AccessRight {
@@ -383,7 +385,7 @@ mod tests {
     #[test]
     fn rights_are_a_set_with_one_bit_each() {
         let all: AccessRights = AccessRight::ALL.iter().copied().collect();
-        assert_eq!(all.bits(), 0xff);
+        assert_eq!(all.bits(), 0x1ff);
         let some: AccessRights = [AccessRight::Read, AccessRight::Lock].into_iter().collect();
         assert_eq!(some.iter().collect::<Vec<_>>(), [AccessRight::Lock, AccessRight::Read]);
         assert!(AccessRight::ALL.iter().all(|right| AccessRight::parse(right.as_str()) == Some(*right)));

@@ -6,6 +6,7 @@
 
 mod access_tokens;
 mod alerts;
+mod backup;
 mod client_fixture;
 mod client_readme;
 mod data;

@@ -1,51 +1,27 @@
 //! Server-Sent Events, in the form that kunci sends.
 //!
-//! Owns: reading events from a byte stream, and when the stream counts as dead. Never: the meaning of an event.
+//! Owns: reading events from a byte stream. Never: the meaning of an event.
 
-use super::HttpServer;
-use http_body_util::BodyExt as _;
-use hyper::body::Incoming;
-use kunci_process::timeout;
-use std::time::Duration;
-
-/// A stream that is silent for this long is dead, because the server sends something every ten seconds.
-const SILENCE_MAX: Duration = Duration::from_secs(25);
-/// After this much silence the server is asked whether it is alive.
-const ASK_AFTER: Duration = Duration::from_secs(5);
+use super::StreamedBody;
 
 /// A stream of events from a server.
 #[derive(Debug)]
 pub(crate) struct Events {
-    server: HttpServer,
-    /// The id of the cluster, if the server sends it. Revisions have a meaning only in the history of one cluster.
-    pub(crate) cluster: Option<String>,
-    body: Incoming,
+    body: StreamedBody,
     parser: EventParser,
 }
 
 impl Events {
     /// Reads events from an answer's body.
-    pub(super) fn new(server: HttpServer, cluster: Option<String>, body: Incoming) -> Self {
-        Self { server, cluster, body, parser: EventParser::default() }
+    pub(crate) fn new(body: StreamedBody) -> Self {
+        Self { body, parser: EventParser::default() }
     }
 
     /// Waits for the next events. An error says why no more will come. May be dropped and called again.
     pub(crate) async fn next(&mut self) -> Result<Vec<SentEvent>, String> {
-        loop {
-            let frame = tokio::select! {
-                biased;
-                frame = timeout(SILENCE_MAX, self.body.frame()) => match frame {
-                    Ok(Some(Ok(frame))) => frame,
-                    Ok(Some(Err(error))) => return Err(format!("the stream broke: {error}")),
-                    Ok(None) => return Err("the server ended the stream".to_owned()),
-                    Err(_) => return Err(format!("the stream was silent for {SILENCE_MAX:?}")),
-                },
-                silent = self.server.falls_silent(ASK_AFTER) => return Err(silent.to_string()),
-            };
-            let Some(bytes) = frame.data_ref() else { continue };
-            let events = self.parser.push(bytes);
-            return events.map_err(|EventTooLong| "the server sends something else than events".to_owned());
-        }
+        let bytes = self.body.next().await?.ok_or("the server ended the stream")?;
+        let events = self.parser.push(&bytes);
+        events.map_err(|EventTooLong| "the server sends something else than events".to_owned())
     }
 }
 

@@ -10,7 +10,7 @@ use thiserror::Error;
 
 /// How a person repairs a member whose data can't be trusted.
 const REBUILD: &str = "in a cluster, rebuild this member: stop it, move its data folder away, start it again \
-    with an empty one and let the other members fill it; a single node needs its backup";
+    with an empty one and let the other members fill it; for a single node: `kunci backup restore`";
 
 /// Why a data folder can't be used.
 #[derive(Debug, Error)]
@@ -25,6 +25,18 @@ pub enum FolderError {
         folder: PathBuf,
         /// The id that the other process left in the lock file, if it can be read.
         process: Option<String>,
+    },
+
+    /// A restore was given a folder that has something in it.
+    #[error(
+        "data folder {} isn't empty: it has {}; move it away, or name an empty folder",
+        folder.display(), found.display()
+    )]
+    NotEmpty {
+        /// The data folder.
+        folder: PathBuf,
+        /// One of the things in it.
+        found: PathBuf,
     },
 
     /// Data without an identity.
@@ -42,7 +54,7 @@ pub enum FolderError {
     /// An identity that can't be read.
     #[error(
         "identity file {} is damaged: {what}; refusing to guess which cluster and node this is; put the file \
-        back from a backup, or {REBUILD}", file.display()
+        back, or {REBUILD}", file.display()
     )]
     IdentityDamaged {
         /// The file.

@@ -27,6 +27,12 @@ impl ClusterId {
         getrandom::fill(&mut bytes)?;
         Ok(Self(bytes))
     }
+
+    /// The same for a new data folder, which an error names.
+    pub(crate) fn draw_for(folder: &Path) -> Result<Self, FolderError> {
+        let failed = doing("draw a cluster id for", folder);
+        Self::random().map_err(|error| failed(std::io::Error::other(error.to_string())))
+    }
 }
 
 impl fmt::Display for ClusterId {

@@ -1,4 +1,4 @@
-//! The bytes of a snapshot file.
+//! The bytes of a snapshot file. A backup has the same form, with another header.
 //!
 //! Owns: header, chunks and trailer, and the proof that a file is whole. Never: where files are or which one
 //! counts.
@@ -19,6 +19,7 @@ use crate::data_folder::ClusterId;
 use crate::raft_types::SnapshotMeta;
 use bytes::Bytes;
 use kunci_types::NodeId;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read, Write};
 
@@ -27,8 +28,15 @@ pub(crate) const SNAPSHOT_FORMAT: u32 = 1;
 /// The most bytes in one chunk, so that a reader can bound its memory.
 pub const CHUNK_BYTES_MAX: usize = 16 << 20;
 
-const MAGIC: &[u8; 8] = b"KUNCISNP";
 const META_BYTES_MAX: usize = 16 << 20;
+
+/// The header of one kind of file.
+pub(crate) trait FileHeader: Serialize + DeserializeOwned {
+    /// The first bytes of such a file.
+    const MAGIC: &'static [u8; 8];
+    /// Its name in messages.
+    const KIND: &'static str;
+}
 
 /// What the header says about the snapshot.
 #[derive(Serialize, Deserialize)]
@@ -39,6 +47,11 @@ pub(crate) struct Header {
     pub(crate) meta: SnapshotMeta,
     /// The largest node id that had been given out by then.
     pub(crate) ids_used: NodeId,
+}
+
+impl FileHeader for Header {
+    const MAGIC: &'static [u8; 8] = b"KUNCISNP";
+    const KIND: &'static str = "snapshot";
 }
 
 impl Header {
@@ -57,9 +70,9 @@ pub(crate) struct SnapshotWriter<W> {
 
 impl<W: Write> SnapshotWriter<W> {
     /// Writes the header.
-    pub(crate) fn begin(mut to: W, header: &Header) -> io::Result<Self> {
+    pub(crate) fn begin<H: FileHeader>(mut to: W, header: &H) -> io::Result<Self> {
         let meta = serde_json::to_vec(header).map_err(io::Error::other)?;
-        let mut bytes = MAGIC.to_vec();
+        let mut bytes = H::MAGIC.to_vec();
         bytes.extend(SNAPSHOT_FORMAT.to_be_bytes());
         bytes.extend((meta.len() as u32).to_be_bytes());
         bytes.extend(meta);
@@ -82,6 +95,11 @@ impl<W: Write> SnapshotWriter<W> {
         Ok(())
     }
 
+    /// Where the bytes go.
+    pub(crate) fn target(&mut self) -> &mut W {
+        &mut self.to
+    }
+
     /// Writes the trailer, and gives the target back.
     pub(crate) fn end(mut self) -> io::Result<W> {
         let trailer = trailer(self.chunks, self.body_bytes, self.body_checksum.finalize());
@@ -91,22 +109,22 @@ impl<W: Write> SnapshotWriter<W> {
 }
 
 /// Reads a snapshot piece by piece, and checks everything it reads.
-pub(crate) struct SnapshotReader<R> {
+pub(crate) struct SnapshotReader<R, H = Header> {
     from: R,
-    header: Header,
+    header: H,
     chunks: u64,
     body_bytes: u64,
     body_checksum: crc32fast::Hasher,
     is_done: bool,
 }
 
-impl<R: Read> SnapshotReader<R> {
+impl<R: Read, H: FileHeader> SnapshotReader<R, H> {
     /// Reads the header.
     pub(crate) fn begin(mut from: R) -> io::Result<Self> {
-        let mut bytes = vec![0; MAGIC.len() + 8];
+        let mut bytes = vec![0; H::MAGIC.len() + 8];
         read_exact(&mut from, &mut bytes, "header")?;
-        if !bytes.starts_with(MAGIC) {
-            return Err(damaged("it doesn't begin like a snapshot of kunci"));
+        if !bytes.starts_with(H::MAGIC) {
+            return Err(damaged(&format!("it doesn't begin like a {} of kunci", H::KIND)));
         }
         let format = be_u32(&bytes[8..12]);
         let meta_bytes = be_u32(&bytes[12..16]) as usize;
@@ -133,7 +151,7 @@ impl<R: Read> SnapshotReader<R> {
         Ok(Self { from, header, chunks: 0, body_bytes: 0, body_checksum, is_done: false })
     }
 
-    pub(crate) fn header(&self) -> &Header {
+    pub(crate) fn header(&self) -> &H {
         &self.header
     }
 

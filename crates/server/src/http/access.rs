@@ -178,7 +178,7 @@ pub(super) async fn delete_token(context: HandlerContext, from: CallSource, uri:
     get, path = "/access/check", tag = "access",
     params(
         ("caller" = String, Query, description = "The caller."),
-        ("right" = String, Query, description = "`lock`, `read`, `force`, `audit`, `policy`, `access`, `cluster` or `monitor`."),
+        ("right" = String, Query, description = "`lock`, `read`, `force`, `audit`, `policy`, `access`, `cluster`, `monitor` or `backup`."),
         ("resource" = Option<String>, Query, description = "For this resource."),
         ("prefix" = Option<String>, Query, description = "Or for all whose names begin with this. Without either: for everything."),
     ),

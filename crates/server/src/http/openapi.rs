@@ -3,7 +3,7 @@
 mod shapes;
 
 use super::{
-    access, acquire, audit, closures, cluster, events, health, init, leases, locks, metrics, policy,
+    access, acquire, audit, backup, closures, cluster, events, health, init, leases, locks, metrics, policy,
 };
 use http::HeaderName;
 use http::header::CONTENT_TYPE;
@@ -60,6 +60,7 @@ use utoipa::OpenApi;
         cluster::replace,
         cluster::remove,
         cluster::transfer,
+        backup::backup,
         health::livez,
         health::readyz,
         metrics::metrics,

@@ -8,8 +8,8 @@ use super::forward::{AnswerTime, LeaderRoute, to_leader};
 use super::history::of_this_cluster;
 use super::query::parameters;
 use super::{
-    access, acquire, audit, closures, cluster, dashboard, events, health, init, leases, locks, metrics,
-    openapi, policy,
+    access, acquire, audit, backup, closures, cluster, dashboard, events, health, init, leases, locks,
+    metrics, openapi, policy,
 };
 use axum::Router;
 use axum::extract::{Request, State};
@@ -58,6 +58,7 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .route("/cluster/replace", asked(post(cluster::replace)))
         .route("/cluster/remove", asked(post(cluster::remove)))
         .route("/cluster/transfer", asked(post(cluster::transfer)))
+        .route("/backup", asked(get(backup::backup)))
         .route("/livez", get(health::livez))
         .route("/readyz", get(health::readyz))
         .route("/metrics", get(metrics::metrics))

@@ -49,6 +49,7 @@ pub(crate) enum CallKind {
     ReadMetrics,
     ChangeMembers,
     TransferLead,
+    Backup,
     WhoAmI,
     /// Begin the session of a browser.
     Login,
@@ -87,6 +88,7 @@ impl CallKind {
             Self::ReadAccess | Self::ChangeAccess | Self::CheckAccess => Needed::Right(AccessRight::Access),
             Self::ReadCluster | Self::ReadMetrics => Needed::Right(AccessRight::Monitor),
             Self::ChangeMembers | Self::TransferLead => Needed::Right(AccessRight::Cluster),
+            Self::Backup => Needed::Right(AccessRight::Backup),
             // The limits concern every caller, and so does what it may do itself. Of the closures it is shown those
             // that touch what it may read.
             Self::ListClosures | Self::ReadPolicy | Self::WhoAmI | Self::Login | Self::Logout => {
@@ -119,6 +121,7 @@ impl CallKind {
             | Self::Events
             | Self::ListClosures
             | Self::SearchAudit
+            | Self::Backup
             | Self::Login => true,
             Self::Renew
             | Self::Release
@@ -172,6 +175,7 @@ impl CallKind {
             | Self::ReadPolicy
             | Self::ReadCluster
             | Self::ReadMetrics
+            | Self::Backup
             | Self::WhoAmI
             | Self::Login
             | Self::ReadOwnKeys

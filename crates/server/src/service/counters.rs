@@ -5,6 +5,7 @@
 use super::rejections::Rejections;
 use kunci_api::{Code, Problem};
 use kunci_core::access::AccessRefusal;
+use kunci_replica::measures::Counter;
 use kunci_types::LimitName;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -14,6 +15,8 @@ pub struct Counters {
     refusals: Vec<AtomicU64>,
     limits: [AtomicU64; LimitName::ALL.len()],
     pub(super) rejections: Rejections,
+    /// Backups that were sent whole.
+    pub(crate) backups: Counter,
     /// Calls that were let through and will be refused once access is required: unauthenticated ones, and forbidden ones.
     in_trial: [AtomicU64; 2],
 }
@@ -25,6 +28,7 @@ impl Default for Counters {
             refusals,
             limits: Default::default(),
             rejections: Rejections::default(),
+            backups: Counter::default(),
             in_trial: Default::default(),
         }
     }

@@ -15,8 +15,8 @@ A program that may lock what begins with orders/:
   kunci access token new jobs/report --days 90 --file report.token
   kunci access can jobs/report lock orders/42
 
-Rights: lock, read, force and audit, for resources; policy, access, cluster and monitor, for the whole cluster. Every cluster
-has the roles admin (all rights), operator (all but lock and access) and viewer (read and monitor).";
+Rights: lock, read, force and audit, for resources; policy, access, cluster, monitor and backup, for the whole cluster. Every
+cluster has the roles admin (all rights), operator (all but lock, access and backup) and viewer (read and monitor).";
 
 /// `kunci access`.
 #[derive(Debug, Args)]

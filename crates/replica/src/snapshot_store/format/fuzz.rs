@@ -3,12 +3,12 @@
 //! Owns: that no byte makes a reader panic, or take more memory than a chunk may have. Never: ships; it is built with
 //! `--cfg fuzzing` only.
 
-use super::{MAGIC, SNAPSHOT_FORMAT, SnapshotReader, checksum_of, trailer};
+use super::{FileHeader as _, Header, SNAPSHOT_FORMAT, SnapshotReader, checksum_of, trailer};
 use kunci_core::Restore;
 
 /// Reads a file to its end, or to its damage, and restores the state in it.
 pub fn snapshot_file(bytes: &[u8]) {
-    let Ok(mut reader) = SnapshotReader::begin(bytes) else { return };
+    let Ok(mut reader) = SnapshotReader::<_, Header>::begin(bytes) else { return };
     let mut restore = Restore::default();
     while let Ok(Some(chunk)) = reader.next_chunk() {
         if restore.chunk(&chunk).is_err() {
@@ -20,7 +20,7 @@ pub fn snapshot_file(bytes: &[u8]) {
 
 /// As [`snapshot_file`], of a file with this header and this one chunk, and the checksums that a guess never has.
 pub fn sealed_snapshot(header: &[u8], chunk: &[u8]) {
-    let mut file = MAGIC.to_vec();
+    let mut file = Header::MAGIC.to_vec();
     file.extend(SNAPSHOT_FORMAT.to_be_bytes());
     file.extend((header.len() as u32).to_be_bytes());
     file.extend(header);

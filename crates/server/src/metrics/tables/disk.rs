@@ -42,6 +42,14 @@ const ROWS: &[Row] = &[
             members.for_each(|member| out.spread(&[], Unit::Micros, &member.service.measures().snapshot));
         },
     ),
+    Row::counter(
+        "kunci_backups_total",
+        &[],
+        "Backups that this node has sent whole, as the leader.",
+        |from, out| {
+            from.member.iter().for_each(|member| out.one(member.service.counters().backups.get()));
+        },
+    ),
     Row::gauge(
         "kunci_disk_free_bytes",
         &[],

@@ -1,0 +1,53 @@
+//! Fetches a backup.
+//!
+//! Owns: finding a server that sends one. Never: reads its bytes, or goes on with one that broke off.
+
+use crate::client::Core;
+use crate::error::{Certainty, Error, ErrorKind, Retry};
+use crate::http::{HttpCall, StreamedBody};
+use bytes::Bytes;
+use kunci_process::sleep;
+use std::time::Duration;
+
+/// The pause after all servers were asked in vain.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// A backup on its way from a server.
+#[derive(Debug)]
+pub struct BackupStream(StreamedBody);
+
+impl BackupStream {
+    /// Asks each server in turn, and again for as long as the client repeats any request.
+    pub(crate) async fn begin(core: &Core) -> Result<Self, Error> {
+        let (call, began_at) = (HttpCall::get("/backup"), core.clock.now());
+        loop {
+            let (mut refused, mut unreached) = (None, String::new());
+            for server in &core.servers {
+                match server.stream(&call, None).await {
+                    Ok(Ok(body)) => return Ok(Self(body)),
+                    Ok(Err(problem)) if problem.code.status() == 503 => refused = Some(problem),
+                    Ok(Err(problem)) => return Err(Error::refused(*problem)),
+                    Err(error) => unreached = error.to_string(),
+                }
+            }
+            if core.clock.now().plus(PAUSE).since(began_at) >= core.patience {
+                return Err(
+                    refused.map_or_else(|| unreachable(unreached), |problem| Error::refused(*problem))
+                );
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// The next bytes; `None` after the last.
+    ///
+    /// # Errors
+    /// When the backup breaks off.
+    pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
+        self.0.next().await.map_err(|why| unreachable(format!("the backup isn't whole: {why}")))
+    }
+}
+
+fn unreachable(detail: String) -> Error {
+    Error::new(ErrorKind::Unreachable, Certainty::NotApplied, Retry::After(PAUSE), detail)
+}

@@ -1,0 +1,118 @@
+//! The table with which a new cluster begins, when it is restored from the backup of a lost one.
+//!
+//! Owns: what is kept of a backup, and what is closed because holders of the lost cluster may still be at work. Never: a
+//! file, or the choice of the revision.
+
+use crate::access::AccessState;
+use crate::books::Books;
+use crate::closure::ClosureRecord;
+use crate::fingerprint::RetryFingerprint;
+use crate::head::Head;
+use crate::holding::{Holding, HoldingKind};
+use crate::key::record::{KeyEnd, KeyRecord};
+use crate::request::LeaseTerms;
+use crate::request_key::RequestKey;
+use crate::table::LockTable;
+use kunci_types::{
+    AccessTokenKind, Caller, CloseFor, ClosureId, ClusterTime, FencingToken, LeaseId, LockDelay, LockSet,
+    Owner, Reason, RequestId, ResourceScope, Revision, Ttl,
+};
+use triomphe::Arc;
+
+/// The id of the closure over all resources with which a restored cluster begins.
+const RESTORE_CLOSURE: &str = "restored";
+
+impl LockTable {
+    /// The table of a new cluster that goes on at `revision`, made from this table of a backup.
+    ///
+    /// Policy, access, closures and delays are kept. Waiters, sessions, logins and remembered requests are dropped. Leases
+    /// and keys end, and each leaves its resources closed for as long as one more renewal would have kept it. The backup
+    /// can't know who was granted after it was saved, so all resources are also closed for `close_for`. These times count in
+    /// cluster time, which begins to pass when the new cluster serves.
+    ///
+    /// # Panics
+    /// When `revision` is smaller than this table's.
+    #[must_use]
+    pub fn after_restore(&self, revision: Revision, close_for: CloseFor) -> Self {
+        assert!(revision >= self.head.revision, "I2: a restore goes back to revision {revision}");
+        let mut head = Head {
+            revision,
+            return_period: None,
+            pending_grace: None,
+            pending_hand_off: None,
+            ..self.head.clone()
+        };
+        if close_for.as_ms() > 0 {
+            head.closures.put(ClosureRecord {
+                id: ClosureId::from_log(RESTORE_CLOSURE),
+                scope: ResourceScope::everything(),
+                reason: Reason::from_log("restored from a backup"),
+                until: Some(head.now.plus_ms(close_for.as_ms())),
+            });
+        }
+        let mut table = Self::of(head, without_logins(&self.access), Books::default());
+        let records = self.books.records();
+        let of_leases = records.all_holdings().map(|holding| self.delay_of_holding(holding));
+        // A signal wakes waiters, and nobody works under it.
+        let keys = records.all_keys().filter(|key| !key.value.form().is_signal());
+        for delay in of_leases.chain(keys.map(|key| self.delay_of_key(key))) {
+            table.put_holding(&delay);
+        }
+        table
+    }
+
+    /// How long a restore closes all resources unless it is told otherwise: the TTL that a lease gets by default, or the longest
+    /// TTL of a session. The keys of a session stand in queues under other names than their lock's, so closing these isn't enough.
+    pub fn close_after_restore(&self) -> CloseFor {
+        let sessions = self.books.records().sessions.into_iter();
+        let ttls = sessions.map(|(_, session)| session.countdown.ttl.as_ms());
+        CloseFor::from_ms(ttls.fold(self.head.policy.ttl_ms_default, u64::max))
+    }
+
+    fn delay_of_holding(&self, holding: &Holding) -> Holding {
+        let LeaseTerms { locks, owner, lock_delay, .. } = &*holding.terms;
+        let Some(lease) = holding.lease() else {
+            return Holding {
+                kind: holding.kind,
+                ..closed(locks.clone(), owner, holding.token, holding.until)
+            };
+        };
+        let until = self.now().plus_ms(lease.ttl.as_ms()).plus_ms(lock_delay.as_ms());
+        closed(locks.clone(), owner, holding.token, until)
+    }
+
+    fn delay_of_key(&self, key: &KeyRecord) -> Holding {
+        let countdown = match key.end {
+            KeyEnd::Time(countdown) => Some(countdown),
+            KeyEnd::Session(id) => self.books.session(id).map(|session| session.countdown),
+            KeyEnd::Never => None,
+        };
+        let life_ms = countdown.map_or(self.head.policy.key_life_ms_max, |countdown| countdown.ttl.as_ms());
+        closed(key.name.clone().into(), &key.owner, key.token, self.now().plus_ms(life_ms))
+    }
+}
+
+/// A delay that an operator can end by opening its resource. It has no secret of the old lease, and counts for no caller.
+fn closed(locks: LockSet, owner: &Owner, token: FencingToken, until: ClusterTime) -> Holding {
+    let terms = LeaseTerms {
+        request: RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log(RESTORE_CLOSURE)),
+        arguments: RetryFingerprint::of_resource(locks.first()),
+        locks,
+        owner: owner.clone(),
+        ttl: Ttl::from_ms(0),
+        lock_delay: LockDelay::from_ms(0),
+        metadata: None,
+        lease_id: LeaseId::from_bytes([0; 16]),
+        source: None,
+        address: None,
+    };
+    Holding { terms: Arc::new(terms), token, until, kind: HoldingKind::StaysClosed }
+}
+
+/// A browser that has logged out since the backup mustn't be logged in again.
+fn without_logins(access: &AccessState) -> AccessState {
+    let mut kept = access.clone();
+    let logins = access.tokens().filter(|(_, record)| record.kind != AccessTokenKind::Issued);
+    logins.for_each(|(id, _)| kept.remove_token(id));
+    kept
+}

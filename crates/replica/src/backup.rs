@@ -1,0 +1,171 @@
+//! Backups: the state of a cluster at one instant, as a file from which a new cluster can begin.
+//!
+//! Owns: the header of such a file, writing one, and reading one with every check. Its other bytes are those of a
+//! snapshot file. Never: members or a log; a restored cluster has its own. Next: `backup/restore.rs`.
+
+mod restore;
+
+use crate::data_folder::ClusterId;
+use crate::log_answer::LogAnswer;
+use crate::snapshot_store::format::{FileHeader, SnapshotReader, SnapshotWriter};
+use crate::wall_clock;
+use bytes::Bytes;
+use kunci_core::{DecodeError, FEATURE_LEVEL, LockTable, Restore, Snapshot};
+use kunci_types::{AccessMode, WallTime};
+use serde::{Deserialize, Serialize};
+use std::io::{self, Read};
+use std::mem;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use tokio::sync::mpsc;
+
+pub use restore::{RestoreError, RestoreOptions, RestoredCluster};
+
+/// A backup is sent in pieces of at least this size. Making one takes less than a millisecond.
+const PIECE_BYTES: usize = 32 << 10;
+
+/// Where a backup comes from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BackupHeader {
+    /// The id of the cluster.
+    pub cluster: String,
+    /// The leader's wall clock, in ms since 1970; `None` if it showed a time before that.
+    pub saved_at_ms: Option<u64>,
+    /// The version of the leader's program.
+    pub version: String,
+}
+
+impl FileHeader for BackupHeader {
+    const MAGIC: &'static [u8; 8] = b"KUNCIBAK";
+    const KIND: &'static str = "backup";
+}
+
+/// A backup that was read to its end, and found whole.
+#[derive(Debug)]
+pub struct Backup {
+    /// Where it comes from.
+    pub header: BackupHeader,
+    /// The state of that cluster, without its ended requests.
+    pub table: LockTable,
+}
+
+/// What a backup holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BackupContents {
+    /// The cluster's revision: no token in the backup is larger.
+    pub revision: u64,
+    /// Resources that leases hold, counted once for each lease.
+    pub leases: u64,
+    /// Keys of Redis and etcd clients.
+    pub keys: u64,
+    /// Closures in force.
+    pub closures: usize,
+    /// Callers that access knows.
+    pub callers: usize,
+    /// Whether clients have to prove who they are.
+    pub requires_access: bool,
+}
+
+/// Why a file can't be restored.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// It is cut, changed, or something else.
+    #[error("it is no whole backup: {0}; use another copy, or an earlier backup")]
+    Damaged(String),
+    /// A release with another format wrote it.
+    #[error("another release of kunci wrote it: {0}; restore it with that release")]
+    OtherRelease(String),
+    /// The system can't read it.
+    #[error("it can't be read: {0}")]
+    Unreadable(io::Error),
+}
+
+impl From<io::Error> for BackupError {
+    fn from(error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::InvalidData => Self::Damaged(error.to_string()),
+            io::ErrorKind::Unsupported => Self::OtherRelease(error.to_string()),
+            _ => Self::Unreadable(error),
+        }
+    }
+}
+
+/// Sends the bytes of a backup of `frozen` to `to`, no faster than they are taken.
+///
+/// # Errors
+/// When the receiver is gone.
+pub async fn send_backup(
+    cluster_id: ClusterId,
+    frozen: &LogAnswer<Snapshot>,
+    to: &mpsc::Sender<Bytes>,
+) -> io::Result<()> {
+    let send = async |piece: Vec<u8>| to.send(piece.into()).await.map_err(|_| io::ErrorKind::BrokenPipe);
+    let header = BackupHeader {
+        cluster: cluster_id.to_string(),
+        saved_at_ms: wall_clock::now().map(WallTime::as_ms),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+    };
+    let mut writer = SnapshotWriter::begin(Vec::new(), &header)?;
+    for chunk in frozen.value.chunks() {
+        writer.chunk(&chunk)?;
+        if writer.target().len() >= PIECE_BYTES {
+            send(mem::take(writer.target())).await?;
+            // A fast reader never lets this task wait, and requests for locks share its thread.
+            tokio::task::yield_now().await;
+        }
+    }
+    Ok(send(writer.end()?).await?)
+}
+
+impl Backup {
+    /// Reads a backup, and checks its checksums and every invariant of its state. Needs as much memory as a node with that state.
+    ///
+    /// # Errors
+    /// When it couldn't be restored.
+    pub fn read(from: impl Read) -> Result<Self, BackupError> {
+        let mut reader = SnapshotReader::<_, BackupHeader>::begin(from)?;
+        // Only a file that was made to pass the checksums can break an invariant, and the table panics at that.
+        let table = catch_unwind(AssertUnwindSafe(|| read_table(&mut reader)))
+            .map_err(|_| BackupError::Damaged("its state breaks an invariant (see above)".to_owned()))??;
+        Ok(Self { header: reader.header().clone(), table })
+    }
+
+    /// What it holds.
+    pub fn contents(&self) -> BackupContents {
+        let table = &self.table;
+        BackupContents {
+            revision: table.revision().get(),
+            leases: table.held_count(),
+            keys: table.key_count(),
+            closures: table.view().closures().len(),
+            callers: table.access().callers().count(),
+            requires_access: table.access().mode() == AccessMode::Required,
+        }
+    }
+}
+
+fn read_table(reader: &mut SnapshotReader<impl Read, BackupHeader>) -> Result<LockTable, BackupError> {
+    let version = reader.header().version.clone();
+    let other_release =
+        |what: String| BackupError::OtherRelease(format!("version {version} wrote {what} of this version"));
+    let undecoded = |error: DecodeError| match error {
+        DecodeError::UnknownFormat { found, known, .. } => {
+            other_release(format!("its state in format {found}, expected the format {known}"))
+        }
+        other => BackupError::Damaged(other.to_string()),
+    };
+    let mut restore = Restore::default();
+    while let Some(chunk) = reader.next_chunk()? {
+        restore.chunk(&chunk).map_err(undecoded)?;
+    }
+    let table = restore.finish().map_err(undecoded)?;
+    let level = table.feature_level();
+    if level > FEATURE_LEVEL {
+        return Err(other_release(format!("it at feature level {level}, above the level {FEATURE_LEVEL}")));
+    }
+    Ok(table)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,114 @@
+//! Restoring a backup: the data folder of the first node of a new cluster.
+//!
+//! Owns: the revision at which the new cluster goes on, and the order of the files. Never: what is kept of the state;
+//! `LockTable::after_restore` decides that.
+
+use super::Backup;
+use crate::data_folder::{ClusterId, DataFolder, FolderError, Identity, Stores, doing};
+use crate::open::FOUNDER;
+use crate::raft_types::{LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote};
+use crate::storage::Storage;
+use crate::wall_clock;
+use kunci_core::LockTable;
+use kunci_types::{CloseFor, Revision, WallTime};
+use openraft::storage::RaftLogStorage as _;
+use openraft::vote::leader_id_std::CommittedLeaderId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+
+/// How far a restored cluster is ahead of its backup, whatever the clocks say.
+const REVISIONS_AHEAD: u64 = 1 << 40;
+/// More than a cluster can use, for each millisecond of the backup's age. So a cluster that is restored later from the same
+/// backup is ahead of one that was restored earlier.
+const REVISIONS_PER_MS: u64 = 1_000;
+
+/// What an operator may choose.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RestoreOptions {
+    /// Every token is to be larger than this too.
+    pub token_floor: Option<Revision>,
+    /// How long nothing is granted; without it, [`LockTable::close_after_restore`].
+    pub close_for: Option<CloseFor>,
+}
+
+/// The cluster that a restore has made.
+#[derive(Clone, Copy, Debug)]
+pub struct RestoredCluster {
+    /// Its id, which is new.
+    pub cluster_id: ClusterId,
+    /// Every token of it is larger than this.
+    pub revision: Revision,
+    /// How long it grants nothing, from when it first serves.
+    pub close_for: CloseFor,
+}
+
+/// Why a backup wasn't restored.
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    /// The folder isn't empty, or can't be written.
+    #[error(transparent)]
+    Folder(#[from] FolderError),
+    /// Too few revisions would be left.
+    #[error(
+        "the new cluster would begin at revision {found}, expected at most {}; check the token floor, and this machine's date",
+        Revision::FLOOR_MAX
+    )]
+    TooHigh {
+        /// The revision.
+        found: u64,
+    },
+}
+
+impl Backup {
+    /// Makes the data folder of node 1 of a new cluster at `data`, which must be empty or missing. It is on disk when this
+    /// returns. Blocks the thread.
+    ///
+    /// # Errors
+    /// When the folder can't be used, or the revision would be too high. No node starts from what a failed restore leaves.
+    pub async fn restore(
+        &self,
+        data: &Path,
+        options: RestoreOptions,
+    ) -> Result<RestoredCluster, RestoreError> {
+        let revision = self.revision_after_restore(options.token_floor, wall_clock::now())?;
+        let close_for = options.close_for.unwrap_or_else(|| self.table.close_after_restore());
+        let table = self.table.after_restore(revision, close_for);
+        let cluster_id = ClusterId::draw_for(data)?;
+        let identity = Identity { cluster_id, node_id: FOUNDER, token_floor: revision, has_started: true };
+        let fill =
+            async |stores| write_beginning(stores, &table).await.map_err(doing("fill data folder", data));
+        DataFolder::make_filled(&Storage::system(), data, identity, fill).await?;
+        Ok(RestoredCluster { cluster_id, revision, close_for })
+    }
+
+    pub(super) fn revision_after_restore(
+        &self,
+        token_floor: Option<Revision>,
+        now: Option<WallTime>,
+    ) -> Result<Revision, RestoreError> {
+        let times = now.zip(self.header.saved_at_ms);
+        let age_ms = times.map_or(0, |(now, saved_at_ms)| now.as_ms().saturating_sub(saved_at_ms));
+        let ahead = REVISIONS_AHEAD.saturating_add(age_ms.saturating_mul(REVISIONS_PER_MS));
+        let found =
+            self.table.revision().get().saturating_add(ahead).max(token_floor.map_or(0, Revision::get));
+        Revision::new(found)
+            .filter(|found| *found <= Revision::FLOOR_MAX)
+            .ok_or(RestoreError::TooHigh { found })
+    }
+}
+
+/// Writes what a single node has after a snapshot of its first entry. Members that join get this snapshot.
+async fn write_beginning(stores: Stores, table: &LockTable) -> io::Result<()> {
+    let Stores { mut log, snapshots } = stores;
+    let first = LogId::new(CommittedLeaderId::new(1), 1);
+    // The node's addresses aren't known yet. It notes them when it leads, like any node that has moved.
+    let nodes = BTreeMap::from([(FOUNDER, Member::default())]);
+    let membership = Membership::new(vec![BTreeSet::from([FOUNDER])], nodes).map_err(io::Error::other)?;
+    let last_membership = StoredMembership::new(Some(first), membership);
+    let meta = SnapshotMeta { last_log_id: Some(first), last_membership };
+    snapshots.write(meta, FOUNDER, table.snapshot().chunks()).await?;
+    log.save_vote(&Vote::new(1, FOUNDER)).await?;
+    log.purge(first).await?;
+    log.sync().await
+}

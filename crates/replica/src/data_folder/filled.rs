@@ -1,0 +1,50 @@
+//! A new data folder that has a state before its node starts: a restored one.
+//!
+//! Owns: that the identity is written last. A node refuses a folder with data and without an identity, so it never takes
+//! half a restore for an empty cluster. Never: the state.
+
+use super::durable::{make_folder, settle_names};
+use super::lock::FolderLock;
+use super::{DataFolder, FolderError, Identity, Stores, doing, private};
+use crate::log_store::{LogOptions, LogStore};
+use crate::snapshot_store::SnapshotStore;
+use crate::storage::{Files, Storage};
+use std::path::Path;
+
+/// A new file system has this folder, and a data folder is often a volume of its own.
+const OF_FILE_SYSTEM: &str = "lost+found";
+
+impl DataFolder {
+    /// Makes the folder at `path`, which must be empty or missing, and lets `fill` write its log and its snapshot.
+    pub(crate) async fn make_filled(
+        storage: &Storage,
+        path: &Path,
+        identity: Identity,
+        fill: impl AsyncFnOnce(Stores) -> Result<(), FolderError>,
+    ) -> Result<(), FolderError> {
+        let files = &**storage.files();
+        make_folder(files, path)?;
+        check_is_empty(files, path, &[OF_FILE_SYSTEM])?;
+        let lock = FolderLock::take(files, path)?;
+        // Another process may have come and gone before the lock was taken.
+        check_is_empty(files, path, &[OF_FILE_SYSTEM, "lock"])?;
+        private::close(files, path);
+        let folder = Self { storage: storage.clone(), path: path.to_owned(), identity, _lock: lock };
+        let (log_folder, snapshots_folder) = (folder.log_folder(), folder.snapshots_folder());
+        make_folder(files, &log_folder)?;
+        make_folder(files, &snapshots_folder)?;
+        settle_names(files, path).await?;
+        let (log, _) = LogStore::open_on(storage, &log_folder, &LogOptions::default()).await?;
+        let snapshots = SnapshotStore::open_on(storage, &snapshots_folder, identity.cluster_id, None).await?;
+        fill(Stores { log, snapshots }).await?;
+        identity.write(files, path).await
+    }
+}
+
+fn check_is_empty(files: &dyn Files, folder: &Path, but: &[&str]) -> Result<(), FolderError> {
+    let all = files.list(folder).map_err(doing("list folder", folder))?;
+    match all.into_iter().filter(|path| !but.iter().any(|name| path.ends_with(name))).min() {
+        Some(found) => Err(FolderError::NotEmpty { folder: folder.to_owned(), found }),
+        None => Ok(()),
+    }
+}

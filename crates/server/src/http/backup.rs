@@ -1,0 +1,26 @@
+//! `/backup`: the state of the cluster, as a file.
+
+use super::answer::Answer;
+use super::connection::POSITION;
+use super::context::HandlerContext;
+use crate::service::{CallSource, Stamped};
+use axum::body::Body;
+use axum::response::IntoResponse as _;
+use http::header::CONTENT_TYPE;
+use kunci_api::Problem;
+
+/// A backup of the cluster, with every change that was acknowledged before the call.
+///
+/// It holds lease ids and the values of keys, so keep it secret. `kunci backup verify` tells whether it is whole.
+#[utoipa::path(
+    get, path = "/backup", tag = "cluster",
+    responses(
+        (status = 200, description = "The bytes of a file for `kunci backup restore`.", content_type = "application/octet-stream"),
+        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+    )
+)]
+pub(super) async fn backup(context: HandlerContext, from: CallSource) -> Answer {
+    let Stamped { body, position } = context.service.backup(&from).await?;
+    let headers = [(CONTENT_TYPE, "application/octet-stream".to_owned()), (POSITION, position.to_string())];
+    Ok((headers, Body::from_stream(body)).into_response())
+}

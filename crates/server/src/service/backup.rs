@@ -1,0 +1,70 @@
+//! Backups, as the leader gives them out.
+//!
+//! Owns: who gets one, how many are under way, and for how long. Never: their bytes.
+
+use super::{CallKind, CallSource, Outcome, Service, Stamped};
+use bytes::Bytes;
+use futures::Stream;
+use futures::stream::try_unfold;
+use kunci_api::{Code, Problem};
+use kunci_replica::backup::send_backup;
+use kunci_types::{CallerName, ResourceScope};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// A backup keeps a frozen state in memory, which grows to the size of the table as that changes.
+pub(super) const BACKUPS_AT_ONCE: usize = 2;
+/// A reader that takes longer is cut off, so that the memory and the place are free again.
+const BACKUP_WITHIN: Duration = Duration::from_secs(15 * 60);
+
+impl Service {
+    /// A backup with every change that was acknowledged before the call. The stream ends with an error when the backup isn't
+    /// whole: its caller has lost the right, or has read too slowly.
+    ///
+    /// # Errors
+    /// When this node can't prove that it leads, or sends too many backups already.
+    pub(crate) async fn backup(
+        &self,
+        from: &CallSource,
+    ) -> Outcome<impl Stream<Item = io::Result<Bytes>> + use<>> {
+        let admitted = self.admit(from, CallKind::Backup, ResourceScope::everything()).await?;
+        let place = Arc::clone(&self.backups).try_acquire_owned().map_err(|_| {
+            let detail =
+                format!("{BACKUPS_AT_ONCE} backups are being sent already; ask again when one is done");
+            self.refuse(Problem::new(Code::Overloaded, detail))
+        })?;
+        let frozen = self.read(&admitted, |table| table.snapshot().without_outcomes()).await?;
+        let (position, service) = (frozen.position, self.clone());
+        let (to, pieces) = mpsc::channel(1);
+        let sending = kunci_process::spawn(async move {
+            let sent = tokio::select! {
+                biased;
+                _ = service.no_longer_admitted(&admitted) => Err(io::Error::other("its caller has lost the right")),
+                () = kunci_process::sleep(BACKUP_WITHIN) => Err(io::Error::other("its reader is too slow")),
+                sent = send_backup(service.cluster_id(), &frozen, &to) => sent,
+            };
+            let (origin, revision) = (admitted.origin(), frozen.revision.get());
+            let caller = origin.caller.as_ref().map(CallerName::as_str);
+            let client = origin.address.map(tracing::field::display);
+            match &sent {
+                Ok(()) => {
+                    service.counters.backups.count();
+                    tracing::info!(revision, caller, client, "a backup was sent");
+                }
+                Err(error) => tracing::warn!(caller, client, %error, "a backup was sent only in part"),
+            }
+            // Freeing all parts that have changed since would hold up this thread for tens of milliseconds.
+            drop(kunci_process::blocking(move || drop((frozen, place))).await);
+            sent
+        });
+        let body = try_unfold((pieces, sending), |(mut pieces, sending)| async move {
+            match pieces.recv().await {
+                Some(piece) => Ok(Some((piece, (pieces, sending)))),
+                None => sending.await.map_err(io::Error::other)?.map(|()| None),
+            }
+        });
+        Ok(Stamped { body, position })
+    }
+}

@@ -1,0 +1,54 @@
+# The alerts that take hours: promtool test rules kunci-slow-rules-test.yml
+# Evaluating every rule each second of these would take minutes.
+rule_files:
+  - kunci-rules.yml
+
+evaluation_interval: 1m
+
+tests:
+  - name: the clocks of a machine run at different speeds
+    interval: 1m
+    input_series:
+      - { series: 'kunci_clocks_disagree_seconds_total{job="kunci", instance="a"}', values: "0+60x40" }
+      - { series: 'kunci_clocks_disagree_seconds_total{job="kunci", instance="b"}', values: "0+60x10 600x30" }
+    alert_rule_test:
+      - { alertname: KunciClocksDisagree, eval_time: 15m, exp_alerts: [] }
+      - alertname: KunciClocksDisagree
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: { job: kunci, instance: a, severity: warning }
+            exp_annotations:
+              summary: "the clocks of a of kunci run at different speeds: its leases may end too early"
+              runbook: docs/operations.md#kunciclocksdisagree
+
+  - name: a certificate ends
+    interval: 1h
+    input_series:
+      - { series: 'kunci_certificate_ends_seconds{job="kunci", instance="a", for="clients"}', values: "1216800-3600x4" }
+      - { series: 'kunci_certificate_ends_seconds{job="kunci", instance="a", for="members"}', values: "9216800-3600x4" }
+    alert_rule_test:
+      - { alertname: KunciCertificateEnding, eval_time: 1h, exp_alerts: [] }
+      - alertname: KunciCertificateEnding
+        eval_time: 3h
+        exp_alerts:
+          - exp_labels: { job: kunci, instance: a, for: clients, severity: warning }
+            exp_annotations:
+              summary: "the certificate of a of kunci for its clients expires in 13d 23h 0m 0s"
+              runbook: docs/operations.md#kuncicertificateending
+
+  - name: backups stop, after one by each of two leaders and a restart
+    interval: 5m
+    input_series:
+      - { series: 'kunci_backups_total{job="kunci", instance="a"}', values: "0x120 1x120 0x600" }
+      - { series: 'kunci_backups_total{job="kunci", instance="b"}', values: "0x408 1x432" }
+    alert_rule_test:
+      - { alertname: KunciBackupOld, eval_time: 9h, exp_alerts: [] }
+      - { alertname: KunciBackupOld, eval_time: 33h, exp_alerts: [] }
+      - { alertname: KunciBackupOld, eval_time: 59h, exp_alerts: [] }
+      - alertname: KunciBackupOld
+        eval_time: 61h
+        exp_alerts:
+          - exp_labels: { job: kunci, severity: warning }
+            exp_annotations:
+              summary: "no backup of kunci was saved for 26 hours"
+              runbook: docs/operations.md#kuncibackupold
