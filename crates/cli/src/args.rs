@@ -16,8 +16,8 @@ mod top;
 
 pub(crate) use bench::BenchArgs;
 pub(crate) use cluster::{
-    AddArgs, ClusterArgs, ClusterStatusArgs, ClusterVerb, DevClusterArgs, InitArgs, JoinArgs, RemoveArgs,
-    ReplaceArgs, TransferArgs, VoterWaitArgs,
+    AddArgs, ClusterArgs, ClusterStatusArgs, ClusterVerb, DevClusterArgs, FormArgs, InitArgs, JoinArgs,
+    MendArgs, RemoveArgs, ReplaceArgs, TransferArgs, VoterWaitArgs,
 };
 pub(crate) use dashed::with_plain_lease_ids;
 pub(crate) use elect::ElectArgs;
@@ -45,6 +45,7 @@ use crate::verbs::history::HistoryArgs;
 use crate::verbs::login::{LoginArgs, LogoutArgs, WhoAmIArgs};
 use crate::verbs::open::OpenArgs;
 use crate::verbs::policy::PolicyArgs;
+use crate::verbs::probe::ProbeArgs;
 use crate::verbs::transfer::TransferLeaseArgs;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Parser, Subcommand};
@@ -115,6 +116,10 @@ pub(crate) enum Verb {
     Policy(PolicyArgs),
     /// Run a node.
     Server(ServerArgs),
+    /// Ask a node whether it serves requests about locks. Send it none while it doesn't.
+    Ready(ProbeArgs),
+    /// Ask a node whether its process works. Restart it when it doesn't.
+    Live(ProbeArgs),
     /// Form a cluster, change its members, show its state.
     #[command(arg_required_else_help = true)]
     Cluster(ClusterArgs),
@@ -142,7 +147,7 @@ pub(crate) enum Verb {
     /// Compare fencing tokens where writes land, so that late ones are turned away.
     #[command(arg_required_else_help = true)]
     Fence(FenceArgs),
-    /// Show a node's settings and where each comes from.
+    /// Check a node's settings, or show them and where each comes from.
     Config(ConfigArgs),
     /// Look at the log of a node that isn't running, and cut what a crash left unfinished at its end.
     Repair(RepairArgs),
@@ -174,6 +179,7 @@ impl Verb {
             Self::Closures(args) => args.ask.form(),
             Self::Policy(args) => args.ask.form(),
             Self::Cluster(args) => args.ask().form(),
+            Self::Ready(args) | Self::Live(args) => args.ask.form(),
             Self::Backup(args) => args.form(),
             Self::Config(args) => args.form(),
             Self::Cert(args) => args.form(),

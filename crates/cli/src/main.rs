@@ -68,19 +68,18 @@ fn main() -> ExitCode {
 fn look_at_variables(verb: &Verb, output: &Output) -> Result<(), Failure> {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let misspelt = variables::misspelt(names);
-    match verb {
-        Verb::Server(_) if !misspelt.is_empty() => Err(Failure::usage(misspelt.join("; "))),
-        _ => {
-            misspelt.iter().for_each(|text| output.say(text));
-            Ok(())
-        }
+    let is_of_node = matches!(verb, Verb::Server(_)) || matches!(verb, Verb::Config(args) if args.is_check());
+    if is_of_node && !misspelt.is_empty() {
+        return Err(Failure::usage(misspelt.join("; ")));
     }
+    misspelt.iter().for_each(|text| output.say(text));
+    Ok(())
 }
 
 fn run(cli: Cli, output: &Output) -> Result<Exit, Failure> {
     match cli.verb {
         Verb::Server(args) => server::run(args),
-        Verb::Config(args) => server::show_config(args),
+        Verb::Config(args) => server::run_config(args, output),
         Verb::Repair(args) => verbs::repair::run(&args, output),
         Verb::Audit(args) => verbs::audit::run(&args, output),
         Verb::Bench(args) => verbs::bench::run(&args, output),
@@ -118,6 +117,8 @@ async fn talk(verb: Verb, output: &Output) -> Result<Exit, Failure> {
         Verb::Closures(args) => verbs::closures::run(&args, output).await,
         Verb::Top(args) => verbs::top::run(&args, output).await,
         Verb::Cluster(args) => verbs::cluster::run(&args, output).await,
+        Verb::Ready(args) => verbs::probe::ready(&args, output).await,
+        Verb::Live(args) => verbs::probe::live(&args, output).await,
         Verb::Backup(args) => verbs::backup::run(&args, output).await,
         Verb::DevCluster(args) => dev_cluster::run(&args, output).await,
         Verb::TestServer(args) => test_server::run(&args, output).await,

@@ -1,11 +1,11 @@
-//! `kunci server`, and `kunci config show` beside it.
+//! `kunci server`, and `kunci config` beside it.
 //!
 //! Owns: passing the settings to the node, and the exit code of a node. Never: knows what a setting means.
 
-mod config_show;
+mod config;
 mod flags;
 
-pub(crate) use config_show::{ConfigArgs, show_config};
+pub(crate) use config::{ConfigArgs, run_config};
 pub(crate) use flags::ServerArgs;
 
 use crate::exit::{Exit, Failure};
@@ -22,7 +22,7 @@ A setting is a flag (--log-format), an environment variable (KUNCI_LOG_FORMAT) a
 settings file (log_format = \"json\"). The first of these that says something counts, then the
 default. `kunci config show` says which one it was.
 
-HUP has the settings read again: log_level and the files of --peer-ca, --peer-cert and --peer-key
+HUP has the settings read again: log_level, the limits of the audit log's files and the files of TLS
 are taken up, and the log says what needs a restart.
 
 Exit codes:

@@ -67,6 +67,11 @@ impl Target {
         Ok(Self { endpoints, named_by: self.named_by, security })
     }
 
+    /// The same cluster, asked with the access token in this file.
+    pub(crate) fn with_access_token_file(self, file: &Path) -> Self {
+        Self { security: self.security.with_access_token_file(file), ..self }
+    }
+
     /// The file with the authority of its nodes.
     pub(crate) fn ca(&self) -> Option<&Path> {
         self.security.ca()

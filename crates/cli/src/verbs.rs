@@ -19,6 +19,7 @@ pub(crate) mod ls;
 pub(crate) mod man;
 pub(crate) mod open;
 pub(crate) mod policy;
+pub(crate) mod probe;
 pub(crate) mod queue;
 pub(crate) mod release;
 pub(crate) mod renew;

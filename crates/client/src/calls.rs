@@ -20,8 +20,8 @@ use bytes::Bytes;
 use kunci_api::{
     CancelAnswer, Cancelled, CloseRequest, ClosedBody, ClosuresBody, FencingRejection, FencingRejectionBody,
     FencingRejectionRequest, ForceReleaseBody, ForceReleaseRequest, Forced, GrantBody, HistoryBody, ListBody,
-    OpenedBody, PolicyAnswer, PolicyChangeRequest, Proof, QueueBody, ReadyBody, ReleaseBody, RenewBody,
-    Renewed, StatusBody,
+    LiveBody, OpenedBody, PolicyAnswer, PolicyChangeRequest, Proof, QueueBody, ReadyBody, ReleaseBody,
+    RenewBody, Renewed, StatusBody,
 };
 use kunci_types::{CloseFor, LeaseId, ResourceName};
 use serde::de::DeserializeOwned;
@@ -306,6 +306,14 @@ impl Calls {
     /// When it doesn't.
     pub async fn ready(&self) -> Result<ReadyBody, Error> {
         self.get("/readyz", &[]).await
+    }
+
+    /// Whether the node's process works.
+    ///
+    /// # Errors
+    /// When it doesn't answer.
+    pub async fn live(&self) -> Result<LiveBody, Error> {
+        self.get("/livez", &[]).await
     }
 
     /// The node's metrics, in the text format of Prometheus.

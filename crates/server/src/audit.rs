@@ -42,6 +42,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::sync::watch;
 
 pub(crate) use denied::Denied;
 pub(crate) use outcome::Action;
@@ -96,7 +97,7 @@ pub struct AuditCounts {
 #[derive(Clone)]
 pub struct Audit {
     queue: Arc<Queue>,
-    settings: Arc<AuditSettings>,
+    settings: watch::Sender<AuditSettings>,
 }
 
 impl Audit {
@@ -105,9 +106,18 @@ impl Audit {
     /// # Errors
     /// When the system has no thread left.
     pub fn start(settings: AuditSettings) -> io::Result<Self> {
-        let audit = Self { queue: Arc::default(), settings: Arc::new(settings) };
-        writer::start(Arc::clone(&audit.queue), Arc::clone(&audit.settings))?;
+        let audit = Self { queue: Arc::default(), settings: watch::Sender::new(settings) };
+        writer::start(Arc::clone(&audit.queue), audit.settings.subscribe())?;
         Ok(audit)
+    }
+
+    /// Takes the limits of the files from `new`. Files that are too many go when the next one is put aside.
+    pub(crate) fn change_limits(&self, new: &AuditSettings) {
+        self.settings.send_modify(|settings| {
+            settings.file_bytes_max = new.file_bytes_max;
+            settings.file_age_max = new.file_age_max;
+            settings.total_bytes_max = new.total_bytes_max;
+        });
     }
 
     /// Records that this node denied something by itself, which the log knows nothing of.
@@ -142,8 +152,8 @@ impl Audit {
     }
 
     /// The folder that the files are in.
-    pub fn folder(&self) -> &std::path::Path {
-        &self.settings.folder
+    pub fn folder(&self) -> PathBuf {
+        self.settings.borrow().folder.clone()
     }
 
     /// Counts of recorded and missing events.
@@ -160,7 +170,7 @@ impl Audit {
 
 impl fmt::Debug for Audit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Audit").field("folder", &self.settings.folder).finish_non_exhaustive()
+        f.debug_struct("Audit").field("folder", &self.folder()).finish_non_exhaustive()
     }
 }
 

@@ -3,6 +3,7 @@
 //! Owns: the order of starting and stopping, and how the process ends. Never: a request.
 
 mod beginning;
+mod check;
 mod inputs;
 mod leader_notice;
 mod listening;
@@ -26,6 +27,7 @@ use signals::NodeSignals;
 use std::sync::Arc;
 use tracing::error;
 
+pub use check::check_files;
 pub use inputs::{Founding, NodeInputs, StopSignals};
 pub use reload::ReadSettings;
 pub use secrets::{leave_no_core, make_files_private};
@@ -61,12 +63,14 @@ pub async fn run(settings: &Settings, given: Layers, read: ReadSettings) -> Node
     };
     end_on_panic();
     let levels = logs.levels.clone();
-    let ended = started(settings, |certificates| Reload { began: given, read, levels, certificates }).await;
+    let ended =
+        started(settings, |certificates, audit| Reload { began: given, read, levels, certificates, audit })
+            .await;
     logs.end().await;
     ended
 }
 
-async fn started(settings: &Settings, reload: impl FnOnce(Certificates) -> Reload) -> NodeEnd {
+async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<Audit>) -> Reload) -> NodeEnd {
     raise_open_files_max();
     leave_no_core();
     let signals = match Signals::catch() {
@@ -87,12 +91,20 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates) -> Reloa
     };
     settings.http_limits.proof.look_at_node_token().await;
     let certificates = Certificates::new(clients, security.clone());
-    let signals = NodeSignals { signals, reload: Arc::new(reload(certificates.clone())) };
-    if beginning::is_data_missing(settings) {
+    if let Err(why) = beginning::check_has_data(settings) {
+        error!("{why}");
         return NodeEnd::NotStarted;
     }
+    let audit = match settings.audit.clone().map(Audit::start).transpose() {
+        Ok(audit) => audit,
+        Err(error) => {
+            error!("start the thread of the audit log: {error}");
+            return NodeEnd::NotStarted;
+        }
+    };
+    let signals = NodeSignals { signals, reload: Arc::new(reload(certificates.clone(), audit.clone())) };
     // Before the data folder: a second node by mistake shouldn't form a cluster that nobody wants.
-    match listening::open(settings, certificates, security).await {
+    match listening::open(settings, certificates, security, audit).await {
         Ok(inputs) => live(inputs, signals, |_| {}).await,
         Err(why) => {
             error!("{why}");
@@ -122,13 +134,6 @@ pub async fn live<L: Listener>(
         founding,
     } = inputs;
     let data = replica.data.clone();
-    let audit = match audit.map(Audit::start).transpose() {
-        Ok(audit) => audit,
-        Err(error) => {
-            error!("start the thread of the audit log: {error}");
-            return NodeEnd::NotStarted;
-        }
-    };
     replica.observer = audit.clone().map(|audit| Arc::new(audit) as Arc<dyn Observer>);
     let mut running = RunningServers::new(http_limits, native_limits, &replica.member, &certificates, audit);
     // Certificates may be replaced during the wait for a cluster, too.

@@ -1,9 +1,9 @@
 //! The options of `kunci cluster` and `kunci dev-cluster`.
 
 use super::{AskArgs, PatienceArgs};
-use crate::duration::parse_positive;
+use crate::duration::{parse, parse_positive};
 use crate::exit::CODES;
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use kunci_server::config::ValueKind;
 use kunci_server::doors::OpenDoors;
 use kunci_types::NodeId;
@@ -13,6 +13,8 @@ use std::time::Duration;
 /// What `kunci cluster --help` says after its verbs.
 const STORY: &str = "\
 A cluster of three, each node started as `kunci server --wait-for-cluster …` on its own machine:
+  kunci cluster form --endpoints a:7400,b:7400,c:7400 --admin-token-file admin.token
+Or step by step:
   kunci cluster init --endpoints a:7400       form it with a as its only member; prints your access token
   kunci login --endpoints a:7400              keep that token
   kunci cluster add b:7401 --endpoints a:7400
@@ -36,6 +38,18 @@ pub(crate) enum ClusterVerb {
     /// Show the members, the leader and warnings. One node answers, and it needs no quorum.
     #[command(after_help = CODES)]
     Status(ClusterStatusArgs),
+    /// Make one cluster of all nodes at --endpoints. It can be repeated, and does only what is missing.
+    ///
+    /// It changes nothing until every node has answered. If none belongs to a cluster, the first forms one. The others are added in
+    /// their order, and a node that has lost its data takes the place of its former self. No other member is removed.
+    #[command(after_help = CODES)]
+    Form(FormArgs),
+    /// Let members that have lost their data come back under new ids. Meant to be run every few minutes.
+    ///
+    /// It replaces each voter at whose addresses a node with an empty data folder answers, one at a time, and only while the others
+    /// are a quorum. With TLS between members, that node needs the certificate of the next id first.
+    #[command(after_help = CODES)]
+    Mend(MendArgs),
     /// Form a cluster with the node at --endpoints, which belongs to none yet, as its only member.
     #[command(after_help = CODES)]
     Init(InitArgs),
@@ -61,6 +75,8 @@ impl ClusterArgs {
     pub(crate) fn ask(&self) -> &AskArgs {
         match &self.verb {
             ClusterVerb::Status(args) => &args.ask,
+            ClusterVerb::Form(args) => &args.ask,
+            ClusterVerb::Mend(args) => &args.ask,
             ClusterVerb::Init(args) => &args.ask,
             ClusterVerb::Add(args) => &args.ask,
             ClusterVerb::Join(args) => &args.ask,
@@ -74,6 +90,43 @@ impl ClusterArgs {
 /// `kunci cluster status`.
 #[derive(Debug, Args)]
 pub(crate) struct ClusterStatusArgs {
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// `kunci cluster form`.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("access").required(true))]
+pub(crate) struct FormArgs {
+    /// The file with the access token of `admin`. A new cluster gets the one that is there, or else one that is written there.
+    #[arg(long, value_name = "FILE", group = "access")]
+    pub(crate) admin_token_file: Option<PathBuf>,
+    /// A new cluster may be used by anybody who reaches its nodes.
+    #[arg(long, group = "access")]
+    open: bool,
+    /// Make every fencing token of a new cluster larger than N, at most 2^52. Needed when it replaces a cluster that was lost.
+    #[arg(long, value_name = "N")]
+    pub(crate) token_floor: Option<u64>,
+    /// How long to wait at most until a node is a voter.
+    #[arg(long, default_value = "5m", value_parser = parse_positive, value_name = "DURATION")]
+    pub(crate) within: Duration,
+    #[command(flatten)]
+    pub(crate) retry: PatienceArgs,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// `kunci cluster mend`.
+#[derive(Debug, Args)]
+pub(crate) struct MendArgs {
+    /// Wait so long before a member is replaced, in case its volume comes back. Afterwards its old data is of no use.
+    #[arg(long, default_value = "5m", value_parser = parse, value_name = "DURATION")]
+    pub(crate) after: Duration,
+    /// How long to wait at most until a node is a voter.
+    #[arg(long, default_value = "5m", value_parser = parse_positive, value_name = "DURATION")]
+    pub(crate) within: Duration,
+    #[command(flatten)]
+    pub(crate) retry: PatienceArgs,
     #[command(flatten)]
     pub(crate) ask: AskArgs,
 }

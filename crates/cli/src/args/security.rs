@@ -70,6 +70,11 @@ impl SecurityArgs {
         Self { login: None, ..self.clone() }
     }
 
+    /// The same with the access token in this file, whichever was named.
+    pub(crate) fn with_access_token_file(self, file: &Path) -> Self {
+        Self { access_token_file: Some(file.to_owned()), ..self }
+    }
+
     fn token_file(&self) -> Option<&Path> {
         self.access_token_file.as_deref().or(self.login.as_deref())
     }

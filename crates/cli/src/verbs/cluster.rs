@@ -4,11 +4,14 @@
 //! does.
 
 mod add;
+mod form;
 mod init;
 mod join;
+mod mend;
 mod remove;
 mod replace;
 mod status;
+mod take_in;
 mod transfer;
 mod voter;
 
@@ -16,12 +19,14 @@ use crate::args::{ClusterArgs, ClusterVerb};
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 
-pub(crate) use voter::{Joined, until_voter};
+pub(crate) use form::WantedCluster;
 
 /// Runs the verb.
 pub(crate) async fn run(args: &ClusterArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.verb {
         ClusterVerb::Status(args) => status::run(args, output).await,
+        ClusterVerb::Form(args) => form::run(args, output).await,
+        ClusterVerb::Mend(args) => mend::run(args, output).await,
         ClusterVerb::Init(args) => init::run(args, output).await,
         ClusterVerb::Add(args) => add::run(args, output).await,
         ClusterVerb::Join(args) => join::run(args, output).await,

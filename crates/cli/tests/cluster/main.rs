@@ -12,6 +12,7 @@ mod client_readme;
 mod data;
 mod dev;
 mod exec;
+mod forming;
 mod ipv6;
 mod membership;
 mod metrics;

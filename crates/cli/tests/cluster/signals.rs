@@ -48,6 +48,33 @@ fn signals_have_a_meaning_or_are_told_and_ignored() {
     assert!(node.words().contains("QUIT received: stopping"), "{}", node.words());
 }
 
+#[test]
+fn a_smaller_limit_of_the_audit_log_holds_after_hup() {
+    let folder = tempfile::tempdir().unwrap();
+    let (data, settings) = (folder.path().join("node"), folder.path().join("kunci.toml"));
+    std::fs::write(&settings, "").unwrap();
+    let node =
+        Node::spawn(&data, free_port(), &["--peer", "127.0.0.1:0", "--config", settings.to_str().unwrap()]);
+    let is_put_aside = || {
+        let mut names = std::fs::read_dir(&data).unwrap().map(|item| item.unwrap().file_name());
+        names.any(|name| name.to_string_lossy().starts_with("audit-0"))
+    };
+    for number in 0..250 {
+        acquire(node.http(), &format!("{number:0100}"), "w");
+    }
+    until("the file is large", || {
+        std::fs::metadata(data.join("audit.jsonl")).ok().filter(|file| file.len() > 65_536)
+    });
+    assert!(!is_put_aside());
+
+    std::fs::write(&settings, "audit_file_bytes_max = 65536\n").unwrap();
+    signal(pid_in(&data), "HUP");
+
+    says(&node, "HUP received: log_level is info, read again\n");
+    acquire(node.http(), "more", "w");
+    until("the file is put aside", || is_put_aside().then_some(()));
+}
+
 /// Case C151: closing the terminal of a node stops it, unless it runs under `nohup`.
 #[test]
 fn a_closed_terminal_stops_a_node_in_good_order_and_nohup_keeps_it() {

@@ -1,3 +1,5 @@
+//! Backups that are whole, damaged or of another release, and the revision after a restore.
+
 use super::*;
 use crate::log_answer::Position;
 use crate::raft_types::SnapshotMeta;

@@ -211,8 +211,8 @@ async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
     // A file stands where the folder should be.
     std::fs::write(&folder, "").unwrap();
     let queue = Arc::new(Queue::holding(13));
-    writer::start(Arc::clone(&queue), Arc::new(settings(&folder))).unwrap();
-    let audit = Audit { queue, settings: Arc::new(settings(&folder)) };
+    let audit = Audit { queue, settings: watch::Sender::new(settings(&folder)) };
+    writer::start(Arc::clone(&audit.queue), audit.settings.subscribe()).unwrap();
     let mut world = World::new();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     // Six commands each: two entries fit.

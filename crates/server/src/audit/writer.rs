@@ -12,6 +12,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// So much is gathered before it is written, while more waits.
 const BLOCK_BYTES: usize = 128 << 10;
@@ -29,12 +30,14 @@ const ROOM_BYTES: u64 = 128 << 20;
 /// So much is written between two looks at the room.
 const LOOK_AT_ROOM_BYTES: u64 = 4 << 20;
 
-pub(super) fn start(queue: Arc<Queue>, settings: Arc<AuditSettings>) -> io::Result<()> {
+pub(super) fn start(queue: Arc<Queue>, mut changes: watch::Receiver<AuditSettings>) -> io::Result<()> {
     let run = move || {
+        let settings = changes.borrow_and_update().clone();
         let projector = Projector::new(settings.renewals);
         let mut writer = Writer {
             queue: Arc::clone(&queue),
             settings,
+            changes,
             projector,
             lines: Vec::new(),
             count: 0,
@@ -53,7 +56,8 @@ pub(super) fn start(queue: Arc<Queue>, settings: Arc<AuditSettings>) -> io::Resu
 
 struct Writer {
     queue: Arc<Queue>,
-    settings: Arc<AuditSettings>,
+    settings: AuditSettings,
+    changes: watch::Receiver<AuditSettings>,
     projector: Projector,
     /// Whole lines, but for the first, of which a part may be written.
     lines: Vec<u8>,
@@ -73,6 +77,9 @@ struct Writer {
 impl Writer {
     fn run(&mut self) {
         loop {
+            if self.changes.has_changed().unwrap_or(false) {
+                self.settings = self.changes.borrow_and_update().clone();
+            }
             let mut is_all = true;
             match self.queue.next(if self.lines.is_empty() { LOOK_EVERY } else { Duration::ZERO }) {
                 QueueItem::Said(missing, said) => {
@@ -231,7 +238,7 @@ impl Writer {
         self.current = Some(current.put_aside(&when)?);
         self.looked_at = 0;
         self.begin_file();
-        let AuditSettings { folder, file_bytes_max, total_bytes_max, .. } = &*self.settings;
+        let AuditSettings { folder, file_bytes_max, total_bytes_max, .. } = &self.settings;
         let reduced = self.settings.reduced_bytes_max();
         keep(folder, total_bytes_max.saturating_sub(*file_bytes_max).saturating_sub(reduced), reduced)
     }

@@ -53,7 +53,7 @@ pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(qu
         let detail = no_place.detail("searches in the audit log that this node does at a time");
         context.service.refuse(Problem::new(Code::Overloaded, detail))
     })?;
-    let folder = audit.folder().to_owned();
+    let folder = audit.folder();
     let found = kunci_process::blocking(move || {
         let _place = place;
         search.run(&folder)

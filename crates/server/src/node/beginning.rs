@@ -15,7 +15,7 @@ use kunci_types::{
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
-use tracing::{error, info, warn};
+use tracing::{info, warn};
 
 /// A node that accepts connections.
 pub(super) struct Beginning<'a> {
@@ -147,16 +147,15 @@ fn formed(data: &Path, replica: &Replica) -> String {
     format!("data folder {folder} was empty: formed cluster {cluster}, with this node as its only member")
 }
 
-/// Whether the settings say that this node has data, and there is none.
-pub(super) fn is_data_missing(settings: &Settings) -> bool {
-    let is_missing = settings.expect_data && !Replica::has_identity_on(&Storage::system(), &settings.data);
-    if is_missing {
-        error!(
+/// Fails when the settings say that this node has data, and there is none.
+pub(super) fn check_has_data(settings: &Settings) -> Result<(), String> {
+    if settings.expect_data && !Replica::has_identity_on(&Storage::system(), &settings.data) {
+        return Err(format!(
             "data folder {} has no data of a node, and --expect-data says that it has: is its volume mounted? A node that \
              began anew would forget every lock, and give out fencing tokens from 1 again. If the data is lost for good: \
              \"Lose a single node's data\" in docs/operations.md",
             settings.data.display()
-        );
+        ));
     }
-    is_missing
+    Ok(())
 }

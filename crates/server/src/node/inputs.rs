@@ -3,7 +3,7 @@
 //! Owns: the seam between a node's life and where it lives: the system here, a simulated world in the simulator. Never:
 //! opens anything.
 
-use crate::audit::AuditSettings;
+use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::doors::DoorSettings;
 use crate::http::HttpLimits;
@@ -25,8 +25,8 @@ pub struct NodeInputs<L> {
     pub storage: Storage,
     /// The data folder, how this node is reached, and its times.
     pub replica: ReplicaConfig,
-    /// How the audit log is kept, if it is. Its files are the system's, whatever `storage` is.
-    pub audit: Option<AuditSettings>,
+    /// The audit log, if one is kept. Its files are the system's, whatever `storage` is.
+    pub audit: Option<Audit>,
     /// Which protocols clients may speak.
     pub doors: DoorSettings,
     /// The limits of the HTTP server.

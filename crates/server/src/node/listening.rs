@@ -4,6 +4,7 @@
 
 use super::inputs::{Founding, NodeInputs};
 use super::secrets;
+use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::clients::ClientTls;
 use crate::config::Settings;
@@ -49,6 +50,7 @@ pub(super) async fn open(
     settings: &Settings,
     certificates: Certificates,
     security: PeerSecurity,
+    audit: Option<Audit>,
 ) -> Result<NodeInputs<TcpListener>, ListenError> {
     let refused = |source| ListenError::Clients { address: settings.listen, source };
     let listener = TcpListener::bind(settings.listen).await.map_err(refused)?;
@@ -76,7 +78,7 @@ pub(super) async fn open(
             queued_commands_max: settings.queued_commands_max,
             ..ReplicaConfig::new(&settings.data, me)
         },
-        audit: settings.audit.clone(),
+        audit,
         doors: settings.doors,
         http_limits: settings.http_limits.clone(),
         native_limits: settings.native_limits.clone(),

@@ -3,12 +3,17 @@
 //! Owns: which of them need no restart, and telling which do. Never: a setting's check, or half of a change.
 
 use super::log::Levels;
+use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::config::{ConfigError, Layers, Setting, Settings};
 use tracing::{error, info};
 
 /// Reads the settings where they were read at the start.
 pub type ReadSettings = Box<dyn Fn() -> Result<Layers, ConfigError> + Send + Sync>;
+
+/// The settings that a running node takes up.
+const WITHOUT_RESTART: [Setting; 4] =
+    [Setting::LogLevel, Setting::AuditFileBytesMax, Setting::AuditFileHoursMax, Setting::AuditTotalBytesMax];
 
 /// The parts of a node that take changed settings.
 pub(super) struct Reload {
@@ -17,6 +22,7 @@ pub(super) struct Reload {
     pub(super) read: ReadSettings,
     pub(super) levels: Levels,
     pub(super) certificates: Certificates,
+    pub(super) audit: Option<Audit>,
 }
 
 impl Reload {
@@ -29,6 +35,9 @@ impl Reload {
         };
         self.levels.change(&settings.log_levels);
         self.certificates.read_again();
+        if let Some((audit, new)) = self.audit.as_ref().zip(settings.audit.as_ref()) {
+            audit.change_limits(new);
+        }
         let waiting: Vec<_> = changed(&self.began, &layers).into_iter().map(Setting::name).collect();
         let restart = if waiting.is_empty() {
             String::new()
@@ -43,5 +52,5 @@ impl Reload {
 fn changed(began: &Layers, now: &Layers) -> Vec<Setting> {
     let text = |layers: &Layers, setting| layers.of(setting).map(|given| given.text.clone());
     let differs = |setting: &Setting| text(began, *setting) != text(now, *setting);
-    Setting::ALL.into_iter().filter(|setting| *setting != Setting::LogLevel).filter(differs).collect()
+    Setting::ALL.into_iter().filter(|setting| !WITHOUT_RESTART.contains(setting)).filter(differs).collect()
 }

@@ -8,7 +8,7 @@ use hyper_util::rt::TokioIo;
 use kunci_api::AccessToken;
 use kunci_replica::{Lead, Member, PeerSecurity, Replica, ReplicaConfig, Storage};
 use kunci_server::Certificates;
-use kunci_server::audit::{AuditSettings, Renewals};
+use kunci_server::audit::{Audit, AuditSettings, Renewals};
 use kunci_server::clients::ClientTls;
 use kunci_server::doors::{DoorSettings, OpenDoors};
 use kunci_server::http::HttpLimits;
@@ -96,14 +96,17 @@ impl WholeNode {
             peers,
             storage: Storage::system(),
             replica: ReplicaConfig::new(data.path(), me),
-            audit: Some(AuditSettings {
-                folder: data.path().to_owned(),
-                data: data.path().to_owned(),
-                renewals: Renewals::LeftOut,
-                file_bytes_max: 1 << 24,
-                file_age_max: Duration::from_secs(3_600),
-                total_bytes_max: 1 << 26,
-            }),
+            audit: Some(
+                Audit::start(AuditSettings {
+                    folder: data.path().to_owned(),
+                    data: data.path().to_owned(),
+                    renewals: Renewals::LeftOut,
+                    file_bytes_max: 1 << 24,
+                    file_age_max: Duration::from_secs(3_600),
+                    total_bytes_max: 1 << 26,
+                })
+                .unwrap(),
+            ),
             doors,
             http_limits: HttpLimits::default(),
             native_limits: NativeLimits::default(),

@@ -14,13 +14,13 @@ const MIB: u64 = 1 << 20;
 const PROGRESS_EVERY_BYTES: u64 = 32 * MIB;
 
 /// Tells on standard error how many bytes are done.
-pub(super) struct Progress<'a> {
+pub(super) struct ByteProgress<'a> {
     output: &'a Output,
     verb: &'static str,
     bytes: u64,
 }
 
-impl<'a> Progress<'a> {
+impl<'a> ByteProgress<'a> {
     pub(super) fn new(output: &'a Output, verb: &'static str) -> Self {
         Self { output, verb, bytes: 0 }
     }
@@ -34,7 +34,7 @@ impl<'a> Progress<'a> {
     }
 }
 
-struct CountedFile<'a>(&'a File, Progress<'a>);
+struct CountedFile<'a>(&'a File, ByteProgress<'a>);
 
 impl Read for CountedFile<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
@@ -59,7 +59,7 @@ pub(super) struct BackupJson {
 pub(super) fn read(path: &Path, name: &Path, output: &Output) -> Result<(Backup, BackupJson), Failure> {
     let failed = |error: BackupError| Failure::new(Exit::Refused, format!("{}: {error}", name.display()));
     let file = File::open(path).map_err(|error| failed(BackupError::Unreadable(error)))?;
-    let mut counted = CountedFile(&file, Progress::new(output, "checked"));
+    let mut counted = CountedFile(&file, ByteProgress::new(output, "checked"));
     let backup = Backup::read(BufReader::new(&mut counted)).map_err(failed)?;
     let header = backup.header.clone();
     let saved_at = header.saved_at_ms.and_then(|ms| Timestamp::from_millisecond(ms.try_into().ok()?).ok());

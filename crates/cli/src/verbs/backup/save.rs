@@ -1,6 +1,6 @@
 //! `kunci backup save`.
 
-use super::file::{self, Progress};
+use super::file::{self, ByteProgress};
 use crate::args::{AskArgs, PatienceArgs};
 use crate::exit::{Exit, Failure};
 use crate::files;
@@ -36,7 +36,7 @@ pub(super) async fn run(args: &SaveArgs, output: &Output) -> Result<Exit, Failur
     let calls = args.ask.calls(args.patience.patience)?;
     let mut draft = files::draft(&args.file, files::SECRET).map_err(unwritten)?;
     let mut backup = calls.backup().await?;
-    let mut progress = Progress::new(output, "received");
+    let mut progress = ByteProgress::new(output, "received");
     while let Some(bytes) = backup.next().await? {
         draft.write_all(&bytes).map_err(unwritten)?;
         progress.add(bytes.len());

@@ -10,6 +10,7 @@ use crate::verbs::access::{draw, write_token};
 use kunci_api::{AccessToken, InitBody};
 use kunci_client::Certainty;
 use serde::Serialize;
+use std::path::Path;
 
 /// The answer, and the access token that nobody sees again.
 #[derive(Serialize)]
@@ -29,7 +30,8 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
             "a cluster is formed with one node: name just that one with --endpoints, and add the others then";
         return Err(Failure::usage(text));
     }
-    let token = if args.open { None } else { Some(admin_token(args)?) };
+    let token =
+        (!args.open).then(|| args.admin_token_file.as_deref().map_or_else(draw, admin_token)).transpose()?;
     let shown = token.as_ref().filter(|_| args.admin_token_file.is_none()).map(AccessToken::reveal);
     let (patience, calls) = (args.retry.patience, target.calls(args.retry.patience)?);
     let cluster = calls.cluster();
@@ -64,8 +66,7 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
 }
 
 /// The one in the file, or a new one. A command that is repeated has the same.
-fn admin_token(args: &InitArgs) -> Result<AccessToken, Failure> {
-    let Some(file) = &args.admin_token_file else { return draw() };
+pub(super) fn admin_token(file: &Path) -> Result<AccessToken, Failure> {
     match std::fs::read_to_string(file) {
         Ok(text) => AccessToken::parse(text.trim())
             .map_err(|error| Failure::usage(format!("--admin-token-file {}: {error}", file.display()))),

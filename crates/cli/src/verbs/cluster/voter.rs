@@ -19,11 +19,11 @@ const SAY_EVERY: Duration = Duration::from_secs(3);
 
 /// A member that is to become a voter.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Joined {
+pub(super) struct Joined {
     /// Its id.
-    pub(crate) node_id: u64,
+    pub(super) node_id: u64,
     /// How long to wait for it.
-    pub(crate) within: Duration,
+    pub(super) within: Duration,
 }
 
 /// Waits for the new member, unless the options say not to.
@@ -48,13 +48,18 @@ pub(super) fn tell(joining: &VoterWaitArgs, node_id: u64, replaces: Option<u64>)
         (true, None) => {
             format!("node {node_id} is a learner; it becomes a voter by itself once it has caught up")
         }
-        (false, Some(old)) => format!("node {node_id} is a voter, in the place of node {old}"),
-        (false, None) => format!("node {node_id} is a voter"),
+        (false, _) => is_voter(node_id, replaces),
     }
 }
 
+/// Says that a member is a voter, and which member it has replaced.
+pub(super) fn is_voter(node_id: u64, replaces: Option<u64>) -> String {
+    let place = replaces.map(|old| format!(", in the place of node {old}")).unwrap_or_default();
+    format!("node {node_id} is a voter{place}")
+}
+
 /// Waits until a member is a voter, and prints its progress.
-pub(crate) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) -> Result<(), Failure> {
+pub(super) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) -> Result<(), Failure> {
     let Joined { node_id, within } = joined;
     let give_up_at = BootClock.now().plus(within);
     let mut say_at = BootClock.now().plus(SAY_EVERY);

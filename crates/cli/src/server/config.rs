@@ -1,4 +1,4 @@
-//! `kunci config show`: each setting of a node, and where its value comes from.
+//! `kunci config`: whether a node would start with its settings, and where each value comes from.
 //!
 //! Owns: the table and its JSON. Never: starts anything.
 
@@ -7,6 +7,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::{Form, Output, table};
 use clap::{Args, Subcommand};
 use kunci_server::config::{GivenValue, Layers, Origin, Setting, Settings, ValueKind};
+use kunci_server::node::check_files;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -22,12 +23,17 @@ pub(crate) struct ConfigArgs {
 #[derive(Debug, Subcommand)]
 enum ConfigVerb {
     /// Show every setting that `kunci server` would use with the same flags, environment and file.
-    Show(ShowArgs),
+    Show(SettingsArgs),
+    /// Check that `kunci server` could use its settings and the files that they name, such as before a restart.
+    ///
+    /// It starts nothing, and takes neither an address nor the data folder. Run it as the node's account. The exit code is 2 for a
+    /// setting that can't be used, and 1 for such a file.
+    Check(SettingsArgs),
 }
 
-/// `kunci config show`.
+/// `kunci config show` and `kunci config check`.
 #[derive(Debug, Args)]
-struct ShowArgs {
+struct SettingsArgs {
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -38,18 +44,28 @@ struct ShowArgs {
 impl ConfigArgs {
     /// Whether `--json` was given.
     pub(crate) fn form(&self) -> Form {
-        let ConfigVerb::Show(args) = &self.verb;
+        let (ConfigVerb::Show(args) | ConfigVerb::Check(args)) = &self.verb;
         if args.json { Form::Json } else { Form::Human }
+    }
+
+    /// Whether it is to refuse all that a node refuses.
+    pub(crate) fn is_check(&self) -> bool {
+        matches!(self.verb, ConfigVerb::Check(_))
     }
 }
 
-/// Prints the value of each setting and its source. A value that a node would refuse is refused here too.
-pub(crate) fn show_config(args: ConfigArgs) -> Result<Exit, Failure> {
-    let output = Output::new(args.form());
-    let ConfigVerb::Show(show) = args.verb;
-    let layers = layers(show.server)?;
-    Settings::check(&layers).map_err(unusable)?;
-    output.answer(&body(&layers), |_| human(&layers))?;
+/// Runs the verb. Both refuse a value that a node would refuse, and print all settings under `--json`.
+pub(crate) fn run_config(args: ConfigArgs, output: &Output) -> Result<Exit, Failure> {
+    let is_check = args.is_check();
+    let (ConfigVerb::Show(args) | ConfigVerb::Check(args)) = args.verb;
+    let layers = layers(args.server)?;
+    let settings = Settings::check(&layers).map_err(unusable)?;
+    if is_check {
+        check_files(&settings).map_err(|why| Failure::new(Exit::Refused, why))?;
+        output.answer(&body(&layers), |_| "the settings and their files can be used".to_owned())?;
+    } else {
+        output.answer(&body(&layers), |_| human(&layers))?;
+    }
     Ok(Exit::Done)
 }
 

@@ -1,0 +1,136 @@
+//! `kunci cluster form`: makes one cluster of the named nodes, whatever part of that is done already.
+//!
+//! Owns: the order of the steps. Never: forms a cluster while a named node is silent; that node may belong to one.
+
+use super::init::admin_token;
+use super::take_in::take_in;
+use super::voter::{Joined, until_voter};
+use crate::args::FormArgs;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::target::Target;
+use crate::trouble::patiently;
+use kunci_api::{ClusterBody, Code};
+use kunci_client::unstable::Calls;
+use std::path::Path;
+use std::time::Duration;
+
+/// The cluster that is wanted.
+pub(crate) struct WantedCluster<'a> {
+    /// All its nodes. They get their ids in this order.
+    pub(crate) nodes: Target,
+    /// The file of its first access token; without one it is open.
+    pub(crate) admin_token_file: Option<&'a Path>,
+    /// Its tokens are larger than this, if it is formed now.
+    pub(crate) token_floor: Option<u64>,
+    /// How long a call is repeated.
+    pub(crate) patience: Duration,
+    /// How long one node may take to become a voter.
+    pub(crate) within: Duration,
+}
+
+/// A node, and what it told when it was first asked.
+struct NamedNode<'a> {
+    address: &'a str,
+    told: ClusterBody,
+}
+
+/// Runs the verb.
+pub(super) async fn run(args: &FormArgs, output: &Output) -> Result<Exit, Failure> {
+    let wanted = WantedCluster {
+        nodes: args.ask.target()?,
+        admin_token_file: args.admin_token_file.as_deref(),
+        token_floor: args.token_floor,
+        patience: args.retry.patience,
+        within: args.within,
+    };
+    output.answer(&wanted.form(output).await?, |cluster| {
+        let id = cluster.cluster_id.as_deref().unwrap_or_default();
+        format!("cluster {id} has all these nodes as voters, and {} members", cluster.nodes.len())
+    })?;
+    Ok(Exit::Done)
+}
+
+impl WantedCluster<'_> {
+    /// Returns the cluster as a member tells it once every node is a voter.
+    pub(crate) async fn form(&self, output: &Output) -> Result<ClusterBody, Failure> {
+        let mut nodes = Vec::new();
+        for address in self.nodes.endpoints.addresses() {
+            nodes.push(self.ask(address, output).await?);
+        }
+        if let Some(first) = nodes.first().filter(|_| nodes.iter().all(|node| node.told.cluster_id.is_none()))
+        {
+            self.init(first.address, output).await?;
+            nodes[0] = self.ask(first.address, output).await?;
+        }
+        let member = self.calls_at(member_among(&nodes)?.address)?;
+        // Those that have an id first: a learner holds up every other change until it votes.
+        for node_id in nodes.iter().filter_map(|node| node.told.node_id) {
+            check_is_member(&member.cluster().status().await?, node_id)?;
+            until_voter(&member, Joined { node_id, within: self.within }, output).await?;
+        }
+        for new in
+            nodes.iter().filter(|node| node.told.cluster_id.is_none()).flat_map(|node| &node.told.nodes)
+        {
+            take_in(&member, &new.peer, self.within, output).await?;
+        }
+        Ok(member.cluster().status().await?)
+    }
+
+    async fn ask<'a>(&self, address: &'a str, output: &Output) -> Result<NamedNode<'a>, Failure> {
+        let calls = self.calls_at(address)?;
+        let told = patiently(&calls, self.patience, output, calls.cluster().status()).await?;
+        Ok(NamedNode { address, told })
+    }
+
+    /// Calls as the cluster's admin, once there is one.
+    fn calls_at(&self, address: &str) -> Result<Calls, Failure> {
+        let node = self.nodes.at(address)?;
+        match self.admin_token_file.filter(|file| file.exists()) {
+            Some(file) => node.with_access_token_file(file).calls(self.patience),
+            None => node.calls(self.patience),
+        }
+    }
+
+    async fn init(&self, address: &str, output: &Output) -> Result<(), Failure> {
+        output.say(&format!("no node belongs to a cluster: forming one at {address}"));
+        let token = self.admin_token_file.map(admin_token).transpose()?;
+        // With the credentials that were given: from another machine this takes the node token.
+        let cluster = self.nodes.at(address)?.calls(self.patience)?.cluster();
+        match cluster.form(self.token_floor, token.as_ref()).await.map_err(Failure::from) {
+            // The same command may run twice at once, or an answer was lost.
+            Err(failure) if failure.code != Some(Code::AlreadyFormed) => Err(failure),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+}
+
+/// The node to ask about the cluster: if possible one that knows a leader.
+fn member_among<'a, 'b>(nodes: &'a [NamedNode<'b>]) -> Result<&'a NamedNode<'b>, Failure> {
+    let members = || nodes.iter().filter(|node| node.told.cluster_id.is_some());
+    let Some(member) = members().min_by_key(|node| node.told.leader.is_none()) else {
+        return Err(Failure::new(Exit::Unavailable, "no node belongs to a cluster yet; repeat the command"));
+    };
+    match members().find(|node| node.told.cluster_id != member.told.cluster_id) {
+        None => Ok(member),
+        Some(other) => Err(Failure::new(
+            Exit::Refused,
+            format!(
+                "the nodes at {} and {} belong to different clusters; stop the one whose data isn't needed, move its data \
+                 folder away, and start it with --wait-for-cluster",
+                member.address, other.address
+            ),
+        )),
+    }
+}
+
+fn check_is_member(cluster: &ClusterBody, node_id: u64) -> Result<(), Failure> {
+    let is_given_out = cluster.next_node_id.is_some_and(|next| node_id < next);
+    if is_given_out && cluster.nodes.iter().all(|member| member.id != node_id) {
+        let text = format!(
+            "node {node_id} was removed from the cluster, and ids are used once; leave it out, or start it with an empty folder"
+        );
+        return Err(Failure::new(Exit::Refused, text));
+    }
+    Ok(())
+}

@@ -1,0 +1,19 @@
+//! Whether a node would start with its settings, without starting one.
+//!
+//! Owns: reading the files that the settings name. Never: takes an address or the data folder; a node may be running there.
+
+use super::{beginning, listening};
+use crate::config::Settings;
+
+/// Checks what [`Settings::check`] can't: the files.
+///
+/// # Errors
+/// What a node would say before it ends; or that its node token can't be read, which it would notice only when that is needed.
+pub fn check_files(settings: &Settings) -> Result<(), String> {
+    listening::client_tls(settings).map_err(|error| error.to_string())?;
+    listening::security(settings).map_err(|error| error.to_string())?;
+    if let Some(file) = &settings.http_limits.proof.node_token_file {
+        std::fs::read(file).map_err(|error| format!("read --node-token-file {}: {error}", file.display()))?;
+    }
+    beginning::check_has_data(settings)
+}
