@@ -40,6 +40,7 @@ use crate::verbs::backup::BackupArgs;
 use crate::verbs::cert::CertArgs;
 use crate::verbs::close::CloseArgs;
 use crate::verbs::closures::ClosuresArgs;
+use crate::verbs::doctor::DoctorArgs;
 use crate::verbs::fence::FenceArgs;
 use crate::verbs::history::HistoryArgs;
 use crate::verbs::login::{LoginArgs, LogoutArgs, WhoAmIArgs};
@@ -99,6 +100,8 @@ pub(crate) enum Verb {
     /// Look at the cluster and its locks, live.
     #[command(after_help = CODES)]
     Top(TopArgs),
+    /// Look for what is unwise in a cluster and on its machines, and say what to do.
+    Doctor(DoctorArgs),
     /// End another client's lease, as an operator.
     ///
     /// A holder that is connected is told at once: `kunci exec`, and programs on kunci's client, know it within a second. Any
@@ -180,6 +183,7 @@ impl Verb {
             Self::Policy(args) => args.ask.form(),
             Self::Cluster(args) => args.ask().form(),
             Self::Ready(args) | Self::Live(args) => args.ask.form(),
+            Self::Doctor(args) => args.ask.form(),
             Self::Backup(args) => args.form(),
             Self::Config(args) => args.form(),
             Self::Cert(args) => args.form(),

@@ -21,6 +21,7 @@ mod output;
 mod parent;
 mod proc;
 mod refusal;
+mod scrape;
 mod server;
 mod serving;
 mod signals;
@@ -119,6 +120,7 @@ async fn talk(verb: Verb, output: &Output) -> Result<Exit, Failure> {
         Verb::Cluster(args) => verbs::cluster::run(&args, output).await,
         Verb::Ready(args) => verbs::probe::ready(&args, output).await,
         Verb::Live(args) => verbs::probe::live(&args, output).await,
+        Verb::Doctor(args) => verbs::doctor::run(&args, output).await,
         Verb::Backup(args) => verbs::backup::run(&args, output).await,
         Verb::DevCluster(args) => dev_cluster::run(&args, output).await,
         Verb::TestServer(args) => test_server::run(&args, output).await,

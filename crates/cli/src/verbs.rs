@@ -11,6 +11,7 @@ pub(crate) mod close;
 pub(crate) mod closures;
 pub(crate) mod cluster;
 pub(crate) mod completions;
+pub(crate) mod doctor;
 pub(crate) mod fence;
 pub(crate) mod force_release;
 pub(crate) mod history;

@@ -12,7 +12,6 @@ mod live;
 mod model;
 mod numbers;
 mod plain;
-mod scrape;
 mod told;
 mod words;
 

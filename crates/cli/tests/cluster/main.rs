@@ -11,6 +11,7 @@ mod client_fixture;
 mod client_readme;
 mod data;
 mod dev;
+mod doctor;
 mod exec;
 mod forming;
 mod ipv6;

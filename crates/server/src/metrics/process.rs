@@ -14,6 +14,7 @@ pub(super) struct ProcessReadings {
     pub(super) cpu_ms: u64,
     pub(super) resident_bytes: u64,
     pub(super) virtual_bytes: u64,
+    pub(super) swapped_bytes: u64,
     pub(super) threads: u64,
     pub(super) open_files: u64,
     pub(super) open_files_max: u64,
@@ -35,6 +36,7 @@ impl ProcessReadings {
             cpu_ms: ms(number(14)?.saturating_add(number(15)?)),
             resident_bytes: number(24)?.saturating_mul(u64::try_from(page_size()).unwrap_or(0)),
             virtual_bytes: number(23)?,
+            swapped_bytes: swapped_bytes(&fs::read_to_string("/proc/self/status").ok()?),
             threads: number(20)?,
             open_files: u64::try_from(fs::read_dir("/proc/self/fd").ok()?.count()).unwrap_or(0),
             open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
@@ -42,9 +44,23 @@ impl ProcessReadings {
     }
 }
 
+/// A system without swap has no such line.
+fn swapped_bytes(status: &str) -> u64 {
+    let kib = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmSwap:")?.strip_suffix(" kB")?.trim().parse().ok());
+    kib.unwrap_or(0_u64).saturating_mul(1_024)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn swap_is_read_in_bytes() {
+        assert_eq!(swapped_bytes("VmPTE:\t      52 kB\nVmSwap:\t       3 kB\n"), 3_072);
+        assert_eq!(swapped_bytes("VmPTE:\t      52 kB\n"), 0);
+    }
 
     #[test]
     fn the_process_has_memory_threads_and_files() {

@@ -50,7 +50,7 @@ impl Service {
             let client = origin.address.map(tracing::field::display);
             match &sent {
                 Ok(()) => {
-                    service.counters.backups.count();
+                    service.counters.count_backup();
                     tracing::info!(revision, caller, client, "a backup was sent");
                 }
                 Err(error) => tracing::warn!(caller, client, %error, "a backup was sent only in part"),

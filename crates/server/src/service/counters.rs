@@ -3,6 +3,7 @@
 //! Owns: the numbers behind `/metrics`. Never: a label that grows with resources or owners.
 
 use super::rejections::Rejections;
+use super::wall_clock;
 use kunci_api::{Code, Problem};
 use kunci_core::access::AccessRefusal;
 use kunci_replica::measures::Counter;
@@ -17,6 +18,7 @@ pub struct Counters {
     pub(super) rejections: Rejections,
     /// Backups that were sent whole.
     pub(crate) backups: Counter,
+    last_backup_ms: AtomicU64,
     /// Calls that were let through and will be refused once access is required: unauthenticated ones, and forbidden ones.
     in_trial: [AtomicU64; 2],
 }
@@ -29,6 +31,7 @@ impl Default for Counters {
             limits: Default::default(),
             rejections: Rejections::default(),
             backups: Counter::default(),
+            last_backup_ms: AtomicU64::new(0),
             in_trial: Default::default(),
         }
     }
@@ -40,6 +43,16 @@ impl Counters {
         if let Some(count) = at.and_then(|at| self.refusals.get(at)) {
             count.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    pub(super) fn count_backup(&self) {
+        self.backups.count();
+        self.last_backup_ms.store(wall_clock::ms_since_1970(), Ordering::Relaxed);
+    }
+
+    /// When the last backup was sent, in ms since 1970; 0 before the first.
+    pub(crate) fn last_backup_ms(&self) -> u64 {
+        self.last_backup_ms.load(Ordering::Relaxed)
     }
 
     pub(super) fn count_in_trial(&self, refusal: AccessRefusal) {

@@ -4,10 +4,10 @@
 
 use super::clean::clean;
 use super::model::TopUpdate;
-use super::scrape::Scrape;
 use super::told::{self, Cluster, Detail, LOCKS_MAX, Lock};
 use crate::exit::Failure;
 use crate::names;
+use crate::scrape::Scrape;
 use crate::target::Target;
 use kunci_api::Code;
 use kunci_client::Error;

@@ -9,8 +9,8 @@ mod totals;
 pub(super) use node::{Node, NodeRow, Reach};
 pub(super) use totals::{Operation, Totals};
 
-use super::scrape::Scrape;
 use super::told::{Cluster, Detail, Event, Lock, Member};
+use crate::scrape::Scrape;
 use kunci_api::ClosureBody;
 use kunci_client::unstable::Moment;
 use kunci_types::NodeRole;

@@ -1,8 +1,8 @@
-//! Rates and quantiles of a node's metrics over the last seconds.
+//! Rates and histograms of a node's metrics over the last seconds.
 //!
 //! Owns: computing them from several scrapes. Never: asks a node, or reads a clock.
 
-use super::scrape::{Labels, Scrape};
+use crate::scrape::{Labels, Scrape};
 use kunci_client::unstable::Moment;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -81,25 +81,6 @@ pub(super) fn add(sum: &mut Vec<(f64, f64)>, other: Vec<(f64, f64)>) {
     }
 }
 
-/// The quantile of a histogram in ms, interpolated within a bucket as Prometheus does it; `None` if it is empty.
-pub(super) fn quantile_ms(part: f64, buckets: &[(f64, f64)]) -> Option<f64> {
-    let total = buckets.last()?.1;
-    if total <= 0.0 {
-        return None;
-    }
-    let wanted = part * total;
-    let (mut below, mut counted) = (0.0, 0.0);
-    for (bound, count) in buckets {
-        if *count >= wanted {
-            let within = if *count > counted { (wanted - counted) / (count - counted) } else { 1.0 };
-            let value = if bound.is_finite() { below + (bound - below) * within } else { below };
-            return Some(value * 1_000.0);
-        }
-        (below, counted) = (*bound, *count);
-    }
-    None
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -126,15 +107,5 @@ mod tests {
     #[test]
     fn a_restarted_node_counts_from_nothing() {
         assert_eq!(counted(&[(1, 500), (3, 8)]).per_second("n_total", &[]), Some(4.0));
-    }
-
-    #[test]
-    fn a_quantile_lies_within_its_bucket() {
-        let buckets = [(0.001, 0.0), (0.01, 50.0), (0.1, 100.0), (f64::INFINITY, 100.0)];
-        assert_eq!(quantile_ms(0.5, &buckets).map(f64::round), Some(10.0));
-        assert_eq!(quantile_ms(0.75, &buckets).map(f64::round), Some(55.0));
-        assert_eq!(quantile_ms(0.5, &[(0.1, 0.0), (f64::INFINITY, 4.0)]).map(f64::round), Some(100.0));
-        assert_eq!(quantile_ms(0.5, &[(0.1, 0.0)]), None);
-        assert_eq!(quantile_ms(0.5, &[]), None);
     }
 }

@@ -51,6 +51,15 @@ const ROWS: &[Row] = &[
         },
     ),
     Row::gauge(
+        "kunci_backup_time_seconds",
+        &[],
+        "When this node sent the last of them, in seconds since 1970; 0 before the first.",
+        |from, out| {
+            let members = from.member.iter();
+            members.for_each(|member| out.one_in(Unit::Millis, member.service.counters().last_backup_ms()));
+        },
+    ),
+    Row::gauge(
         "kunci_disk_free_bytes",
         &[],
         "Free space on the disk of the data folder, measured once a second.",

@@ -73,6 +73,9 @@ const ROWS: &[Row] = &[
     Row::gauge("process_virtual_memory_bytes", &[], "Address space that the process uses.", |from, out| {
         from.process.iter().for_each(|process| out.one(process.virtual_bytes));
     }),
+    Row::gauge("kunci_swapped_bytes", &[], "Memory of the process that is swapped out.", |from, out| {
+        from.process.iter().for_each(|process| out.one(process.swapped_bytes));
+    }),
     Row::gauge("process_threads", &[], "Threads of the process.", |from, out| {
         from.process.iter().for_each(|process| out.one(process.threads));
     }),

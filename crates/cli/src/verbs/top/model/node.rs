@@ -1,7 +1,7 @@
 //! One node: its answers, and whether it can be reached.
 
-use crate::verbs::top::numbers::{Numbers, quantile_ms};
-use crate::verbs::top::scrape::Scrape;
+use crate::scrape::{Scrape, quantile_ms};
+use crate::verbs::top::numbers::Numbers;
 use crate::verbs::top::told::{Cluster, Member};
 use kunci_api::NodeBody;
 use kunci_client::unstable::Moment;

@@ -1,6 +1,7 @@
 //! A cluster's figures, computed from its nodes' metrics as docs/metrics.md describes.
 
-use crate::verbs::top::numbers::{Numbers, add, quantile_ms};
+use crate::scrape::quantile_ms;
+use crate::verbs::top::numbers::{Numbers, add};
 use kunci_types::EventName;
 
 /// The rate and latencies of one kind of request.

@@ -1,6 +1,6 @@
 //! Reading `/metrics`.
 //!
-//! Owns: the part of Prometheus' text format that kunci writes. Never: the meaning of a number; see `numbers`.
+//! Owns: the part of Prometheus' text format that kunci writes. Never: the meaning of a number.
 
 use std::collections::BTreeMap;
 
@@ -16,16 +16,16 @@ struct Series {
 
 /// The series of one node at one time.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Scrape {
+pub(crate) struct Scrape {
     by_name: BTreeMap<String, Vec<Series>>,
 }
 
 /// Selects the series that have all of these labels.
-pub(super) type Labels<'a> = &'a [(&'a str, &'a str)];
+pub(crate) type Labels<'a> = &'a [(&'a str, &'a str)];
 
 impl Scrape {
     /// Reads the text, and skips lines that it doesn't understand.
-    pub(super) fn read(text: &str) -> Self {
+    pub(crate) fn read(text: &str) -> Self {
         let mut scrape = Self::default();
         for (name, series) in text.lines().take(SERIES_MAX).filter_map(read_line) {
             scrape.by_name.entry(name).or_default().push(series);
@@ -34,14 +34,14 @@ impl Scrape {
     }
 
     /// The sum of the series of this name with these labels; `None` if there are none.
-    pub(super) fn sum(&self, name: &str, labels: Labels<'_>) -> Option<f64> {
+    pub(crate) fn sum(&self, name: &str, labels: Labels<'_>) -> Option<f64> {
         let found = self.of(name, labels).map(|series| series.value);
         found.fold(None, |sum, value| Some(sum.unwrap_or(0.0) + value))
     }
 
     /// The buckets of a histogram, as upper bound and cumulative count, smallest bound first. The counts of several
     /// series are added up.
-    pub(super) fn buckets(&self, name: &str, labels: Labels<'_>) -> Vec<(f64, f64)> {
+    pub(crate) fn buckets(&self, name: &str, labels: Labels<'_>) -> Vec<(f64, f64)> {
         let mut buckets: Vec<(f64, f64)> = Vec::new();
         for series in self.of(&format!("{name}_bucket"), labels) {
             let bound =
@@ -66,6 +66,25 @@ impl Scrape {
         };
         all.iter().filter(is_meant)
     }
+}
+
+/// The quantile of a histogram in ms, interpolated within a bucket as Prometheus does it; `None` if it is empty.
+pub(crate) fn quantile_ms(part: f64, buckets: &[(f64, f64)]) -> Option<f64> {
+    let total = buckets.last()?.1;
+    if total <= 0.0 {
+        return None;
+    }
+    let wanted = part * total;
+    let (mut below, mut counted) = (0.0, 0.0);
+    for (bound, count) in buckets {
+        if *count >= wanted {
+            let within = if *count > counted { (wanted - counted) / (count - counted) } else { 1.0 };
+            let value = if bound.is_finite() { below + (bound - below) * within } else { below };
+            return Some(value * 1_000.0);
+        }
+        (below, counted) = (*bound, *count);
+    }
+    None
 }
 
 fn read_line(line: &str) -> Option<(String, Series)> {
@@ -152,5 +171,15 @@ kunci_nothing NaN
         assert_eq!(scrape.buckets("kunci_x_seconds", &[]), [(0.01, 11.0), (f64::INFINITY, 12.0)]);
         let granted = scrape.buckets("kunci_x_seconds", &[("outcome", "granted")]);
         assert_eq!(granted, [(0.01, 1.0), (f64::INFINITY, 2.0)]);
+    }
+
+    #[test]
+    fn a_quantile_lies_within_its_bucket() {
+        let buckets = [(0.001, 0.0), (0.01, 50.0), (0.1, 100.0), (f64::INFINITY, 100.0)];
+        assert_eq!(quantile_ms(0.5, &buckets).map(f64::round), Some(10.0));
+        assert_eq!(quantile_ms(0.75, &buckets).map(f64::round), Some(55.0));
+        assert_eq!(quantile_ms(0.5, &[(0.1, 0.0), (f64::INFINITY, 4.0)]).map(f64::round), Some(100.0));
+        assert_eq!(quantile_ms(0.5, &[(0.1, 0.0)]), None);
+        assert_eq!(quantile_ms(0.5, &[]), None);
     }
 }

@@ -1,0 +1,45 @@
+//! One thing that an operator should change.
+
+use crate::duration::{as_ms, human};
+use crate::output::card;
+use serde::Serialize;
+use std::time::Duration;
+
+/// What was found, and what to do about it.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DoctorFinding {
+    /// One word for its kind, on which programs can rely.
+    pub(super) kind: &'static str,
+    /// The node, if it concerns one alone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node_id: Option<u64>,
+    pub(super) found: String,
+    advice: &'static str,
+}
+
+impl DoctorFinding {
+    pub(super) fn new(kind: &'static str, found: String, advice: &'static str) -> Self {
+        Self { kind, node_id: None, found, advice }
+    }
+
+    pub(super) fn not_checked(what: &str, why: &str) -> Self {
+        Self::new("not_checked", format!("{what} can't be looked at: {why}"), "mend that, and ask again")
+    }
+
+    pub(super) fn of_node(self, node_id: u64) -> Self {
+        Self { node_id: Some(node_id), ..self }
+    }
+
+    /// The same for people.
+    pub(super) fn card(&self) -> String {
+        let node = self.node_id.map(|id| format!(", node {id}")).unwrap_or_default();
+        let fields = [("found", Some(self.found.clone())), ("to do", Some(self.advice.to_owned()))];
+        card(&format!("{}{node}", self.kind), &fields)
+    }
+}
+
+/// A metric's seconds, for people.
+pub(super) fn time(seconds: f64) -> String {
+    human(as_ms(Duration::try_from_secs_f64(seconds).unwrap_or_default()))
+}
