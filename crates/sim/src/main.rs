@@ -14,7 +14,7 @@ mod planting;
 use batch::Batch;
 use clap::Parser;
 use kunci_sim::plan::Plan;
-use kunci_sim::report::WorldReport;
+use kunci_sim::report::{WorldCounts, WorldReport};
 use kunci_sim::trace::TraceLines;
 use kunci_sim::{randomness, runtime, world};
 use minimums::RunMinimums;
@@ -39,7 +39,8 @@ struct Arguments {
     /// Run many worlds, from the first seed to the last, that one not included.
     #[arg(long, value_name = "A..B", value_parser = range, conflicts_with = "seed")]
     seeds: Option<Range<u64>>,
-    /// Begin no more of these worlds once this file exists. The minimums that are totals then shrink with the run.
+    /// Begin no more of these worlds once this file exists and --seeds-least have run. The minimums that are totals then
+    /// shrink with the run.
     #[arg(long, value_name = "FILE", requires = "seeds")]
     stop_file: Option<PathBuf>,
     /// Run worlds of new seeds until this many hours are simulated.
@@ -122,10 +123,11 @@ fn one(seed: u64, trace: bool) -> bool {
     }
 }
 
-/// Runs a range of seeds, or as many of them as begin before the stop file appears.
+/// Runs a range of seeds, or as many of them as begin before the stop file appears, but never fewer than the least.
 fn many(seeds: &Range<u64>, cli: &Arguments) -> bool {
     let stop_file = || cli.stop_file.as_ref().filter(|file| file.exists());
-    let result = Batch::new(cli.threads).run(seeds.clone(), |_| stop_file().is_some());
+    let is_enough = |counts: &WorldCounts| counts.seeds >= cli.least.seeds_least && stop_file().is_some();
+    let result = Batch::new(cli.threads).run(seeds.clone(), is_enough);
     let (ran, planned) = (result.seeds(), seeds.end - seeds.start);
     if let Some(file) = stop_file().filter(|_| ran < planned) {
         println!(

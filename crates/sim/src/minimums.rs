@@ -9,9 +9,9 @@ use kunci_sim::report::{KeyUse, KindUse, SentOver, WorldCounts};
 /// The minimums of a run.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct RunMinimums {
-    /// Fail unless at least this many worlds ran, also when the stop file ended the run.
+    /// Fail unless at least this many worlds ran. The stop file doesn't end the run before.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
-    seeds_least: u64,
+    pub(crate) seeds_least: u64,
     /// Fail unless each kind of fault struck at least this many times.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     faults_least: u64,
