@@ -90,7 +90,8 @@ fn main() -> ExitCode {
     }
     if !runtime::IS_REPRODUCIBLE {
         eprintln!(
-            "warning: built without --cfg tokio_unstable, a seed isn't the same world each time: use cargo xtask sim"
+            "warning: built without its flags, a seed isn't the same world each time, and properties that watch the log may \
+             fail falsely: use cargo xtask sim"
         );
     }
     let is_well = match &cli {
