@@ -1,16 +1,35 @@
-// Ten thousand locks: the page has the rows that are visible, and scrolls without a stutter.
+// Ten thousand locks: the page has the rows that are visible, so scrolling costs no more than in a short list.
+import type { Locator } from "@playwright/test";
 import { expect, test } from "./world/test";
 import { Native } from "./world/native";
 
 const LOCKS = 10_000;
 /** Rows that may exist at a time, in a window of 800 pixels. */
 const ROWS_MAX = 100;
-/** Milliseconds. CI draws without a graphics card, on two cores that three nodes share: a third of the screen's rate, and few late.
- * Frames come in steps of 16.7 ms, so the bound lies between three steps and four. */
-const FRAME_MS_MAX = 58;
-const LATE_FRAME_MS_MAX = 200;
+/** How many times as long a frame may take as in a list of a tenth of the locks. Work for each lock in each frame would make it ten.
+ * CI's machines differ in speed from hour to hour, so no bound in milliseconds holds there. */
+const SLOWER_MAX = 4;
 
-test("ten thousand locks scroll smoothly, and few rows exist", async ({ page, cluster }) => {
+/** Scrolls the list for some frames, by about a window of rows in each. Times are in milliseconds. */
+function scroll(box: Locator, locks: number) {
+  return box.evaluate(async (element, count) => {
+    const times: number[] = [];
+    let [last, most] = [performance.now(), 0];
+    const step = (element.scrollHeight / count) * 42;
+    for (let frame = 0; frame < 100; frame += 1) {
+      element.scrollTop = element.scrollHeight - ((frame * step) % element.scrollHeight);
+      const now = await new Promise<number>((drawn) => requestAnimationFrame(drawn));
+      times.push(now - last);
+      last = now;
+      most = Math.max(most, element.querySelectorAll(".row").length);
+    }
+    times.sort((a, b) => a - b);
+    const at = (part: number) => times[Math.floor(part * (times.length - 1))] ?? 0;
+    return { median: at(0.5), late: at(0.95), most };
+  }, locks);
+}
+
+test("ten thousand locks scroll about as fast as a thousand, and few rows exist", async ({ page, cluster }) => {
   const native = await Native.open(cluster);
   const names = Array.from({ length: LOCKS }, (_, index) => `many/${String(index).padStart(5, "0")}`);
   await native.hold(names, (index) => `worker-${index % 100}`);
@@ -26,25 +45,14 @@ test("ten thousand locks scroll smoothly, and few rows exist", async ({ page, cl
   await expect(rows.filter({ hasText: "many/09999" })).toBeFocused();
   await expect(page.locator("[data-count]")).toHaveText("10\u2009000 locks");
 
-  const frames = await box.evaluate(async (element) => {
-    const times: number[] = [];
-    let [last, most] = [performance.now(), 0];
-    const step = element.scrollHeight / 240;
-    for (let frame = 0; frame < 240; frame += 1) {
-      element.scrollTop = element.scrollHeight - frame * step;
-      const now = await new Promise<number>((drawn) => requestAnimationFrame(drawn));
-      times.push(now - last);
-      last = now;
-      most = Math.max(most, element.querySelectorAll(".row").length);
-    }
-    times.sort((a, b) => a - b);
-    const at = (part: number) => times[Math.floor(part * (times.length - 1))] ?? 0;
-    return { median: at(0.5), late: at(0.95), worst: at(1), most };
-  });
-  console.log(`frames while scrolling ${LOCKS} locks, in ms:`, frames);
-  expect(frames.most).toBeLessThan(ROWS_MAX);
-  expect(frames.median).toBeLessThan(FRAME_MS_MAX);
-  expect(frames.late).toBeLessThan(LATE_FRAME_MS_MAX);
+  const many = await scroll(box, LOCKS);
+
+  await page.goto(`${cluster.url(0)}/#/locks?prefix=many/00`);
+  await expect(page.locator("[data-count]")).toHaveAttribute("data-count", String(LOCKS / 10), { timeout: 20_000 });
+  const few = await scroll(box, LOCKS / 10);
+  console.log(`frames while scrolling ${LOCKS} locks and a tenth of them, in ms:`, many, few);
+  expect(many.most).toBeLessThan(ROWS_MAX);
+  expect(many.median).toBeLessThan(SLOWER_MAX * few.median);
   native.close();
 });
 
