@@ -9,7 +9,7 @@ use crate::progress::Progress;
 use crate::report::{EndedBy, Report};
 use crate::worker::{AcquireRelease, HandOff, Hot, Mix, Reads, Worker};
 use futures::future::{join_all, try_join_all};
-use kunci_client::unstable::{BootClock, Calls, SystemRandomness};
+use kunci_client::unstable::{BootClock, Calls};
 use kunci_client::{Client, ClientBuilder, Endpoints};
 use kunci_types::Owner;
 use std::collections::BTreeMap;
@@ -66,7 +66,7 @@ impl Bench {
     ) -> Result<Self, BenchError> {
         plan.check()?;
         let BenchedCluster { endpoints, builder } = cluster;
-        let name = hex::<4>(&SystemRandomness).map_err(|error| BenchError::Begin(error.to_string()))?;
+        let name = hex::<4>().map_err(|error| BenchError::Begin(error.to_string()))?;
         let owner = format!("bench-{name}");
         let connecting =
             (0..plan.connections).map(|_| builder.clone().owner(&owner).connect(endpoints.addresses()));
@@ -74,7 +74,6 @@ impl Bench {
             try_join_all(connecting).await.map_err(|error| BenchError::Connect(error.to_string()))?;
         let common = Arc::new(BenchContext {
             clock: Arc::new(BootClock),
-            randomness: Arc::new(SystemRandomness),
             owner: Owner::parse(&owner).map_err(|error| BenchError::Begin(error.to_string()))?,
             prefix: format!("bench/{name}/"),
             mode: plan.mode,

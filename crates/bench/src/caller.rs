@@ -4,10 +4,10 @@
 
 use crate::recorder::FailureCode;
 use kunci_client::ResourceName;
+use kunci_client::unstable::Clock;
 use kunci_client::unstable::api::native::WaitFor;
 use kunci_client::unstable::api::{CancelAnswer, Cancelled, GrantBody, Proof, Renewed, parse_lease_id};
 use kunci_client::unstable::{AcquireOne, Calls, problem};
-use kunci_client::unstable::{Clock, Randomness};
 use kunci_client::{Certainty, Error, ErrorKind};
 use kunci_types::{LeaseId, LockDelay, LockMode, LockSet, Owner, RequestId, Ttl};
 use std::sync::Arc;
@@ -18,7 +18,6 @@ use tokio_util::sync::CancellationToken;
 #[derive(Debug)]
 pub(crate) struct BenchContext {
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) randomness: Arc<dyn Randomness>,
     /// The owner of the locks.
     pub(crate) owner: Owner,
     /// The prefix of every name, with the `/` at its end.
@@ -76,7 +75,7 @@ impl Caller {
 
     /// 128 fresh random bits.
     pub(crate) fn request_id(&self) -> Result<RequestId, Failed> {
-        let text = hex::<16>(&*self.common.randomness).map_err(|error| Failed::here(error.to_string()))?;
+        let text = hex::<16>().map_err(|error| Failed::here(error.to_string()))?;
         RequestId::parse(&text).map_err(|error| Failed::here(error.to_string()))
     }
 
@@ -194,9 +193,9 @@ fn lease_id(grant: &GrantBody) -> Result<LeaseId, Failed> {
 }
 
 /// `BYTES` random bytes, in hexadecimal.
-pub(crate) fn hex<const BYTES: usize>(randomness: &dyn Randomness) -> std::io::Result<String> {
+pub(crate) fn hex<const BYTES: usize>() -> std::io::Result<String> {
     let mut bytes = [0_u8; BYTES];
-    randomness.fill(&mut bytes)?;
+    kunci_process::fill_random(&mut bytes)?;
     let mut text = String::with_capacity(BYTES * 2);
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
     text.extend(digits.filter_map(|digit| char::from_digit(digit.into(), 16)));

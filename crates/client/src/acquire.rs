@@ -184,7 +184,7 @@ impl<'a> AcquireLoop<'a> {
             let wait = self.wanted.wait.after(waited).ok_or_else(Error::timed_out)?;
             let request_id = match &self.wanted.request_id {
                 Some(given) => given.clone(),
-                None => random::request_id(&*self.core.randomness)?,
+                None => random::request_id()?,
             };
             let request = OpenRequest {
                 resource: self.wanted.locks.first().clone(),

@@ -140,7 +140,7 @@ impl Calls {
         lease_id: LeaseId,
         to: NextHolder,
     ) -> Result<GrantBody, Error> {
-        let transfer = to.request(LeaseNames { resource, lease_id }, &*self.core().randomness)?;
+        let transfer = to.request(LeaseNames { resource, lease_id })?;
         let request_id = transfer.request_id.clone();
         let decided = decide::decided(self.core(), &Request::Transfer(transfer)).await;
         decided.map_err(|error| error.of_request(request_id))?.0.expect(Decision::granted)

@@ -15,7 +15,6 @@ use crate::http::{HttpCall, HttpServer};
 use crate::keeper::{self, KeeperCommand, Orders};
 use crate::links::Links;
 use crate::lock::{AskedNames, LockRequest};
-use crate::random::{Randomness, SystemRandomness};
 use crate::release::insist;
 use crate::renewer::Key;
 use crate::request::Request;
@@ -71,7 +70,6 @@ pub(crate) struct Core {
     pub(crate) trouble: Troubles,
     pub(crate) orders: Orders,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) randomness: Arc<dyn Randomness>,
     pub(crate) owner: Owner,
     pub(crate) patience: Duration,
     pub(crate) outage: Duration,
@@ -179,7 +177,6 @@ pub struct ClientBuilder {
     answer_within: Option<Duration>,
     clock: Arc<dyn Clock>,
     connector: Arc<dyn Connector>,
-    randomness: Arc<dyn Randomness>,
     tls: TlsFiles,
     secret: SecretSource,
     takes_best_effort: bool,
@@ -203,7 +200,6 @@ impl Default for ClientBuilder {
             answer_within: None,
             clock: Arc::new(BootClock),
             connector: Arc::new(TcpConnector),
-            randomness: Arc::new(SystemRandomness),
             tls: TlsFiles::default(),
             secret: SecretSource::default(),
             takes_best_effort: false,
@@ -287,13 +283,6 @@ impl ClientBuilder {
         self
     }
 
-    /// Uses another random source, for simulators, which have to repeat a run.
-    #[doc(hidden)]
-    pub fn randomness(mut self, randomness: Arc<dyn Randomness>) -> Self {
-        self.randomness = randomness;
-        self
-    }
-
     /// Connects, inside a tokio runtime whose I/O and time are on. Locks are renewed by that runtime.
     ///
     /// # Errors
@@ -353,7 +342,6 @@ impl ClientBuilder {
                 trouble: Troubles::default(),
                 orders,
                 clock: self.clock,
-                randomness: self.randomness,
                 owner,
                 patience: self.patience,
                 outage: self.outage,

@@ -8,7 +8,7 @@ use crate::client::Core;
 use crate::error::{Certainty, Error};
 use crate::grant::GrantedLease;
 use crate::keeper::{Keep, KeeperCommand, Orders};
-use crate::random::{self, Randomness};
+use crate::random;
 use crate::renewer::{Granted, Key, LeaseTime};
 use crate::shared::Shared;
 use crate::state::{LeaseFacts, Loss, State};
@@ -56,7 +56,6 @@ pub struct HeldLock {
     ttl: Duration,
     shared: Arc<Shared>,
     orders: Orders,
-    randomness: Arc<dyn Randomness>,
     is_given_back: bool,
 }
 
@@ -83,14 +82,14 @@ impl HeldLock {
         timing: Timing,
         time: LeaseTime,
     ) -> Result<Self, Error> {
-        let granted = Granted { timing, time, jitter: random::jitter(&*core.randomness) };
+        let granted = Granted { timing, time, jitter: random::jitter() };
         let key = core.next_key();
         let shared = Arc::new(Shared::new(core.clock.clone(), granted.facts()));
         let keep =
             Keep { key, lease: lease.names(), token: lease.grant_token, granted, shared: shared.clone() };
-        let (orders, randomness) = (core.orders.clone(), core.randomness.clone());
+        let orders = core.orders.clone();
         orders.send(KeeperCommand::Keep(Box::new(keep))).map_err(|_| Error::closed(Certainty::Unknown))?;
-        Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, randomness, is_given_back: false })
+        Ok(Self { key, lease, owner, ttl: timing.ttl, shared, orders, is_given_back: false })
     }
 
     /// The locked resource; of several, the first by name.
@@ -240,7 +239,7 @@ impl HeldLock {
     pub async fn transfer(mut self, to: impl Into<NextHolder>) -> Result<Transferred, Error> {
         self.not_lost()?;
         let to = to.into();
-        let request = to.request(self.lease.names(), &*self.randomness)?;
+        let request = to.request(self.lease.names())?;
         let (reply, transferred) = oneshot::channel();
         let order = Box::new(TransferOrder { request, locks: self.lease.locks.clone(), reply });
         self.is_given_back = true;

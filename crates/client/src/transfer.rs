@@ -8,7 +8,7 @@ use crate::error::{Certainty, Error, ErrorKind};
 use crate::grant::GrantedLease;
 use crate::keeper::LeaseNames;
 use crate::links::Links;
-use crate::random::{self, Randomness};
+use crate::random;
 use crate::release::{insist, release};
 use crate::request::Request;
 use crate::state::{Ending, Loss};
@@ -54,11 +54,7 @@ impl NextHolder {
     }
 
     /// Checks the options, and returns the request that transfers `lease`.
-    pub(crate) fn request(
-        &self,
-        lease: LeaseNames,
-        randomness: &dyn Randomness,
-    ) -> Result<TransferArguments, Error> {
+    pub(crate) fn request(&self, lease: LeaseNames) -> Result<TransferArguments, Error> {
         Ok(TransferArguments {
             resource: lease.resource,
             lease_id: lease.lease_id,
@@ -67,7 +63,7 @@ impl NextHolder {
             ttl: self.ttl.map(|ttl| Ttl::from_ms(as_ms(ttl))),
             request_id: Some(match &self.request_id {
                 Some(given) => RequestId::parse(given).map_err(Error::invalid)?,
-                None => random::request_id(randomness)?,
+                None => random::request_id()?,
             }),
         })
     }

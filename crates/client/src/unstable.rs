@@ -9,7 +9,6 @@ pub use crate::calls::{Calls, PageRequest};
 pub use crate::clock::{Alarm, BootClock, Clock, Moment, MovableClock, RuntimeClock};
 pub use crate::cluster_calls::ClusterCalls;
 pub use crate::connector::{BoxedStream, ByteStream, Connector, TcpConnector};
-pub use crate::random::{Randomness, SystemRandomness};
 pub use crate::request::AcquireOne;
 pub use crate::timing::safety_margin;
 pub use crate::trouble::Trouble;

@@ -141,7 +141,7 @@ fn seconds(ms: u64) -> i64 {
 
 /// 64 random bits.
 pub(crate) fn random() -> Result<u64, Status> {
-    getrandom::u64().map_err(|error| {
+    kunci_process::random_u64().map_err(|error| {
         refusal::own(
             tonic::Code::Unavailable,
             format_args!("the node has no random bits ({error}): ask another"),

@@ -58,7 +58,7 @@ pub enum WriteError {
     Store(#[from] Error),
     /// The system gave no random number for the write's id. Nothing was written.
     #[error("name the write: {0}")]
-    Random(#[from] getrandom::Error),
+    Random(#[source] std::io::Error),
 }
 
 /// Why an object couldn't be read.
@@ -175,7 +175,7 @@ impl FencedObject {
         token: FencingToken,
         mut change: impl FnMut(Option<Bytes>) -> Option<Bytes>,
     ) -> Result<Admitted, WriteError> {
-        let name = getrandom::u64()?;
+        let name = kunci_process::random_u64().map_err(WriteError::Random)?;
         for _ in 0..TRIES_MAX {
             let (before, mode, admitted) = match self.find().await.map_err(WriteError::from)? {
                 Before::Nothing => (None, PutMode::Create, Admitted::Newer),

@@ -1,9 +1,9 @@
 //! The clocks of a simulated process.
 //!
-//! Owns: their difference from the world's clock: the rate error, the slew of a time daemon, and the time spent
-//! suspended. Never: goes back.
+//! Owns: their difference from the world's clock: the rate error, the slew of a time daemon, the time spent
+//! suspended or frozen, and the steps of the wall clock. Never: lets another clock than the wall clock go back.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tokio::time::Instant;
 
 /// Rates are given in millionths.
@@ -18,6 +18,18 @@ pub(crate) enum ClockKind {
     Raw,
     /// Goes on during suspend. With a time daemon or without, whichever is faster.
     Longest,
+    /// The wall clock without its steps: slewed, and goes on during suspend.
+    Wall,
+}
+
+/// Whether the machine runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MachineState {
+    Runs,
+    /// It sleeps, and learns afterwards for how long.
+    Suspended,
+    /// Its hypervisor doesn't run it, and no clock counts that time.
+    Frozen,
 }
 
 /// The clocks as they were at one instant of the world, and how fast they go since.
@@ -27,24 +39,32 @@ pub(crate) struct Clocks {
     monotonic: Instant,
     raw: Instant,
     longest: Instant,
+    wall: Instant,
+    /// An instant of `wall`, and the date that it stands for.
+    date: (Instant, SystemTime),
     /// How much faster than the world the machine's quartz goes, in millionths.
     rate_ppm: i32,
     /// How much faster than that a time daemon lets the clocks go that it can reach.
     slew_ppm: i32,
-    is_suspended: bool,
+    state: MachineState,
+    /// The time that the wall clock has missed, up to `world`.
+    frozen_for: Duration,
 }
 
 impl Clocks {
-    /// Clocks that begin at the world's time and run at its rate.
-    pub(crate) fn start(world: Instant) -> Self {
+    /// Clocks that begin at the world's time and run at its rate. The wall clock shows `date`.
+    pub(crate) fn start(world: Instant, date: SystemTime) -> Self {
         Self {
             world,
             monotonic: world,
             raw: world,
             longest: world,
+            wall: world,
+            date: (world, date),
             rate_ppm: 0,
             slew_ppm: 0,
-            is_suspended: false,
+            state: MachineState::Runs,
+            frozen_for: Duration::ZERO,
         }
     }
 
@@ -76,15 +96,32 @@ impl Clocks {
         self.slew_ppm = slew_ppm;
     }
 
-    pub(crate) fn set_suspended(&mut self, world: Instant, is_suspended: bool) {
+    /// The wall clock catches up with the time for which the machine was frozen, in one step.
+    pub(crate) fn set_state(&mut self, world: Instant, state: MachineState) {
         self.mark(world);
-        self.is_suspended = is_suspended;
+        self.wall += std::mem::take(&mut self.frozen_for);
+        self.state = state;
+    }
+
+    /// What the wall clock shows at the world's time `world`.
+    pub(crate) fn date_at(&self, world: Instant) -> SystemTime {
+        let (since, date) = self.date;
+        date.checked_add(self.at(world, ClockKind::Wall).saturating_duration_since(since)).unwrap_or(date)
+    }
+
+    /// A step to a date that can't be represented is left out.
+    pub(crate) fn step_wall(&mut self, by_ms: i64) {
+        let (date, step) = (self.date.1, Duration::from_millis(by_ms.unsigned_abs()));
+        self.date.1 = if by_ms < 0 { date.checked_sub(step) } else { date.checked_add(step) }.unwrap_or(date);
     }
 
     fn mark(&mut self, world: Instant) {
-        let shown =
-            [ClockKind::Monotonic, ClockKind::Raw, ClockKind::Longest].map(|which| self.at(world, which));
-        [self.monotonic, self.raw, self.longest] = shown;
+        let shown = [ClockKind::Monotonic, ClockKind::Raw, ClockKind::Longest, ClockKind::Wall]
+            .map(|which| self.at(world, which));
+        [self.monotonic, self.raw, self.longest, self.wall] = shown;
+        if self.state == MachineState::Frozen {
+            self.frozen_for += world.saturating_duration_since(self.world);
+        }
         self.world = world;
     }
 
@@ -93,17 +130,22 @@ impl Clocks {
             ClockKind::Monotonic => self.monotonic,
             ClockKind::Raw => self.raw,
             ClockKind::Longest => self.longest,
+            ClockKind::Wall => self.wall,
         }
     }
 
     fn stands_still(&self, which: ClockKind) -> bool {
-        self.is_suspended && !matches!(which, ClockKind::Longest)
+        match self.state {
+            MachineState::Runs => false,
+            MachineState::Suspended => matches!(which, ClockKind::Monotonic | ClockKind::Raw),
+            MachineState::Frozen => true,
+        }
     }
 
     /// How far the clock moves while the world's moves a million: at least one, since no rate stops a clock.
     fn rate(&self, which: ClockKind) -> i128 {
         let slew_ppm = match which {
-            ClockKind::Monotonic => self.slew_ppm,
+            ClockKind::Monotonic | ClockKind::Wall => self.slew_ppm,
             ClockKind::Raw => 0,
             ClockKind::Longest => self.slew_ppm.max(0),
         };
@@ -129,7 +171,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_clock_errs_by_its_rate_and_no_more() {
         let world = Instant::now();
-        let mut clocks = Clocks::start(world);
+        let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
         clocks.set_rate(world, 500);
         let shown = clocks.at(world + HOUR, ClockKind::Monotonic);
         assert_eq!(shown - world, HOUR + Duration::from_millis(1_800));
@@ -141,9 +183,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_the_longest_clock_goes_on_during_suspend() {
         let world = Instant::now();
-        let mut clocks = Clocks::start(world);
-        clocks.set_suspended(world + HOUR, true);
-        clocks.set_suspended(world + HOUR * 3, false);
+        let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
+        clocks.set_state(world + HOUR, MachineState::Suspended);
+        clocks.set_state(world + HOUR * 3, MachineState::Runs);
         assert_eq!(clocks.at(world + HOUR * 4, ClockKind::Monotonic) - world, HOUR * 2);
         assert_eq!(clocks.at(world + HOUR * 4, ClockKind::Longest) - world, HOUR * 4);
     }
@@ -153,7 +195,7 @@ mod tests {
     async fn a_time_daemon_reaches_all_but_the_raw_clock() {
         let world = Instant::now();
         for (slew_ppm, monotonic_s, longest_s) in [(100_000, 3_960, 3_960), (-100_000, 3_240, 3_600)] {
-            let mut clocks = Clocks::start(world);
+            let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
             clocks.set_slew(world, slew_ppm);
             let shown = |which| (clocks.at(world + HOUR, which) - world).as_secs();
             assert_eq!(shown(ClockKind::Raw), 3_600);
@@ -166,7 +208,7 @@ mod tests {
     async fn a_clock_shows_a_time_when_it_said_it_would_and_not_before() {
         let world = Instant::now();
         for rate_ppm in [-2_000_000, -999_999, -500, -1, 0, 1, 333, 500, 100_000, i32::MAX] {
-            let mut clocks = Clocks::start(world);
+            let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
             clocks.set_rate(world, rate_ppm);
             for nanos in [0, 1, 7, 1_000_003, 86_400_000_000_001] {
                 let local = world + Duration::from_nanos(nanos);

@@ -9,16 +9,20 @@
 mod clock;
 mod current;
 mod dial;
+mod host;
 mod process;
+mod random;
 mod slots;
 mod task;
 mod time;
 
 pub use dial::connect;
+pub use host::Host;
 pub use process::{Killed, Process};
+pub use random::{Randomness, fill_random, random_u64};
 pub use slots::{NoSlot, SharedSlots, Slot};
 pub use task::{blocking, spawn, spawn_into};
 pub use time::{
     Elapsed, Interval, Sleep, Timeout, interval, longest_now, longest_sleep_until, now, raw_now, since,
-    sleep, sleep_until, timeout, timeout_at,
+    since_1970, sleep, sleep_until, timeout, timeout_at, wall_now, wall_time,
 };

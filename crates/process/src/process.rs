@@ -1,17 +1,18 @@
 //! A simulated process.
 //!
-//! Owns: its state, its tasks and its clocks. Never: its disk and its network; the simulator cuts them before it kills
+//! Owns: its state, its tasks and its clocks. Never: what its host does; the simulator cuts disk and network before it kills
 //! a process, so that destructors of its tasks have no effect outside.
 
-use crate::clock::{ClockKind, Clocks};
+use crate::clock::{ClockKind, Clocks, MachineState};
 use crate::current::{self, Scope};
-use crate::task;
+use crate::host::Host;
+use crate::{task, time};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::Instant;
@@ -42,6 +43,7 @@ pub struct Process {
 
 struct ProcessState {
     name: String,
+    host: Host,
     made: Instant,
     life: AtomicU8,
     tasks: Mutex<Tasks>,
@@ -69,16 +71,21 @@ pub(crate) struct Parked {
 }
 
 impl Process {
-    /// A running process without tasks. Its clocks start at the current time of the runtime.
+    /// A running process without tasks, of which only the tasks and the clocks are simulated.
     pub fn new(name: impl Into<String>) -> Self {
+        Host::default().start(name)
+    }
+
+    pub(crate) fn on(host: Host, name: String) -> Self {
         current::simulate();
         let made = Instant::now();
         let inner = ProcessState {
-            name: name.into(),
+            name,
+            host,
             made,
             life: AtomicU8::new(RUNS),
             tasks: Mutex::default(),
-            clocks: Mutex::new(Clocks::start(made)),
+            clocks: Mutex::new(Clocks::start(made, time::system_wall_now())),
             all_ended: Notify::new(),
         };
         Self { inner: Arc::new(inner) }
@@ -133,15 +140,22 @@ impl Process {
         }
     }
 
-    /// Stops it as the suspend of its machine would: a pause during which only its boot clock goes on.
+    /// Stops it as the suspend of its machine would: a pause during which only its boot clock and its wall clock go on.
     pub fn suspend(&self) {
         self.pause();
-        self.clocks().set_suspended(Instant::now(), true);
+        self.clocks().set_state(Instant::now(), MachineState::Suspended);
     }
 
-    /// Ends a pause or suspend. Tasks that were woken meanwhile run in the order in which they were woken.
+    /// Stops it as a hypervisor would: a pause during which all its clocks stand still, the boot clock too. At the resume
+    /// only the wall clock catches up, in one step.
+    pub fn freeze(&self) {
+        self.pause();
+        self.clocks().set_state(Instant::now(), MachineState::Frozen);
+    }
+
+    /// Ends a pause, suspend or freeze. Tasks that were woken meanwhile run in the order in which they were woken.
     pub fn resume(&self) {
-        self.clocks().set_suspended(Instant::now(), false);
+        self.clocks().set_state(Instant::now(), MachineState::Runs);
         let parked = {
             let mut tasks = self.tasks();
             if self.inner.life.load(Ordering::Relaxed) == STANDS_STILL {
@@ -175,7 +189,7 @@ impl Process {
         self.inner.life.load(Ordering::Relaxed) == KILLED
     }
 
-    /// Whether a pause or suspend lasts.
+    /// Whether a pause, suspend or freeze lasts.
     pub fn is_paused(&self) -> bool {
         self.inner.life.load(Ordering::Relaxed) == STANDS_STILL
     }
@@ -214,6 +228,16 @@ impl Process {
         self.clocks().set_slew(Instant::now(), slew_ppm);
     }
 
+    /// Sets its wall clock forward by `by_ms`; back when negative. No other clock and no timer follows.
+    pub fn step_wall(&self, by_ms: i64) {
+        self.clocks().step_wall(by_ms);
+    }
+
+    /// The time of its wall clock, which began at the system's.
+    pub fn wall_now(&self) -> SystemTime {
+        self.clocks().date_at(Instant::now())
+    }
+
     /// The time of the clock that stands still during suspend.
     pub fn now(&self) -> Instant {
         self.clocks().at(Instant::now(), ClockKind::Monotonic)
@@ -227,6 +251,10 @@ impl Process {
     /// The time of the clock that goes on during suspend. A time daemon can make it faster, never slower.
     pub fn longest_now(&self) -> Instant {
         self.clocks().at(Instant::now(), ClockKind::Longest)
+    }
+
+    pub(crate) fn host(&self) -> &Host {
+        &self.inner.host
     }
 
     pub(crate) fn clocks(&self) -> MutexGuard<'_, Clocks> {

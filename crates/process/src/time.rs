@@ -6,12 +6,13 @@
 use crate::clock::ClockKind;
 use crate::current;
 use crate::process::Process;
+use kunci_types::WallTime;
 use pin_project_lite::pin_project;
 use rustix::time::{ClockId, clock_gettime};
 use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tokio::task::coop;
 use tokio::time::Instant;
 
@@ -38,6 +39,27 @@ pub fn raw_now() -> Duration {
 /// can make it faster, never slower. In a program this is `now`.
 pub fn longest_now() -> Instant {
     current::look(Process::longest_now).unwrap_or_else(Instant::now)
+}
+
+/// The process's wall clock. It may jump in both directions, so nothing about a lock is decided by it.
+pub fn wall_now() -> SystemTime {
+    current::look(Process::wall_now).unwrap_or_else(system_wall_now)
+}
+
+/// The wall clock in ms since 1970; `None` before 1970, where it is certainly wrong.
+pub fn wall_time() -> Option<WallTime> {
+    let since = wall_now().duration_since(SystemTime::UNIX_EPOCH).ok()?;
+    u64::try_from(since.as_millis()).ok().map(WallTime::from_ms)
+}
+
+/// The wall clock as the time since 1970; zero before 1970.
+pub fn since_1970() -> Duration {
+    wall_now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
+}
+
+#[expect(clippy::disallowed_methods, reason = "the one place that reads the system's wall clock")]
+pub(crate) fn system_wall_now() -> SystemTime {
+    SystemTime::now()
 }
 
 /// The time since `earlier`; zero when that is in the future. In a program this is `Instant::elapsed`.

@@ -1,7 +1,7 @@
 //! What a simulated process promises about its clocks and timers.
 
 use kunci_process::{
-    Process, interval, longest_now, longest_sleep_until, now, since, sleep, sleep_until, timeout,
+    Process, interval, longest_now, longest_sleep_until, now, since, sleep, sleep_until, timeout, wall_now,
 };
 use std::pin::pin;
 use std::time::Duration;
@@ -87,6 +87,43 @@ async fn a_suspend_stops_one_clock_and_its_timers_and_not_the_other() {
     assert!(near(monotonic.await.unwrap(), SECOND * 70));
     let (is_over, after) = timed_out.await.unwrap();
     assert!(is_over && near(after, SECOND * 70));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_freeze_stops_every_clock_and_only_the_wall_clock_catches_up() {
+    let process = Process::new("one");
+    let (began, date) = (Instant::now(), process.wall_now());
+    let boot = process.spawn(async move {
+        longest_sleep_until(longest_now() + SECOND * 10).await;
+        began.elapsed()
+    });
+    tokio::time::sleep(SECOND).await;
+    process.freeze();
+    tokio::time::sleep(SECOND * 30).await;
+    process.set_rate(0);
+    tokio::time::sleep(SECOND * 30).await;
+    assert!(near(process.wall_now().duration_since(date).unwrap(), SECOND));
+    process.resume();
+    for shown in [process.now() - began, process.longest_now() - began, process.raw_now()] {
+        assert!(near(shown, SECOND), "{shown:?}");
+    }
+    assert!(near(process.wall_now().duration_since(date).unwrap(), SECOND * 61));
+    assert!(near(boot.await.unwrap(), SECOND * 70));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_step_moves_the_wall_clock_of_one_process_and_nothing_else() {
+    let (stepped, other) = (Process::new("stepped"), Process::new("other"));
+    let (began, date, other_date) = (Instant::now(), stepped.enter(wall_now), other.enter(wall_now));
+    stepped.step_wall(-3_600_000);
+    assert_eq!(stepped.enter(wall_now), date - HOUR);
+    stepped.suspend();
+    tokio::time::advance(SECOND).await;
+    stepped.resume();
+    stepped.step_wall(7_200_000);
+    assert_eq!(stepped.enter(wall_now), date + HOUR + SECOND);
+    assert_eq!(other.enter(wall_now), other_date + SECOND);
+    assert_eq!((stepped.now(), stepped.longest_now()), (began, began + SECOND));
 }
 
 #[tokio::test(start_paused = true)]

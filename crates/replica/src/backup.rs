@@ -8,7 +8,6 @@ mod restore;
 use crate::data_folder::ClusterId;
 use crate::log_answer::LogAnswer;
 use crate::snapshot_store::format::{FileHeader, SnapshotReader, SnapshotWriter};
-use crate::wall_clock;
 use bytes::Bytes;
 use kunci_core::{DecodeError, FEATURE_LEVEL, LockTable, Restore, Snapshot};
 use kunci_types::{AccessMode, WallTime};
@@ -103,7 +102,7 @@ pub async fn send_backup(
     let send = async |piece: Vec<u8>| to.send(piece.into()).await.map_err(|_| io::ErrorKind::BrokenPipe);
     let header = BackupHeader {
         cluster: cluster_id.to_string(),
-        saved_at_ms: wall_clock::now().map(WallTime::as_ms),
+        saved_at_ms: kunci_process::wall_time().map(WallTime::as_ms),
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
     let mut writer = SnapshotWriter::begin(Vec::new(), &header)?;

@@ -15,7 +15,6 @@ use crate::raft_types::{EntryBytes, EntryReplies};
 use crate::read::UnchangedAnswers;
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::Machine;
-use crate::wall_clock;
 use kunci_core::command::{Command, Entry, Provenance};
 use kunci_core::key::{KeyOperation, KeySelection, Transaction};
 use kunci_core::reply::Reply;
@@ -165,7 +164,7 @@ impl BatchLoop {
             origins.push(origin);
             replies.push(reply);
         }
-        let provenance = Provenance::new(wall_clock::now(), origins);
+        let provenance = Provenance::new(kunci_process::wall_time(), origins);
         let bytes = EntryBytes(Entry { now, commands, provenance }.encode().into());
         // Appending in this loop, not in a task, keeps the entries in the order of their time.
         let appended = self.agreement.append(bytes).await;

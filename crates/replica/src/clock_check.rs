@@ -5,7 +5,6 @@
 //! clock is the wrong one, while it catches up.
 
 use crate::measures::Counter;
-use crate::wall_clock;
 use kunci_types::WallTime;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -85,7 +84,7 @@ impl ClockReadings {
     /// `None` when this thread was held up meanwhile.
     fn now() -> Option<Self> {
         let raw = kunci_process::raw_now();
-        let (monotonic, wall) = (kunci_process::now(), wall_clock::now());
+        let (monotonic, wall) = (kunci_process::now(), kunci_process::wall_time());
         let took = kunci_process::raw_now().saturating_sub(raw);
         (took <= READ_WITHIN).then_some(Self { raw, monotonic, wall })
     }

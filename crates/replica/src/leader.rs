@@ -3,7 +3,6 @@
 use crate::raft_types::EntryBytes;
 use crate::replica_parts::ReplicaParts;
 use crate::term::LeaderPhase;
-use crate::wall_clock;
 use kunci_core::command::{Command, Entry, Provenance};
 use kunci_types::ClusterTime;
 
@@ -12,7 +11,7 @@ pub(crate) const TIME_COMMITTED_EVERY_MS: u64 = 1_000;
 
 /// An entry with commands that no client has sent.
 pub(crate) fn own_entry(now: ClusterTime, commands: Vec<Command>) -> EntryBytes {
-    let provenance = Provenance::new(wall_clock::now(), Vec::new());
+    let provenance = Provenance::new(kunci_process::wall_time(), Vec::new());
     EntryBytes(Entry { now, commands, provenance }.encode().into())
 }
 

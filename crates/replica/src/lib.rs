@@ -67,7 +67,6 @@ mod status;
 mod term;
 mod test_replica;
 mod version;
-mod wall_clock;
 
 pub use access_in_force::AccessInForce;
 pub use call::{AcquireCall, CallOutcome};

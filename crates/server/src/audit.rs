@@ -7,6 +7,7 @@
 //! The way of a record: `Audit` is shown what was applied, and puts it in the `queue`; the `writer`, a thread of its own,
 //! lets `project` make lines of it, and puts those in the `files`. `read` and `search` are for those who ask.
 
+mod dates;
 mod denial_budget;
 mod denied;
 mod files;
@@ -21,15 +22,15 @@ mod search;
 mod tail;
 #[cfg(test)]
 mod tests;
-mod wall_clock;
 mod writer;
 
+pub use crate::service::wall_clock::now_ms;
+pub use dates::time_ms;
 pub use files::{AuditFile, CURRENT, files_of};
 pub use held::{AuditedLease, Doubt, HeldAt};
 pub use line::fingerprint;
 pub use read::{Backward, Forward};
 pub use search::{FoundRecords, Search, SearchFilter};
-pub use wall_clock::{now_ms, time_ms};
 
 use kunci_core::command::Command;
 use kunci_core::reply::Reply;

@@ -57,7 +57,7 @@ impl Traces {
     /// Ids that no other process has; none of them is a secret.
     pub(crate) fn new(one_in: u64) -> Self {
         // Without randomness ids may be those of another node's traces: a nuisance, and no more.
-        let seed = || getrandom::u64().unwrap_or_default();
+        let seed = || kunci_process::random_u64().unwrap_or_default();
         Self { seeds: [seed(), seed()], drawn: AtomicU64::new(0), one_in }
     }
 

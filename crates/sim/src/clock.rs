@@ -1,7 +1,7 @@
 //! The system's clocks on a thread that simulates.
 //!
-//! Owns: `clock_gettime` on that thread: the wall clock, which jumps, and the clock of the standard library's
-//! `Instant`. Never: affects a decision; code that decides reads the clock of its process.
+//! Owns: `clock_gettime` on that thread: the wall clock at which a new process begins, and the clocks that libraries
+//! read by themselves. Never: affects a decision; our own code reads the clocks of its process.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -144,7 +144,7 @@ fn many(seeds: &Range<u64>, cli: &Arguments) -> bool {
 /// Runs seeds that nobody ran before.
 fn soak(hours: f64, cli: &Arguments) -> bool {
     let mut bits = [0; 8];
-    if let Err(error) = getrandom::fill(&mut bits) {
+    if let Err(error) = kunci_process::fill_random(&mut bits) {
         eprintln!("error: draw a seed to begin with: {error}");
         return false;
     }

@@ -5,6 +5,7 @@
 use crate::disk::Disk;
 use crate::network::{CLIENTS, Network, PEER, SimListener};
 use crate::plan::{Plan, PriorityPlan};
+use crate::randomness::seeded_host;
 use kunci_process::Process;
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::{
@@ -132,7 +133,8 @@ impl Machine {
     ) -> NodeProcess {
         self.version = crate::upgrade::version_at_start(plan, self);
         self.starts += 1;
-        let process = Process::new(format!("{}.{}", self.name, self.starts));
+        let name = format!("{}.{}", self.name, self.starts);
+        let process = seeded_host(plan.seed, &name).start(name);
         process.set_rate(self.rate_ppm + crate::plants::node_rate_ppm());
         process.set_slew(self.slew_ppm);
         let (signals, received) = mpsc::channel(2);

@@ -1,12 +1,15 @@
 //! The random source of a simulated world.
 //!
-//! Owns: `getrandom` on a thread that simulates. On any other thread, the system answers.
+//! Owns: the generators that follow a world's seed. Our own code draws through `kunci_process`, from its host's generator.
 //!
-//! All random bits of a process come from there: the hash seeds of the standard library, the crate `getrandom` and so
-//! our own ids, and the generator behind `rand::rng()` and so the timeouts of elections. Each of these keeps its first
-//! draw for as long as its thread lives, so a seed needs a thread of its own.
+//! Two libraries ask the system themselves, and nothing can be passed to them: the standard library for the seeds of hash
+//! maps, and `rand::rng()` for the consensus library's election timeouts. Only for them libc's `getrandom` is replaced on a
+//! thread that simulates. Both keep their first draw for as long as the thread lives, so a seed needs a thread of its own.
 
+use kunci_process::{Host, Randomness};
 use std::cell::Cell;
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::{Mutex, PoisonError};
 
 /// A generator whose whole sequence follows from its seed: SplitMix64.
 #[derive(Clone, Copy, Debug)]
@@ -73,6 +76,21 @@ impl Seeded {
     }
 }
 
+/// The random source of one process.
+struct ProcessSource(Mutex<Seeded>);
+
+impl Randomness for ProcessSource {
+    fn fill(&self, bytes: &mut [u8]) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).fill(bytes);
+    }
+}
+
+/// A host whose random bits follow from the seed and from `process`, a name that no other process of the world has.
+pub fn seeded_host(seed: u64, process: &str) -> Host {
+    Host::default()
+        .with_randomness(ProcessSource(Mutex::new(Seeded::of(seed, &format!("process {process}")))))
+}
+
 thread_local! {
     // It has no destructor, so any code of the thread can use it until the end.
     static SOURCE: Cell<Option<Seeded>> = const { Cell::new(None) };
@@ -116,12 +134,9 @@ fn words(panic: &(dyn std::any::Any + Send)) -> String {
 /// # Errors
 /// When a world's randomness wouldn't follow its seed.
 pub fn check() -> Result<(), String> {
-    let draw = || {
-        let mut bits = [0; 8];
-        getrandom::fill(&mut bits).map(|()| bits).map_err(|error| error.to_string())
-    };
+    let draw = || RandomState::new().hash_one(0);
     let [first, second] = [1, 1].map(|seed| on_seeded_thread(seed, draw));
-    if first?? != second?? {
+    if first? != second? {
         return Err(
             "the system's random source wasn't replaced: build the simulator for Linux with glibc".to_owned()
         );

@@ -32,7 +32,6 @@ use finish::Finish;
 use holders::HolderContext;
 use jobs::Worker;
 use kunci_oracle::History;
-use kunci_process::Process;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -112,7 +111,8 @@ where
     let mut random = world.random(&format!("fate of {name}"));
     for life in 1_u64.. {
         let host = world.network().attach_host(name);
-        let process = Process::new(format!("{name}.{life}"));
+        let title = format!("{name}.{life}");
+        let process = crate::randomness::seeded_host(world.plan().seed, &title).start(title);
         let running = process.spawn(work(host, life));
         loop {
             let quiet = Duration::from_millis(random.between(5_000, 40_000));

@@ -1,16 +1,13 @@
 //! A world's randomness and clocks follow from its seed, and other threads aren't affected.
-#![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
-use kunci_sim::randomness::{check, on_seeded_thread};
+use kunci_sim::randomness::{check, on_seeded_thread, seeded_host};
 use std::hash::{BuildHasher as _, RandomState};
 
-/// Random values from every source that a world's code has.
-fn drawn() -> (u64, [u8; 16], u64, Vec<u64>) {
+/// Random values from the sources that libraries ask by themselves.
+fn drawn() -> (u64, u64, Vec<u64>) {
     let hashed = RandomState::new().hash_one("x");
-    let mut id = [0; 16];
-    getrandom::fill(&mut id).unwrap();
     let elections = (0..8).map(|_| rand::random_range(200..400)).collect();
-    (hashed, id, rand::random(), elections)
+    (hashed, rand::random(), elections)
 }
 
 #[test]
@@ -19,14 +16,21 @@ fn every_source_of_randomness_follows_the_seed() {
     let first = on_seeded_thread(7, drawn).unwrap();
     assert_eq!(on_seeded_thread(7, drawn).unwrap(), first);
     let other = on_seeded_thread(8, drawn).unwrap();
-    assert!(other.0 != first.0 && other.1 != first.1 && other.2 != first.2 && other.3 != first.3);
+    assert!(other.0 != first.0 && other.1 != first.1 && other.2 != first.2);
+}
+
+#[test]
+fn the_bits_of_a_process_follow_from_the_seed_and_its_name() {
+    let draw = |seed, name| seeded_host(seed, name).start(name).enter(kunci_process::random_u64).unwrap();
+    assert_eq!(draw(7, "n1.1"), draw(7, "n1.1"));
+    assert!(draw(7, "n1.1") != draw(7, "n1.2") && draw(7, "n1.1") != draw(8, "n1.1"));
 }
 
 #[test]
 fn outside_a_world_the_system_is_asked() {
     check().unwrap();
     let [first, second] = [0, 1].map(|_| std::thread::spawn(drawn).join().unwrap());
-    assert!(first.0 != second.0 && first.1 != second.1 && first.2 != second.2);
+    assert!(first.0 != second.0 && first.1 != second.1);
 }
 
 #[test]

@@ -99,7 +99,8 @@ async fn bind(address: SocketAddr) -> Result<(TcpListener, SocketAddr), TestServ
 
 fn random<const N: usize>() -> Result<[u8; N], String> {
     let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).map_err(|error| format!("the system gives no randomness: {error}"))?;
+    kunci_process::fill_random(&mut bytes)
+        .map_err(|error| format!("the system gives no randomness: {error}"))?;
     Ok(bytes)
 }
 

@@ -34,9 +34,12 @@ const LAYERS: [(&str, &[&str]); 19] = [
             "kunci-etcd",
         ],
     ),
-    ("kunci-test-server", &["kunci-types", "kunci-core", "kunci-replica", "kunci-api", "kunci-server"]),
+    (
+        "kunci-test-server",
+        &["kunci-types", "kunci-process", "kunci-core", "kunci-replica", "kunci-api", "kunci-server"],
+    ),
     ("kunci-client", &["kunci-types", "kunci-process", "kunci-api", "kunci-tls"]),
-    ("kunci-bench", &["kunci-types", "kunci-client"]),
+    ("kunci-bench", &["kunci-types", "kunci-process", "kunci-client"]),
     ("kunci-oracle", &[]),
     ("kunci-fence", &["kunci-types", "kunci-process", "kunci-client"]),
     (
@@ -57,6 +60,7 @@ const LAYERS: [(&str, &[&str]); 19] = [
         "kunci-cli",
         &[
             "kunci-types",
+            "kunci-process",
             "kunci-api",
             "kunci-client",
             "kunci-server",

@@ -13,7 +13,6 @@ use bytes::Bytes;
 use kunci_api::Code;
 use kunci_door::DoorClient;
 use kunci_types::Owner;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The release whose answers this door gives. Clients choose their commands by it.
 const REDIS_VERSION: &str = "7.0.0";
@@ -149,11 +148,7 @@ pub(super) fn info() -> RedisAnswer {
 
 /// `TIME`
 pub(super) fn time() -> RedisAnswer {
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "it is only shown to a client that asks; nothing is decided by it"
-    )]
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let since = kunci_process::since_1970();
     let parts = [since.as_secs(), since.subsec_micros().into()];
     RedisAnswer::List(parts.map(|part| RedisAnswer::text(part.to_string())).into())
 }

@@ -8,7 +8,6 @@ use crate::data_folder::{ClusterId, DataFolder, FolderError, Identity, Stores, d
 use crate::open::FOUNDER;
 use crate::raft_types::{LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote};
 use crate::storage::Storage;
-use crate::wall_clock;
 use kunci_core::LockTable;
 use kunci_types::{AgreementName, CloseFor, Revision, WallTime};
 use openraft::storage::RaftLogStorage as _;
@@ -79,7 +78,7 @@ impl Backup {
         data: &Path,
         options: RestoreOptions,
     ) -> Result<RestoredCluster, RestoreError> {
-        let revision = self.revision_after_restore(options.token_floor, wall_clock::now())?;
+        let revision = self.revision_after_restore(options.token_floor, kunci_process::wall_time())?;
         let close_for = options.close_for.unwrap_or_else(|| self.table.close_after_restore());
         let table = self.table.after_restore(revision, close_for);
         let cluster_id = ClusterId::draw_for(data)?;

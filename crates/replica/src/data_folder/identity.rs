@@ -22,16 +22,15 @@ pub struct ClusterId([u8; 16]);
 
 impl ClusterId {
     /// Draws a new one from the system's random numbers.
-    pub fn random() -> Result<Self, getrandom::Error> {
+    pub fn random() -> std::io::Result<Self> {
         let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes)?;
+        kunci_process::fill_random(&mut bytes)?;
         Ok(Self(bytes))
     }
 
     /// The same for a new data folder, which an error names.
     pub(crate) fn draw_for(folder: &Path) -> Result<Self, FolderError> {
-        let failed = doing("draw a cluster id for", folder);
-        Self::random().map_err(|error| failed(std::io::Error::other(error.to_string())))
+        Self::random().map_err(doing("draw a cluster id for", folder))
     }
 }
 

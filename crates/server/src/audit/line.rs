@@ -2,7 +2,7 @@
 //!
 //! Owns: how a value is spelled, and what is shown of a lease id. Never: what belongs in a line.
 
-use super::wall_clock;
+use super::dates;
 use kunci_types::{AuditKind, ClientAddress, LeaseId, LogIndex};
 use std::io::Write as _;
 use twox_hash::XxHash3_64;
@@ -26,14 +26,14 @@ pub(super) struct TimeText {
 
 impl Default for TimeText {
     fn default() -> Self {
-        Self { seconds: 0, text: wall_clock::seconds_text(0) }
+        Self { seconds: 0, text: dates::seconds_text(0) }
     }
 }
 
 impl TimeText {
     fn text(&mut self, seconds: u64) -> &str {
         if self.seconds != seconds {
-            *self = Self { seconds, text: wall_clock::seconds_text(seconds) };
+            *self = Self { seconds, text: dates::seconds_text(seconds) };
         }
         &self.text
     }

@@ -8,8 +8,8 @@ mod events;
 use super::Renewals;
 use super::denied::Denied;
 use super::line::{Line, TimeText, push_text};
+use super::now_ms;
 use super::outcome::{self, Action, DenialReason};
-use super::wall_clock;
 use kunci_api::PolicyBody;
 use kunci_core::command::{AccessChange, Command, Entry, Proof, Transfer};
 use kunci_core::event::Event;
@@ -63,7 +63,7 @@ impl Projector {
 
     /// Begins a line about the audit log itself.
     pub(super) fn own<'a>(&mut self, into: &'a mut Vec<u8>, kind: AuditKind) -> Line<'a> {
-        Line::begin(into, &mut self.times, kind, wall_clock::now_ms())
+        Line::begin(into, &mut self.times, kind, now_ms())
     }
 
     /// The line of what this node denied by itself.
@@ -97,7 +97,7 @@ impl Projector {
             into,
             index: seen.index,
             number: 0,
-            wall_ms: wall.map_or_else(wall_clock::now_ms, kunci_types::WallTime::as_ms),
+            wall_ms: wall.map_or_else(now_ms, kunci_types::WallTime::as_ms),
             cluster_time_ms: seen.cluster_time.as_ms(),
             lines: 0,
             projector: self,

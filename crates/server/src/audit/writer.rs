@@ -6,7 +6,7 @@
 use super::files::{Current, free_bytes, keep, let_one_go, on_one_disk, set_apart};
 use super::project::Projector;
 use super::queue::{AuditInput, MissingRecords, Queue, QueueItem};
-use super::{AuditSettings, tail, wall_clock};
+use super::{AuditSettings, dates, now_ms, tail};
 use kunci_types::{AuditKind, LogIndex, NodeId};
 use std::io;
 use std::sync::Arc;
@@ -211,7 +211,7 @@ impl Writer {
         if let Some(after) = left.after {
             self.projector.skip_to(after);
         }
-        self.began_ms = left.began_ms.unwrap_or_else(wall_clock::now_ms);
+        self.began_ms = left.began_ms.unwrap_or_else(now_ms);
         let is_new = current.bytes() == 0;
         self.current = Some(current);
         if is_new {
@@ -222,7 +222,7 @@ impl Writer {
 
     /// The first line of a file says whose it is.
     fn begin_file(&mut self) {
-        self.began_ms = wall_clock::now_ms();
+        self.began_ms = now_ms();
         let mut first = Vec::new();
         let mut line = self.projector.own(&mut first, AuditKind::Log);
         line.text("clusterId", &self.cluster_id);
@@ -234,7 +234,7 @@ impl Writer {
 
     fn put_aside(&mut self) -> io::Result<()> {
         let Some(current) = self.current.take() else { return Ok(()) };
-        let when = wall_clock::seconds_text(wall_clock::now_ms() / 1_000);
+        let when = dates::seconds_text(now_ms() / 1_000);
         self.current = Some(current.put_aside(&when)?);
         self.looked_at = 0;
         self.begin_file();
@@ -288,7 +288,7 @@ impl Writer {
         if self.failures > 0 || current.bytes() == 0 {
             return Ok(());
         }
-        let age_ms = wall_clock::now_ms().saturating_sub(self.began_ms);
+        let age_ms = now_ms().saturating_sub(self.began_ms);
         let is_old = u128::from(age_ms) >= self.settings.file_age_max.as_millis() && !self.lines.is_empty();
         if current.bytes() >= self.settings.file_bytes_max || is_old {
             self.put_aside()?;

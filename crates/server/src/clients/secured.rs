@@ -8,7 +8,6 @@ use crate::streams::{ClientStream, end};
 use kunci_process::{Sleep, sleep, timeout};
 use kunci_tls::{ends_at, identities};
 use rustls::ServerConnection;
-use rustls::pki_types::UnixTime;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::SocketAddr;
@@ -64,7 +63,7 @@ impl<S: ClientStream> Secured<S> {
         let certificate = state.session.peer_certificates().and_then(<[_]>::first);
         let identities = certificate.map(identities).unwrap_or_default();
         if let Some(ends_at) = certificate.and_then(ends_at) {
-            let left = ends_at.saturating_sub(UnixTime::now().as_secs());
+            let left = ends_at.saturating_sub(kunci_process::since_1970().as_secs());
             state.ends = Some(Box::pin(sleep(Duration::from_secs(left))));
         }
         Ok((Self { stream: self.stream, tls: Some(Mutex::new(state)), identities }, protocol))
@@ -325,7 +324,7 @@ mod tests {
     async fn a_connection_ends_with_its_clients_certificate() {
         let mut params = CertificateParams::default();
         params.not_after =
-            rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(UnixTime::now().as_secs() + 2);
+            rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(kunci_process::since_1970().as_secs() + 2);
         let (served, _client) = connected(params).await;
         let ending = async {
             loop {

@@ -95,7 +95,7 @@ impl Loaded {
         let cert = PemFile { what: "certificate", file: &files.cert };
         let chain = cert.certificates()?;
         let key = PemFile { what: "key", file: &files.key }.private_key()?;
-        let now = rustls::pki_types::UnixTime::now().as_secs();
+        let now = kunci_process::since_1970().as_secs();
         if let Some(ended) = chain.first().and_then(ends_at).filter(|end| *end < now) {
             let ago = lasting(now - ended);
             return Err(cert

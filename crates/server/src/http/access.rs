@@ -223,7 +223,7 @@ pub(super) async fn who_am_i(context: HandlerContext, from: CallSource) -> Answe
 )]
 pub(super) async fn login(context: HandlerContext, from: CallSource) -> Answer {
     let mut random = [0; 40];
-    if getrandom::fill(&mut random).is_err() {
+    if kunci_process::fill_random(&mut random).is_err() {
         return Err(context
             .refuse(Problem::new(Code::Overloaded, "this node has no randomness for a session right now")));
     }

@@ -67,7 +67,7 @@ impl<'a> Sources<'a> {
             agreement,
             member,
             process: ProcessReadings::read(),
-            wall_ms: wall_clock::ms_since_1970(),
+            wall_ms: wall_clock::now_ms(),
         }
     }
 

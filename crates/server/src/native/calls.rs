@@ -45,9 +45,9 @@ pub(super) struct WaitEnds {
 
 /// The owner of what is asked on this connection without naming one. Drawn at random, so that no connection ever, on
 /// whichever node, is taken for another.
-pub(super) fn own_name() -> Result<Owner, getrandom::Error> {
+pub(super) fn own_name() -> std::io::Result<Owner> {
     // 48 bits: 15 digits, and no two alike among all that are open at a time.
-    let number = getrandom::u64()? >> 16;
+    let number = kunci_process::random_u64()? >> 16;
     Ok(Owner::from_log(&format!("conn-{number}")))
 }
 

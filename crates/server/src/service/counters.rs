@@ -47,7 +47,7 @@ impl Counters {
 
     pub(super) fn count_backup(&self) {
         self.backups.count();
-        self.last_backup_ms.store(wall_clock::ms_since_1970(), Ordering::Relaxed);
+        self.last_backup_ms.store(wall_clock::now_ms(), Ordering::Relaxed);
     }
 
     /// When the last backup was sent, in ms since 1970; 0 before the first.

@@ -27,9 +27,9 @@ impl Drawn {
 ///
 /// # Errors
 /// When the system gives no randomness.
-pub(crate) fn draw_request_id() -> Result<RequestId, getrandom::Error> {
+pub(crate) fn draw_request_id() -> std::io::Result<RequestId> {
     let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes)?;
+    kunci_process::fill_random(&mut bytes)?;
     Ok(request_id_of(&bytes))
 }
 
@@ -42,9 +42,9 @@ fn request_id_of(bytes: &[u8; 16]) -> RequestId {
 ///
 /// # Errors
 /// When the system gives no randomness.
-pub(super) fn draw() -> Result<Drawn, getrandom::Error> {
+pub(super) fn draw() -> std::io::Result<Drawn> {
     let mut halves = [[0; 8]; 5];
-    getrandom::fill(halves.as_flattened_mut())?;
+    kunci_process::fill_random(halves.as_flattened_mut())?;
     let [lease_1, lease_2, request_1, request_2, attempt] = halves;
     Ok(Drawn {
         lease_id: LeaseId::from_bytes(joined(lease_1, lease_2)),

@@ -1,32 +1,25 @@
 //! The wall clock, for people only: `expiresAt` and the like.
 //!
-//! Owns: the only reading of it in this crate. Never: decides anything; it may jump.
+//! Owns: how its times are written. Never: decides anything; it may jump.
 
 use jiff::Timestamp;
+use kunci_process::wall_now;
+use kunci_types::WallTime;
 use std::time::{Duration, SystemTime};
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the one place that reads the wall clock, for texts that people read"
-)]
-fn now() -> SystemTime {
-    SystemTime::now()
-}
-
 /// Now, in ms since 1970; 0 for a clock that is before that.
-pub(crate) fn ms_since_1970() -> u64 {
-    let since = now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+pub fn now_ms() -> u64 {
+    kunci_process::wall_time().map_or(0, WallTime::as_ms)
 }
 
 /// The time `ms` from now in RFC 3339, UTC, to the millisecond.
 pub(super) fn in_ms(ms: u64) -> String {
-    text(now().checked_add(Duration::from_millis(ms)))
+    text(wall_now().checked_add(Duration::from_millis(ms)))
 }
 
 /// The time `ms` ago in RFC 3339, UTC, to the millisecond.
 pub(super) fn ms_ago(ms: u64) -> String {
-    text(now().checked_sub(Duration::from_millis(ms)))
+    text(wall_now().checked_sub(Duration::from_millis(ms)))
 }
 
 /// A clock that shows no year from -9999 to 9999 is broken: the last time that can be written stands for it.

@@ -59,5 +59,12 @@ pub(super) async fn wall_step(world: World, mut random: Seeded) -> bool {
     let seconds = i64::try_from(random.below(2 * most)).unwrap_or(0) - i64::try_from(most).unwrap_or(0);
     world.tell(|| format!("the wall clock jumps by {seconds} s"));
     step_wall_clock(seconds);
+    for name in world.names() {
+        world.with_machine(&name, |machine| {
+            if let Some(node) = &machine.process {
+                node.process.step_wall(seconds * 1_000);
+            }
+        });
+    }
     true
 }

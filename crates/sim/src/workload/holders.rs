@@ -78,7 +78,8 @@ pub(super) async fn live(shared: HolderContext, number: u64) {
     let mut random = world.random(&format!("fate of {name}"));
     for life in 1_u64.. {
         let host = world.network().attach_host(&name);
-        let process = Process::new(format!("{name}.{life}"));
+        let title = format!("{name}.{life}");
+        let process = crate::randomness::seeded_host(world.plan().seed, &title).start(title);
         let rate = i32::try_from(random.below(2 * RATE_PPM + 1)).unwrap_or(0) - 500;
         process.set_rate(rate);
         world.trace().tell(&name, || format!("life {life} begins, its clock off by {rate} ppm"));

@@ -8,7 +8,7 @@ use crate::files::{self, SECRET};
 use crate::output::{Form, Output};
 use kunci_api::{AccessToken, AccessTokenRequest};
 use kunci_client::Certainty;
-use kunci_client::unstable::{Calls, Randomness as _, SystemRandomness};
+use kunci_client::unstable::Calls;
 use serde::Serialize;
 use std::path::Path;
 
@@ -94,8 +94,7 @@ async fn take_back(calls: &Calls, id: &str, unwritten: &Failure) -> Failure {
 /// Draws an access token.
 pub(crate) fn draw() -> Result<AccessToken, Failure> {
     let mut random = [0; 40];
-    SystemRandomness
-        .fill(&mut random)
+    kunci_process::fill_random(&mut random)
         .map_err(|error| Failure::new(Exit::Refused, format!("draw an access token: {error}")))?;
     Ok(AccessToken::new(&random))
 }

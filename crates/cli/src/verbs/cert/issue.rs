@@ -100,7 +100,7 @@ impl Authority {
 
 /// The parts that all certificates share, and when this one expires.
 fn params(name: &str, days: u32) -> Result<(CertificateParams, Timestamp), rcgen::Error> {
-    let now = Duration::from_secs(u64::try_from(Timestamp::now().as_second()).unwrap_or_default());
+    let now = Duration::from_secs(kunci_process::since_1970().as_secs());
     let end = now + Duration::from_secs(u64::from(days) * 86_400);
     let since_1970 = date_time_ymd(1970, 1, 1);
     let mut params = CertificateParams::default();

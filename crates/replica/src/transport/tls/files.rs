@@ -57,7 +57,7 @@ impl TlsFiles {
         let Some((own, between)) = self.chain.split_first() else {
             return Err(self.certificate_file().without_certificate());
         };
-        let now = UnixTime::now();
+        let now = UnixTime::since_unix_epoch(kunci_process::since_1970());
         let parsed = ParsedCertificate::try_from(own).map_err(|error| self.unfit(error))?;
         let algorithms = provider.signature_verification_algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, between, now, algorithms)

@@ -1,11 +1,6 @@
-//! The wall clock, for records without a log entry and for the age of files.
+//! Dates as the audit log writes them, and as people give them to search it.
 
 use jiff::Timestamp;
-
-/// Now, in ms since 1970; 0 for a clock that is before that.
-pub fn now_ms() -> u64 {
-    crate::service::wall_clock::ms_since_1970()
-}
 
 /// A time as RFC 3339 in UTC, to the second, without the zone.
 pub(super) fn seconds_text(seconds: u64) -> String {

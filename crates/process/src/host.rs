@@ -1,0 +1,34 @@
+//! The machine that a simulated process runs on.
+//!
+//! Owns: which parts of the outside are simulated for a process. Never: implements one of them.
+
+use crate::process::Process;
+use crate::random::Randomness;
+use std::fmt;
+use std::sync::Arc;
+
+/// What a simulated process has in place of the system. A part that isn't given is the system's.
+#[derive(Clone, Default)]
+#[must_use = "nothing happens before `start`"]
+pub struct Host {
+    pub(crate) randomness: Option<Arc<dyn Randomness>>,
+}
+
+impl Host {
+    /// Its processes draw their random bits from `randomness`.
+    pub fn with_randomness(mut self, randomness: impl Randomness) -> Self {
+        self.randomness = Some(Arc::new(randomness));
+        self
+    }
+
+    /// Makes a running process without tasks. Its clocks start at the current time of the runtime.
+    pub fn start(self, name: impl Into<String>) -> Process {
+        Process::on(self, name.into())
+    }
+}
+
+impl fmt::Debug for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Host").finish_non_exhaustive()
+    }
+}

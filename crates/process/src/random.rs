@@ -1,0 +1,37 @@
+//! The random bits of the caller's process.
+//!
+//! Owns: drawing them from the system's source for secrets, or from a simulated host. Never: a generator with a state in
+//! a program; a fork or a cloned machine would repeat it.
+
+use crate::current;
+use std::io;
+
+/// The random source of a simulated host.
+pub trait Randomness: Send + Sync + 'static {
+    /// Fills all of `bytes`.
+    fn fill(&self, bytes: &mut [u8]);
+}
+
+/// Fills `bytes` with random bits, which in a program are fit for secrets.
+///
+/// # Errors
+/// When the system gives no randomness.
+pub fn fill_random(bytes: &mut [u8]) -> io::Result<()> {
+    let simulated =
+        current::look(|process| process.host().randomness.as_ref().map(|source| source.fill(bytes)));
+    match simulated.flatten() {
+        Some(()) => Ok(()),
+        #[expect(clippy::disallowed_methods, reason = "the one place that asks the system for random bits")]
+        None => getrandom::fill(bytes).map_err(io::Error::other),
+    }
+}
+
+/// 64 random bits, as of [`fill_random`].
+///
+/// # Errors
+/// When the system gives no randomness.
+pub fn random_u64() -> io::Result<u64> {
+    let mut bytes = [0; 8];
+    fill_random(&mut bytes)?;
+    Ok(u64::from_le_bytes(bytes))
+}
