@@ -86,8 +86,8 @@ policy! {
     close_ms_max;
     /// How long the outcome of an ended request is remembered, in ms; at least 10,000.
     retry_window_ms;
-    /// How many outcomes are remembered at most.
-    outcomes_max;
+    /// The bytes of all leases, delays, waiters, keys and outcomes of ended requests: 1 to 256 GiB.
+    state_bytes_max;
     /// Holders of one resource, shared or with permits: 1 to 16,384.
     holders_per_resource_max;
     /// Waiters of one resource.

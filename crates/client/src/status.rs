@@ -6,6 +6,9 @@ use kunci_types::{FencingToken, ModeName};
 use std::time::Duration;
 
 /// Whether a resource is held, and by whom.
+///
+/// A status is no grant, even if it names this client's owner: the lease may be that of another request, or one that the
+/// cluster ends early because its grant reached nobody. Work only under a lock that an acquire has returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Status {
     /// Nobody holds it.

@@ -143,7 +143,7 @@ fn prepare(table: &mut LockTable, entries: &[Entry]) {
 
 fn main() {
     let count = std::env::args().skip(1).find_map(|text| text.parse().ok()).unwrap_or(SMALLEST);
-    let mut filled = Filled::with(count, Policy::default());
+    let mut filled = Filled::with(count, Policy { state_bytes_max: 1 << 36, ..Policy::default() });
     let work = Work::on(&filled);
     println!("ready {TIMES}");
     std::io::stdin().read_line(&mut String::new()).unwrap();

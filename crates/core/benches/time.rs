@@ -70,6 +70,7 @@ impl Bench {
             retry_window_ms: RETRY_WINDOW_MS,
             leases_max: 4 * held.max(TOGETHER),
             leases_per_namespace_max: 4 * held.max(TOGETHER),
+            state_bytes_max: 1 << 36,
             ..Policy::default()
         };
         // Every other one is released.

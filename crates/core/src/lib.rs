@@ -41,6 +41,7 @@ mod proof;
 mod request;
 mod request_key;
 mod snapshot;
+mod state_bytes;
 mod table;
 mod turn;
 mod unchanged;

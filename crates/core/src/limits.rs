@@ -1,23 +1,25 @@
-//! Whether the limits of the policy leave room for one more lease, key, session, waiter or outcome.
+//! Whether the limits of the policy leave room for one more lease, key, session, waiter or cancel.
 //!
 //! One namespace or network may use as much of a limit as it leaves for all others, which is at most half. So a client
 //! that takes everything it can still leaves room for new ones.
 
-use crate::books::usage::{LockUsage, OutcomeUsage};
+use crate::books::usage::{ByteUsage, LockUsage};
 use crate::outcome::NamespaceBucket;
 use crate::reply::OverLimit;
 use crate::request::LeaseTerms;
+use crate::state_bytes::{self, OUTCOME_BYTES};
 use crate::table::LockTable;
+use core::slice;
 use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, Origin, ResourceName};
 
-/// For each remembered cancel of an unknown request the policy must allow this many outcomes. A cancel rarely overtakes
+/// For each byte of remembered cancels of unknown requests the policy must allow this many of state. A cancel rarely overtakes
 /// its own acquire, and cancels of requests that never come cost their sender nothing.
-const OUTCOMES_PER_CANCEL: u64 = 64;
+const STATE_PER_CANCELS: u64 = 64;
 
 impl LockTable {
     pub(crate) fn check_room_for_lease(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
         self.check_room_to_hold(terms.locks.resources(), caller.proven(), terms.source)?;
-        self.check_room_for_outcome(terms)
+        self.check_bytes_of(terms, state_bytes::of_lease(terms))
     }
 
     /// Keys count as leases.
@@ -29,7 +31,9 @@ impl LockTable {
         if names.is_empty() {
             return Ok(());
         }
-        self.check_room_to_hold(names, origin.caller.as_ref(), origin.address.map(ClientNetwork::of))
+        let source = origin.address.map(ClientNetwork::of);
+        self.check_room_to_hold(names, origin.caller.as_ref(), source)?;
+        self.check_bytes(names, source, names.iter().map(state_bytes::of_key).sum())
     }
 
     /// One network, and one caller, may have as many sessions as it leaves for all others.
@@ -88,14 +92,27 @@ impl LockTable {
         // A hand-off asks no limit, since one exclusive lock takes the place of the lease before it. The others may add
         // leases, so they need room now; otherwise the queues would be a way around the limits of leases.
         if terms.locks.is_several() || !terms.locks.mode().is_exclusive() {
-            return self.check_room_for_lease(caller, terms);
+            self.check_room_to_hold(resources, caller.proven(), terms.source)?;
         }
-        self.check_room_for_outcome(terms)
+        self.check_bytes_of(terms, state_bytes::of_waiter(terms))
     }
 
-    pub(crate) fn check_room_for_outcome(&self, terms: &LeaseTerms) -> Result<(), OverLimit> {
-        let (usage, max) = (&self.books.index().usage.outcomes, self.head.policy.outcomes_max);
-        require(has_room(usage, terms.locks.first(), terms.source, max), OverLimit::Outcomes { max })
+    /// Whether the state has room for a request that counts `bytes`.
+    pub(crate) fn check_bytes_of(&self, terms: &LeaseTerms, bytes: u64) -> Result<(), OverLimit> {
+        self.check_bytes(slice::from_ref(terms.locks.first()), terms.source, bytes)
+    }
+
+    fn check_bytes(
+        &self,
+        names: &[ResourceName],
+        source: Option<ClientNetwork>,
+        bytes: u64,
+    ) -> Result<(), OverLimit> {
+        let (usage, max) = (&self.books.index().usage.state, self.head.policy.state_bytes_max);
+        require(
+            names.iter().all(|name| bytes <= room(usage, name, source, max)),
+            OverLimit::StateBytes { max },
+        )
     }
 
     pub(crate) fn check_room_for_cancel(
@@ -103,11 +120,9 @@ impl LockTable {
         resource: &ResourceName,
         source: Option<ClientNetwork>,
     ) -> Result<(), OverLimit> {
-        let max = self.head.policy.outcomes_max.div_ceil(OUTCOMES_PER_CANCEL);
-        require(
-            has_room(&self.books.index().usage.cancels, resource, source, max),
-            OverLimit::Cancels { max },
-        )
+        let max = (self.head.policy.state_bytes_max / STATE_PER_CANCELS).max(OUTCOME_BYTES);
+        let room = room(&self.books.index().usage.cancels, resource, source, max);
+        require(OUTCOME_BYTES <= room, OverLimit::CancelBytes { max })
     }
 
     /// The limits of a caller, and what it would use with `resources`; none without authentication.
@@ -148,8 +163,9 @@ fn is_fair(
     of_namespace.max(of_source) <= max.saturating_sub(usage.total + count - 1)
 }
 
-fn has_room(usage: &OutcomeUsage, resource: &ResourceName, source: Option<ClientNetwork>, max: u64) -> bool {
+/// The bytes that a namespace and a network may add: neither gets more than is left of `max`.
+fn room(usage: &ByteUsage, resource: &ResourceName, source: Option<ClientNetwork>, max: u64) -> u64 {
     let of_namespace = usage.namespaces.get(&NamespaceBucket::of(resource));
     let of_source = source.and_then(|source| usage.sources.get(&source));
-    *of_namespace.max(of_source).unwrap_or(&0) < max.saturating_sub(usage.total)
+    max.saturating_sub(usage.total + of_namespace.max(of_source).unwrap_or(&0))
 }

@@ -53,6 +53,11 @@ impl RequestKey {
         core::str::from_utf8(&self.text.slice).unwrap_or_else(|_| broken("a text that isn't text"))
     }
 
+    /// The length of its text, which counts for the policy's `state_bytes_max`.
+    pub fn byte_count(&self) -> usize {
+        self.text.slice.len()
+    }
+
     /// The name of the caller, where authentication gave it.
     pub fn proven_caller(&self) -> Option<&str> {
         let is_proven = self.text.slice.first() == Some(&PROVEN);

@@ -343,6 +343,11 @@ impl LockTable {
         let records = self.books.records();
         (records.requests.len() + records.outcomes.len()) as u64
     }
+
+    /// How much of the policy's `state_bytes_max` is in use.
+    pub fn state_bytes(&self) -> u64 {
+        self.books.index().usage.state.total
+    }
 }
 
 /// Merges two runs that are sorted by name; a name in both comes once, with both values.

@@ -81,21 +81,21 @@ const OTHER: &str = "10.0.0.2";
 /// Cancels with request ids that nobody uses cost nothing to send: they are remembered up to a small number of their own.
 #[test]
 fn cancels_of_unknown_requests_take_no_room_from_requests() {
-    let mut world = World::with(Policy { outcomes_max: 640, ..Policy::default() });
+    let mut world = World::with(Policy { state_bytes_max: 64 * 1_280, ..Policy::default() });
     let cancels: Vec<Reply> = (0..1_000).map(|_| world.cancel(FLOOD)).collect();
-    let refused = Reply::Cancel(CancelReply::OverLimit(OverLimit::Cancels { max: 10 }));
+    let refused = Reply::Cancel(CancelReply::OverLimit(OverLimit::CancelBytes { max: 1_280 }));
     assert_eq!(cancels.iter().filter(|reply| **reply != refused).count(), 5);
     assert_eq!(world.table.request_count(), 5);
     assert!(matches!(world.cancel(OTHER), Reply::Cancel(CancelReply::Cancelled(_))));
     for from in [FLOOD, OTHER] {
-        assert_eq!((0..200).filter_map(|_| world.acquire(from, None).err()).count(), 0, "{from}");
+        assert_eq!((0..15).filter_map(|_| world.acquire(from, None).err()).count(), 0, "{from}");
     }
     world.table.check();
 }
 
 /// One address with a namespace for each request, as much as it can: others find half of everything free.
 #[test]
-fn one_address_leaves_half_of_leases_waiters_and_outcomes_to_others() {
+fn one_address_leaves_half_of_leases_waiters_and_bytes_to_others() {
     let few = |policy| World::with(policy);
     let default = Policy::default();
     let fill = |world: &mut World, from: &str, resource: Option<&str>| {
@@ -106,9 +106,11 @@ fn one_address_leaves_half_of_leases_waiters_and_outcomes_to_others() {
     assert_eq!(leases.acquire(FLOOD, None), Err(Some(OverLimit::Leases { max: 40 })));
     assert_eq!(fill(&mut leases, OTHER, None), 10);
 
-    let mut outcomes = few(Policy { outcomes_max: 40, ..default.clone() });
-    assert_eq!(fill(&mut outcomes, FLOOD, None), 20);
-    assert_eq!(outcomes.acquire(FLOOD, None), Err(Some(OverLimit::Outcomes { max: 40 })));
+    // Each of these leases counts about 920 bytes.
+    let mut bytes = few(Policy { state_bytes_max: 36_800, ..default.clone() });
+    assert_eq!(fill(&mut bytes, FLOOD, None), 20);
+    assert_eq!(bytes.acquire(FLOOD, None), Err(Some(OverLimit::StateBytes { max: 36_800 })));
+    assert_eq!(fill(&mut bytes, OTHER, None), 10);
 
     let mut waiters = few(Policy { waiters_max: 40, ..default });
     for resource in ["a", "b"] {

@@ -1,14 +1,20 @@
-//! What a snapshot costs while the locks go on: time for `apply`, and memory.
+//! What a snapshot costs while the locks go on: time for `apply`, and memory. And whether the policy's limit of bytes
+//! bounds that memory.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 #![expect(unsafe_code, reason = "an allocator that counts can't be written without")]
 
 use kunci_core::LockTable;
-use kunci_core::command::{Acquire, Command, Entry, Proof, Release, RequestIdFrom};
+use kunci_core::command::{Acquire, AskKeys, Command, Entry, Proof, Provenance, Release, RequestIdFrom};
+use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, Put, Transaction};
 use kunci_core::reply::{AcquireReply, Reply};
-use kunci_types::{Attempt, Caller, ClusterTime, LeaseId, LockDelay, Owner, RequestId, ResourceName, Wait};
+use kunci_types::{
+    Attempt, Caller, ClusterTime, KeyValue, LeaseId, LockDelay, LockMode, LockSet, Metadata, Origin, Owner,
+    RequestId, ResourceName, SessionId, Ttl, ValueForm, Wait,
+};
 use rustix::time::{ClockId, clock_gettime};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 const HELD: u64 = 100_000;
@@ -160,4 +166,112 @@ fn a_snapshot_takes_no_memory_an_ended_request_100_bytes_and_a_forgotten_one_non
     println!("bytes of a held lock: {}, of an ended request: {at_first}, later {later}", while_held / HELD);
     assert!(at_first.max(later) <= 100);
     assert!(idle < 64 * 1024, "{idle} bytes are left");
+}
+
+/// A table whose memory is compared with the bytes that it counts.
+struct Measured {
+    table: LockTable,
+    before: usize,
+}
+
+impl Measured {
+    const RECORDS: u32 = 1_000;
+
+    fn new() -> Self {
+        Self { table: LockTable::new(), before: ALLOCATED_BYTES.get() }
+    }
+
+    fn taken_and_counted(&self) -> (u64, u64) {
+        (ALLOCATED_BYTES.get().wrapping_sub(self.before) as u64, self.table.state_bytes())
+    }
+
+    /// Applies a command for each number, each from an address of its own, and compares. Returns the bytes that are counted.
+    fn step(&mut self, what: &str, at_ms: u64, command: impl Fn(u64) -> Option<Command>) -> u64 {
+        let (taken_before, counted_before) = self.taken_and_counted();
+        for number in 0..Self::RECORDS {
+            let address = SocketAddr::from((Ipv4Addr::from(number), 7));
+            let commands = Vec::from_iter(command(number.into()));
+            let origins = vec![Origin::at(Some(address.into())); commands.len()];
+            let entry = Entry::new(ClusterTime::from_ms(at_ms), commands);
+            self.table.apply(&Entry { provenance: Provenance::new(None, origins), ..entry });
+        }
+        let (taken, counted) = self.taken_and_counted();
+        let figures = format!("{what}: {taken} bytes are taken, and {counted} counted");
+        assert!(taken <= counted && counted <= 3 * taken, "{figures}");
+        if counted > counted_before {
+            assert!(taken - taken_before <= counted - counted_before, "{figures}, from {taken_before}");
+        }
+        counted
+    }
+}
+
+/// The `turn`th request for the locks of `number`. Each lock is a namespace, and each text is filled up to `length` or its limit.
+fn long_acquire(number: u64, turn: u64, (length, locks, mode): (usize, u64, LockMode)) -> Acquire {
+    let Command::Acquire(usual) = acquire(2 * number + turn) else { unreachable!("that is what it makes") };
+    let text = |text: String, max: usize| format!("{text:_<0$}", length.min(max));
+    let name = |lock| ResourceName::from_log(&text(format!("{number:b}.{lock:b}"), ResourceName::BYTES_MAX));
+    let owner = Owner::from_log(&text(turn.to_string(), Owner::BYTES_MAX));
+    Acquire {
+        locks: LockSet::new((0..locks).map(name).collect(), mode).unwrap(),
+        caller: Caller::Unproven(owner.clone()),
+        owner,
+        request_id: RequestId::from_log(&text(number.to_string(), RequestId::BYTES_MAX)),
+        wait: Wait::UpToMs(60_000),
+        lock_delay: LockDelay::from_ms(60_000),
+        metadata: Some(Metadata::parse(&text(String::new(), Metadata::BYTES_MAX)).unwrap()),
+        ..usual
+    }
+}
+
+/// The records share as little as they can, and the names branch in two at every step of the tries.
+#[test]
+fn leases_waiters_and_delays_take_no_more_memory_than_the_policy_counts() {
+    let kinds = [(1, LockMode::Exclusive), (16, LockMode::Exclusive), (1, LockMode::Shared)];
+    for shape in [1, 1_024].into_iter().flat_map(|length| kinds.map(|(locks, mode)| (length, locks, mode))) {
+        let mut measured = Measured::new();
+        let mut step = |what, at_ms, command: &dyn Fn(u64) -> Option<Command>| {
+            measured.step(&format!("{what} {shape:?}"), at_ms, command)
+        };
+        step("first", 0, &|number| Some(Command::Acquire(long_acquire(number, 0, shape))));
+        let both = step("second", 0, &|number| Some(Command::Acquire(long_acquire(number, 1, shape))));
+        let released = step("released", 0, &|number| {
+            let Acquire { locks, lease_id, .. } = long_acquire(number, 0, shape);
+            let (resource, proof) = (locks.first().clone(), Proof::LeaseId(lease_id));
+            Some(Command::Release(Release { resource, proof, close_for: None }))
+        });
+        let delayed = step("delayed", 30_000, &|_| None);
+        step("ended", 90_000, &|_| None);
+        assert!(both > released && released == delayed, "nothing needs room after its acquire");
+    }
+}
+
+#[test]
+fn keys_take_no_more_memory_than_the_policy_counts() {
+    let ask = |request| Command::Keys(AskKeys { caller: None, request });
+    let session = |number: u64| SessionId::new(number + 1).unwrap();
+    for length in [1, ResourceName::BYTES_MAX] {
+        let mut measured = Measured::new();
+        // Sessions have a limit of their own.
+        let begin = |number| ask(KeyRequest::BeginSession { id: session(number), ttl: Ttl::from_ms(9_000) });
+        measured
+            .table
+            .apply(&Entry::new(ClusterTime::START, (0..Measured::RECORDS.into()).map(begin).collect()));
+        measured.before = ALLOCATED_BYTES.get();
+
+        measured.step("keys", 0, |number| {
+            let put = Put {
+                name: ResourceName::from_log(&format!("{number:_<length$b}")),
+                value: KeyValue::from_log(ValueForm::Plain, &[0; KeyValue::BYTES_MAX]),
+                life: KeyLife::Session(session(number)),
+            };
+            let (owner, then) =
+                (Owner::from_log(&"o".repeat(Owner::BYTES_MAX)), vec![KeyOperation::Put(put)]);
+            Some(ask(KeyRequest::Transact(Transaction {
+                owner,
+                compares: Vec::new(),
+                then,
+                otherwise: Vec::new(),
+            })))
+        });
+    }
 }

@@ -110,7 +110,7 @@ fn live_behind(history: History, due_max: usize) {
         table.apply(&Entry::new(next, Vec::new()));
     }
     table.check();
-    assert_eq!((table.next_deadline(), table.request_count()), (None, 0));
+    assert_eq!((table.next_deadline(), table.request_count(), table.state_bytes()), (None, 0, 0));
     assert_eq!(table.view().list("", None, 1), []);
 }
 
@@ -175,6 +175,7 @@ fn stand_alike(table: &LockTable, twin: &Twin) {
     }
     assert_eq!(table.revision().get(), twin.revision);
     assert_eq!(table.request_count(), twin.records.len() as u64);
+    assert_eq!(table.state_bytes(), twin.state_bytes());
 }
 
 /// The same histories in every run, so that luck has no part in it.

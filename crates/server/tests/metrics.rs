@@ -91,3 +91,22 @@ async fn a_restart_counts_nothing_twice() {
     assert!(node.get("/metrics").await.text.contains(&format!("{granted} 1\n")));
     node.stop().await;
 }
+
+#[tokio::test]
+async fn a_full_state_refuses_an_acquire_by_the_name_of_its_limit_and_no_release() {
+    let node = Node::start().await;
+    let grant = node.acquire("r", "a").await;
+    let change = json!({"replaces": 0, "policy": {"stateBytesMax": 1_000}});
+    assert_eq!(node.call("PUT", "/policy", change).await.status, 200);
+
+    let refused = node.acquire("s", "a").await;
+
+    assert!(refused.is(429, "over_limit"), "{}", refused.text);
+    assert_eq!((&refused.body["limit"], &refused.body["max"]), (&json!("stateBytesMax"), &json!(1_000)));
+    assert_eq!(node.release("r", &grant).await.status, 200);
+    let shown = node.get("/metrics").await.text;
+    for line in ["\nkunci_state_bytes 128\n", "\nkunci_limits_hit_total{limit=\"stateBytesMax\"} 1\n"] {
+        assert!(shown.contains(line), "{line} is missing in {shown}");
+    }
+    node.stop().await;
+}

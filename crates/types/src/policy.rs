@@ -23,8 +23,8 @@ pub struct Policy {
     pub close_ms_max: u64,
     /// How long the outcome of an ended request is remembered, in ms.
     pub retry_window_ms: u64,
-    /// How many outcomes are remembered at most.
-    pub outcomes_max: u64,
+    /// The bytes of all leases, delays, waiters, keys and outcomes, counted from the lengths of their texts.
+    pub state_bytes_max: u64,
     /// Holders of one resource, shared or with permits; the delays that ended leases left count too.
     pub holders_per_resource_max: u64,
     /// Waiters of one resource.
@@ -66,6 +66,8 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 const INTERVAL_MS_MAX: u64 = 366 * 24 * HOUR_MS;
 /// The largest count that any policy may set.
 const COUNT_MAX: u64 = 1 << 32;
+/// The largest state that any policy may allow, 256 GiB: outcomes have numbers of 32 bits.
+const STATE_BYTES_MAX: u64 = 1 << 38;
 /// The most holders of one resource that any policy may allow: one release may grant them all in one entry.
 const HOLDERS_MAX: u64 = 16_384;
 
@@ -80,7 +82,7 @@ impl Default for Policy {
             lock_delay_ms_max: MINUTE_MS,
             close_ms_max: 24 * HOUR_MS,
             retry_window_ms: 2 * MINUTE_MS,
-            outcomes_max: 8_000_000,
+            state_bytes_max: 1 << 30,
             holders_per_resource_max: 1_024,
             waiters_per_resource_max: 1_024,
             waiters_per_namespace_max: 65_536,
@@ -201,7 +203,7 @@ impl Policy {
         ];
         let counts = [
             ("sessions_max", self.sessions_max, 0, COUNT_MAX),
-            ("outcomes_max", self.outcomes_max, 1, COUNT_MAX),
+            ("state_bytes_max", self.state_bytes_max, 1, STATE_BYTES_MAX),
             ("holders_per_resource_max", self.holders_per_resource_max, 1, HOLDERS_MAX),
             ("waiters_per_resource_max", self.waiters_per_resource_max, 0, COUNT_MAX),
             ("waiters_per_namespace_max", self.waiters_per_namespace_max, 0, COUNT_MAX),

@@ -197,8 +197,8 @@ words! {
         Sessions = "sessionsMax",
         /// Keys of one session.
         KeysPerSession = "keysPerSession",
-        /// Remembered outcomes.
-        Outcomes = "outcomesMax",
+        /// The bytes of the state.
+        StateBytes = "stateBytesMax",
         /// Closures in force.
         Closures = "closures",
         /// The room on the disk.

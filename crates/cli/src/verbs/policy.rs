@@ -17,7 +17,8 @@ use serde_json::Value;
 
 A change is replicated like a lock, and holds on every node at once. What is held or waits already stays.")]
 pub(crate) struct PolicyArgs {
-    /// Limits to change; without any the policy is shown. Names are those of `kunci policy`, intervals such as 30s or 1h.
+    /// Limits to change; without any the policy is shown. Names are those of `kunci policy`, intervals such as 30s or 1h, bytes
+    /// such as 512MiB or 2GiB.
     #[arg(value_name = "LIMIT=VALUE", value_parser = change)]
     changes: Vec<(String, Value)>,
     #[command(flatten)]
@@ -43,17 +44,26 @@ fn change(argument: &str) -> Result<(String, Value), String> {
     let Some((name, value)) = argument.split_once('=') else {
         return Err("expected LIMIT=VALUE, such as ttlMsMax=10m".to_owned());
     };
+    if let Some(bytes) = with_unit(value).filter(|_| name.contains("Bytes")) {
+        return Ok((name.to_owned(), bytes.into()));
+    }
     let value = match (value.parse::<u64>(), value.parse::<bool>(), parse(value)) {
         (Ok(number), _, _) => number.into(),
         (_, Ok(flag), _) => flag.into(),
         (_, _, Ok(duration)) if is_interval(name) => as_ms(duration).into(),
         _ => {
             return Err(format!(
-                "found `{value}`, expected a number, an interval such as 10m, true or false"
+                "found `{value}`, expected a number, an interval such as 10m, bytes such as 2GiB, true or false"
             ));
         }
     };
     Ok((name.to_owned(), value))
+}
+
+/// The bytes of a value such as `2GiB`.
+fn with_unit(value: &str) -> Option<u64> {
+    let bytes = |(unit, factor)| value.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(factor);
+    [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)].into_iter().find_map(bytes)
 }
 
 fn is_interval(name: &str) -> bool {
@@ -87,7 +97,15 @@ mod tests {
         assert_eq!(change("ttlMsMax=10m"), Ok(("ttlMsMax".to_owned(), 600_000.into())));
         assert_eq!(change("waitersMax=7"), Ok(("waitersMax".to_owned(), 7.into())));
         assert_eq!(change("ownerTokenProof=false"), Ok(("ownerTokenProof".to_owned(), false.into())));
-        for wrong in ["ttlMsMax", "waitersMax=10m", "ttlMsMax=soon", "ttlMsMax="] {
+        assert_eq!(change("stateBytesMax=3MiB"), Ok(("stateBytesMax".to_owned(), 3_145_728.into())));
+        for wrong in [
+            "ttlMsMax",
+            "waitersMax=1KiB",
+            "stateBytesMax=99999999999GiB",
+            "waitersMax=10m",
+            "ttlMsMax=soon",
+            "ttlMsMax=",
+        ] {
             assert!(change(wrong).is_err(), "{wrong}");
         }
     }

@@ -8,6 +8,7 @@ use crate::holding::Holding;
 use crate::reply::{AcquireRefusal, Obstacle, Repeated, TransferReply};
 use crate::request::LeaseTerms;
 use crate::request_key::RequestKey;
+use crate::state_bytes;
 use crate::table::LockTable;
 use kunci_types::{
     AccessMode, AccessRight, Caller, ClientAddress, ClientNetwork, ResourceName, ResourceScope,
@@ -101,7 +102,8 @@ impl LockTable {
             return Some(TransferReply::Forbidden(resource.clone()));
         }
         let of_caller = if is_to_other { self.check_leases_of(to.proven(), resources) } else { Ok(()) };
-        let limit = of_caller.and_then(|()| self.check_room_for_outcome(terms)).err()?;
+        let limit =
+            of_caller.and_then(|()| self.check_bytes_of(terms, state_bytes::of_lease(terms))).err()?;
         Some(TransferReply::Refused(AcquireRefusal::OverLimit(limit)))
     }
 

@@ -5,6 +5,7 @@ use crate::key::record::KeyRecord;
 use crate::maps::NameTrie;
 use crate::outcome::{NamespaceBucket, OutcomeRecord};
 use crate::request::{LeaseTerms, RequestRecord};
+use crate::state_bytes::{self, OUTCOME_BYTES};
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::borrow::Borrow;
 use kunci_types::{CallerName, ClientNetwork, ModeName, Namespace, Origin, ResourceName};
@@ -26,11 +27,11 @@ pub(crate) struct Usage {
     pub(crate) waiters: LockUsage,
     /// Sessions have no namespace.
     pub(crate) sessions: LockUsage,
-    /// Remembered requests, ended or not.
-    pub(crate) outcomes: OutcomeUsage,
+    /// Requests, ended or not, delays and keys. A lease counts with its request.
+    pub(crate) state: ByteUsage,
     /// Remembered cancels whose request hasn't come. Cancels of unused request ids cost their sender nothing, so they
-    /// don't count against the limit of outcomes.
-    pub(crate) cancels: OutcomeUsage,
+    /// take no room from the others.
+    pub(crate) cancels: ByteUsage,
 }
 
 /// Leases, waiters or sessions. One of several resources counts for each.
@@ -43,9 +44,9 @@ pub(crate) struct LockUsage {
     pub(crate) callers: NameTrie<CallerName, u64>,
 }
 
-/// Remembered requests.
+/// Bytes of records. A record of several resources counts for the namespace of the first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct OutcomeUsage {
+pub(crate) struct ByteUsage {
     pub(crate) total: u64,
     pub(crate) namespaces: BTreeMap<NamespaceBucket, u64>,
     pub(crate) sources: BTreeMap<ClientNetwork, u64>,
@@ -54,6 +55,9 @@ pub(crate) struct OutcomeUsage {
 impl Usage {
     pub(super) fn holding(&mut self, holding: &Holding, delta: Delta) {
         let terms = &holding.terms;
+        if holding.lease().is_none() {
+            self.state.count_terms(terms, state_bytes::of_delay(terms), delta);
+        }
         match holding.kind {
             HoldingKind::Lease(_) => {
                 for _ in terms.locks.resources() {
@@ -70,19 +74,23 @@ impl Usage {
         delta.count(&mut self.keys);
         self.leases.count_namespace(&key.name, delta);
         self.leases.count_origin(&key.origin, delta);
+        let source = key.origin.address.map(ClientNetwork::of);
+        self.state.count(NamespaceBucket::of(&key.name), source, state_bytes::of_key(&key.name), delta);
     }
 
     pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
         let terms = record.terms();
-        self.outcomes.count(NamespaceBucket::of(terms.locks.first()), terms.source, delta);
         if record.waiter().is_some() {
+            self.state.count_terms(terms, state_bytes::of_waiter(terms), delta);
             self.waiters.count(terms, terms.source, delta);
+        } else {
+            self.state.count_terms(terms, state_bytes::of_lease(terms), delta);
         }
     }
 
     pub(super) fn outcome(&mut self, outcome: &OutcomeRecord, delta: Delta) {
-        let usage = if outcome.arguments.is_some() { &mut self.outcomes } else { &mut self.cancels };
-        usage.count(outcome.namespace, outcome.source, delta);
+        let usage = if outcome.arguments.is_some() { &mut self.state } else { &mut self.cancels };
+        usage.count(outcome.namespace, outcome.source, OUTCOME_BYTES, delta);
     }
 }
 
@@ -106,7 +114,7 @@ impl LockUsage {
     fn count_client(&mut self, source: Option<ClientNetwork>, caller: Option<&str>, delta: Delta) {
         delta.count(&mut self.total);
         if let Some(source) = source {
-            delta.count_key(&mut self.sources, source);
+            delta.count_key(&mut self.sources, source, 1);
         }
         if let Some(caller) = caller {
             delta.count_name(&mut self.callers, caller, || CallerName::from_log(caller));
@@ -114,12 +122,16 @@ impl LockUsage {
     }
 }
 
-impl OutcomeUsage {
-    fn count(&mut self, namespace: NamespaceBucket, source: Option<ClientNetwork>, delta: Delta) {
-        delta.count(&mut self.total);
-        delta.count_key(&mut self.namespaces, namespace);
+impl ByteUsage {
+    fn count_terms(&mut self, terms: &LeaseTerms, bytes: u64, delta: Delta) {
+        self.count(NamespaceBucket::of(terms.locks.first()), terms.source, bytes, delta);
+    }
+
+    fn count(&mut self, namespace: NamespaceBucket, source: Option<ClientNetwork>, bytes: u64, delta: Delta) {
+        delta.count_by(&mut self.total, bytes);
+        delta.count_key(&mut self.namespaces, namespace, bytes);
         if let Some(source) = source {
-            delta.count_key(&mut self.sources, source);
+            delta.count_key(&mut self.sources, source, bytes);
         }
     }
 }
@@ -143,15 +155,19 @@ impl Delta {
 
     /// Counts one more or one less, and returns whether any is left.
     fn count(self, count: &mut u64) -> bool {
+        self.count_by(count, 1)
+    }
+
+    fn count_by(self, count: &mut u64, amount: u64) -> bool {
         match self {
-            Self::In => *count += 1,
-            Self::Out => *count -= 1,
+            Self::In => *count += amount,
+            Self::Out => *count -= amount,
         }
         *count > 0
     }
 
-    fn count_key<K: Ord + Copy>(self, counts: &mut BTreeMap<K, u64>, key: K) {
-        if !self.count(counts.entry(key).or_default()) {
+    fn count_key<K: Ord + Copy>(self, counts: &mut BTreeMap<K, u64>, key: K, amount: u64) {
+        if !self.count_by(counts.entry(key).or_default(), amount) {
             counts.remove(&key);
         }
     }

@@ -163,14 +163,14 @@ pub enum OverLimit {
         /// The limit, which no policy changes.
         max: u64,
     },
-    /// Remembered outcomes.
-    Outcomes {
+    /// The bytes of leases, delays, waiters, keys and outcomes.
+    StateBytes {
         /// The policy's limit.
         max: u64,
     },
-    /// Remembered cancels of requests that haven't come.
-    Cancels {
-        /// What the policy's limit of outcomes allows.
+    /// The bytes of remembered cancels of requests that haven't come.
+    CancelBytes {
+        /// What the policy's limit of the state's bytes allows.
         max: u64,
     },
 }

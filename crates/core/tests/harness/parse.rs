@@ -178,7 +178,7 @@ fn policy(words: &[&str], current: &Policy) -> Policy {
             "close_max" => policy.close_ms_max = number,
             "holders" => policy.holders_per_resource_max = number,
             "window" => policy.retry_window_ms = number,
-            "outcomes" => policy.outcomes_max = number,
+            "state_bytes" => policy.state_bytes_max = number,
             "waiters_per_resource" => policy.waiters_per_resource_max = number,
             "waiters_per_namespace" => policy.waiters_per_namespace_max = number,
             "waiters" => policy.waiters_max = number,

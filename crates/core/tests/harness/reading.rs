@@ -26,6 +26,7 @@ pub(crate) fn read(table: &LockTable, reading: &str) -> String {
         ["expiring", limit] => list(&view.expiring(limit.parse().unwrap())),
         ["closures"] => view.closures().iter().map(closure).collect(),
         ["may", who, right, about] => vec![super::access::may(table, who, right, about)],
+        ["bytes"] => vec![table.state_bytes().to_string()],
         ["totals"] => {
             let (held, waiters, requests) = (table.held_count(), table.waiter_count(), table.request_count());
             let next = table.next_deadline().map_or("never".to_owned(), |at| format!("{at:?}"));

@@ -214,8 +214,8 @@ pub(crate) fn over_limit(limit: OverLimit) -> String {
         OverLimit::WaitersOfCaller { max } => ("waiters of the caller", max),
         OverLimit::Sessions { max } => ("sessions", max),
         OverLimit::KeysOfSession { max } => ("keys of the session", max),
-        OverLimit::Outcomes { max } => ("outcomes", max),
-        OverLimit::Cancels { max } => ("cancels", max),
+        OverLimit::StateBytes { max } => ("bytes", max),
+        OverLimit::CancelBytes { max } => ("bytes of cancels", max),
     };
     format!("over limit, {of} at most {max}")
 }

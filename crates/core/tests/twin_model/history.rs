@@ -186,7 +186,7 @@ pub(super) fn policy(preset: usize) -> Policy {
             ..default
         },
         3 => Policy { leases_per_namespace_max: 1, leases_max: 2, leases_per_caller_max: 1, ..default },
-        4 => Policy { leases_max: 5, outcomes_max: 24, leases_per_caller_max: 2, ..default },
+        4 => Policy { leases_max: 5, state_bytes_max: 7_000, leases_per_caller_max: 2, ..default },
         5 => Policy { holders_per_resource_max: 1, ..default },
         6 => Policy { holders_per_resource_max: 2, ..default },
         7 => Policy { owner_token_proof: false, ..default },

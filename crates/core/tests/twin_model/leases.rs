@@ -153,12 +153,13 @@ impl Twin {
             owner: transfer.to_owner.clone(),
             ttl: transfer.ttl.map_or(old.terms.ttl, Ttl::as_ms),
             id: transfer.new_lease_id,
+            from: super::network(self.address),
             address: self.address,
             ..old.terms.clone()
         };
         let room = if terms.caller == old.terms.caller { Ok(()) } else { self.lease_room_of_caller(&terms) };
         self.reach_if(room.is_err(), Path::TransferOverLimit);
-        room.and(self.outcome_room(locks)).map_err(AcquireRefusal::OverLimit)?;
+        room.and(self.byte_room(&terms, terms.lease_bytes())).map_err(AcquireRefusal::OverLimit)?;
 
         self.end(old, &ResourceChange::Transferred { token: fence(old.token), to: terms.owner.clone() });
         self.remember(&terms, arguments(transfer), State::Granted);
@@ -185,7 +186,7 @@ impl Twin {
 }
 
 fn key(transfer: &Transfer) -> RequestKey {
-    let id = format!("{:?} {}", transfer.lease_id.as_bytes(), transfer.request_id);
+    let id = format!("{} {:x}", transfer.request_id, u128::from_be_bytes(*transfer.lease_id.as_bytes()));
     RequestKey::new(&transfer.to_caller, &RequestId::from_log(&id))
 }
 

@@ -25,6 +25,39 @@ fn require(has_room: bool, limit: OverLimit) -> Result<(), OverLimit> {
     if has_room { Ok(()) } else { Err(limit) }
 }
 
+/// One thing that takes bytes: where it is, from which network, and how many.
+type Weighed<'a> = (&'a ResourceName, &'a From, u64);
+
+const OUTCOME_BYTES: u64 = 128;
+
+/// Whether the namespace and the network of a new thing would have no more with it than is left before it.
+fn has_bytes(there: &[Weighed<'_>], (resource, own, bytes): Weighed<'_>, max: u64) -> bool {
+    let sum = |which: &dyn Fn(&ResourceName, &From) -> bool| -> u64 {
+        there.iter().filter(|(name, from, _)| which(name, from)).map(|(.., bytes)| bytes).sum()
+    };
+    let of_namespace = sum(&|name, _| name.namespace() == resource.namespace());
+    let of_network = sum(&|_, from| from.is_some() && from == own);
+    of_namespace.max(of_network) + bytes + sum(&|_, _| true) <= max
+}
+
+impl Terms {
+    fn weighing(&self, bytes: u64) -> Weighed<'_> {
+        (self.locks.first(), &self.from, bytes)
+    }
+
+    pub(super) fn lease_bytes(&self) -> u64 {
+        let mut bytes = 352 + self.request.byte_count() + self.owner.as_str().len();
+        bytes += self.metadata.iter().map(|metadata| metadata.as_str().len()).sum::<usize>();
+        bytes += self.locks.resources().iter().map(|name| 416 + 3 * name.as_str().len()).sum::<usize>();
+        bytes += if self.locks.mode().is_exclusive() { 0 } else { 1_152 };
+        bytes as u64 + OUTCOME_BYTES
+    }
+
+    pub(super) fn waiter_bytes(&self) -> u64 {
+        self.lease_bytes() + 832 * self.locks.resources().len() as u64
+    }
+}
+
 impl Twin {
     /// Whether one more fits into what all share: a namespace, and a network, may have as much as is left for the others.
     fn has_share(&self, there: &[Counted<'_>], resource: &ResourceName, max: u64) -> bool {
@@ -34,21 +67,38 @@ impl Twin {
         of_namespace(there, resource) < left && (of_network as u64) < left
     }
 
-    fn remembered(&self, which: impl Fn(&Arguments) -> bool) -> Vec<Counted<'_>> {
-        let records = self.records.iter().filter(|record| which(&record.arguments));
-        records.map(|record| (record.locks.first(), &record.caller, record.from.clone())).collect()
+    /// All that counts for `state_bytes_max`.
+    fn weighed(&self) -> Vec<Weighed<'_>> {
+        let leases = self.leases.iter().map(|lease| lease.terms.weighing(lease.terms.lease_bytes()));
+        let delays = self.delays.iter().map(|delay| &delay.lease.terms);
+        let delays = delays.map(|terms| terms.weighing(terms.lease_bytes() - OUTCOME_BYTES));
+        let requests = self.records.iter().filter(|record| record.arguments != Arguments::Unseen);
+        let requests = requests.filter_map(|record| match &record.state {
+            State::Waiting(waiting) => Some(waiting.terms.weighing(waiting.terms.waiter_bytes())),
+            _ => record.ended_at().map(|_| (record.locks.first(), &record.from, OUTCOME_BYTES)),
+        });
+        leases.chain(delays).chain(requests).collect()
     }
 
-    pub(super) fn outcome_room(&self, locks: &LockSet) -> Result<(), OverLimit> {
-        let max = self.policy.outcomes_max;
-        let there = self.remembered(|arguments| *arguments != Arguments::Unseen);
-        require(self.has_share(&there, locks.first(), max), OverLimit::Outcomes { max })
+    pub(crate) fn state_bytes(&self) -> u64 {
+        self.weighed().iter().map(|(.., bytes)| bytes).sum()
+    }
+
+    pub(super) fn byte_room(&self, terms: &Terms, bytes: u64) -> Result<(), OverLimit> {
+        let max = self.policy.state_bytes_max;
+        let has_room = has_bytes(&self.weighed(), terms.weighing(bytes), max);
+        self.reach_if(!has_room, Path::OverBytes);
+        self.reach_if(!has_room && !self.delays.is_empty(), Path::OverBytesBesideDelay);
+        require(has_room, OverLimit::StateBytes { max })
     }
 
     pub(super) fn cancel_room(&self, locks: &LockSet) -> Result<(), OverLimit> {
-        let max = self.policy.outcomes_max.div_ceil(64);
-        let there = self.remembered(|arguments| *arguments == Arguments::Unseen);
-        require(self.has_share(&there, locks.first(), max), OverLimit::Cancels { max })
+        let max = OUTCOME_BYTES.max(self.policy.state_bytes_max / 64);
+        let cancels = self.records.iter().filter(|record| record.arguments == Arguments::Unseen);
+        let there: Vec<_> =
+            cancels.map(|record| (record.locks.first(), &record.from, OUTCOME_BYTES)).collect();
+        let has_room = has_bytes(&there, (locks.first(), &network(self.address), OUTCOME_BYTES), max);
+        require(has_room, OverLimit::CancelBytes { max })
     }
 
     /// Leases, and what releases keep closed.

@@ -109,6 +109,8 @@ struct Terms {
     metadata: Option<Metadata>,
     id: LeaseId,
     server_made: bool,
+    /// Of the first call.
+    from: From,
     address: Option<ClientAddress>,
 }
 

@@ -19,7 +19,7 @@ paths! {
     AfterMoreHolders, AfterReturnPeriod, SecondHead,
 
     TooFewPermits, TooManyHolders, FitsBehindWaiter, OtherModeHeld, OtherModeWaits, EpochOutlivesItsLease,
-    NewRunBesideDelay, WaiterOverLeaseLimit,
+    NewRunBesideDelay, WaiterOverLeaseLimit, OverBytes, OverBytesBesideDelay,
 
     TryClosed, TryDelayed, TryWaitersAhead,
 

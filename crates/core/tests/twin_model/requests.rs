@@ -64,6 +64,7 @@ impl Twin {
             return Err(AcquireRefusal::OtherMode { in_force });
         }
         let terms = Terms {
+            from: network(self.address),
             request,
             caller: acquire.caller.clone(),
             locks: locks.clone(),
@@ -81,7 +82,9 @@ impl Twin {
             .find_map(|name| Some((name.clone(), self.obstacle(name, locks.mode())?)));
         match (blocked, acquire.wait) {
             (None, _) => {
-                self.lease_room(&terms).and(self.outcome_room(locks)).map_err(AcquireRefusal::OverLimit)?;
+                self.lease_room(&terms)
+                    .and(self.byte_room(&terms, terms.lease_bytes()))
+                    .map_err(AcquireRefusal::OverLimit)?;
                 self.remember(&terms, arguments(acquire), State::Granted);
                 Ok(AcquireReply::Granted(self.grant(terms, *attempt, None)))
             }
@@ -92,7 +95,9 @@ impl Twin {
                 Err(AcquireRefusal::Blocked { resource, by })
             }
             (Some(_), Wait::UpToMs(wait)) => {
-                self.waiter_room(&terms).and(self.outcome_room(locks)).map_err(AcquireRefusal::OverLimit)?;
+                self.waiter_room(&terms)
+                    .and(self.byte_room(&terms, terms.waiter_bytes()))
+                    .map_err(AcquireRefusal::OverLimit)?;
                 let (place, call) = (self.revision + 1, Call::Open { attempt: *attempt, term: self.term });
                 self.happened(&terms, &ResourceChange::Queued, None);
                 let waiting =

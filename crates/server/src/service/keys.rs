@@ -57,6 +57,11 @@ impl Service {
         self.replica.local_view(|table| (table.key_count(), table.session_count())).value
     }
 
+    /// How much of the policy's `stateBytesMax` this node's state uses.
+    pub(crate) fn state_bytes(&self) -> u64 {
+        self.replica.local_view(kunci_core::LockTable::state_bytes).value
+    }
+
     /// The revision of this node's state.
     pub(crate) fn local_revision(&self) -> Revision {
         self.replica.local_view(|_| ()).revision

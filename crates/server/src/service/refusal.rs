@@ -231,9 +231,11 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
         OverLimit::WaitersOfCaller { max } => (LimitName::WaitersPerCaller, "waiters of the caller", max),
         OverLimit::Sessions { max } => (LimitName::Sessions, "sessions", max),
         OverLimit::KeysOfSession { max } => (LimitName::KeysPerSession, "keys of the session", max),
-        OverLimit::Outcomes { max } => (LimitName::Outcomes, "remembered outcomes", max),
-        OverLimit::Cancels { max } => {
-            (LimitName::Outcomes, "remembered cancels of requests that haven't come", max)
+        OverLimit::StateBytes { max } => {
+            (LimitName::StateBytes, "bytes of leases, waiters, keys and outcomes", max)
+        }
+        OverLimit::CancelBytes { max } => {
+            (LimitName::StateBytes, "bytes of cancels of requests that haven't come", max)
         }
     };
     let detail = match limit {
@@ -250,8 +252,8 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
         OverLimit::Waiters { .. }
         | OverLimit::Leases { .. }
         | OverLimit::Sessions { .. }
-        | OverLimit::Outcomes { .. }
-        | OverLimit::Cancels { .. } => format!(
+        | OverLimit::StateBytes { .. }
+        | OverLimit::CancelBytes { .. } => format!(
             "of the {max} {what} that the policy allows, this namespace or this client's address has as many as are \
              left for all others"
         ),

@@ -43,6 +43,12 @@ const ROWS: &[Row] = &[
         |from, out| from.member.iter().for_each(|member| out.one(member.status.counts.requests)),
     ),
     Row::gauge(
+        "kunci_state_bytes",
+        &[],
+        "Leases, delays, waiters, keys and outcomes, as they count for the policy's `stateBytesMax`.",
+        |from, out| from.member.iter().for_each(|member| out.one(member.service.state_bytes())),
+    ),
+    Row::gauge(
         "kunci_revision",
         &[],
         "Ownership and queue events in the cluster's life. No fencing token is larger.",

@@ -1,0 +1,53 @@
+//! How many bytes each record counts for the policy's `state_bytes_max`.
+//!
+//! The figures follow from the lengths of texts alone, so they are equal on every replica. They are a little above what the
+//! record and its indexes take in memory when it shares nothing with others; `tests/snapshot_cost.rs` measures that.
+//!
+//! A record counts from its beginning for all that it can become: a waiter for its lease, a lease for its delay and its
+//! outcome, and a key for the longest value. So no renewal, release, hand-off, expiry or change of a key needs room.
+
+use crate::request::LeaseTerms;
+use kunci_types::{CallerName, KeyValue, Owner, ResourceName};
+
+/// An ended request, or a cancel whose request hasn't come, and the count of its network.
+pub(crate) const OUTCOME_BYTES: u64 = 128;
+/// The terms of a request, its record, its deadline and the counts of its network, without texts.
+const TERMS_BYTES: u64 = 352;
+/// One resource of a holding and the count of its namespace, without texts.
+const RESOURCE_BYTES: u64 = 416;
+/// The map of a resource's further holders. Its first node has places for eleven, and may outlast all but one holder.
+const JOINT_BYTES: u64 = 1_152;
+/// What a waiter takes more than its lease, for each resource: it may be alone in the queue.
+const QUEUE_BYTES: u64 = 832;
+/// A key and its places in the indexes, without texts.
+const KEY_BYTES: u64 = 896;
+/// The copies of a name: in the record, in the count of its namespace, and in an index that outlasts an earlier record.
+const NAME_COPIES: u64 = 3;
+
+/// A lock-delay, or resources that stay closed after a release.
+pub(crate) fn of_delay(terms: &LeaseTerms) -> u64 {
+    let metadata = terms.metadata.as_ref().map_or(0, |metadata| metadata.as_str().len());
+    let texts = terms.request.byte_count() + terms.owner.as_str().len() + metadata;
+    let resources: u64 = terms.locks.resources().iter().map(|name| RESOURCE_BYTES + of_name(name)).sum();
+    let joint = if terms.locks.mode().is_exclusive() { 0 } else { JOINT_BYTES };
+    TERMS_BYTES + texts as u64 + resources + joint
+}
+
+/// A current lease with its request.
+pub(crate) fn of_lease(terms: &LeaseTerms) -> u64 {
+    of_delay(terms) + OUTCOME_BYTES
+}
+
+/// A request that waits.
+pub(crate) fn of_waiter(terms: &LeaseTerms) -> u64 {
+    of_lease(terms) + QUEUE_BYTES * terms.locks.resources().len() as u64
+}
+
+/// A key. One transaction can replace it by a key of another owner and caller, so they count with their longest names too.
+pub(crate) fn of_key(name: &ResourceName) -> u64 {
+    KEY_BYTES + (KeyValue::BYTES_MAX + Owner::BYTES_MAX + CallerName::BYTES_MAX) as u64 + of_name(name)
+}
+
+fn of_name(name: &ResourceName) -> u64 {
+    NAME_COPIES * name.as_str().len() as u64
+}
