@@ -22,7 +22,7 @@ pub mod transport;
 /// fuzzing`.
 #[cfg(fuzzing)]
 pub mod fuzzing {
-    pub use crate::log_store::plain::fuzz::{log_file, sealed_record};
+    pub use crate::log_store::fuzz::{log_file, sealed_record};
     pub use crate::snapshot_store::format::fuzz::{sealed_snapshot, snapshot_file};
     pub use crate::transport::fuzz::{body as peer_frame, sealed_handshake, stream as peer_stream};
 }
@@ -61,7 +61,6 @@ mod read;
 mod readings;
 mod replica;
 mod replica_parts;
-mod runtime;
 mod state_machine;
 mod status;
 mod term;

@@ -7,6 +7,7 @@ use crate::lead::Lead;
 use kunci_core::event::{Event, EventKind, ResourceChange, Span, SpanOf};
 use kunci_core::reply::{AppliedEntry, LeaseEnd, Placed, RenewReply, Reply, WaitEnd};
 use kunci_types::{EventName, ModeName};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -120,6 +121,12 @@ pub struct Measures {
     pub batch_commands: Histogram,
     /// Commands that weren't taken since too many waited.
     pub batcher_full: Counter,
+    /// Entries that the consensus library put off at their first try.
+    pub entries_put_off: Counter,
+    /// Entries that were read from the log's files, since they had left the memory.
+    pub entries_read: Arc<Counter>,
+    /// How often the digest of this node's state was compared with another member's.
+    pub digests_compared: Counter,
     /// From proposing an entry to its being applied, in µs.
     pub commit: Histogram,
     /// Applying an entry, in µs.
@@ -167,6 +174,9 @@ impl Default for Measures {
         Self {
             batch_commands: Histogram::new(&COMMANDS),
             batcher_full: Counter::default(),
+            entries_put_off: Counter::default(),
+            entries_read: Arc::default(),
+            digests_compared: Counter::default(),
             commit: Histogram::new(&LATENCY_US),
             apply: Histogram::new(&WORK_US),
             applied_entries: Counter::default(),

@@ -164,6 +164,7 @@ async fn start(
     let state_machine = StateMachine::observed(snapshots.clone(), identity.agreement, version, observer);
     let state_machine = state_machine.map_err(OpenError::State)?;
     let machine = state_machine.machine();
+    let log = log.counting_reads(Arc::clone(&machine.measures.entries_read));
     let log_end =
         log.last().map_err(OpenError::State)?.map(|last| machine.index_of(last)).unwrap_or_default();
     machine.measure_after(log_end);

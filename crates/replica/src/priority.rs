@@ -93,11 +93,11 @@ impl Priority {
         inputs: AgreementInputs<'_>,
         settings: PrioritySettings,
     ) -> io::Result<Arc<Self>> {
-        let AgreementInputs { parts, mut log, state_machine, incoming, founded, .. } = inputs;
-        let last = recorder::replay(&parts, &mut log).await?;
+        let AgreementInputs { parts, log, state_machine, incoming, founded, .. } = inputs;
+        let last = recorder::replay(&parts, &log).await?;
         let (me, index) =
             (parts.me.node_id, last.map(|last| parts.machine.index_of(last)).unwrap_or_default());
-        let on_disk = recorder::heard_at_start(&parts, &mut log, index).await?;
+        let on_disk = recorder::heard_at_start(&parts, &log, index).await?;
         parts.roster.describe(me, parts.member.clone());
         let role = PriorityRole::Follower { in_sync_with: None };
         let priority = Arc::new(Self {
@@ -131,7 +131,7 @@ impl Priority {
         });
         if founded == Founded::Now {
             priority.history.replace(FIRST_STATE, LockTable::new())?;
-            priority.write_unwritten(&mut log).await?;
+            priority.write_unwritten(&log).await?;
         } else if last.is_none() {
             tracing::info!(
                 "this node has no state yet, and takes no lead before it has got one from another node"

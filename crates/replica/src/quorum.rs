@@ -6,11 +6,14 @@
 pub(crate) mod abstention;
 mod hand_over;
 mod leader;
+mod log;
 mod members;
 mod metrics;
 mod proposing;
 mod reports;
+pub(crate) mod runtime;
 mod settings;
+mod state_machine;
 pub(crate) mod succession;
 
 use crate::agreement::{AgreementInputs, AgreementStatus};

@@ -74,7 +74,7 @@ openraft::declare_raft_types!(
         NodeId = NodeId,
         Node = Member,
         LeaderId = openraft::impls::leader_id_std::LeaderId<Self::Term, Self::NodeId>,
-        AsyncRuntime = crate::runtime::Runtime,
+        AsyncRuntime = crate::quorum::runtime::Runtime,
 );
 
 /// Where an entry stands: the term of its leader, and its index.
@@ -83,6 +83,8 @@ pub type LogId = openraft::alias::LogIdOf<TypeConfig>;
 pub type Entry = openraft::alias::EntryOf<TypeConfig>;
 /// What an entry carries: nothing, our bytes, or a membership.
 pub type Payload = openraft::alias::PayloadOf<TypeConfig>;
+/// Term and candidate.
+pub type LeaderId = openraft::alias::LeaderIdOf<TypeConfig>;
 /// Term, candidate, and whether a quorum made it leader.
 pub type Vote = openraft::alias::VoteOf<TypeConfig>;
 /// A membership with the place where it was agreed.

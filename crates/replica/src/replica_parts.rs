@@ -108,7 +108,7 @@ impl ReplicaParts {
         tokio::select! {
             biased;
             () = self.stopped.cancelled() => {}
-            error = self.log_watch.failed() => self.fail(error.to_string()),
+            why = self.log_watch.failed() => self.fail(why),
         }
     }
 }

@@ -2,8 +2,6 @@
 //!
 //! Owns: applying committed entries, and the way to and from snapshot files. Never: a decision; that is core's.
 
-mod library;
-
 use crate::access_in_force::AccessInForce;
 use crate::events::Events;
 use crate::holders::Holders;
@@ -11,9 +9,9 @@ use crate::log_answer::{LogAnswer, Position};
 use crate::measures::Measures;
 use crate::observer::{ObservedContent, ObservedEntry, Observer};
 use crate::pending_calls::PendingCalls;
-use crate::raft_types::{EntryBytes, EntryReplies, LogId, SnapshotMeta, StoredMembership};
+use crate::raft_types::{self, EntryBytes, EntryReplies, LogId, Payload, SnapshotMeta, StoredMembership};
 use crate::snapshot_store::{SnapshotFile, SnapshotStore};
-use crate::storage::background_work;
+use crate::storage::{background_work, work};
 use crate::version::NodeVersion;
 use kunci_core::command::{Command, Entry};
 use kunci_core::event::Event;
@@ -286,6 +284,33 @@ impl StateMachine {
 
     pub(crate) fn machine(&self) -> Arc<Machine> {
         Arc::clone(&self.machine)
+    }
+
+    /// The last entry that is applied, and the membership at that place.
+    pub(crate) fn last_applied(&self) -> (Option<LogId>, StoredMembership) {
+        self.machine.view(|state| (state.last, state.membership.clone()))
+    }
+
+    /// Applies the next entry of a quorum's log. After an error the replica must stop.
+    pub(crate) fn apply_next(&self, entry: raft_types::Entry) -> io::Result<EntryReplies> {
+        let membership = match entry.payload {
+            Payload::Normal(bytes) => return self.machine.apply_entry(entry.log_id, &bytes),
+            Payload::Blank => None,
+            Payload::Membership(membership) => Some(StoredMembership::new(Some(entry.log_id), membership)),
+        };
+        self.machine.apply_other(entry.log_id, membership);
+        Ok(EntryReplies::default())
+    }
+
+    /// Keeps the snapshot of a quorum's leader, and takes over its state. After an error the replica must stop.
+    pub(crate) async fn install(&self, snapshot: SnapshotFile) -> io::Result<()> {
+        let snapshots = self.snapshots.clone();
+        let kept = async move { restore(&snapshots.keep(snapshot).await?, AgreementName::Quorum) };
+        self.machine.install(work(self.snapshots.files(), kept).await?)
+    }
+
+    pub(crate) fn newest_snapshot(&self) -> Option<SnapshotFile> {
+        self.snapshots.newest()
     }
 
     /// Freezes the state as it is now, for a snapshot.

@@ -1,6 +1,6 @@
 //! Where a node keeps its data: the files of the system, those of a simulated disk, or files in memory.
 //!
-//! Owns: the few file operations that a data folder needs, and the kind of log that uses them. Never: the content of a
+//! Owns: the few file operations that a data folder needs. Never: the content of a
 //! file, or the order of write, sync and rename; the owner of each file decides that.
 //!
 //! Only syncs take time. The system's files block their thread for it, so such work runs on other threads (`work`); on
@@ -25,16 +25,6 @@ use tokio::sync::oneshot;
 #[derive(Clone, Debug)]
 pub struct Storage {
     files: Arc<dyn Files>,
-    log: LogKind,
-}
-
-/// Which log stands on the files.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LogKind {
-    /// The log library's, which brings its own files and thread.
-    Library,
-    /// Ours, with the library's records, for files that the library can't use.
-    Plain,
 }
 
 /// A future sync. Once it succeeds, everything written before its start is on disk.
@@ -181,20 +171,16 @@ impl fmt::Debug for FileLockGuard {
 impl Storage {
     /// The files of the system.
     pub fn system() -> Self {
-        Self { files: Arc::new(SystemFiles), log: LogKind::Library }
+        Self { files: Arc::new(SystemFiles) }
     }
 
-    /// Other files, with the log as plain files among them. For a simulated disk.
+    /// Other files, as of a simulated disk.
     pub fn on(files: impl Files + 'static) -> Self {
-        Self { files: Arc::new(files), log: LogKind::Plain }
+        Self { files: Arc::new(files) }
     }
 
     pub(crate) fn files(&self) -> &Arc<dyn Files> {
         &self.files
-    }
-
-    pub(crate) fn log_kind(&self) -> LogKind {
-        self.log
     }
 }
 

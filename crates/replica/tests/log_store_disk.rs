@@ -195,7 +195,7 @@ impl Disk {
 
 /// Neither the locks, nor the mark of what was synced: it is right however old it is.
 fn is_data(path: &str) -> bool {
-    path.contains("/DATA/") && !["/lock", "/LOCK", "/synced"].iter().any(|name| path.ends_with(name))
+    path.contains("/DATA/") && !["/lock", "/synced"].iter().any(|name| path.ends_with(name))
 }
 
 /// A small file system for one test.

@@ -14,6 +14,7 @@ use kunci_replica::repair::repair;
 use log_store_support::{
     append, copy_of, entry, log_files, refusal, small_files, texts, vote, write_every_kind_of_record,
 };
+use openraft::RaftLogReader;
 use openraft::storage::RaftLogStorage;
 use std::fs;
 use std::path::Path;
@@ -281,6 +282,38 @@ async fn a_missing_file_in_the_middle_of_the_log_refuses_to_open() {
     fs::remove_file(&log_files(folder.path())[1]).unwrap();
 
     assert!(matches!(refusal(folder.path()), FolderError::LogDamaged { .. }));
+}
+
+#[tokio::test]
+async fn a_missing_first_file_refuses_to_open_unless_it_was_purged() {
+    let folder = tempfile::tempdir().unwrap();
+    write_every_kind_of_record(folder.path()).await;
+    fs::remove_file(&log_files(folder.path())[0]).unwrap();
+
+    assert!(refusal(folder.path()).to_string().contains("the file before it is missing"));
+}
+
+/// A flipped bit, a misdirected write and a cut, all after the log was opened: no reader gets another entry than was written.
+#[tokio::test]
+async fn damage_to_an_open_log_is_found_when_the_entry_is_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &small_files()).unwrap();
+    for index in 1..=9 {
+        append(&mut log, [entry(index, "text")]).await.unwrap();
+    }
+    let file = log_files(folder.path()).remove(0);
+    let content = fs::read(&file).unwrap();
+    // The record of such an entry has 42 bytes, and five of them end the file.
+    let (fourth, fifth) = (content.len() - 84, content.len() - 42);
+    let (mut flipped, mut misdirected) = (content.clone(), content.clone());
+    flipped[fifth + 31] ^= 1;
+    misdirected.copy_within(fourth..fifth, fifth);
+    for damaged in [flipped, misdirected, content[..fifth].to_vec()] {
+        fs::write(&file, damaged).unwrap();
+        assert_eq!(log.try_get_log_entries(1..5).await.unwrap().len(), 4);
+        let words = log.try_get_log_entries(..).await.unwrap_err().to_string();
+        assert!(words.contains(&format!("is damaged at byte {fifth}")), "{words}");
+    }
 }
 
 #[tokio::test]

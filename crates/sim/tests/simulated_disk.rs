@@ -1,6 +1,4 @@
 //! The product's stores keep their promises on the simulated disk, as they do on real files.
-//!
-//! The log on it is not the product's (its library brings its own files and thread), so the two are compared first.
 
 #![expect(
     clippy::panic,
@@ -21,13 +19,11 @@ use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, 
 use kunci_sim::disk::{DataPart, Disk, Loss};
 use kunci_sim::randomness::Seeded;
 use kunci_types::NodeId;
-use log_store_support::{append, entry, log_files, membership, small_files, text_of, texts, vote};
-use log_store_support::{log_with_every_kind_of_record, write_every_kind_of_record};
+use log_store_support::{append, entry, membership, small_files, text_of, texts, vote};
 use openraft::storage::RaftLogStorage;
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{RaftLogReader, StorageError};
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -76,24 +72,6 @@ fn the_storage_contract_of_the_consensus_library_holds_on_a_simulated_disk() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
     let builder = OnSimulatedDisk { cluster_id: ClusterId::random().unwrap(), built: AtomicU64::new(0) };
     runtime.unwrap().block_on(Suite::test_all(builder)).unwrap();
-}
-
-/// Results about damage and unfinished ends on one of the two logs also hold for the other.
-#[tokio::test(start_paused = true)]
-async fn the_log_on_a_simulated_disk_has_the_bytes_of_the_products_log() {
-    let folder = tempfile::tempdir().unwrap();
-    write_every_kind_of_record(folder.path()).await;
-    let disk = Disk::new(Seeded::new(1));
-    let (_data, stores) = open(&disk).await.unwrap();
-    log_with_every_kind_of_record(stores.log).await;
-
-    let of_product: Vec<_> = log_files(folder.path()).iter().map(|path| fs::read(path).unwrap()).collect();
-    let is_log = |path: &Path| path.starts_with("/data/log") && path.extension().is_some();
-    let simulated = disk.files().into_iter().filter(|(path, _)| is_log(path));
-    let simulated: Vec<_> = simulated.map(|(_, content)| content).collect();
-
-    assert!(of_product.len() > 2);
-    assert_eq!(simulated, of_product);
 }
 
 /// The acknowledged data of a seed's node, and the data that it wrote.

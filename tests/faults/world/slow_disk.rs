@@ -8,8 +8,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// The thread of `raft-log` that writes and syncs, as far as the kernel keeps its name (15 bytes).
-const LOG_THREAD: &str = "chunked_wal_flu";
+/// The thread that writes and syncs the log.
+const LOG_THREAD: &str = "log-writer";
 
 /// What a sync does.
 #[derive(Clone, Copy, Debug)]

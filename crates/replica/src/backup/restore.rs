@@ -10,8 +10,6 @@ use crate::raft_types::{LogId, Member, Membership, SnapshotMeta, StoredMembershi
 use crate::storage::Storage;
 use kunci_core::LockTable;
 use kunci_types::{AgreementName, CloseFor, Revision, WallTime};
-use openraft::storage::RaftLogStorage as _;
-use openraft::vote::leader_id_std::CommittedLeaderId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
@@ -113,15 +111,15 @@ impl Backup {
 
 /// Writes what a single node has after a snapshot of its first entry. Members that join get this snapshot.
 async fn write_beginning(stores: Stores, table: &LockTable) -> io::Result<()> {
-    let Stores { mut log, snapshots } = stores;
-    let first = LogId::new(CommittedLeaderId::new(1), 1);
+    let Stores { log, snapshots } = stores;
+    let first = LogId::new_term_index(1, 1);
     // The node's addresses aren't known yet. It notes them when it leads, like any node that has moved.
     let nodes = BTreeMap::from([(FOUNDER, Member::default())]);
     let membership = Membership::new(vec![BTreeSet::from([FOUNDER])], nodes).map_err(io::Error::other)?;
     let last_membership = StoredMembership::new(Some(first), membership);
     let meta = SnapshotMeta { last_log_id: Some(first), last_membership };
     snapshots.write(meta, FOUNDER, table.snapshot().chunks()).await?;
-    log.save_vote(&Vote::new(1, FOUNDER)).await?;
-    log.purge(first).await?;
+    log.write_vote(Vote::new(1, FOUNDER)).await?;
+    log.forget_upto(first)?;
     log.sync().await
 }

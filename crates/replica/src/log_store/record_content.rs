@@ -3,11 +3,9 @@
 //!
 //! Owns: reading the few fields that a check needs. Never: opens or changes a log.
 
-use super::LogTypes;
+use super::record::Record;
 use crate::raft_types::Payload;
-use codeq::Decode;
 use kunci_types::{LogIndex, NodeId, RaftTerm};
-use raft_log::{RaftLogAction, RaftLogRecord, WALRecord};
 use std::collections::BTreeSet;
 
 /// The content of a record.
@@ -29,21 +27,12 @@ pub enum RecordContent {
 /// Reads the record at the beginning of `bytes`, and returns its content and length; `None` if there is no whole
 /// record.
 pub fn record(bytes: &[u8]) -> Option<(RecordContent, usize)> {
-    let mut rest = bytes;
-    let record = RaftLogRecord::<LogTypes>::decode(&mut rest).ok()?;
-    let seen = match record {
-        WALRecord::Action(RaftLogAction::Append(id, payload)) => {
-            let voters = match payload.0 {
-                Payload::Membership(members) => Some(members.get_joint_config().clone()),
-                Payload::Blank | Payload::Normal(_) => None,
-            };
-            RecordContent::Entry {
-                term: RaftTerm::new(id.0.leader_id.term),
-                index: LogIndex::new(id.0.index),
-                voters,
-            }
-        }
-        WALRecord::Action(_) | WALRecord::Checkpoint(_) => RecordContent::Other,
+    let (record, length) = Record::decode(bytes).ok()?;
+    let Record::Entry(entry) = record else { return Some((RecordContent::Other, length)) };
+    let voters = match entry.payload {
+        Payload::Membership(members) => Some(members.get_joint_config().clone()),
+        Payload::Blank | Payload::Normal(_) => None,
     };
-    Some((seen, bytes.len() - rest.len()))
+    let (term, index) = (RaftTerm::new(entry.log_id.leader_id.term), LogIndex::new(entry.log_id.index));
+    Some((RecordContent::Entry { term, index, voters }, length))
 }

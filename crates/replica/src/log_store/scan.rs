@@ -3,10 +3,8 @@
 //! Owns: reading every record of every file, the verdict on what can't be read, and the cut behind the last
 //! whole record. Never: opening the log.
 //!
-//! The log library (raft-log 0.4.6) decides by the kind of error alone: a record that runs past the end of
-//! the last file is cut, one with a wrong checksum is refused. That can cut acknowledged entries when a type
-//! or a length is damaged, and refuses to start after a crash that left a record half written and half zero.
-//! So we judge ourselves, with the library's own cut switched off:
+//! The kind of error alone doesn't tell them apart: a damaged type or length can make an acknowledged entry run past the end
+//! of its file, and a crash can leave a record half written and half zero.
 //!
 //! - *unfinished*: the log ends in the middle of the record, in nothing or in zeros, or a sector of the record is zeros.
 //!   That is what a power cut leaves of a write that wasn't synced: a file's length reaches the disk before its bytes, and
@@ -19,14 +17,10 @@
 //! A log that just ends early is opened even if the mark says that there was more (case C103). An error is logged, and a
 //! member stays out of elections until a leader has sent the lost entries again (`abstention`).
 
-use super::LogTypes;
-use super::codec::{ENTRY_PREFIX_BYTES, PAYLOAD_HEADER_BYTES, PayloadHeader, RECORD_CHECKSUM_BYTES};
+use super::record::{Record, is_short_entry, may_be_record};
 use super::synced_mark::SyncedMark;
 use crate::data_folder::{FolderError, doing, sync_folder};
 use crate::storage::{Access, Files};
-use codeq::Decode;
-use raft_log::RaftLogRecord;
-use raft_log::chunked_wal;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -36,8 +30,6 @@ const SECTOR_BYTES: usize = 512;
 const ZEROS_MIN: usize = 4;
 /// Records whose length isn't protected by a header checksum are shorter than this.
 const SHORT_RECORD_BYTES_MAX: usize = 256;
-const APPEND_RECORD_TYPE: u32 = 1;
-const RECORD_TYPE_MAX: u32 = 5;
 
 /// What a look at the log's files found.
 #[derive(Debug)]
@@ -71,6 +63,19 @@ pub(super) struct LogFile {
     pub(super) path: PathBuf,
     /// How many bytes of the log came before it.
     pub(super) start: u64,
+}
+
+impl LogFile {
+    /// The file of the log in `folder` that begins at `start`.
+    pub(super) fn at(folder: &Path, start: u64) -> Self {
+        Self { path: folder.join(format!("{start:020}.wal")), start }
+    }
+
+    /// `None` for a file that isn't one of the log's.
+    fn named(path: PathBuf) -> Option<Self> {
+        let file = Self::at(path.parent()?, path.file_stem()?.to_str()?.parse().ok()?);
+        (file.path == path).then_some(Self { path, start: file.start })
+    }
 }
 
 /// What is in one file.
@@ -189,13 +194,8 @@ pub(crate) async fn settle(disk: &dyn Files, folder: &Path) -> Result<(), Folder
 
 /// The files of the log in `folder`, oldest first.
 pub(super) fn log_files(disk: &dyn Files, folder: &Path) -> Result<Vec<LogFile>, FolderError> {
-    let mut files = Vec::new();
-    for path in disk.list(folder).map_err(doing("list log folder", folder))? {
-        let name = path.file_name().unwrap_or_default();
-        if let Ok(start) = chunked_wal::Config::parse_chunk_file_name(&name.to_string_lossy()) {
-            files.push(LogFile { path, start });
-        }
-    }
+    let paths = disk.list(folder).map_err(doing("list log folder", folder))?;
+    let mut files: Vec<LogFile> = paths.into_iter().filter_map(LogFile::named).collect();
     files.sort_by_key(|file| file.start);
     Ok(files)
 }
@@ -205,7 +205,7 @@ pub(crate) fn has_log(disk: &dyn Files, folder: &Path) -> Result<bool, FolderErr
     Ok(disk.exists(folder) && !log_files(disk, folder)?.is_empty())
 }
 
-fn damage(file: &LogFile, at: u64, what: String) -> FolderError {
+pub(super) fn damage(file: &LogFile, at: u64, what: String) -> FolderError {
     FolderError::LogDamaged { file: file.path.clone(), at, what }
 }
 
@@ -235,9 +235,7 @@ pub(super) fn look_at(bytes: &[u8], synced: Option<usize>) -> FileScan {
 
 /// The length of the whole record at the start of `bytes`.
 fn record_bytes(bytes: &[u8]) -> io::Result<usize> {
-    let mut rest = bytes;
-    RaftLogRecord::<LogTypes>::decode(&mut rest)?;
-    Ok(bytes.len() - rest.len())
+    Record::decode(bytes).map(|(_, length)| length)
 }
 
 fn judge(file: &[u8], at: usize, synced: Option<usize>, error: &io::Error) -> FileEnd {
@@ -262,19 +260,6 @@ fn judge(file: &[u8], at: usize, synced: Option<usize>, error: &io::Error) -> Fi
         return FileEnd::Unfinished;
     }
     FileEnd::Damaged(format!("{error}; the record has its full length"))
-}
-
-/// Whether this is the beginning of an entry whose header is sound and asks for more than is there.
-fn is_short_entry(tail: &[u8]) -> bool {
-    let header = tail.get(ENTRY_PREFIX_BYTES..).and_then(<[u8]>::first_chunk::<PAYLOAD_HEADER_BYTES>);
-    let (Some(kind), Some(header)) = (tail.first_chunk::<4>(), header) else { return false };
-    let Ok(header) = PayloadHeader::parse(header) else { return false };
-    let whole = ENTRY_PREFIX_BYTES + PAYLOAD_HEADER_BYTES + header.body_bytes + RECORD_CHECKSUM_BYTES;
-    u32::from_be_bytes(*kind) == APPEND_RECORD_TYPE && tail.len() < whole
-}
-
-fn may_be_record(bytes: &[u8]) -> bool {
-    bytes.first_chunk::<4>().is_some_and(|kind| u32::from_be_bytes(*kind) <= RECORD_TYPE_MAX)
 }
 
 /// A flipped bit in a record's type (or in a mark that something is there) can make a whole last record look

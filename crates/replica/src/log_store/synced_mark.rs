@@ -20,8 +20,8 @@ use std::sync::Arc;
 /// The place, and a checksum of it.
 const BYTES: usize = 8 + 4;
 
-/// Notes how far the log is on disk. A clone is another handle to the same.
-#[derive(Clone, Debug)]
+/// Notes how far the log is on disk.
+#[derive(Debug)]
 pub(super) struct SyncedMark {
     file: Arc<dyn OpenFile>,
 }

@@ -7,7 +7,7 @@ use super::Priority;
 use super::block::Block;
 use super::history::Unwritten;
 use crate::log_store::LogStore;
-use crate::raft_types::LogId;
+use crate::raft_types::{Entry, LogId, Payload, Vote};
 use crate::replica_parts::ReplicaParts;
 use kunci_types::LogIndex;
 use std::io;
@@ -16,21 +16,24 @@ use std::io;
 const READ_BYTES: u64 = 1 << 20;
 
 /// Applies the entries that the log has beyond the snapshot, and returns the last one of all.
-pub(super) async fn replay(parts: &ReplicaParts, log: &mut LogStore) -> io::Result<Option<LogId>> {
+pub(super) async fn replay(parts: &ReplicaParts, log: &LogStore) -> io::Result<Option<LogId>> {
     let mut last = covered(parts);
     // A snapshot can be on disk before the entries in it.
     if let Some(covered) = last.filter(|covered| log.last().is_ok_and(|last| last < Some(*covered))) {
-        log.forget_upto(covered).await?;
+        log.forget_upto(covered)?;
     }
     while last < log.last()? {
         let next = last.map_or(0, |last| last.index + 1);
-        let entries = log.entries(next, READ_BYTES)?;
-        if entries.first().map(|(id, _)| id.index) != Some(next) {
+        let entries = log.read(next, u64::MAX, READ_BYTES)?;
+        if entries.first().map(|first| first.log_id.index) != Some(next) {
             return Err(io::Error::other(format!("read the log: its record {next} is missing")));
         }
-        for (id, entry) in entries {
-            parts.machine.apply_entry(id, &entry)?;
-            last = Some(id);
+        for Entry { log_id, payload } in entries {
+            let Payload::Normal(bytes) = payload else {
+                return Err(io::Error::other(format!("read the log: entry {} is one of a quorum", log_id.index)));
+            };
+            parts.machine.apply_entry(log_id, &bytes)?;
+            last = Some(log_id);
         }
         tokio::task::yield_now().await;
     }
@@ -40,15 +43,15 @@ pub(super) async fn replay(parts: &ReplicaParts, log: &mut LogStore) -> io::Resu
 /// The largest block that this node knows of, with its state at `index`. It is on disk when this returns.
 pub(super) async fn heard_at_start(
     parts: &ReplicaParts,
-    log: &mut LogStore,
+    log: &LogStore,
     index: LogIndex,
 ) -> io::Result<Block> {
-    let written = log.term()?.map(Block);
+    let written = log.vote()?.map(|vote| Block(vote.leader_id.term));
     let heard =
         written.unwrap_or(Block(0)).max(Block::of_index(index)).max(Block::of_revision(parts.token_floor));
     let heard = if log.has_lost_end() { heard.after_loss() } else { heard };
     if written < Some(heard) {
-        log.save_term(heard.0, parts.me.node_id).await?;
+        log.write_vote(Vote::new(heard.0, parts.me.node_id)).await?;
     }
     Ok(heard)
 }
@@ -60,12 +63,12 @@ fn covered(parts: &ReplicaParts) -> Option<LogId> {
 
 impl Priority {
     /// Writes each block that this node hears of or takes, until the replica stops.
-    pub(super) async fn record_blocks(&self, mut log: LogStore) -> io::Result<()> {
+    pub(super) async fn record_blocks(&self, log: LogStore) -> io::Result<()> {
         let mut heard = self.heard.subscribe();
         loop {
             let block: Block = *heard.borrow_and_update();
             if block > self.signals().on_disk {
-                log.save_term(block.0, self.parts.me.node_id).await?;
+                log.write_vote(Vote::new(block.0, self.parts.me.node_id)).await?;
                 self.signals().on_disk = block;
                 self.facts_changed.notify_one();
             }
@@ -76,33 +79,32 @@ impl Priority {
     }
 
     /// Writes the entries of each `flush_every` together, and the last ones when the replica stops.
-    pub(super) async fn record_entries(&self, mut log: LogStore) -> io::Result<()> {
+    pub(super) async fn record_entries(&self, log: LogStore) -> io::Result<()> {
         loop {
             let gathered = self.until_stopped(async {
                 self.history.has_unwritten.notified().await;
                 kunci_process::sleep(self.settings.flush_every).await;
             });
             let is_last = gathered.await.is_none();
-            self.write_unwritten(&mut log).await?;
+            self.write_unwritten(&log).await?;
             if is_last {
                 return Ok(());
             }
             let upto = self.parts.purge_upto(log.purged()?, covered(&self.parts).min(log.last()?));
-            if let Some((last, _)) =
-                upto.map(|upto| log.entries(upto, 0)).transpose()?.and_then(|mut one| one.pop())
-            {
-                log.forget_upto(last).await?;
+            if let Some(last) = upto.map(|upto| log.id_at(upto)).transpose()?.flatten() {
+                log.forget_upto(last)?;
             }
         }
     }
 
-    pub(super) async fn write_unwritten(&self, log: &mut LogStore) -> io::Result<()> {
+    pub(super) async fn write_unwritten(&self, log: &LogStore) -> io::Result<()> {
         let Unwritten { state, entries, .. } = self.history.take_unwritten();
         if let Some((last, mut state)) = state {
             state.write().await?;
-            log.forget_upto(last).await?;
+            log.forget_upto(last)?;
         }
-        log.append_synced(entries).await
+        let entries = entries.into_iter().map(|(log_id, bytes)| Entry { log_id, payload: Payload::Normal(bytes) });
+        log.write_entries_synced(entries.collect()).await
     }
 
     /// Writes a snapshot each time one is asked for, until the replica stops.

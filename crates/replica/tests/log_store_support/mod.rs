@@ -49,9 +49,9 @@ pub(crate) fn vote(term: u64) -> Vote {
     Vote { leader_id: LeaderId { term, voted_for: NodeId::new(1) }, committed: true }
 }
 
-/// Small files, so that a few entries fill several.
+/// Small files, so that a few entries fill several, and no cache, so that entries are read from them.
 pub(crate) fn small_files() -> LogOptions {
-    LogOptions { file_records_max: 6, ..LogOptions::default() }
+    LogOptions { file_records_max: 6, cache_bytes_max: 0, ..LogOptions::default() }
 }
 
 pub(crate) async fn append(log: &mut LogStore, entries: impl IntoIterator<Item = Entry>) -> io::Result<()> {
@@ -74,11 +74,7 @@ pub(crate) fn text_of(entry: &Entry) -> String {
 
 /// A log with every kind of record in it, over several files.
 pub(crate) async fn write_every_kind_of_record(folder: &Path) {
-    log_with_every_kind_of_record(LogStore::open(folder, &small_files()).unwrap().0).await;
-}
-
-/// The same in a log that is open.
-pub(crate) async fn log_with_every_kind_of_record(mut log: LogStore) {
+    let (mut log, _) = LogStore::open(folder, &small_files()).unwrap();
     log.save_vote(&vote(1)).await.unwrap();
     append(&mut log, [Entry { log_id: LogId::new_term_index(1, 0), payload: Payload::Blank }]).await.unwrap();
     append(&mut log, [membership_entry(1)]).await.unwrap();

@@ -12,7 +12,7 @@ use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
 /// Libraries that speak of every step at `info`, and the consensus library at `warn` of each heartbeat that a member
 /// which is down doesn't get: twenty lines a second. A person who wants that names them in the directives.
-const QUIET: &str = "openraft=error,raft_log=warn,chunked_wal=error";
+const QUIET: &str = "openraft=error";
 
 /// How long a process that ends waits for its last lines to be read.
 const READ_WITHIN: Duration = Duration::from_millis(500);

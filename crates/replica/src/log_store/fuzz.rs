@@ -3,9 +3,9 @@
 //! Owns: that no byte makes the look at a log or its replay panic, and that a cut is made once. Never: ships; it is built
 //! with `--cfg fuzzing` only.
 
-use super::super::codec::{ENTRY_PREFIX_BYTES, PAYLOAD_HEADER_BYTES};
-use super::super::scan::{FileEnd, look_at};
-use super::PlainLogState;
+use super::content::LogContent;
+use super::record::{ENTRY_PREFIX_BYTES, PAYLOAD_HEADER_BYTES};
+use super::scan::{FileEnd, look_at};
 
 /// Looks at a file of the log, cuts an unfinished end, and replays what is whole.
 pub fn log_file(bytes: &[u8]) {
@@ -18,7 +18,7 @@ pub fn log_file(bytes: &[u8]) {
         let again = look_at(whole, None);
         assert!(matches!(again.end, FileEnd::Whole) && again.records == found.records, "a cut is made once");
     }
-    let replayed = PlainLogState::default().replay(whole);
+    let replayed = LogContent::default().replay(whole, 0);
     assert!(replayed.is_err() || replayed.is_ok_and(|records| records as u64 == found.records));
 }
 

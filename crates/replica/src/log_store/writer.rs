@@ -1,0 +1,204 @@
+//! The one writer of a log.
+//!
+//! Owns: the order of writes, syncs and removals: all writes that wait share one sync; a full file is on disk before the
+//! next one is made; a file is removed after the record of its purge is on disk. Never: goes on after a failure, since a
+//! system may report a failed sync only once, and drop the bytes.
+
+use super::scan::LogFile;
+use super::synced_mark::SyncedMark;
+use crate::data_folder::{FolderError, doing, sync_folder};
+use crate::storage::{Access, Files, OpenFile, at_once};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::JoinHandle;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::watch;
+
+/// A command to the writer.
+pub(super) enum WriterCommand {
+    /// Append these bytes, and sync.
+    Write(Vec<u8>, Option<OnSynced>),
+    /// Make this file, and write to it from now on.
+    Begin(PathBuf),
+    Remove(PathBuf),
+}
+
+type Tell = Box<dyn FnOnce(io::Result<()>) + Send>;
+
+/// Tells one waiter, exactly once, whether a write is on disk. One that is dropped tells of a failure: silence would leave
+/// the waiter waiting for ever.
+pub(super) struct OnSynced(Option<Tell>);
+
+impl OnSynced {
+    pub(super) fn new(tell: impl FnOnce(io::Result<()>) + Send + 'static) -> Self {
+        Self(Some(Box::new(tell)))
+    }
+
+    fn tell(mut self, result: io::Result<()>) {
+        if let Some(tell) = self.0.take() {
+            tell(result);
+        }
+    }
+}
+
+impl Drop for OnSynced {
+    fn drop(&mut self) {
+        if let Some(tell) = self.0.take() {
+            tell(Err(io::Error::other("the log's writer has stopped after an earlier failure")));
+        }
+    }
+}
+
+/// The handle of a writer. Dropping it ends the writer, after all commands that were sent.
+pub(super) struct LogWriter {
+    /// Its users bound what waits here, by [`Self::written`].
+    commands: UnboundedSender<WriterCommand>,
+    written: Arc<AtomicU64>,
+    /// Why it has stopped.
+    pub(super) failure: watch::Receiver<Option<String>>,
+    /// After `commands`, so that the thread has learnt of its end when it is waited for.
+    _thread: WriterThread,
+}
+
+/// Waits for the thread when it is dropped, so that the folder can be opened again. `None` on a disk that needs no thread.
+struct WriterThread(Option<JoinHandle<()>>);
+
+impl Drop for WriterThread {
+    fn drop(&mut self) {
+        drop(self.0.take().map(JoinHandle::join));
+    }
+}
+
+impl LogWriter {
+    /// Starts to write behind `last`, the last file of a log that is on disk up to `end`; or begins a log.
+    pub(super) async fn start(
+        disk: &Arc<dyn Files>,
+        folder: &Path,
+        last: Option<&LogFile>,
+        end: u64,
+    ) -> Result<Self, FolderError> {
+        let mark = SyncedMark::begin(&**disk, folder, end).await?;
+        let path = last.map_or_else(|| LogFile::at(folder, 0).path, |last| last.path.clone());
+        let file = match last {
+            Some(_) => disk.open(&path, Access::Append).map_err(doing("open log file", &path))?,
+            None => make_file(&**disk, folder, &path).await?,
+        };
+        let ((sender, commands), (failed, failure)) = (unbounded_channel(), watch::channel(None));
+        let (written, disk, blocks) = (Arc::new(AtomicU64::new(end)), Arc::clone(disk), disk.blocks());
+        let mut writer = Writing {
+            disk,
+            folder: folder.to_owned(),
+            path,
+            file,
+            mark,
+            written: Arc::clone(&written),
+            commands,
+            failed,
+        };
+        let thread = if blocks {
+            let run = move || {
+                while let Some(command) = writer.commands.blocking_recv()
+                    && at_once(writer.goes_on_after(command))
+                {}
+            };
+            let thread = std::thread::Builder::new().name("log-writer".to_owned()).spawn(run);
+            Some(thread.map_err(doing("start the writer of log", folder))?)
+        } else {
+            kunci_process::spawn(async move {
+                while let Some(command) = writer.commands.recv().await
+                    && writer.goes_on_after(command).await
+                {}
+            });
+            None
+        };
+        Ok(Self { commands: sender, written, failure, _thread: WriterThread(thread) })
+    }
+
+    pub(super) fn send(&self, command: WriterCommand) -> io::Result<()> {
+        self.commands.send(command).map_err(|_| {
+            let why = self.failure.borrow().clone().unwrap_or_default();
+            io::Error::other(format!("the log's writer has stopped: {why}"))
+        })
+    }
+
+    /// The end of what can be read from the files.
+    pub(super) fn written(&self) -> u64 {
+        self.written.load(Ordering::Acquire)
+    }
+}
+
+/// The writer itself.
+struct Writing {
+    disk: Arc<dyn Files>,
+    folder: PathBuf,
+    path: PathBuf,
+    file: Arc<dyn OpenFile>,
+    mark: SyncedMark,
+    written: Arc<AtomicU64>,
+    commands: UnboundedReceiver<WriterCommand>,
+    failed: watch::Sender<Option<String>>,
+}
+
+impl Writing {
+    /// Carries out a command, and those that it takes along. False after a failure.
+    async fn goes_on_after(&mut self, command: WriterCommand) -> bool {
+        let mut waiters = Vec::new();
+        let Err(error) = self.carry_out(command, &mut waiters).await else { return true };
+        self.failed.send_replace(Some(error.to_string()));
+        self.commands.close();
+        waiters.into_iter().for_each(|waiter| waiter.tell(Err(io::Error::other(error.to_string()))));
+        false
+    }
+
+    async fn carry_out(&mut self, first: WriterCommand, waiters: &mut Vec<OnSynced>) -> Result<(), FolderError> {
+        let mut next = Some(first);
+        while let Some(command) = next.take() {
+            match command {
+                WriterCommand::Write(mut bytes, waiter) => {
+                    waiters.extend(waiter);
+                    next = self.commands.try_recv().ok();
+                    while let Some(WriterCommand::Write(more, waiter)) =
+                        next.take_if(|next| matches!(next, WriterCommand::Write(..)))
+                    {
+                        bytes.extend(more);
+                        waiters.extend(waiter);
+                        next = self.commands.try_recv().ok();
+                    }
+                    let end = self.write(&bytes).await?;
+                    waiters.drain(..).for_each(|waiter| waiter.tell(Ok(())));
+                    self.mark.note(end);
+                }
+                WriterCommand::Begin(path) => {
+                    self.file = make_file(&*self.disk, &self.folder, &path).await?;
+                    self.path = path;
+                }
+                // One at a time, so that a power cut leaves no gap between the files.
+                WriterCommand::Remove(path) => {
+                    self.disk.remove(&path).map_err(doing("remove log file", &path))?;
+                    sync_folder(&*self.disk, &self.folder).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes and syncs, and returns the end of the log. Without bytes everything is on disk already.
+    async fn write(&self, bytes: &[u8]) -> Result<u64, FolderError> {
+        let end = self.written.load(Ordering::Relaxed) + bytes.len() as u64;
+        if !bytes.is_empty() {
+            self.file.append(bytes).map_err(doing("write log file", &self.path))?;
+            self.written.store(end, Ordering::Release);
+            self.file.sync_data().await.map_err(doing("sync log file", &self.path))?;
+        }
+        Ok(end)
+    }
+}
+
+/// Makes a file whose name is on disk.
+async fn make_file(disk: &dyn Files, folder: &Path, path: &Path) -> Result<Arc<dyn OpenFile>, FolderError> {
+    let file = disk.open(path, Access::New).map_err(doing("make log file", path))?;
+    sync_folder(disk, folder).await?;
+    Ok(file)
+}
