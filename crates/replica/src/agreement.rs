@@ -14,6 +14,7 @@ use crate::quorum::{ProposedEntry, Quorum};
 use crate::raft_types::{EntryBytes, EntryReplies};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::StateMachine;
+use crate::term::InFlight;
 use crate::transport::IncomingConnections;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
 use std::collections::BTreeMap;
@@ -90,9 +91,10 @@ impl Agreement {
         }
     }
 
-    pub(crate) async fn append(&self, entry: EntryBytes) -> AppendedEntry {
+    /// Returns when the entry has its place behind all earlier ones, or is refused.
+    pub(crate) async fn append(&self, entry: EntryBytes, in_flight: &InFlight) -> AppendedEntry {
         match self {
-            Self::Quorum(quorum) => AppendedEntry::Proposed(quorum.propose(entry).await),
+            Self::Quorum(quorum) => quorum.append(entry, in_flight).await,
             Self::Priority(priority) => AppendedEntry::Decided(priority.append(entry)),
         }
     }

@@ -7,6 +7,7 @@
 //! nothing by `read`. Never: delays a command to wait for others.
 
 use crate::agreement::{Agreement, WrittenEntry};
+use crate::config::{BatchLimits, ReplicaConfig};
 use crate::fair_queue::{FairQueue, NotQueued, Weighted};
 use crate::late::LateAcquires;
 use crate::log_answer::{LogAnswer, Refusal};
@@ -24,16 +25,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// The most leases whose renewals wait to be proposed. They have a bound of their own, so that a flood of acquires can't
-/// cost a live holder its lease.
-const RENEWALS_WAITING_MAX: usize = 262_144;
-/// The weight of one entry's commands, where each lease to renew and each resource to acquire counts as one.
-const ENTRY_WEIGHT_MAX: usize = 2_048;
-/// An entry that is full of renewals still takes this many other commands: no quota limits renewals, and a flood of them
-/// mustn't keep out all acquires and releases.
-const OTHERS_MIN: usize = 256;
-/// Entries in flight at a time: enough to keep disk and network busy, few enough that commands gather in the next one.
-const ENTRIES_IN_FLIGHT: usize = 4;
+/// An entry that is full of renewals still takes other commands, for this fraction of its weight: no quota limits renewals,
+/// and a flood of them mustn't keep out all acquires and releases.
+const OTHERS_MIN_OF: usize = 8;
 
 /// One command, and the sender for its reply.
 pub(crate) struct Proposal {
@@ -55,16 +49,17 @@ pub(crate) struct Batcher {
 }
 
 impl Batcher {
-    /// Starts the loop that forms entries, until this is dropped. At most `others_max` commands wait beside the renewals.
-    pub(crate) fn start(parts: &Arc<ReplicaParts>, agreement: Agreement, others_max: usize) -> Self {
-        let renewals = Arc::new(FairQueue::new(RENEWALS_WAITING_MAX));
-        let others = Arc::new(FairQueue::new(others_max));
+    /// Starts the loop that forms entries, until this is dropped.
+    pub(crate) fn start(parts: &Arc<ReplicaParts>, agreement: Agreement, config: &ReplicaConfig) -> Self {
+        let renewals = Arc::new(FairQueue::new(config.batch.renewals_waiting_max));
+        let others = Arc::new(FairQueue::new(config.queued_commands_max));
         let end = CancellationToken::new();
         let forming = BatchLoop {
             parts: Arc::clone(parts),
             agreement,
             renewals: Arc::clone(&renewals),
             others: Arc::clone(&others),
+            limits: config.batch,
             changing: Arc::default(),
             end: end.clone(),
         };
@@ -95,6 +90,7 @@ struct BatchLoop {
     agreement: Agreement,
     renewals: Arc<FairQueue>,
     others: Arc<FairQueue>,
+    limits: BatchLimits,
     /// Each entry in flight whose commands may change the locks has a clone.
     changing: Arc<()>,
     end: CancellationToken,
@@ -102,7 +98,7 @@ struct BatchLoop {
 
 impl BatchLoop {
     async fn run(mut self) {
-        let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT));
+        let in_flight = Arc::new(Semaphore::new(self.limits.entries_in_flight));
         while let Ok(permit) = Arc::clone(&in_flight).acquire_owned().await {
             let Some(proposals) = self.gather().await else { break };
             // Asked first, so that the state has all earlier changes in it when it is looked at.
@@ -131,9 +127,12 @@ impl BatchLoop {
         }
         // Tasks that are ready to run may submit further commands.
         tokio::task::yield_now().await;
-        let mut gathered = self.renewals.take(ENTRY_WEIGHT_MAX);
+        let weight_max = self.limits.entry_weight_max;
+        let mut gathered = self.renewals.take(weight_max);
         let weight: usize = gathered.iter().map(Proposal::weight).sum();
-        gathered.extend(self.others.take(ENTRY_WEIGHT_MAX.saturating_sub(weight).max(OTHERS_MIN)));
+        gathered.extend(
+            self.others.take(weight_max.saturating_sub(weight).max(weight_max.div_ceil(OTHERS_MIN_OF))),
+        );
         Some(gathered)
     }
 
@@ -167,7 +166,7 @@ impl BatchLoop {
         let provenance = Provenance::new(kunci_process::wall_time(), origins);
         let bytes = EntryBytes(Entry { now, commands, provenance }.encode().into());
         // Appending in this loop, not in a task, keeps the entries in the order of their time.
-        let appended = self.agreement.append(bytes).await;
+        let appended = self.agreement.append(bytes, &in_flight).await;
         let parts = Arc::clone(&self.parts);
         kunci_process::spawn(async move {
             let outcome = appended.outcome().await;
@@ -229,6 +228,11 @@ type ReplySender = oneshot::Sender<Result<LogAnswer<Reply>, Refusal>>;
 fn give_replies(outcome: Result<WrittenEntry, Refusal>, replies: Vec<ReplySender>) -> Result<(), Refusal> {
     match outcome {
         Ok(WrittenEntry { index, replies: EntryReplies { now, replies: applied } }) => {
+            assert_eq!(
+                replies.len(),
+                applied.len(),
+                "each command has one reply, or callers would get those of others"
+            );
             for (sender, reply) in replies.into_iter().zip(applied) {
                 // A caller that stopped waiting gets nothing. A call that ended early still waits for its reply in a
                 // task (see `call`).

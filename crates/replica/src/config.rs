@@ -33,6 +33,11 @@ pub struct ReplicaConfig {
     /// The most commands that wait to be proposed, without renewals. Usually some ten seconds at the design's rate of 6,000 a
     /// second.
     pub queued_commands_max: usize,
+    /// How commands are gathered into entries.
+    pub batch: BatchLimits,
+    /// The cluster time between two states whose digests the members of a quorum compare. The same on all members, and at least
+    /// 3 s, in which their reports go round.
+    pub digest_every: Duration,
     /// How the log uses memory and disk.
     pub log: LogOptions,
     /// The observer of applied entries.
@@ -52,6 +57,8 @@ impl ReplicaConfig {
             entries_kept: 1_000,
             entries_purged_min: 1_024,
             queued_commands_max: 65_536,
+            batch: BatchLimits::default(),
+            digest_every: Duration::from_secs(60),
             log: LogOptions::default(),
             observer: None,
         }
@@ -62,6 +69,24 @@ impl ReplicaConfig {
         let Some(peers) = self.agreement.peers() else { return Ok(None) };
         let missing = || OpenError::NotAmongPeers { peer: self.member.peer.clone(), peers: peers.clone() };
         peers.id_of(&self.member.peer).map(Some).ok_or_else(missing)
+    }
+}
+
+/// The bounds of a leader's entries. Each is at least 1.
+#[derive(Clone, Copy, Debug)]
+pub struct BatchLimits {
+    /// The weight of one entry's commands, where each lease to renew and each resource to acquire counts as one.
+    pub entry_weight_max: usize,
+    /// Entries in flight at a time: enough to keep disk and network busy, few enough that commands gather in the next one.
+    pub entries_in_flight: usize,
+    /// The most leases whose renewals wait to be proposed. They have a bound of their own, so that a flood of acquires can't
+    /// cost a live holder its lease.
+    pub renewals_waiting_max: usize,
+}
+
+impl Default for BatchLimits {
+    fn default() -> Self {
+        Self { entry_weight_max: 2_048, entries_in_flight: 4, renewals_waiting_max: 262_144 }
     }
 }
 

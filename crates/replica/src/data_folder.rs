@@ -4,6 +4,7 @@
 //! and the checks that identity, log and snapshots belong together. Never: starts a node as new beside data of
 //! an old one; that could make it vote twice, or serve an empty state as the cluster's.
 
+mod diverged;
 mod durable;
 mod error;
 mod filled;
@@ -14,6 +15,7 @@ mod private;
 use crate::log_store::{LogOptions, LogStore, scan};
 use crate::snapshot_store::SnapshotStore;
 use crate::storage::{Files, Storage, at_once};
+pub(crate) use diverged::mark_diverged;
 use durable::{make_folder, settle_names};
 pub(crate) use durable::{put_in_place, sync_folder};
 pub use error::FolderError;
@@ -112,6 +114,7 @@ impl DataFolder {
     /// Opens log and snapshots, and checks that they belong together.
     pub async fn open_stores(&self, options: &LogOptions) -> Result<Stores, FolderError> {
         let files = self.storage.files();
+        diverged::check_not_diverged(&**files, &self.path)?;
         let (log_folder, snapshots_folder) = (self.log_folder(), self.snapshots_folder());
         make_folder(&**files, &log_folder)?;
         make_folder(&**files, &snapshots_folder)?;

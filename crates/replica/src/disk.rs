@@ -5,7 +5,7 @@
 use crate::measures::{Histogram, of_syncs};
 use crate::storage::Files;
 use std::collections::VecDeque;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -95,6 +95,11 @@ impl DiskHealth {
                 tracing::info!(%folder, free_mib, "there is room on the disk again");
             }
         }
+    }
+
+    /// The data folder.
+    pub(crate) fn folder(&self) -> &Path {
+        &self.folder
     }
 
     /// Whether there was less free space than the reserve at the last look.

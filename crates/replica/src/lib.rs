@@ -69,7 +69,7 @@ mod version;
 
 pub use access_in_force::AccessInForce;
 pub use call::{AcquireCall, CallOutcome};
-pub use config::{AgreementSettings, OpenError, PrioritySettings, ReplicaConfig};
+pub use config::{AgreementSettings, BatchLimits, OpenError, PrioritySettings, ReplicaConfig};
 pub use data_folder::ClusterId;
 pub use events::{Compacted, Watch};
 pub use holders::LeaseEndSender;

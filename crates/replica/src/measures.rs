@@ -127,6 +127,8 @@ pub struct Measures {
     pub entries_read: Arc<Counter>,
     /// How often the digest of this node's state was compared with another member's.
     pub digests_compared: Counter,
+    /// How often it differed, without a majority against this node.
+    pub digests_differed: Counter,
     /// From proposing an entry to its being applied, in µs.
     pub commit: Histogram,
     /// Applying an entry, in µs.
@@ -177,6 +179,7 @@ impl Default for Measures {
             entries_put_off: Counter::default(),
             entries_read: Arc::default(),
             digests_compared: Counter::default(),
+            digests_differed: Counter::default(),
             commit: Histogram::new(&LATENCY_US),
             apply: Histogram::new(&WORK_US),
             applied_entries: Counter::default(),

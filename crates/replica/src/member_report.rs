@@ -18,6 +18,15 @@ pub(crate) struct MemberReport {
     pub(crate) storage_low: bool,
     /// Whether its disk hasn't answered for too long.
     pub(crate) disk_stuck: bool,
+    /// Of its latest state that members compare; `None` in a priority cluster, and before the first.
+    pub(crate) digest: Option<StateDigest>,
+}
+
+/// The digest of a member's state after one entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StateDigest {
+    pub(crate) index: LogIndex,
+    pub(crate) hash: u128,
 }
 
 /// The answer to a report.

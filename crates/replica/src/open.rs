@@ -205,10 +205,10 @@ async fn start(
     let inputs =
         AgreementInputs { parts: Arc::clone(&parts), config: &config, log, state_machine, incoming, founded };
     let agreement = Agreement::start(inputs).await.map_err(OpenError::Start)?;
-    let guard = endpoint.open(me, parts.roster.clone(), config.member, members);
+    let guard = endpoint.open(me, parts.roster.clone(), config.member.clone(), members);
     *parts.endpoint.lock().unwrap_or_else(PoisonError::into_inner) = Some(guard);
     let of_log = Arc::clone(&parts);
     parts.take_up("watching the log", async move { of_log.watch_log().await });
-    let batcher = Arc::new(Batcher::start(&parts, agreement.clone(), config.queued_commands_max));
+    let batcher = Arc::new(Batcher::start(&parts, agreement.clone(), &config));
     Ok(Replica { parts, agreement, batcher })
 }

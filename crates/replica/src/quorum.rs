@@ -4,6 +4,7 @@
 //! (the term), `quorum/proposing` (entries and reads), `quorum/members` (who belongs).
 
 pub(crate) mod abstention;
+mod digests;
 mod hand_over;
 mod leader;
 mod log;
@@ -18,6 +19,7 @@ pub(crate) mod succession;
 
 use crate::agreement::{AgreementInputs, AgreementStatus};
 use crate::lead::Lead;
+use crate::member_report::StateDigest;
 use crate::membership::Membership;
 use crate::open::FOUNDER;
 use crate::raft_types::TypeConfig;
@@ -31,7 +33,7 @@ use openraft::{RaftMetrics, ServerState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 
 pub(crate) use proposing::ProposedEntry;
 
@@ -46,10 +48,10 @@ pub(crate) struct Quorum {
     parts: Arc<ReplicaParts>,
     pub(crate) raft: Raft,
     peer_requests: PeerRequests,
-    /// Held while an entry is handed to the library, so that entries keep their order.
-    turn: Mutex<()>,
     /// Held while a change of the members is under way: there is one at a time.
     changing: Mutex<()>,
+    /// The latest digest of this node's state.
+    digest: watch::Sender<Option<StateDigest>>,
 }
 
 impl Quorum {
@@ -76,8 +78,13 @@ impl Quorum {
             on_report,
         );
 
-        let quorum =
-            Arc::new(Self { parts, raft, peer_requests, turn: Mutex::default(), changing: Mutex::default() });
+        let quorum = Arc::new(Self {
+            parts,
+            raft,
+            peer_requests,
+            changing: Mutex::default(),
+            digest: watch::Sender::new(None),
+        });
         let parts = &quorum.parts;
         parts.take_up(
             "serving other members",
@@ -86,6 +93,10 @@ impl Quorum {
         parts.take_up("following who leads", leader::watch(Arc::clone(&quorum)));
         parts.take_up("tending the members", members::tend(Arc::clone(&quorum)));
         parts.take_up("telling how this node is", reports::report_regularly(Arc::clone(&quorum)));
+        parts.take_up(
+            "computing digests",
+            digests::compute_regularly(Arc::clone(&quorum), config.digest_every),
+        );
         Ok(quorum)
     }
 

@@ -69,6 +69,7 @@ impl ReplicaParts {
             applied_index: self.machine.view(MachineState::applied_index),
             storage_low: self.disk.is_low(),
             disk_stuck: self.disk.is_stuck(),
+            digest: None,
         }
     }
 

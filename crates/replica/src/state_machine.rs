@@ -2,6 +2,8 @@
 //!
 //! Owns: applying committed entries, and the way to and from snapshot files. Never: a decision; that is core's.
 
+mod frozen_states;
+
 use crate::access_in_force::AccessInForce;
 use crate::events::Events;
 use crate::holders::Holders;
@@ -13,6 +15,7 @@ use crate::raft_types::{self, EntryBytes, EntryReplies, LogId, Payload, Snapshot
 use crate::snapshot_store::{SnapshotFile, SnapshotStore};
 use crate::storage::{background_work, work};
 use crate::version::NodeVersion;
+use frozen_states::FrozenStates;
 use kunci_core::command::{Command, Entry};
 use kunci_core::event::Event;
 use kunci_core::{LockTable, Restore};
@@ -20,7 +23,8 @@ use kunci_types::{AgreementName, LogIndex, NodeId};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// The state and the receivers of its changes; shared by all tasks.
@@ -37,6 +41,7 @@ pub(crate) struct Machine {
     pub(crate) access: watch::Sender<AccessInForce>,
     /// Entries up to this one were in the log when this process started, and aren't measured.
     measured_after: AtomicU64,
+    frozen_states: OnceLock<FrozenStates>,
 }
 
 /// The table and how far the log is in it.
@@ -159,6 +164,8 @@ impl Machine {
         let mut state = self.state_mut();
         #[cfg(kunci_plants)]
         state.show(id, index, &entry.commands, None);
+        let before = state.table.now();
+        debug_assert!(Some(id) > state.last, "entry {id} is applied after {:?}", state.last);
         // The library handles an error better than a panic, and the process must end with a message.
         let applied = catch_unwind(AssertUnwindSafe(|| state.apply(&entry))).map_err(|_| {
             io::Error::other(format!("apply log entry {index}: an invariant is broken (see above)"))
@@ -168,6 +175,9 @@ impl Machine {
         state.unsnapped_bytes += bytes.0.len() as u64;
         let now = state.table.now();
         self.access_is_of(&state.table);
+        if let Some(states) = self.frozen_states.get() {
+            states.after_entry(index, before, &state.table);
+        }
         drop(state);
         if index.get() > self.measured_after.load(Ordering::Relaxed) {
             self.measures.apply.record_time(kunci_process::now().saturating_duration_since(began));
@@ -189,6 +199,11 @@ impl Machine {
         if !self.access.borrow().is_of(table) {
             self.access.send_replace(AccessInForce::of(table));
         }
+    }
+
+    /// From now on the state is frozen each time that cluster time passes a multiple of `every`.
+    pub(crate) fn freeze_every(&self, every: Duration) -> &FrozenStates {
+        self.frozen_states.get_or_init(|| FrozenStates::new(every))
     }
 
     /// Entries up to this one aren't measured.
@@ -278,6 +293,7 @@ impl StateMachine {
             measures: Arc::default(),
             access,
             measured_after: AtomicU64::new(0),
+            frozen_states: OnceLock::new(),
         });
         Ok(Self { machine, snapshots })
     }

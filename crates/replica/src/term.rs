@@ -5,7 +5,7 @@
 use crate::clock::ClusterClock;
 use crate::log_answer::Refusal;
 use crate::measures::Counter;
-use kunci_types::ClusterTime;
+use kunci_types::{ClusterTime, RaftTerm};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
@@ -22,11 +22,27 @@ pub(crate) enum LeaderPhase {
     WithoutQuorum,
 }
 
+/// The phase, and which takeover it belongs to.
+#[derive(Clone, Copy, Debug)]
+struct TermState {
+    phase: LeaderPhase,
+    term: RaftTerm,
+    /// How often this node began to serve. It can do so twice in one term, when a quorum comes back.
+    takeovers: u64,
+}
+
+impl TermState {
+    fn is_over_since(&self, takeovers: u64) -> bool {
+        self.takeovers != takeovers
+            || matches!(self.phase, LeaderPhase::NotLeading | LeaderPhase::WithoutQuorum)
+    }
+}
+
 /// The term in which this node leads, if it does.
 #[derive(Debug)]
 pub(crate) struct LeaderTerm {
     clock: Mutex<Option<ClusterClock>>,
-    phase: watch::Sender<LeaderPhase>,
+    state: watch::Sender<TermState>,
     /// The entries in flight. An entry is counted before the phase is read, so that after a change of the phase,
     /// waiting for zero waits for all of them.
     in_flight: watch::Sender<usize>,
@@ -38,6 +54,20 @@ pub(crate) struct LeaderTerm {
 #[derive(Debug)]
 pub(crate) struct InFlight {
     term: Arc<LeaderTerm>,
+    /// As it was when the entry got its time.
+    stamped: TermState,
+}
+
+impl InFlight {
+    /// The term whose clock gave the entry its time. The entry may be appended in no other.
+    pub(crate) fn term(&self) -> RaftTerm {
+        self.stamped.term
+    }
+
+    /// Waits until this node has stopped serving since the entry got its time, even if it serves again.
+    pub(crate) fn over(&self) -> impl Future<Output = ()> + use<> {
+        self.term.over_since(self.stamped.takeovers)
+    }
 }
 
 impl Drop for InFlight {
@@ -50,7 +80,11 @@ impl LeaderTerm {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self {
             clock: Mutex::new(None),
-            phase: watch::Sender::new(LeaderPhase::NotLeading),
+            state: watch::Sender::new(TermState {
+                phase: LeaderPhase::NotLeading,
+                term: RaftTerm::new(0),
+                takeovers: 0,
+            }),
             in_flight: watch::Sender::new(0),
             skipped_us: Counter::default(),
         })
@@ -78,15 +112,15 @@ impl LeaderTerm {
     /// Begins to propose an entry, with its time; `None` unless this node serves.
     pub(crate) fn propose(self: &Arc<Self>) -> Option<(InFlight, ClusterTime)> {
         self.in_flight.send_modify(|entries| *entries += 1);
-        let in_flight = InFlight { term: Arc::clone(self) };
-        if self.phase() != LeaderPhase::Serving {
+        let in_flight = InFlight { term: Arc::clone(self), stamped: *self.state.borrow() };
+        if in_flight.stamped.phase != LeaderPhase::Serving {
             return None;
         }
         Some((in_flight, self.now()?))
     }
 
     pub(crate) fn phase(&self) -> LeaderPhase {
-        *self.phase.borrow()
+        self.state.borrow().phase
     }
 
     /// An error unless this node serves.
@@ -103,15 +137,22 @@ impl LeaderTerm {
         self.check_served().err().unwrap_or(Refusal::NoLeader)
     }
 
-    /// Begins to serve, at the log's time.
-    pub(crate) fn begin(&self, start: ClusterTime) {
+    /// Begins to serve in `term`, at the log's time.
+    pub(crate) fn begin(&self, term: RaftTerm, start: ClusterTime) {
         *self.clock() = Some(ClusterClock::start(start));
-        self.phase.send_replace(LeaderPhase::Serving);
+        self.state.send_modify(|state| {
+            debug_assert!(term >= state.term, "a node never leads in an earlier term again");
+            *state = TermState { phase: LeaderPhase::Serving, term, takeovers: state.takeovers + 1 };
+        });
     }
 
     /// Ends serving, as `NotLeading` or `WithoutQuorum`.
     pub(crate) fn end(&self, phase: LeaderPhase) {
-        self.phase.send_if_modified(|now| std::mem::replace(now, phase) != phase);
+        debug_assert!(
+            matches!(phase, LeaderPhase::NotLeading | LeaderPhase::WithoutQuorum),
+            "{phase:?} ends nothing"
+        );
+        self.state.send_if_modified(|state| std::mem::replace(&mut state.phase, phase) != phase);
         *self.clock() = None;
     }
 
@@ -126,7 +167,7 @@ impl LeaderTerm {
     }
 
     fn go(&self, from: LeaderPhase, to: LeaderPhase) -> bool {
-        self.phase.send_if_modified(|phase| {
+        self.state.send_if_modified(|TermState { phase, .. }| {
             let goes = *phase == from;
             if goes {
                 *phase = to;
@@ -144,12 +185,13 @@ impl LeaderTerm {
 
     /// Waits until this node neither serves nor hands over. Entries in flight may then take effect or not.
     pub(crate) async fn over(&self) {
-        let mut phase = self.phase.subscribe();
-        drop(
-            phase
-                .wait_for(|phase| matches!(phase, LeaderPhase::NotLeading | LeaderPhase::WithoutQuorum))
-                .await,
-        );
+        let takeovers = self.state.borrow().takeovers;
+        self.over_since(takeovers).await;
+    }
+
+    fn over_since(&self, takeovers: u64) -> impl Future<Output = ()> + use<> {
+        let mut state = self.state.subscribe();
+        async move { drop(state.wait_for(|state| state.is_over_since(takeovers)).await) }
     }
 
     /// The clock, while this node leads.
@@ -166,7 +208,7 @@ mod tests {
     async fn a_hand_over_waits_for_what_is_on_its_way_and_lets_nothing_new_in() {
         let term = LeaderTerm::new();
         assert!(term.propose().is_none());
-        term.begin(ClusterTime::START);
+        term.begin(RaftTerm::new(1), ClusterTime::START);
         let (on_its_way, _) = term.propose().unwrap();
 
         assert!(term.pause());
@@ -181,10 +223,25 @@ mod tests {
         assert!(term.propose().is_some());
     }
 
+    #[test]
+    fn an_entry_belongs_to_the_takeover_whose_clock_gave_it_its_time() {
+        use futures::FutureExt as _;
+        let term = LeaderTerm::new();
+        term.begin(RaftTerm::new(3), ClusterTime::START);
+        let (earlier, _) = term.propose().unwrap();
+        assert_eq!(earlier.over().now_or_never(), None);
+
+        term.end(LeaderPhase::WithoutQuorum);
+        term.begin(RaftTerm::new(5), ClusterTime::START);
+
+        assert_eq!((earlier.term(), earlier.over().now_or_never()), (RaftTerm::new(3), Some(())));
+        assert_eq!(term.propose().unwrap().0.over().now_or_never(), None);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_term_that_ended_is_not_resumed() {
         let term = LeaderTerm::new();
-        term.begin(ClusterTime::START);
+        term.begin(RaftTerm::new(1), ClusterTime::START);
         assert!(term.pause());
         term.end(LeaderPhase::NotLeading);
         assert!(!term.resume());

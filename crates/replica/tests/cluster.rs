@@ -5,6 +5,8 @@
 
 mod cluster_support;
 mod cluster_words;
+mod digests;
+mod order;
 mod replica_support;
 
 use cluster_support::{Cluster, Node, until};

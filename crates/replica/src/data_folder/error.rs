@@ -129,6 +129,18 @@ pub enum FolderError {
         what: String,
     },
 
+    /// The node's state differed from that of a majority.
+    #[error(
+        "data folder {} can't be trusted: {what}; check this machine's memory, keep the folder for a bug report, and {REBUILD}",
+        folder.display()
+    )]
+    Diverged {
+        /// The folder.
+        folder: PathBuf,
+        /// At which index, and from whom.
+        what: String,
+    },
+
     /// No snapshot reaches to where the log begins.
     #[error(
         "the log begins after index {purged}, and {found} in {}; the entries before can't be recovered here; \

@@ -45,7 +45,9 @@ impl LogContent {
                 format!("vote {found} is less than the saved one")
             }
             Record::Entry(Entry { log_id, .. })
-                if last.is_some_and(|last| *log_id <= last || last.index.checked_add(1) != Some(log_id.index)) =>
+                if last.is_some_and(|last| {
+                    *log_id <= last || last.index.checked_add(1) != Some(log_id.index)
+                }) =>
             {
                 format!("entry {log_id} doesn't follow the last one")
             }

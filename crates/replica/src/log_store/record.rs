@@ -87,7 +87,9 @@ impl Record {
                 to.put_u32(TYPE_CHECKPOINT);
                 to.put_u8(FORMAT);
                 put_option(to, ends.vote, put_vote);
-                [ends.last, ends.committed, ends.purged].into_iter().for_each(|id| put_option(to, id, put_id));
+                [ends.last, ends.committed, ends.purged]
+                    .into_iter()
+                    .for_each(|id| put_option(to, id, put_id));
                 // Reserved.
                 to.put_u8(0);
             }

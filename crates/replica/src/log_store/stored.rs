@@ -19,7 +19,11 @@ pub(super) struct StoredEntries {
 }
 
 impl StoredEntries {
-    pub(super) fn open(disk: &dyn Files, file: LogFile, places: Vec<EntryPlace>) -> Result<Self, FolderError> {
+    pub(super) fn open(
+        disk: &dyn Files,
+        file: LogFile,
+        places: Vec<EntryPlace>,
+    ) -> Result<Self, FolderError> {
         let opened = disk.open(&file.path, Access::Read).map_err(doing("open log file", &file.path))?;
         Ok(Self { file, opened, places })
     }

@@ -152,7 +152,11 @@ impl Writing {
         false
     }
 
-    async fn carry_out(&mut self, first: WriterCommand, waiters: &mut Vec<OnSynced>) -> Result<(), FolderError> {
+    async fn carry_out(
+        &mut self,
+        first: WriterCommand,
+        waiters: &mut Vec<OnSynced>,
+    ) -> Result<(), FolderError> {
         let mut next = Some(first);
         while let Some(command) = next.take() {
             match command {

@@ -13,7 +13,7 @@ use crate::leader::own_entry;
 use crate::status::BLOCKS_A_DAY_MAX;
 use crate::term::LeaderPhase;
 use kunci_core::command::{Command, RaiseRevision};
-use kunci_types::{LogIndex, NodeId};
+use kunci_types::{LogIndex, NodeId, RaftTerm};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -128,7 +128,7 @@ impl<'a> PriorityLoop<'a> {
                 if !begin(block, [Command::TakeOver].into_iter().chain(parts.first_raise()).collect()) {
                     return self.resign();
                 }
-                parts.term.begin(applied_time());
+                parts.term.begin(RaftTerm::new(block.0), applied_time());
                 tracing::info!(block = block.0, "took over as leader");
             }
             LeadChange::Raise(block) if begin(block, Vec::new()) => {

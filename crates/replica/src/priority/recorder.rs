@@ -30,7 +30,10 @@ pub(super) async fn replay(parts: &ReplicaParts, log: &LogStore) -> io::Result<O
         }
         for Entry { log_id, payload } in entries {
             let Payload::Normal(bytes) = payload else {
-                return Err(io::Error::other(format!("read the log: entry {} is one of a quorum", log_id.index)));
+                return Err(io::Error::other(format!(
+                    "read the log: entry {} is one of a quorum",
+                    log_id.index
+                )));
             };
             parts.machine.apply_entry(log_id, &bytes)?;
             last = Some(log_id);
@@ -103,7 +106,8 @@ impl Priority {
             state.write().await?;
             log.forget_upto(last)?;
         }
-        let entries = entries.into_iter().map(|(log_id, bytes)| Entry { log_id, payload: Payload::Normal(bytes) });
+        let entries =
+            entries.into_iter().map(|(log_id, bytes)| Entry { log_id, payload: Payload::Normal(bytes) });
         log.write_entries_synced(entries.collect()).await
     }
 

@@ -178,7 +178,7 @@ impl Quorum {
             if revision < self.parts.token_floor {
                 commands.push(Command::RaiseRevision(RaiseRevision { floor: self.parts.token_floor }));
             }
-            self.raft.client_write(own_entry(now, commands)).await.ok()?;
+            self.submit(own_entry(now, commands), term).await?.written().await.ok()?;
             // A leader whose floor was refused must not serve: its tokens would be too small.
             self.parts
                 .machine
@@ -187,7 +187,7 @@ impl Quorum {
         .await;
         match begun {
             Ok(Some(start)) => {
-                self.parts.term.begin(start);
+                self.parts.term.begin(term, start);
                 true
             }
             Ok(None) | Err(_) => false,

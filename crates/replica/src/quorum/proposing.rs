@@ -1,21 +1,23 @@
 //! Entries and reads on their way through a quorum.
 //!
-//! Owns: that entries reach the library in their order, and that one which it puts off is tried again, in its turn. Never: the
-//! content of an entry.
+//! Owns: that an entry is appended in the term that gave it its time or not at all, and that no later entry passes one that the
+//! library puts off. Never: the content of an entry.
 
 use super::Quorum;
-use crate::agreement::WrittenEntry;
+use crate::agreement::{AppendedEntry, WrittenEntry};
 use crate::log_answer::Refusal;
 use crate::raft_types::{EntryBytes, LogId, TypeConfig};
-use kunci_process::{sleep, timeout};
-use kunci_types::LogIndex;
+use crate::term::InFlight;
+use futures::future::BoxFuture;
+use kunci_process::timeout;
+use kunci_types::{LogIndex, RaftTerm};
 use openraft::errors::{ClientWriteError, ForwardReason, LinearizableReadError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::linearizable_read::LinearizerOption;
 use openraft::raft::{ClientWriteResult, ReadPolicy};
-use std::sync::Arc;
+use openraft::vote::leader_id_std::CommittedLeaderId;
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 
 /// How long a proposed entry may take before its commands' outcomes count as unknown.
 const OUTCOME_WITHIN: Duration = Duration::from_secs(10);
@@ -25,12 +27,55 @@ pub(super) const AGAIN_AFTER: Duration = Duration::from_millis(20);
 const READ_WITHIN: Duration = Duration::from_secs(2);
 
 impl Quorum {
-    /// Gives an entry to the library, after all earlier ones.
-    pub(crate) async fn propose(self: &Arc<Self>, bytes: EntryBytes) -> ProposedEntry {
-        let mut proposed = ProposedEntry { quorum: Arc::clone(self), bytes, accepted: None };
-        let _turn = self.turn.lock().await;
-        proposed.accepted = proposed.submit().await;
-        proposed
+    /// Returns when the entry has its place in the log, or never will: so entries keep the order of these calls.
+    ///
+    /// The library puts entries off when its followers were silent for longer than an election takes. A disk may just be slow
+    /// for a moment, so callers aren't refused: the entry is tried again until this node stops serving (decision 24).
+    pub(crate) async fn append(&self, bytes: EntryBytes, in_flight: &InFlight) -> AppendedEntry {
+        let over = in_flight.over();
+        let mut limit: EntryLimit = Box::pin(async move { drop(timeout(OUTCOME_WITHIN, over).await) });
+        let mut was_put_off = false;
+        loop {
+            let tried = tokio::select! {
+                biased;
+                () = &mut limit => None,
+                tried = self.try_append(bytes.clone(), in_flight.term()) => tried,
+            };
+            match tried {
+                Some(AppendTry::Taken(entry)) => {
+                    return AppendedEntry::Proposed(ProposedEntry { entry, limit });
+                }
+                Some(AppendTry::Decided(outcome)) => return AppendedEntry::Decided(outcome),
+                None => return AppendedEntry::Decided(Err(Refusal::OutcomeUnknown)),
+                Some(AppendTry::PutOff) => {}
+            }
+            if !std::mem::replace(&mut was_put_off, true) {
+                self.parts.machine.measures.entries_put_off.count();
+            }
+            if timeout(AGAIN_AFTER, &mut limit).await.is_ok() {
+                return AppendedEntry::Decided(Err(Refusal::NoLeader));
+            }
+        }
+    }
+
+    /// `None` when the library has ended.
+    async fn try_append(&self, bytes: EntryBytes, term: RaftTerm) -> Option<AppendTry> {
+        let mut entry = self.submit(bytes, term).await?;
+        // The library handles its messages in order, and refuses an entry at once or takes it.
+        self.raft.with_raft_state(|_| ()).await.ok()?;
+        Some(match entry.outcome.try_recv() {
+            Err(TryRecvError::Empty) => AppendTry::Taken(entry),
+            Ok(Err(error)) if puts_off(&error) => AppendTry::PutOff,
+            outcome => AppendTry::Decided(written(outcome.ok())),
+        })
+    }
+
+    /// Gives an entry to the library, which refuses it unless this node leads in `term`. `None` when the library has ended.
+    pub(super) async fn submit(&self, bytes: EntryBytes, term: RaftTerm) -> Option<SubmittedEntry> {
+        let (responder, committed, outcome) = ProgressResponder::<TypeConfig, WriteOutcome>::new();
+        let leader = CommittedLeaderId::new(term.get());
+        self.raft.write(bytes).with_leader(leader).responder(responder).await.ok()?;
+        Some(SubmittedEntry { _committed: committed, outcome })
     }
 
     /// Waits until a quorum has confirmed that this node leads, and all that was committed by then is applied.
@@ -57,86 +102,56 @@ impl Quorum {
     }
 }
 
-/// An entry on its way.
-pub(crate) struct ProposedEntry {
-    quorum: Arc<Quorum>,
-    bytes: EntryBytes,
-    /// `None` when the library has ended.
-    accepted: Option<AcceptedEntry>,
+type WriteOutcome = ClientWriteResult<TypeConfig>;
+/// Ends when an entry's outcome can't be learnt any more: after a time, or with this node's quorum or leadership.
+type EntryLimit = BoxFuture<'static, ()>;
+
+enum AppendTry {
+    Taken(SubmittedEntry),
+    PutOff,
+    Decided(Result<WrittenEntry, Refusal>),
 }
 
-/// An entry that the library has taken.
-struct AcceptedEntry {
+/// An entry that the library was given.
+pub(super) struct SubmittedEntry {
     /// Unused, but the library logs a warning if it is dropped.
     _committed: oneshot::Receiver<LogId>,
-    outcome: oneshot::Receiver<ClientWriteResult<TypeConfig>>,
+    outcome: oneshot::Receiver<WriteOutcome>,
+}
+
+impl SubmittedEntry {
+    /// Waits until the entry is on a quorum's disks and applied.
+    pub(super) async fn written(mut self) -> Result<WrittenEntry, Refusal> {
+        written((&mut self.outcome).await.ok())
+    }
+}
+
+/// An entry that is in the leader's log.
+pub(crate) struct ProposedEntry {
+    entry: SubmittedEntry,
+    limit: EntryLimit,
 }
 
 impl ProposedEntry {
-    async fn submit(&self) -> Option<AcceptedEntry> {
-        let (responder, committed, outcome) =
-            ProgressResponder::<TypeConfig, ClientWriteResult<TypeConfig>>::new();
-        self.quorum.raft.client_write_ff(self.bytes.clone(), Some(responder)).await.ok()?;
-        Some(AcceptedEntry { _committed: committed, outcome })
-    }
-
-    /// Waits until the entry is on a quorum's disks and applied.
-    pub(crate) async fn outcome(mut self) -> Result<WrittenEntry, Refusal> {
-        match self.written().await {
-            Some(Ok(written)) => {
-                Ok(WrittenEntry { index: LogIndex::new(written.log_id.index), replies: written.data })
-            }
-            // The library returns this error only for entries that it never appended.
-            Some(Err(ClientWriteError::ForwardToLeader(_))) => Err(Refusal::NoLeader),
-            Some(Err(_)) | None => Err(Refusal::OutcomeUnknown),
-        }
-    }
-
-    /// The library's last word on the entry; `None` when it can't be known any more.
-    ///
-    /// The library puts entries off when its followers were silent for longer than an election takes. A disk may just
-    /// be slow for a moment, so callers aren't refused: until this node gives up its term, the entry is tried again,
-    /// before all later ones.
-    async fn written(&mut self) -> Option<ClientWriteResult<TypeConfig>> {
-        let accepted = self.accepted.take()?;
-        let mut outcome = self.heard(accepted).await;
-        let mut turn = None;
-        while outcome.as_ref().is_some_and(is_put_off) {
-            if turn.is_none() {
-                turn = Some(self.quorum.turn.lock().await);
-            }
-            tokio::select! {
-                biased;
-                () = self.quorum.parts.term.over() => return outcome,
-                () = sleep(AGAIN_AFTER) => {}
-            }
-            let mut again = self.submit().await?;
-            outcome = match timeout(AGAIN_AFTER, &mut again.outcome).await {
-                Ok(outcome) => outcome.ok(),
-                // The library puts an entry off at once or takes it. It has taken this one, so the next entry may
-                // follow.
-                Err(_) => {
-                    turn = None;
-                    self.heard(again).await
-                }
-            };
-        }
-        outcome
-    }
-
-    async fn heard(&self, accepted: AcceptedEntry) -> Option<ClientWriteResult<TypeConfig>> {
+    /// Waits until the entry is on a quorum's disks and applied, or until that can't be learnt any more.
+    pub(crate) async fn outcome(self) -> Result<WrittenEntry, Refusal> {
         tokio::select! {
             biased;
-            outcome = timeout(OUTCOME_WITHIN, accepted.outcome) => outcome.ok().and_then(Result::ok),
-            // A node that has lost its quorum or its leadership can't learn the outcome, so callers are answered at
-            // once.
-            () = self.quorum.parts.term.over() => None,
+            outcome = self.entry.written() => outcome,
+            () = self.limit => Err(Refusal::OutcomeUnknown),
         }
     }
 }
 
-fn is_put_off(outcome: &ClientWriteResult<TypeConfig>) -> bool {
-    outcome.as_ref().is_err_and(puts_off)
+fn written(outcome: Option<WriteOutcome>) -> Result<WrittenEntry, Refusal> {
+    match outcome {
+        Some(Ok(written)) => {
+            Ok(WrittenEntry { index: LogIndex::new(written.log_id.index), replies: written.data })
+        }
+        // The library returns this error only for entries that it never appended.
+        Some(Err(ClientWriteError::ForwardToLeader(_))) => Err(Refusal::NoLeader),
+        Some(Err(_)) | None => Err(Refusal::OutcomeUnknown),
+    }
 }
 
 /// Whether the library hasn't taken a write now, but may take it later.

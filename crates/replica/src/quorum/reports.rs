@@ -32,11 +32,12 @@ pub(super) fn answer(
     }
 }
 
-/// Tells the leader once a second how this node is, and looks at the disk and the clocks. Ends with the replica.
+/// Tells the leader once a second how this node is, and looks at the disk, the clocks and the digests. Ends with the replica.
 pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
     let parts = &quorum.parts;
     let mut every = kunci_process::interval(EVERY);
     let mut lead = parts.lead.subscribe();
+    let mut compared = None;
     loop {
         tokio::select! {
             biased;
@@ -47,7 +48,7 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
         }
         parts.disk.look();
         parts.clocks.look();
-        let report = parts.report();
+        let report = MemberReport { digest: *quorum.digest.borrow(), ..parts.report() };
         parts.member_health.note(parts.me.node_id, report.clone());
         let lead = parts.lead.borrow().clone();
         match lead {
@@ -63,6 +64,7 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
                 futures::future::join_all(told).await;
             }
         }
+        quorum.compare_digests(&mut compared).await;
     }
 }
 

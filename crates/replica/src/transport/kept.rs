@@ -6,7 +6,7 @@ use super::frame::{Frame, PeerConnection};
 use super::handshake::{self, HandshakeAnswer, HandshakeWelcome, Invitation, NodeIdentity};
 use super::raft_frames::{APPEND, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE};
 use super::snapshot_link::{ANSWER, OFFER, ReceiverAnswer, SnapshotOffer, piece};
-use crate::member_report::{MemberReport, MemberReports};
+use crate::member_report::{MemberReport, MemberReports, StateDigest};
 use crate::raft_types::{
     Entry, EntryBytes, LogId, Member, Membership, Payload, SnapshotMeta, StoredMembership, TypeConfig, Vote,
 };
@@ -79,7 +79,14 @@ fn member() -> Member {
 }
 
 pub(crate) fn report() -> MemberReport {
-    MemberReport { member: member(), applied_index: LogIndex::new(300), storage_low: true, disk_stuck: false }
+    let digest = Some(StateDigest { index: LogIndex::new(290), hash: u128::MAX / 3 });
+    MemberReport {
+        member: member(),
+        applied_index: LogIndex::new(300),
+        storage_low: true,
+        disk_stuck: false,
+        digest,
+    }
 }
 
 fn membership() -> Membership {

@@ -2,6 +2,7 @@
 
 mod appends;
 mod cluster;
+mod install_gate;
 mod net;
 mod requests;
 mod rules;

@@ -206,7 +206,13 @@ impl Cluster {
 
     pub(crate) fn config(&self, data: &Path, member: &Member) -> ReplicaConfig {
         let (snapshot_every_bytes, entries_kept) = self.snapshots;
-        ReplicaConfig { snapshot_every_bytes, entries_kept, ..ReplicaConfig::new(data, member.clone()) }
+        let digest_every = Duration::from_secs(3);
+        ReplicaConfig {
+            snapshot_every_bytes,
+            entries_kept,
+            digest_every,
+            ..ReplicaConfig::new(data, member.clone())
+        }
     }
 
     fn folder(&self, number: usize) -> PathBuf {

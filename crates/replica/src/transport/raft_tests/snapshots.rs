@@ -25,12 +25,12 @@ use tokio::time::{Instant, sleep, timeout};
 
 type Sent = Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>>;
 
-fn vote(term: RaftTerm, node: u64) -> Vote {
+pub(super) fn vote(term: RaftTerm, node: u64) -> Vote {
     Vote { leader_id: LeaderId { term: term.get(), voted_for: NodeId::new(node) }, committed: true }
 }
 
 /// Node 2, alone, with a snapshot of some MiB.
-async fn source(net: &Net, leases: u64) -> (Node, Snapshot) {
+pub(super) async fn source(net: &Net, leases: u64) -> (Node, Snapshot) {
     let node = Node::start(net, NodeId::new(2)).await;
     node.raft.initialize(BTreeMap::from([(NodeId::new(2), member(2))])).await.unwrap();
     until("it leads alone", || node.leader() == Some(NodeId::new(2))).await;

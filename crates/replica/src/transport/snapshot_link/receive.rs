@@ -156,7 +156,7 @@ impl Receiving<'_> {
 
     async fn install(&mut self, file: SnapshotFile) -> Result<ReceiverAnswer, ServeError> {
         let snapshot = Snapshot { meta: self.offer.meta.clone(), snapshot: file };
-        let installed = self.host.raft.install_full_snapshot(self.offer.vote, snapshot);
+        let installed = self.host.gate.install(&self.host.raft, self.offer.vote, snapshot);
         let installed = self.sender.hear_working(installed).await;
         Ok(ReceiverAnswer::Done(installed.map_err(|fatal| ServeError::Stopped(fatal.to_string()))?))
     }

@@ -66,6 +66,22 @@ const ROWS: &[Row] = &[
         },
     ),
     Row::counter(
+        "kunci_digests_compared_total",
+        &[],
+        "Comparisons of this node's state with other members': one a minute while the state changes.",
+        |from, out| {
+            from.member.iter().for_each(|member| out.one(member.service.measures().digests_compared.get()))
+        },
+    ),
+    Row::counter(
+        "kunci_digests_differed_total",
+        &[],
+        "Comparisons that found another state. A node stops instead if a majority agrees against it.",
+        |from, out| {
+            from.member.iter().for_each(|member| out.one(member.service.measures().digests_differed.get()))
+        },
+    ),
+    Row::counter(
         "kunci_elections_total",
         &[],
         "Elections with a winner that this node has seen.",

@@ -1,0 +1,34 @@
+//! The mark of a data folder whose state differed from the majority's.
+//!
+//! Owns: the file `DATA/diverged`. Without it a supervisor would start the node again, which could then become the leader before
+//! the next comparison. Never: removes the mark.
+
+use super::durable::replace_file;
+use super::error::{FolderError, doing};
+use crate::storage::{Files, work};
+use std::path::Path;
+use std::sync::Arc;
+
+/// Marks the folder, and returns the error that the node ends with. `what` says how the state differs.
+pub(crate) async fn mark_diverged(files: &Arc<dyn Files>, folder: &Path, what: String) -> FolderError {
+    let (of_work, path, text) = (Arc::clone(files), folder.join("diverged"), format!("{what}\n"));
+    let write =
+        async move { replace_file(&*of_work, &path, text.as_bytes()).await.map_err(std::io::Error::other) };
+    if let Err(error) = work(files, write).await {
+        tracing::error!(%error, "could not mark the data folder: don't start this node with it again");
+    }
+    FolderError::Diverged { folder: folder.to_owned(), what }
+}
+
+/// Refuses a folder that has the mark.
+pub(super) fn check_not_diverged(files: &dyn Files, folder: &Path) -> Result<(), FolderError> {
+    let path = folder.join("diverged");
+    if !files.exists(&path) {
+        return Ok(());
+    }
+    let what = files.read(&path).map_err(doing("read file", &path))?;
+    Err(FolderError::Diverged {
+        folder: folder.to_owned(),
+        what: String::from_utf8_lossy(&what).trim().to_owned(),
+    })
+}
