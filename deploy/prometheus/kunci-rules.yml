@@ -129,6 +129,14 @@ groups:
           summary: "the clocks of {{ $labels.instance }} of {{ $labels.job }} run at different speeds: its leases may end too early"
           runbook: docs/operations.md#kunciclocksdisagree
 
+      - alert: KunciStatesDiffer
+        expr: increase(kunci_digests_differed_total[10m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "the state of {{ $labels.instance }} of {{ $labels.job }} differs from another member's"
+          runbook: docs/operations.md#kuncistatesdiffer
+
       - alert: KunciCertificateEnding
         expr: kunci_certificate_ends_seconds < 14 * 86400
         labels:
