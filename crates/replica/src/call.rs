@@ -116,7 +116,8 @@ impl AcquireCall {
         }
         let parts = self.parts.as_mut().ok_or(Refusal::OutcomeUnknown)?;
         match timeout(hold, &mut parts.answer).await {
-            Ok(answer) => parts.finish(answer.unwrap_or(Err(Refusal::OutcomeUnknown))),
+            Ok(Ok(Ok(answer))) => parts.finish(Ok(answer)),
+            Ok(Ok(Err(_)) | Err(_)) => parts.end_with_term().await,
             Err(_) => parts.send_away().await,
         }
     }
@@ -164,6 +165,18 @@ impl CallState {
             Ok(_) | Err(_) => CallStage::Over,
         };
         answer.map(CallOutcome::Final)
+    }
+
+    /// The end of a term has ended the call, and the next takeover detaches its waiter. But if this node has taken over again,
+    /// the acquire may have come after that takeover, so the waiter is detached here.
+    async fn end_with_term(&mut self) -> Result<CallOutcome, Refusal> {
+        if matches!(self.replica.parts.term.phase(), LeaderPhase::Serving | LeaderPhase::HandingOver)
+            && let Ok(detached) = self.detach(Departure::Answered).await
+            && let Reply::Detach(DetachReply::Granted(grant)) = detached.value.clone()
+        {
+            return self.finish(Ok(detached.map(|_| AcquireReply::Granted(grant))));
+        }
+        self.finish(Err(Refusal::OutcomeUnknown))
     }
 
     /// The call was open for as long as it may be: the waiter is detached, and the client is asked to call again.
