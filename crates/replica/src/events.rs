@@ -112,8 +112,10 @@ impl Events {
     /// Watches from after a revision, or from now on.
     pub(crate) fn watch(self: &Arc<Self>, after: Option<Revision>) -> Result<Watch, Compacted> {
         let newest = self.newest.subscribe();
-        let after = after.unwrap_or(*newest.borrow());
-        self.ring().next_after(after)?;
+        let ring = self.ring();
+        // Not by `newest`, which follows the ring: after a reset it is too old for a moment.
+        let after = after.unwrap_or_else(|| ring.events.back().map_or(ring.after, |event| event.revision));
+        ring.next_after(after)?;
         Ok(Watch { events: Arc::clone(self), newest, after })
     }
 
