@@ -130,9 +130,12 @@ impl BatchLoop {
         let weight_max = self.limits.entry_weight_max;
         let mut gathered = self.renewals.take(weight_max);
         let weight: usize = gathered.iter().map(Proposal::weight).sum();
-        gathered.extend(
-            self.others.take(weight_max.saturating_sub(weight).max(weight_max.div_ceil(OTHERS_MIN_OF))),
-        );
+        let others_min = weight_max.div_ceil(OTHERS_MIN_OF);
+        let others = self.others.take(weight_max.saturating_sub(weight).max(others_min));
+        // Another thread may have submitted a renewal and then one of these others meanwhile, which must not pass it.
+        let weight = weight + others.iter().map(Proposal::weight).sum::<usize>();
+        gathered.extend(self.renewals.take(weight_max.saturating_sub(weight)));
+        gathered.extend(others);
         Some(gathered)
     }
 
