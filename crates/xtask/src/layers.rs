@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Each crate, with the crates of this workspace that it may depend on, except for its tests.
-const LAYERS: [(&str, &[&str]); 19] = [
+const LAYERS: [(&str, &[&str]); 20] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
@@ -70,6 +70,7 @@ const LAYERS: [(&str, &[&str]); 19] = [
         ],
     ),
     ("kunci-conformance", &["kunci-client"]),
+    ("kunci-threads", &[]),
     ("xtask", &[]),
 ];
 

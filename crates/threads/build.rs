@@ -1,0 +1,100 @@
+//! Takes the product's source files into the tests at each build, and plants the races in them.
+//!
+//! Owns: which files are taken. Each line keeps its number, so a panic names the product's line. Never: changes what the code does
+//! while no race is planted.
+
+#[path = "tests/threads/races.rs"]
+mod races;
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// The files that are taken whole, below `crates/`.
+const FILES: [&str; 19] = [
+    "replica/src/access_in_force.rs",
+    "replica/src/batcher.rs",
+    "replica/src/call.rs",
+    "replica/src/clock.rs",
+    "replica/src/events.rs",
+    "replica/src/fair_queue.rs",
+    "replica/src/holders.rs",
+    "replica/src/late.rs",
+    "replica/src/leader.rs",
+    "replica/src/log_answer.rs",
+    "replica/src/measures.rs",
+    "replica/src/observer.rs",
+    "replica/src/pending_calls.rs",
+    "replica/src/read.rs",
+    "replica/src/state_machine.rs",
+    "replica/src/state_machine/frozen_states.rs",
+    "replica/src/term.rs",
+    "server/src/audit/denial_budget.rs",
+    "server/src/audit/queue.rs",
+];
+
+/// Of this file only [`REPLICA_METHODS`] are taken: the others need a disk and peers.
+const REPLICA: &str = "replica/src/replica.rs";
+const REPLICA_METHODS: [&str; 9] = [
+    "propose",
+    "propose_from",
+    "submit",
+    "refused",
+    "read",
+    "watch",
+    "tell_end",
+    "pending_calls",
+    "waiter_grace_ms",
+];
+
+fn main() -> io::Result<()> {
+    let out = PathBuf::from(std::env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("no OUT_DIR"))?);
+    for file in FILES.into_iter().chain([REPLICA]) {
+        let path = Path::new("..").join(file);
+        println!("cargo::rerun-if-changed={}", path.display());
+        let text = std::fs::read_to_string(&path).map_err(|error| {
+            io::Error::other(format!("read {file}: {error}; if it has moved, say so here"))
+        })?;
+        let name = file.rsplit('/').next().unwrap_or(file);
+        let text = with_races(name, includable(&text));
+        std::fs::write(out.join(name), if file == REPLICA { replica_methods(&text) } else { text })?;
+    }
+    Ok(())
+}
+
+/// The file without its header, which `include!` can't take, and without its unit tests. Its child modules are its siblings here.
+fn includable(text: &str) -> String {
+    let lines = text.lines().take_while(|line| *line != "#[cfg(test)]");
+    let changed = lines.map(|line| match line.strip_prefix("mod ") {
+        Some(child) if child.ends_with(';') => format!("use crate::{child}\n"),
+        _ if line.starts_with("//!") => "\n".to_owned(),
+        _ => format!("{line}\n"),
+    });
+    changed.collect()
+}
+
+/// A race whose place is gone is left out. Its test fails then, and all other tests still run.
+fn with_races(name: &str, mut text: String) -> String {
+    for race in races::ALL.iter().filter(|race| race.file == name) {
+        if text.matches(race.before).count() != 1 {
+            println!("cargo::warning=the race `{}` needs `{}` once in {name}", race.name, race.before);
+            continue;
+        }
+        let is_planted = format!("crate::explore::is_planted({:?})", race.name);
+        let code = race.code.replace("PLANTED", &is_planted).replace('\n', " ");
+        text = text.replace(race.before, &format!("{code} {}", race.before));
+    }
+    text
+}
+
+/// One `impl` with the wanted methods. It relies on rustfmt's indentation.
+fn replica_methods(text: &str) -> String {
+    let mut taken = String::from("impl Replica {");
+    let mut is_wanted = false;
+    for line in text.lines() {
+        let name = line.split_once("fn ").and_then(|(_, rest)| rest.split(['(', '<']).next());
+        is_wanted |= name.is_some_and(|name| REPLICA_METHODS.contains(&name));
+        taken.extend([if is_wanted { line } else { "" }, "\n"]);
+        is_wanted &= line != "    }";
+    }
+    taken + "}\n"
+}

@@ -1,0 +1,43 @@
+//! The parts of a node that threads share, under shuttle: a scheduler that chooses which thread goes on at each lock and channel.
+//!
+//! Owns: the product's files as modules of this crate. `build.rs` takes them, `scheduled` gives them their locks, channels and
+//! tasks, and `stand_ins` the modules that they name and that need a disk or peers. The tests are in `of_*`.
+#![expect(clippy::unwrap_used, clippy::panic, reason = "a scenario fails by a panic")]
+
+mod explore;
+mod node;
+mod of_audit;
+mod of_batcher;
+mod of_calls;
+mod of_events;
+mod races;
+mod scheduled;
+mod stalls;
+mod stand_ins;
+
+use ::kunci_replica::{data_folder, raft_types};
+use stand_ins::*;
+
+/// Each file of the product as a module, in which the names of three crates mean those of `scheduled`.
+macro_rules! product_modules {
+    ($($name:ident)*) => {$(
+        #[allow(dead_code, unused_imports, unreachable_pub, clippy::all, reason = "checked in its own crate")]
+        mod $name {
+            use crate::scheduled::{kunci_process, std, tokio};
+            use crate::stand_ins::kunci_replica;
+            include!(concat!(env!("OUT_DIR"), "/", stringify!($name), ".rs"));
+        }
+    )*};
+}
+
+product_modules! {
+    access_in_force batcher call clock events fair_queue holders late leader log_answer observer pending_calls read
+    state_machine frozen_states term
+    denial_budget queue
+}
+
+/// Measures decide nothing, so their atomics stay the real ones, at which no thread is switched.
+#[allow(dead_code, unreachable_pub, reason = "checked in its own crate")]
+mod measures {
+    include!(concat!(env!("OUT_DIR"), "/measures.rs"));
+}

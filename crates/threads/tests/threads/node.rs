@@ -1,0 +1,129 @@
+//! A leader made of the product's parts, and the commands that scenarios send to it.
+
+use crate::agreement::Agreement;
+use crate::batcher::Batcher;
+use crate::call::CallOutcome;
+use crate::leader::own_entry;
+use crate::log_answer::{LogAnswer, Refusal};
+use crate::observer::Observer;
+use crate::replica::Replica;
+use crate::replica_parts::ReplicaParts;
+use crate::scheduled::tokio::sync::{Notify, oneshot};
+use crate::snapshot_store::SnapshotStore;
+use crate::state_machine::StateMachine;
+use crate::term::LeaderTerm;
+use crate::version::NodeVersion;
+use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, RequestIdFrom};
+use kunci_core::reply::{AcquireReply, Grant, Reply};
+use kunci_replica::{BatchLimits, Member, ReplicaConfig};
+use kunci_types::{
+    AgreementName, Attempt, Caller, ClusterTime, LeaseId, LockDelay, Origin, Owner, RaftTerm, RequestId,
+    ResourceName, Ttl, Wait,
+};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// So many commands may wait in the batcher.
+const QUEUED_MAX: usize = 4;
+/// Few enough that the batcher has to wait for the end of an entry.
+const IN_FLIGHT_MAX: usize = 2;
+/// Longer than any run.
+pub(crate) const PATIENT: Wait = Wait::UpToMs(60_000);
+
+/// The reply to a submitted command.
+pub(crate) type ComingReply = oneshot::Receiver<Result<LogAnswer<Reply>, Refusal>>;
+
+impl Replica {
+    /// A node that serves. Its tasks end when its last handle is dropped.
+    pub(crate) async fn leading(observer: Option<Arc<dyn Observer>>) -> Self {
+        let (snapshots, version) = (SnapshotStore::default(), NodeVersion::default());
+        let machine =
+            StateMachine::observed(snapshots, AgreementName::Quorum, version, observer).unwrap().machine();
+        let parts = Arc::new(ReplicaParts { machine, term: LeaderTerm::new(), time_is_due: Notify::new() });
+        let agreement = Agreement::start(&parts);
+        let batch = BatchLimits { entries_in_flight: IN_FLIGHT_MAX, ..BatchLimits::default() };
+        let config = ReplicaConfig::new("", Member::default());
+        let config = ReplicaConfig { queued_commands_max: QUEUED_MAX, batch, ..config };
+        let batcher = Arc::new(Batcher::start(&parts, agreement.clone(), &config));
+        let replica = Self { parts, agreement, batcher };
+        replica.take_over().await;
+        replica
+    }
+
+    /// Begins a term, after all entries of the one before.
+    pub(crate) async fn take_over(&self) {
+        self.parts.term.idle().await;
+        self.parts.term.begin(RaftTerm::new(1), self.apply_after(0, vec![Command::TakeOver]).await);
+    }
+
+    /// Applies an entry that passes the batcher, so many ms after the last one. Returns its time.
+    pub(crate) async fn apply_after(&self, ms: u64, commands: Vec<Command>) -> ClusterTime {
+        let now = self.parts.machine.view(|state| state.table.now()).plus_ms(ms);
+        self.agreement.write(own_entry(now, commands)).outcome().await.unwrap().replies.now
+    }
+
+    /// Submits a command without waiting for its reply, as a client does that sends several at once.
+    pub(crate) fn send(&self, command: Command) -> Result<ComingReply, Refusal> {
+        self.submit(command, Origin::UNKNOWN, None)
+    }
+
+    /// One whole call, up to its delivered answer.
+    pub(crate) async fn call(&self, acquire: Acquire) -> Result<AcquireReply, Refusal> {
+        let mut call = self.acquire(acquire).await?;
+        let outcome = call.answer(Duration::MAX).await?;
+        call.delivered();
+        let CallOutcome::Final(answer) = outcome else { panic!("no timeout ends here: {outcome:?}") };
+        Ok(answer.value)
+    }
+
+    /// The grant of the free [`resource`] to this client.
+    pub(crate) async fn grant(&self, client: u8) -> Grant {
+        match self.call(acquire(client, PATIENT)).await {
+            Ok(AcquireReply::Granted(grant)) => grant,
+            other => panic!("expected a grant, found {other:?}"),
+        }
+    }
+}
+
+/// Runs a part of a scenario beside the others.
+pub(crate) fn beside<T: 'static>(
+    replica: &Replica,
+    part: impl AsyncFnOnce(Replica) -> T + 'static,
+) -> shuttle::future::JoinHandle<T> {
+    let replica = replica.clone();
+    shuttle::future::spawn_local(async move { part(replica).await })
+}
+
+/// What all clients ask for.
+pub(crate) fn resource() -> ResourceName {
+    ResourceName::parse("r").unwrap()
+}
+
+pub(crate) fn acquire(client: u8, wait: Wait) -> Acquire {
+    let owner = Owner::parse(&format!("client-{client}")).unwrap();
+    Acquire {
+        locks: resource().into(),
+        caller: Caller::Unproven(owner.clone()),
+        request_id: RequestId::parse(owner.as_str()).unwrap(),
+        owner,
+        request_id_from: RequestIdFrom::Client,
+        ttl: Some(Ttl::from_ms(30_000)),
+        wait,
+        lock_delay: LockDelay::from_ms(0),
+        metadata: None,
+        lease_id: LeaseId::from_bytes([client; 16]),
+        attempt: Attempt::new(client.into()),
+    }
+}
+
+pub(crate) fn proof(client: u8) -> Proof {
+    Proof::LeaseId(LeaseId::from_bytes([client; 16]))
+}
+
+pub(crate) fn release(client: u8) -> Command {
+    Command::Release(Release { resource: resource(), proof: proof(client), close_for: None })
+}
+
+pub(crate) fn renew(client: u8) -> Command {
+    Command::Renew(Renew { leases: vec![Renewal { resource: resource(), proof: proof(client), ttl: None }] })
+}

@@ -1,0 +1,183 @@
+//! The modules that the product's files name, and that can't be taken because they need a disk or peers.
+//!
+//! Owns: the least that lets those files compile, and an agreement in memory. Never: code that a test here is about.
+
+/// Applies entries in their order on a task of its own, as the consensus library does.
+pub(crate) mod agreement {
+    use crate::log_answer::Refusal;
+    use crate::raft_types::{EntryBytes, EntryReplies, LogId};
+    use crate::replica_parts::ReplicaParts;
+    use crate::scheduled::tokio::sync::{mpsc, oneshot};
+    use crate::scheduled::{kunci_process, switch};
+    use crate::term::InFlight;
+    use kunci_types::LogIndex;
+    use std::sync::Arc;
+
+    #[derive(Clone)]
+    pub(crate) struct Agreement {
+        parts: Arc<ReplicaParts>,
+        log: mpsc::UnboundedSender<(EntryBytes, oneshot::Sender<WrittenEntry>)>,
+    }
+
+    pub(crate) struct AppendedEntry(oneshot::Receiver<WrittenEntry>);
+
+    pub(crate) struct WrittenEntry {
+        pub(crate) index: LogIndex,
+        pub(crate) replies: EntryReplies,
+    }
+
+    impl Agreement {
+        pub(crate) fn start(parts: &Arc<ReplicaParts>) -> Self {
+            let (log, mut entries) = mpsc::unbounded_channel::<(_, oneshot::Sender<_>)>();
+            let machine = Arc::clone(&parts.machine);
+            kunci_process::spawn(async move {
+                let mut index = LogIndex::default();
+                while let Some((bytes, written)) = entries.recv().await {
+                    index = index.next();
+                    let replies = machine.apply_entry(LogId::new_term_index(1, index.get()), &bytes).unwrap();
+                    drop(written.send(WrittenEntry { index, replies }));
+                }
+            });
+            Self { parts: Arc::clone(parts), log }
+        }
+
+        pub(crate) async fn append(&self, entry: EntryBytes, _: &InFlight) -> AppendedEntry {
+            self.write(entry)
+        }
+
+        pub(crate) fn write(&self, entry: EntryBytes) -> AppendedEntry {
+            let (written, outcome) = oneshot::channel();
+            switch();
+            self.log.send((entry, written)).unwrap();
+            AppendedEntry(outcome)
+        }
+
+        pub(crate) async fn prove_lead(&self) -> Result<(), Refusal> {
+            self.parts.term.check_served()
+        }
+    }
+
+    impl AppendedEntry {
+        pub(crate) async fn outcome(self) -> Result<WrittenEntry, Refusal> {
+            Ok(self.0.await.unwrap())
+        }
+    }
+}
+
+pub(crate) mod replica_parts {
+    use crate::scheduled::tokio::sync::Notify;
+    use crate::state_machine::Machine;
+    use crate::term::LeaderTerm;
+    use std::sync::Arc;
+
+    pub(crate) struct ReplicaParts {
+        pub(crate) machine: Arc<Machine>,
+        pub(crate) term: Arc<LeaderTerm>,
+        pub(crate) time_is_due: Notify,
+    }
+}
+
+/// Its methods are the product's, but for one.
+#[allow(unused_imports, unreachable_pub, reason = "checked in its own crate")]
+pub(crate) mod replica {
+    use crate::agreement::Agreement;
+    use crate::batcher::{Batcher, Proposal};
+    use crate::events::{Compacted, Watch};
+    use crate::holders::LeaseEndSender;
+    use crate::log_answer::{LogAnswer, Refusal};
+    use crate::pending_calls::PendingCalls;
+    use crate::replica_parts::ReplicaParts;
+    use crate::scheduled::tokio::sync::oneshot;
+    use kunci_core::command::{Command, Proof};
+    use kunci_core::reply::{NotHolder, Reply};
+    use kunci_core::view::View;
+    use kunci_types::{Origin, ResourceName, Revision};
+    use std::sync::Arc;
+    use tokio::time::Instant;
+
+    #[derive(Clone)]
+    pub(crate) struct Replica {
+        pub(crate) parts: Arc<ReplicaParts>,
+        pub(crate) agreement: Agreement,
+        pub(crate) batcher: Arc<Batcher>,
+    }
+
+    impl Replica {
+        /// The product also checks the feature level and the room on the disk.
+        fn check_proposed(&self, _: &Command) -> Result<(), Refusal> {
+            self.parts.term.check_served()
+        }
+    }
+
+    include!(concat!(env!("OUT_DIR"), "/replica.rs"));
+}
+
+/// A store that never has a snapshot.
+pub(crate) mod snapshot_store {
+    use crate::raft_types::SnapshotMeta;
+    pub(crate) use ::kunci_replica::snapshot_store::SnapshotFile;
+    use kunci_types::NodeId;
+    use std::io;
+    use std::sync::Arc;
+
+    #[derive(Clone, Default)]
+    pub(crate) struct SnapshotStore(Arc<()>);
+
+    impl SnapshotStore {
+        pub(crate) fn newest(&self) -> Option<SnapshotFile> {
+            None
+        }
+
+        pub(crate) async fn keep(&self, snapshot: SnapshotFile) -> io::Result<SnapshotFile> {
+            Ok(snapshot)
+        }
+
+        pub(crate) fn files(&self) -> &Arc<()> {
+            &self.0
+        }
+
+        pub(crate) async fn write<C>(&self, _: SnapshotMeta, _: NodeId, _: C) -> io::Result<SnapshotFile> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
+    }
+}
+
+pub(crate) mod storage {
+    pub(crate) use background_work as work;
+
+    pub(crate) async fn background_work<T>(_: &(), work: impl Future<Output = T>) -> T {
+        work.await
+    }
+}
+
+pub(crate) mod version {
+    #[derive(Default)]
+    pub(crate) struct NodeVersion {}
+
+    impl NodeVersion {
+        pub(crate) fn check_knows(&self, _level: u32) -> std::io::Result<()> {
+            Ok(())
+        }
+    }
+}
+
+pub(crate) mod config {
+    pub(crate) use ::kunci_replica::{BatchLimits, ReplicaConfig};
+}
+
+pub(crate) mod lead {
+    pub(crate) use ::kunci_replica::Lead;
+}
+
+/// What the audit log's queue takes from that crate is in this one here.
+pub(crate) mod kunci_replica {
+    pub(crate) use crate::observer::*;
+}
+
+/// What the audit log's queue needs of a refusal.
+pub(crate) mod denied {
+    #[derive(Debug)]
+    pub(crate) struct Denied {
+        pub(crate) origin: kunci_types::Origin,
+    }
+}
