@@ -21,6 +21,20 @@ tests:
               summary: "the clocks of a of kunci run at different speeds: its leases may end too early"
               runbook: docs/operations.md#kunciclocksdisagree
 
+  - name: the states of two members differ
+    interval: 1m
+    input_series:
+      - { series: 'kunci_digests_differed_total{job="kunci", instance="a"}', values: "0x4 1+1x5" }
+    alert_rule_test:
+      - { alertname: KunciStatesDiffer, eval_time: 4m, exp_alerts: [] }
+      - alertname: KunciStatesDiffer
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { job: kunci, instance: a, severity: critical }
+            exp_annotations:
+              summary: "the state of a of kunci differs from another member's"
+              runbook: docs/operations.md#kuncistatesdiffer
+
   - name: a certificate ends
     interval: 1h
     input_series:
