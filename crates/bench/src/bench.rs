@@ -9,8 +9,9 @@ use crate::progress::Progress;
 use crate::report::{EndedBy, Report};
 use crate::worker::{AcquireRelease, HandOff, Hot, Mix, Reads, Worker};
 use futures::future::{join_all, try_join_all};
-use kunci_client::unstable::{BootClock, Calls};
+use kunci_client::unstable::Calls;
 use kunci_client::{Client, ClientBuilder, Endpoints};
+use kunci_process::BootClock;
 use kunci_types::Owner;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,7 +74,7 @@ impl Bench {
         let clients =
             try_join_all(connecting).await.map_err(|error| BenchError::Connect(error.to_string()))?;
         let common = Arc::new(BenchContext {
-            clock: Arc::new(BootClock),
+            clock: BootClock::current(),
             owner: Owner::parse(&owner).map_err(|error| BenchError::Begin(error.to_string()))?,
             prefix: format!("bench/{name}/"),
             mode: plan.mode,

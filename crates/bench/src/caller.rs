@@ -4,11 +4,11 @@
 
 use crate::recorder::FailureCode;
 use kunci_client::ResourceName;
-use kunci_client::unstable::Clock;
 use kunci_client::unstable::api::native::WaitFor;
 use kunci_client::unstable::api::{CancelAnswer, Cancelled, GrantBody, Proof, Renewed, parse_lease_id};
 use kunci_client::unstable::{AcquireOne, Calls, problem};
 use kunci_client::{Certainty, Error, ErrorKind};
+use kunci_process::BootClock;
 use kunci_types::{LeaseId, LockDelay, LockMode, LockSet, Owner, RequestId, Ttl};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 /// What all clients of one bench share.
 #[derive(Debug)]
 pub(crate) struct BenchContext {
-    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) clock: BootClock,
     /// The owner of the locks.
     pub(crate) owner: Owner,
     /// The prefix of every name, with the `/` at its end.

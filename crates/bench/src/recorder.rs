@@ -5,7 +5,7 @@
 use crate::report::{KindReport, Latency};
 use crate::timeline::Timeline;
 use hdrhistogram::{CreationError, Histogram};
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -165,13 +165,14 @@ fn latency(micros: &Histogram<u64>) -> Latency {
 mod tests {
     use super::*;
     use crate::plan::{Pace, Plan, Workload};
-    use kunci_client::unstable::RuntimeClock;
+    use kunci_process::{BootClock, Process};
     use tokio::time::advance;
     use tokio_util::sync::CancellationToken;
 
     fn recorder() -> (Arc<Timeline>, Recorder) {
         let plan = Plan { warm_up: Duration::ZERO, ..Plan::new(Workload::Reads, Pace::Closed) };
-        let timeline = Timeline::begin(Arc::new(RuntimeClock::new()), &plan, CancellationToken::new());
+        let timeline =
+            Timeline::begin(Process::new("bench").enter(BootClock::current), &plan, CancellationToken::new());
         (timeline.clone(), Recorder::new(timeline).unwrap())
     }
 

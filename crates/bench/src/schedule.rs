@@ -2,7 +2,7 @@
 //!
 //! Owns: the arithmetic of a fixed rate. Never: reads a clock, or moves a start.
 
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::num::NonZeroU32;
 use std::time::Duration;
 

@@ -4,7 +4,7 @@
 
 use crate::plan::{Pace, Plan};
 use crate::schedule::Schedule;
-use kunci_client::unstable::{Alarm, Clock, Moment};
+use kunci_process::{Alarm, BootClock, Moment};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -17,7 +17,7 @@ const LATE_AFTER: Duration = Duration::from_millis(1);
 /// One run, from the warm-up to its end.
 #[derive(Debug)]
 pub(crate) struct Timeline {
-    clock: Arc<dyn Clock>,
+    clock: BootClock,
     schedule: Option<Schedule>,
     began_at: Moment,
     counted_from: Moment,
@@ -43,7 +43,7 @@ pub(crate) struct Overload {
 
 impl Timeline {
     /// Begins the warm-up now.
-    pub(crate) fn begin(clock: Arc<dyn Clock>, plan: &Plan, stop: CancellationToken) -> Arc<Self> {
+    pub(crate) fn begin(clock: BootClock, plan: &Plan, stop: CancellationToken) -> Arc<Self> {
         let began_at = clock.now();
         let counted_from = began_at.plus(plan.warm_up);
         let schedule = match plan.pace {
@@ -141,7 +141,7 @@ impl Timeline {
 /// Hands a client one start after another.
 pub(crate) struct Turns {
     timeline: Arc<Timeline>,
-    alarm: Option<Box<dyn Alarm>>,
+    alarm: Option<Alarm>,
 }
 
 impl Turns {
@@ -185,13 +185,13 @@ impl Turns {
 mod tests {
     use super::*;
     use crate::plan::Workload;
-    use kunci_client::unstable::RuntimeClock;
+    use kunci_process::Process;
     use std::num::NonZeroU32;
 
     fn timeline(pace: Pace) -> (Arc<Timeline>, CancellationToken) {
         let plan = Plan::new(Workload::Reads, pace);
         let stop = CancellationToken::new();
-        (Timeline::begin(Arc::new(RuntimeClock::new()), &plan, stop.clone()), stop)
+        (Timeline::begin(Process::new("bench").enter(BootClock::current), &plan, stop.clone()), stop)
     }
 
     #[tokio::test(start_paused = true)]

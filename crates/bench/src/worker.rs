@@ -15,7 +15,7 @@ pub(crate) use reads::Reads;
 use crate::caller::Failed;
 use crate::recorder::{Kind, Recorder};
 use crate::timeline::{Timeline, Turns};
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::future::Future;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -77,9 +77,8 @@ mod tests {
     use crate::plan::{Pace, Plan, Workload};
     use crate::report::{KindReport, Latency};
     use crate::timeline::Overload;
-    use kunci_client::unstable::RuntimeClock;
+    use kunci_process::{BootClock, Process};
     use std::num::NonZeroU32;
-    use std::sync::Arc;
     use tokio_util::sync::CancellationToken;
 
     const MS: fn(u64) -> Duration = Duration::from_millis;
@@ -123,7 +122,8 @@ mod tests {
             None => Pace::Closed,
         };
         let plan = Plan { warm_up, duration: MS(2_000), ..Plan::new(Workload::Reads, pace) };
-        let timeline = Timeline::begin(Arc::new(RuntimeClock::new()), &plan, CancellationToken::new());
+        let timeline =
+            Timeline::begin(Process::new("bench").enter(BootClock::current), &plan, CancellationToken::new());
         let recorder = Recorder::new(timeline.clone()).unwrap();
         let mut turns = timeline.turns();
         tokio::join!(run_worker(&mut fake, &recorder, &mut turns), timeline.end());

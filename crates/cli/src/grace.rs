@@ -2,7 +2,8 @@
 //!
 //! Owns: which `--ttl` and `--grace` fit together, for `exec` and `elect` alike. Never: reads a clock.
 
-use kunci_client::unstable::{Moment, safety_margin};
+use kunci_client::unstable::safety_margin;
+use kunci_process::Moment;
 use std::time::Duration;
 
 /// How long the kernel may take after KILL until the command's last process is gone, on a busy machine.

@@ -1,7 +1,8 @@
 //! Telling the user why an answer takes long.
 
 use crate::output::Output;
-use kunci_client::unstable::{BootClock, Calls, Clock as _};
+use kunci_client::unstable::Calls;
+use kunci_process::boot_now;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -29,7 +30,7 @@ async fn say(calls: &Calls, patience: Duration, output: &Output) -> Infallible {
     loop {
         let begun = trouble.wait_for(Option::is_some).await.ok().and_then(|trouble| trouble.clone());
         let Some(begun) = begun else { return std::future::pending().await };
-        sleep(SAID_AFTER.saturating_sub(BootClock.now().since(begun.since))).await;
+        sleep(SAID_AFTER.saturating_sub(boot_now().since(begun.since))).await;
         let now = trouble.borrow_and_update().clone();
         if let Some(now) = now.filter(|now| now.since == begun.since) {
             output.say(&format!("{} (trying again for {patience:?})", now.why));

@@ -4,7 +4,6 @@
 //! request behind; when its caller stops waiting, the request is cancelled.
 
 use crate::client::Core;
-use crate::clock::Moment;
 use crate::decide;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error};
@@ -21,6 +20,7 @@ use crate::timing::Timing;
 use crate::wire::PAUSE;
 use kunci_api::GrantBody;
 use kunci_api::native::WaitFor;
+use kunci_process::Moment;
 use kunci_process::{sleep, timeout};
 use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, Ttl};
 use std::time::Duration;

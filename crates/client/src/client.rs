@@ -4,8 +4,8 @@
 
 use crate::access_secret::AccessSecret;
 use crate::acquire::WAITING_MAX;
-use crate::clock::{BootClock, Clock};
-use crate::connector::{Connector, NodeConnector, TcpConnector};
+use crate::clock::{LeaseClock, MovableClock};
+use crate::connector::NodeConnector;
 use crate::decide;
 use crate::decision::Decision;
 use crate::election::Election;
@@ -22,7 +22,7 @@ use crate::status::Status;
 use crate::tls::{Tls, TlsFiles};
 use crate::trouble::Troubles;
 use kunci_api::native::Secret;
-use kunci_process::timeout;
+use kunci_process::{BootClock, Network, timeout};
 use kunci_types::{Owner, ResourceName};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ pub(crate) struct Core {
     pub(crate) servers: Vec<HttpServer>,
     pub(crate) trouble: Troubles,
     pub(crate) orders: Orders,
-    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) clock: LeaseClock,
     pub(crate) owner: Owner,
     pub(crate) patience: Duration,
     pub(crate) outage: Duration,
@@ -175,8 +175,8 @@ pub struct ClientBuilder {
     patience: Duration,
     outage: Duration,
     answer_within: Option<Duration>,
-    clock: Arc<dyn Clock>,
-    connector: Arc<dyn Connector>,
+    clock: LeaseClock,
+    network: Network,
     tls: TlsFiles,
     secret: SecretSource,
     takes_best_effort: bool,
@@ -198,8 +198,8 @@ impl Default for ClientBuilder {
             patience: PATIENCE_DEFAULT,
             outage: Duration::ZERO,
             answer_within: None,
-            clock: Arc::new(BootClock),
-            connector: Arc::new(TcpConnector),
+            clock: LeaseClock::Boot(BootClock::current()),
+            network: Network::current(),
             tls: TlsFiles::default(),
             secret: SecretSource::default(),
             takes_best_effort: false,
@@ -269,17 +269,10 @@ impl ClientBuilder {
         self
     }
 
-    /// Uses another clock, for simulators.
+    /// Counts leases by a clock that a test moves.
     #[doc(hidden)]
-    pub fn clock(mut self, clock: Arc<dyn Clock>) -> Self {
-        self.clock = clock;
-        self
-    }
-
-    /// Uses another network, for simulators.
-    #[doc(hidden)]
-    pub fn connector(mut self, connector: Arc<dyn Connector>) -> Self {
-        self.connector = connector;
+    pub fn clock(mut self, clock: MovableClock) -> Self {
+        self.clock = LeaseClock::Movable(clock);
         self
     }
 
@@ -311,7 +304,7 @@ impl ClientBuilder {
         let endpoints = Endpoints::new(addresses).map_err(Error::invalid)?;
         let owner = self.owner.unwrap_or_else(default_owner);
         let owner = Owner::parse(&owner).map_err(Error::invalid)?;
-        let (network, files) = (self.connector, self.tls);
+        let (network, files) = (self.network, self.tls);
         let is_tls = speaks_tls(&endpoints, &files)?;
         let secret = match self.secret {
             SecretSource::Nowhere => Ok(AccessSecret::default()),

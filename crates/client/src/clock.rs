@@ -1,112 +1,50 @@
 //! The client's clock, by which it counts its leases.
 //!
-//! Owns: local instants that go on while the machine is suspended, and the trait by which a simulator provides its own
-//! clock. Never: a wall clock; an instant never leaves the process.
+//! Owns: the choice between the boot clock of the client's process and a clock that a test moves. Never: a wall clock.
 
-mod boot;
 mod movable;
 
-use futures::future::BoxFuture;
-use std::fmt;
-use std::time::Duration;
+use kunci_process::{Alarm, BootClock, Moment};
+use movable::MovableAlarm;
 
-pub use boot::BootClock;
 pub use movable::MovableClock;
 
-/// A local instant, as the time since the clock's beginning. Instants of different clocks can't be compared.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Moment(Duration);
-
-impl Moment {
-    /// The instant `after` the clock's beginning.
-    pub const fn at(after: Duration) -> Self {
-        Self(after)
-    }
-
-    /// The time since the clock's beginning.
-    pub const fn since_beginning(self) -> Duration {
-        self.0
-    }
-
-    /// The instant `duration` later, or the last possible one.
-    #[must_use]
-    pub const fn plus(self, duration: Duration) -> Self {
-        Self(self.0.saturating_add(duration))
-    }
-
-    /// The instant `duration` earlier, or the clock's beginning.
-    #[must_use]
-    pub const fn minus(self, duration: Duration) -> Self {
-        Self(self.0.saturating_sub(duration))
-    }
-
-    /// The time from `earlier` to this; zero if this isn't later.
-    pub const fn since(self, earlier: Self) -> Duration {
-        self.0.saturating_sub(earlier.0)
-    }
+/// The clock of one client. It never goes back, and it goes on while the machine is suspended, because the lease goes on too.
+#[derive(Clone, Debug)]
+pub(crate) enum LeaseClock {
+    Boot(BootClock),
+    Movable(MovableClock),
 }
 
-impl fmt::Debug for Moment {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "@{:?}", self.0)
+impl LeaseClock {
+    pub(crate) fn now(&self) -> Moment {
+        match self {
+            Self::Boot(clock) => clock.now(),
+            Self::Movable(clock) => clock.now(),
+        }
     }
-}
-
-/// The source of a client's time.
-///
-/// It never goes back, and it goes on while the machine is suspended, because the lease goes on too.
-pub trait Clock: fmt::Debug + Send + Sync + 'static {
-    /// The current instant.
-    fn now(&self) -> Moment;
 
     /// Makes a timer of this clock. Called inside the runtime that will wait for it.
-    fn alarm(&self) -> Box<dyn Alarm>;
+    pub(crate) fn alarm(&self) -> LeaseAlarm {
+        match self {
+            Self::Boot(clock) => LeaseAlarm::Boot(clock.alarm()),
+            Self::Movable(clock) => LeaseAlarm::Movable(clock.alarm()),
+        }
+    }
 }
 
-/// A timer of a clock.
-pub trait Alarm: Send {
+/// A timer of a client's clock.
+pub(crate) enum LeaseAlarm {
+    Boot(Alarm),
+    Movable(MovableAlarm),
+}
+
+impl LeaseAlarm {
     /// Returns at the instant `at`, or at once when that has passed. May be dropped and called again.
-    fn ring_at(&mut self, at: Moment) -> BoxFuture<'_, ()>;
-}
-
-/// The clock of tokio's runtime, for simulators and tests that own it. It stands still during suspend; in a simulated
-/// process it is the clock that goes on.
-#[derive(Clone, Copy, Debug)]
-pub struct RuntimeClock {
-    beginning: tokio::time::Instant,
-}
-
-impl RuntimeClock {
-    /// A clock that begins now.
-    pub fn new() -> Self {
-        Self { beginning: kunci_process::longest_now() }
-    }
-}
-
-impl Default for RuntimeClock {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
-impl Clock for RuntimeClock {
-    fn now(&self) -> Moment {
-        Moment(kunci_process::longest_now().saturating_duration_since(self.beginning))
-    }
-
-    fn alarm(&self) -> Box<dyn Alarm> {
-        Box::new(*self)
-    }
-}
-
-impl Alarm for RuntimeClock {
-    fn ring_at(&mut self, at: Moment) -> BoxFuture<'_, ()> {
-        let until = self.beginning.checked_add(at.0);
-        Box::pin(async move {
-            match until {
-                Some(until) => kunci_process::longest_sleep_until(until).await,
-                None => std::future::pending().await,
-            }
-        })
+    pub(crate) async fn ring_at(&mut self, at: Moment) {
+        match self {
+            Self::Boot(alarm) => alarm.ring_at(at).await,
+            Self::Movable(alarm) => alarm.ring_at(at).await,
+        }
     }
 }

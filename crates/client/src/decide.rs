@@ -4,7 +4,6 @@
 //! one has a request id or a lease, so that repeating it is safe.
 
 use crate::client::Core;
-use crate::clock::Moment;
 use crate::decision::Decision;
 use crate::error::{Certainty, Error};
 use crate::keeper::{KeeperCommand, OpenRequest, UnclaimedGrant};
@@ -14,6 +13,7 @@ use crate::request::{AcquireOne, Request};
 use crate::wire::PAUSE;
 use kunci_api::native::WaitFor;
 use kunci_api::{Applied, Code};
+use kunci_process::Moment;
 use kunci_process::sleep;
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 //!
 //! Owns: the work in the background. Never: decides when to renew; the renewer does.
 
-use crate::clock::{Clock, Moment};
+use crate::clock::LeaseClock;
 use crate::error::Error;
 use crate::links::{Links, Round};
 use crate::release;
@@ -15,6 +15,7 @@ use crate::timing::Timing;
 use crate::transfer::TransferOrder;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use kunci_process::Moment;
 use kunci_types::{CloseFor, FencingToken, LeaseId, Owner, RequestId, ResourceName};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -88,7 +89,7 @@ pub(crate) struct Keep {
 pub(crate) type Orders = mpsc::UnboundedSender<KeeperCommand>;
 
 /// Starts a keeper, which ends when every handle is gone and its work is done. Called inside a runtime.
-pub(crate) fn start(links: Links, clock: Arc<dyn Clock>) -> Orders {
+pub(crate) fn start(links: Links, clock: LeaseClock) -> Orders {
     // The queue needs no bound, because each lease or request causes only one order.
     let (orders, to_do) = mpsc::unbounded_channel();
     kunci_process::spawn(Keeper::new(links, clock).run(to_do));
@@ -106,7 +107,7 @@ struct ManagedLease {
 
 struct Keeper {
     links: Links,
-    clock: Arc<dyn Clock>,
+    clock: LeaseClock,
     renewer: Renewer,
     kept: BTreeMap<Key, ManagedLease>,
     /// Renewals that are under way. The answer for a lease that was released meanwhile is ignored.
@@ -123,7 +124,7 @@ struct Keeper {
 }
 
 impl Keeper {
-    fn new(links: Links, clock: Arc<dyn Clock>) -> Self {
+    fn new(links: Links, clock: LeaseClock) -> Self {
         Self {
             links,
             clock,

@@ -10,7 +10,7 @@ mod line;
 mod link;
 mod over_http;
 
-use crate::clock::{Clock, Moment};
+use crate::clock::LeaseClock;
 use crate::connector::NodeConnector;
 use crate::decision::{Answered, Decision};
 use crate::http::HttpServer;
@@ -21,6 +21,7 @@ use choice::{Candidate, Health, LinkId, choose};
 use cluster_view::ClusterView;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
+use kunci_process::Moment;
 use link::{Late, Link, LinkOutcome};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -43,7 +44,7 @@ pub(crate) struct Links(Arc<LinksState>);
 
 #[derive(Debug)]
 struct LinksState {
-    clock: Arc<dyn Clock>,
+    clock: LeaseClock,
     peers: Peers,
     cluster_view: Arc<ClusterView>,
     links: RwLock<Vec<Arc<Link>>>,
@@ -147,7 +148,7 @@ pub(crate) enum AttemptOutcome {
 impl Links {
     /// Connections by the native protocol to each `host:port`. Must be called inside a runtime. The connections are
     /// started when they are first needed.
-    pub(crate) fn lines(addresses: &[String], clock: Arc<dyn Clock>, connector: NodeConnector) -> Self {
+    pub(crate) fn lines(addresses: &[String], clock: LeaseClock, connector: NodeConnector) -> Self {
         let mut distinct: Vec<String> = Vec::new();
         for address in addresses {
             if !distinct.contains(address) {
@@ -158,11 +159,11 @@ impl Links {
     }
 
     /// Connections over HTTP. Must be called inside a runtime.
-    pub(crate) fn http(servers: Vec<HttpServer>, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn http(servers: Vec<HttpServer>, clock: LeaseClock) -> Self {
         Self::new(Peers::Http(servers), clock)
     }
 
-    fn new(peers: Peers, clock: Arc<dyn Clock>) -> Self {
+    fn new(peers: Peers, clock: LeaseClock) -> Self {
         let stop = CancellationToken::new();
         Self(Arc::new(LinksState {
             clock,

@@ -2,11 +2,11 @@
 //!
 //! Owns: turning failed tries into an error. Never: sleeps or sends; its caller reports each try and its time.
 
-use crate::clock::Moment;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::links::CallError;
 use crate::wire::{self, Passing};
 use kunci_api::Applied;
+use kunci_process::Moment;
 use std::time::Duration;
 
 /// A try that took this long has reached a server.

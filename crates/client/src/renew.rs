@@ -2,7 +2,6 @@
 //!
 //! Owns: the meaning of the answers. Never: decides when to renew.
 
-use crate::clock::Moment;
 use crate::decision::{Decision, ending};
 use crate::http::HttpCall;
 use crate::keeper::LeaseNames;
@@ -11,6 +10,7 @@ use crate::renewer::{Failure, LeaseTime, Renewal};
 use crate::request::{Request, lock_path};
 use crate::state::Ending;
 use kunci_api::{EndedRequest, Proof, RenewBody, Renewed};
+use kunci_process::Moment;
 use kunci_process::sleep;
 use std::time::Duration;
 

@@ -5,9 +5,9 @@
 
 mod lease;
 
-use crate::clock::Moment;
 use crate::state::{Ending, LeaseFacts, Loss};
 use crate::timing::Timing;
+use kunci_process::Moment;
 use lease::Lease;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -2,9 +2,8 @@
 //!
 //! Owns: publishing them. Never: decides them; the renewer does.
 
-use crate::clock::Clock;
+use crate::clock::LeaseClock;
 use crate::state::{LeaseFacts, Loss, State};
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -12,14 +11,14 @@ use tokio_util::sync::CancellationToken;
 /// The keeper's last facts about a lease. Changes by time alone are computed from the clock at each call.
 #[derive(Debug)]
 pub(crate) struct Shared {
-    clock: Arc<dyn Clock>,
+    clock: LeaseClock,
     facts: watch::Sender<LeaseFacts>,
     /// Cancelled when the lock isn't held any more.
     over: CancellationToken,
 }
 
 impl Shared {
-    pub(crate) fn new(clock: Arc<dyn Clock>, facts: LeaseFacts) -> Self {
+    pub(crate) fn new(clock: LeaseClock, facts: LeaseFacts) -> Self {
         Self { clock, facts: watch::Sender::new(facts), over: CancellationToken::new() }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Owns: the three states, and the reasons of a loss. Never: decides them; see `renewer`.
 
-use crate::clock::Moment;
+use kunci_process::Moment;
 use kunci_types::LeaseEnd;
 use std::fmt;
 use std::time::Duration;

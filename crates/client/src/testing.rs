@@ -20,7 +20,6 @@ use kunci_types::Owner;
 use process::{ServerProcess, WITHIN};
 use serde_json::{Value, json};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 
@@ -111,7 +110,7 @@ impl TestServer {
         &self,
         options: impl FnOnce(ClientBuilder) -> ClientBuilder,
     ) -> Result<Client, Error> {
-        let mut builder = Client::builder().clock(Arc::new(self.clock.clone()));
+        let mut builder = Client::builder().clock(self.clock.clone());
         if let Some(token) = self.access_token() {
             builder = builder.access_token(token);
         }

@@ -2,7 +2,7 @@
 //!
 //! Owns: whom the client believes, which certificate it shows, and errors that say what to do. Never: what is said inside.
 
-use crate::connector::BoxedStream;
+use kunci_process::BoxedStream;
 use kunci_tls::{PemFile, fault};
 use kunci_types::host_of;
 use rustls::client::Resumption;

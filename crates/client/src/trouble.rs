@@ -2,7 +2,7 @@
 //!
 //! Owns: when it began, and the last reason. Never: ends a request.
 
-use crate::clock::Moment;
+use kunci_process::Moment;
 use std::fmt::Display;
 use tokio::sync::watch;
 

@@ -1,14 +1,12 @@
-//! Parts of this client for kunci's own tools and its simulator: single calls with the server's answers, and the traits
-//! by which a simulated world provides its clock, its network and its random bits.
+//! Parts of this client for kunci's own tools: single calls with the server's answers, and a clock that a test moves.
 //!
 //! The next release may change any of this. Programs use the crate's root.
 
 pub use crate::access::{AskedRight, LeasesOfCaller};
 pub use crate::backup::BackupStream;
 pub use crate::calls::{Calls, PageRequest};
-pub use crate::clock::{Alarm, BootClock, Clock, Moment, MovableClock, RuntimeClock};
+pub use crate::clock::MovableClock;
 pub use crate::cluster_calls::ClusterCalls;
-pub use crate::connector::{BoxedStream, ByteStream, Connector, TcpConnector};
 pub use crate::request::AcquireOne;
 pub use crate::timing::safety_margin;
 pub use crate::trouble::Trouble;

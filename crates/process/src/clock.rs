@@ -17,7 +17,7 @@ pub(crate) enum ClockKind {
     /// The same, without the slew of a time daemon.
     Raw,
     /// Goes on during suspend. With a time daemon or without, whichever is faster.
-    Longest,
+    Boot,
     /// The wall clock without its steps: slewed, and goes on during suspend.
     Wall,
 }
@@ -38,7 +38,7 @@ pub(crate) struct Clocks {
     world: Instant,
     monotonic: Instant,
     raw: Instant,
-    longest: Instant,
+    boot: Instant,
     wall: Instant,
     /// An instant of `wall`, and the date that it stands for.
     date: (Instant, SystemTime),
@@ -58,7 +58,7 @@ impl Clocks {
             world,
             monotonic: world,
             raw: world,
-            longest: world,
+            boot: world,
             wall: world,
             date: (world, date),
             rate_ppm: 0,
@@ -116,9 +116,9 @@ impl Clocks {
     }
 
     fn mark(&mut self, world: Instant) {
-        let shown = [ClockKind::Monotonic, ClockKind::Raw, ClockKind::Longest, ClockKind::Wall]
+        let shown = [ClockKind::Monotonic, ClockKind::Raw, ClockKind::Boot, ClockKind::Wall]
             .map(|which| self.at(world, which));
-        [self.monotonic, self.raw, self.longest, self.wall] = shown;
+        [self.monotonic, self.raw, self.boot, self.wall] = shown;
         if self.state == MachineState::Frozen {
             self.frozen_for += world.saturating_duration_since(self.world);
         }
@@ -129,7 +129,7 @@ impl Clocks {
         match which {
             ClockKind::Monotonic => self.monotonic,
             ClockKind::Raw => self.raw,
-            ClockKind::Longest => self.longest,
+            ClockKind::Boot => self.boot,
             ClockKind::Wall => self.wall,
         }
     }
@@ -147,7 +147,7 @@ impl Clocks {
         let slew_ppm = match which {
             ClockKind::Monotonic | ClockKind::Wall => self.slew_ppm,
             ClockKind::Raw => 0,
-            ClockKind::Longest => self.slew_ppm.max(0),
+            ClockKind::Boot => self.slew_ppm.max(0),
         };
         (MILLION + i128::from(self.rate_ppm) + i128::from(slew_ppm)).max(1)
     }
@@ -181,26 +181,26 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_the_longest_clock_goes_on_during_suspend() {
+    async fn only_the_boot_clock_goes_on_during_suspend() {
         let world = Instant::now();
         let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
         clocks.set_state(world + HOUR, MachineState::Suspended);
         clocks.set_state(world + HOUR * 3, MachineState::Runs);
         assert_eq!(clocks.at(world + HOUR * 4, ClockKind::Monotonic) - world, HOUR * 2);
-        assert_eq!(clocks.at(world + HOUR * 4, ClockKind::Longest) - world, HOUR * 4);
+        assert_eq!(clocks.at(world + HOUR * 4, ClockKind::Boot) - world, HOUR * 4);
     }
 
     /// Chrony catches up by 83,000 ppm in either direction.
     #[tokio::test(start_paused = true)]
     async fn a_time_daemon_reaches_all_but_the_raw_clock() {
         let world = Instant::now();
-        for (slew_ppm, monotonic_s, longest_s) in [(100_000, 3_960, 3_960), (-100_000, 3_240, 3_600)] {
+        for (slew_ppm, monotonic_s, boot_s) in [(100_000, 3_960, 3_960), (-100_000, 3_240, 3_600)] {
             let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
             clocks.set_slew(world, slew_ppm);
             let shown = |which| (clocks.at(world + HOUR, which) - world).as_secs();
             assert_eq!(shown(ClockKind::Raw), 3_600);
             assert_eq!(shown(ClockKind::Monotonic), monotonic_s);
-            assert_eq!(shown(ClockKind::Longest), longest_s);
+            assert_eq!(shown(ClockKind::Boot), boot_s);
         }
     }
 
@@ -212,11 +212,11 @@ mod tests {
             clocks.set_rate(world, rate_ppm);
             for nanos in [0, 1, 7, 1_000_003, 86_400_000_000_001] {
                 let local = world + Duration::from_nanos(nanos);
-                let when = clocks.when(world, local, ClockKind::Longest).unwrap();
-                assert!(clocks.at(when, ClockKind::Longest) >= local, "{rate_ppm} {nanos}");
+                let when = clocks.when(world, local, ClockKind::Boot).unwrap();
+                assert!(clocks.at(when, ClockKind::Boot) >= local, "{rate_ppm} {nanos}");
                 if when > world {
                     let before = when - Duration::from_nanos(1);
-                    assert!(clocks.at(before, ClockKind::Longest) < local, "{rate_ppm} {nanos}");
+                    assert!(clocks.at(before, ClockKind::Boot) < local, "{rate_ppm} {nanos}");
                 }
             }
         }

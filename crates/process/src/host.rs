@@ -2,6 +2,7 @@
 //!
 //! Owns: which parts of the outside are simulated for a process. Never: implements one of them.
 
+use crate::network::{Network, SimulatedNetwork};
 use crate::process::Process;
 use crate::random::Randomness;
 use std::fmt;
@@ -11,10 +12,17 @@ use std::sync::Arc;
 #[derive(Clone, Default)]
 #[must_use = "nothing happens before `start`"]
 pub struct Host {
+    pub(crate) network: Option<Network>,
     pub(crate) randomness: Option<Arc<dyn Randomness>>,
 }
 
 impl Host {
+    /// Its processes listen and connect on `network`.
+    pub fn with_network(mut self, network: impl SimulatedNetwork) -> Self {
+        self.network = Some(Network::simulated(network));
+        self
+    }
+
     /// Its processes draw their random bits from `randomness`.
     pub fn with_randomness(mut self, randomness: impl Randomness) -> Self {
         self.randomness = Some(Arc::new(randomness));

@@ -6,23 +6,30 @@
 //! A program is one process: there everything here is tokio's own, at the cost of a branch. A simulated world has many
 //! processes on one thread: the tasks that a task starts belong to its process.
 
+mod boot;
 mod clock;
 mod current;
-mod dial;
 mod host;
+mod moment;
+mod network;
 mod process;
 mod random;
 mod slots;
 mod task;
 mod time;
 
-pub use dial::connect;
+pub use boot::{Alarm, BootClock, boot_now};
 pub use host::Host;
+pub use moment::Moment;
+pub use network::{
+    Arrivals, BoxedStream, ByteStream, Keepalive, Listener, Network, Readiness, SimulatedNetwork,
+    SimulatedStream, Stream, listen,
+};
 pub use process::{Killed, Process};
 pub use random::{Randomness, fill_random, random_u64};
 pub use slots::{NoSlot, SharedSlots, Slot};
 pub use task::{blocking, spawn, spawn_into};
 pub use time::{
-    Elapsed, Interval, Sleep, Timeout, interval, longest_now, longest_sleep_until, now, raw_now, since,
-    since_1970, sleep, sleep_until, timeout, timeout_at, wall_now, wall_time,
+    Elapsed, Interval, Sleep, Timeout, interval, now, raw_now, since, since_1970, sleep, sleep_until,
+    timeout, timeout_at, wall_now, wall_time,
 };

@@ -6,6 +6,7 @@
 use crate::clock::{ClockKind, Clocks, MachineState};
 use crate::current::{self, Scope};
 use crate::host::Host;
+use crate::moment::Moment;
 use crate::{task, time};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -249,8 +250,15 @@ impl Process {
     }
 
     /// The time of the clock that goes on during suspend. A time daemon can make it faster, never slower.
-    pub fn longest_now(&self) -> Instant {
-        self.clocks().at(Instant::now(), ClockKind::Longest)
+    pub fn boot_now(&self) -> Moment {
+        Moment::at(
+            self.clocks().at(Instant::now(), ClockKind::Boot).saturating_duration_since(self.inner.made),
+        )
+    }
+
+    /// The instant at which its clocks began.
+    pub(crate) fn made(&self) -> Instant {
+        self.inner.made
     }
 
     pub(crate) fn host(&self) -> &Host {

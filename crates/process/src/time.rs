@@ -3,12 +3,13 @@
 //! Owns: reading the process's clock, and timers that follow it. Never: compares instants of two processes; their
 //! clocks are independent.
 
+use crate::boot::system;
 use crate::clock::ClockKind;
 use crate::current;
 use crate::process::Process;
 use kunci_types::WallTime;
 use pin_project_lite::pin_project;
-use rustix::time::{ClockId, clock_gettime};
+use rustix::time::ClockId;
 use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -28,17 +29,7 @@ pub fn now() -> Instant {
 
 /// The time since a fixed instant, by the clock that no time daemon slews. It stands still during suspend.
 pub fn raw_now() -> Duration {
-    current::look(Process::raw_now).unwrap_or_else(|| {
-        let now = clock_gettime(ClockId::MonotonicRaw);
-        // Neither is negative: the clock began at boot, and nanoseconds are a remainder.
-        Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
-    })
-}
-
-/// The clock by which the client in a simulated process counts its leases: it goes on during suspend, and a time daemon
-/// can make it faster, never slower. In a program this is `now`.
-pub fn longest_now() -> Instant {
-    current::look(Process::longest_now).unwrap_or_else(Instant::now)
+    current::look(Process::raw_now).unwrap_or_else(|| system::read(ClockId::MonotonicRaw))
 }
 
 /// The process's wall clock. It may jump in both directions, so nothing about a lock is decided by it.
@@ -74,12 +65,7 @@ pub fn sleep(duration: Duration) -> Sleep {
 
 /// Waits until the process's clock shows `deadline`. In a program this is tokio's `sleep_until`.
 pub fn sleep_until(deadline: Instant) -> Sleep {
-    Sleep::new(deadline, ClockKind::Monotonic)
-}
-
-/// Waits until `longest_now` is `deadline`.
-pub fn longest_sleep_until(deadline: Instant) -> Sleep {
-    Sleep::new(deadline, ClockKind::Longest)
+    Sleep::new(deadline, current::current().map(|process| (process, ClockKind::Monotonic)))
 }
 
 /// Bounds the time of a future. In a program this is tokio's `timeout`.
@@ -117,8 +103,11 @@ pin_project! {
 }
 
 impl Sleep {
-    fn new(deadline: Instant, which: ClockKind) -> Self {
-        let by = current::current().map(|process| (process, which));
+    pub(crate) fn by_boot_clock(process: Process, deadline: Instant) -> Self {
+        Self::new(deadline, Some((process, ClockKind::Boot)))
+    }
+
+    fn new(deadline: Instant, by: Option<(Process, ClockKind)>) -> Self {
         Self { sleep: tokio::time::sleep_until(in_world(by.as_ref(), deadline)), deadline, by }
     }
 

@@ -1,7 +1,7 @@
 //! What a simulated process promises about its clocks and timers.
 
 use kunci_process::{
-    Process, interval, longest_now, longest_sleep_until, now, since, sleep, sleep_until, timeout, wall_now,
+    BootClock, Process, boot_now, interval, now, since, sleep, sleep_until, timeout, wall_now,
 };
 use std::pin::pin;
 use std::time::Duration;
@@ -70,7 +70,7 @@ async fn a_suspend_stops_one_clock_and_its_timers_and_not_the_other() {
         began.elapsed()
     });
     let boot = process.spawn(async move {
-        longest_sleep_until(longest_now() + SECOND * 10).await;
+        BootClock::current().alarm().ring_at(boot_now().plus(SECOND * 10)).await;
         began.elapsed()
     });
     let timed_out = process.spawn(async move {
@@ -83,7 +83,7 @@ async fn a_suspend_stops_one_clock_and_its_timers_and_not_the_other() {
     process.resume();
     assert!(near(boot.await.unwrap(), SECOND * 61));
     assert!(near(process.now() - began, SECOND));
-    assert!(near(process.longest_now() - began, SECOND * 61));
+    assert!(near(process.boot_now().since_beginning(), SECOND * 61));
     assert!(near(monotonic.await.unwrap(), SECOND * 70));
     let (is_over, after) = timed_out.await.unwrap();
     assert!(is_over && near(after, SECOND * 70));
@@ -94,7 +94,7 @@ async fn a_freeze_stops_every_clock_and_only_the_wall_clock_catches_up() {
     let process = Process::new("one");
     let (began, date) = (Instant::now(), process.wall_now());
     let boot = process.spawn(async move {
-        longest_sleep_until(longest_now() + SECOND * 10).await;
+        BootClock::current().alarm().ring_at(boot_now().plus(SECOND * 10)).await;
         began.elapsed()
     });
     tokio::time::sleep(SECOND).await;
@@ -104,7 +104,7 @@ async fn a_freeze_stops_every_clock_and_only_the_wall_clock_catches_up() {
     tokio::time::sleep(SECOND * 30).await;
     assert!(near(process.wall_now().duration_since(date).unwrap(), SECOND));
     process.resume();
-    for shown in [process.now() - began, process.longest_now() - began, process.raw_now()] {
+    for shown in [process.now() - began, process.boot_now().since_beginning(), process.raw_now()] {
         assert!(near(shown, SECOND), "{shown:?}");
     }
     assert!(near(process.wall_now().duration_since(date).unwrap(), SECOND * 61));
@@ -123,7 +123,7 @@ async fn a_step_moves_the_wall_clock_of_one_process_and_nothing_else() {
     stepped.step_wall(7_200_000);
     assert_eq!(stepped.enter(wall_now), date + HOUR + SECOND);
     assert_eq!(other.enter(wall_now), other_date + SECOND);
-    assert_eq!((stepped.now(), stepped.longest_now()), (began, began + SECOND));
+    assert_eq!((stepped.now(), stepped.boot_now().since_beginning()), (began, SECOND));
 }
 
 #[tokio::test(start_paused = true)]

@@ -87,5 +87,5 @@ pub use status::{
 };
 pub use storage::Storage;
 pub use test_replica::TestReplica;
-pub use transport::{BoxedStream, CallsFrom, Invited, PeerEndpoint, PeerSecurity, PeerTls, TlsError};
+pub use transport::{CallsFrom, Invited, PeerEndpoint, PeerSecurity, PeerTls, TlsError};
 pub use version::NodeVersion;

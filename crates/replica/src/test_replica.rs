@@ -10,16 +10,16 @@ use crate::raft_types::{EntryBytes, Member};
 use crate::replica::Replica;
 use crate::storage::{MemoryFiles, Storage};
 use crate::term::LeaderPhase;
-use crate::transport::{
-    AcceptedStream, BoxedStream, PeerConnector, PeerEndpoint, PeerListener, PeerSecurity,
-};
+use crate::transport::{PeerEndpoint, PeerSecurity};
 use futures::future::BoxFuture;
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Entry, ForceRelease};
 use kunci_core::reply::Reply;
+use kunci_process::{Arrivals, Network, SimulatedNetwork, Stream};
 use kunci_types::{LeaseEnd, RaftTerm};
-use std::future::{pending, ready};
+use std::future::ready;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// The log is in memory, so it is kept shorter than on a disk.
@@ -45,7 +45,9 @@ impl TestReplica {
             snapshot_every_bytes: SNAPSHOT_EVERY_BYTES,
             ..ReplicaConfig::new("/test", member)
         };
-        let peers = PeerEndpoint::new(Box::new(NoPeers), Arc::new(NoPeers), PeerSecurity::Plain);
+        let listener = Network::simulated(NoPeers).listen(([0, 0, 0, 0], 0).into());
+        let listener = listener.map_err(|error| OpenError::Start(error.to_string()))?;
+        let peers = PeerEndpoint::new(listener, PeerSecurity::Plain);
         let replica = Replica::form_on(Storage::on(MemoryFiles::default()), config, peers, None).await?;
         let quorum =
             Arc::clone(replica.agreement.quorum().map_err(|error| OpenError::Start(error.to_string()))?);
@@ -135,14 +137,12 @@ impl TestReplica {
 /// A network without other nodes.
 struct NoPeers;
 
-impl PeerListener for NoPeers {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<AcceptedStream>> {
-        Box::pin(pending())
+impl SimulatedNetwork for NoPeers {
+    fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
+        Ok(Arrivals { address, streams: Box::pin(futures::stream::empty()) })
     }
-}
 
-impl PeerConnector for NoPeers {
-    fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<BoxedStream>> {
+    fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(ready(Err(io::Error::other("a test server connects to no other node"))))
     }
 }

@@ -27,7 +27,6 @@ mod tls;
 
 pub use calls::CallsFrom;
 pub use endpoint::{Invited, PeerEndpoint};
-pub use streams::{AcceptedStream, BoxedStream, PeerConnector, PeerListener, Stream, TcpConnector};
 pub use tls::{PeerSecurity, PeerTls, TlsError};
 
 pub(crate) use calls::IncomingConnections;

@@ -124,12 +124,8 @@ async fn an_emptied_member_comes_back_only_under_a_new_id() {
 
     let mut new = cluster.new_node(0).await;
     new.member.peer = lost.member.peer.clone();
-    let listener = tokio::net::TcpListener::bind(&lost.member.peer).await.unwrap();
-    new.endpoint = kunci_replica::PeerEndpoint::new(
-        Box::new(listener),
-        std::sync::Arc::new(kunci_replica::transport::TcpConnector::default()),
-        kunci_replica::PeerSecurity::Plain,
-    );
+    let listener = kunci_process::listen(lost.member.peer.parse().unwrap()).unwrap();
+    new.endpoint = kunci_replica::PeerEndpoint::new(listener, kunci_replica::PeerSecurity::Plain);
     let joining = tokio::spawn(new.join());
     let refused = leader.add_member(&lost.member.peer).await.unwrap_err();
     assert!(matches!(refused, ChangeRefused::Emptied { node_id, .. } if node_id == lost_id), "{refused}");

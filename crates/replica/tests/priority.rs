@@ -71,7 +71,9 @@ impl Machines {
 
 async fn listen(config: &ReplicaConfig) -> PeerEndpoint {
     loop {
-        match PeerEndpoint::bind(config.member.peer.parse().unwrap(), PeerSecurity::Plain).await {
+        match kunci_process::listen(config.member.peer.parse().unwrap())
+            .map(|listener| PeerEndpoint::new(listener, PeerSecurity::Plain))
+        {
             Ok(endpoint) => return endpoint,
             // The endpoint of a stopped replica is still closing.
             Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,

@@ -218,8 +218,10 @@ async fn a_member_with_a_purged_log_restarts_and_leads_with_everything() {
 #[ignore = "run by `killed_at_any_moment_of_its_return_a_member_takes_nothing_that_was_not_agreed` in a process of its own"]
 async fn member_to_kill() {
     let (Ok(data), Ok(peer)) = (std::env::var(DATA), std::env::var(PEER)) else { return };
-    let endpoint =
-        PeerEndpoint::bind(peer.parse::<SocketAddr>().unwrap(), PeerSecurity::Plain).await.unwrap();
+    let endpoint = PeerEndpoint::new(
+        kunci_process::listen(peer.parse::<SocketAddr>().unwrap()).unwrap(),
+        PeerSecurity::Plain,
+    );
     let (snapshot_every_bytes, entries_kept) = OFTEN;
     let member = Member { peer, ..Member::default() };
     let config = ReplicaConfig { snapshot_every_bytes, entries_kept, ..ReplicaConfig::new(data, member) };

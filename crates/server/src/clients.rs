@@ -11,10 +11,10 @@ mod tls;
 use crate::doors::{Door, DoorSettings, ForeignDoors, OpenDoors};
 use crate::http::HttpServer;
 use crate::native::NativeServer;
-use crate::streams::{ClientStream, Listener, end};
+use crate::streams::{ClientStream, end};
 use crate::tcp::Accepting;
 use kunci_api::Protocol;
-use kunci_process::{SharedSlots, sleep, timeout};
+use kunci_process::{Listener, SharedSlots, Stream, sleep, timeout};
 use kunci_types::ClientAddress;
 use recognized::Recognized;
 use refusal::Unserved;
@@ -40,7 +40,7 @@ const HANDED_MAX: usize = 64;
 ///
 /// Calls that wait are ended with a retriable refusal, and streams of events end. With `tls` clients speak TLS alone.
 pub async fn serve(
-    listener: impl Listener,
+    listener: Listener,
     tls: Option<ClientTls>,
     doors: DoorSettings,
     http: HttpServer,
@@ -91,10 +91,10 @@ struct Dispatcher<S> {
 }
 
 /// Takes connections until the servers stop, and those that had come by then.
-async fn accept<L: Listener>(listener: L, dispatcher: Dispatcher<L::Stream>, stop: CancellationToken) {
+async fn accept(listener: Listener, dispatcher: Dispatcher<Stream>, stop: CancellationToken) {
     let dispatcher = Arc::new(dispatcher);
     let tasks = TaskTracker::new();
-    let take = |stream: L::Stream| {
+    let take = |stream: Stream| {
         let client = stream.peer_address().map(ClientAddress::from);
         // Without a place it is closed without a word: it isn't known in which language.
         if let Ok(place) = dispatcher.places.take(client) {

@@ -31,4 +31,3 @@ pub use certificates::Certificates;
 pub use credentials::ProofSettings;
 pub use kunci_replica::backup;
 pub use kunci_replica::repair::{RepairReport, repair};
-pub use streams::{ClientStream, Listener};

@@ -18,7 +18,6 @@ use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::config::{Layers, Settings};
 use crate::signals::Signals;
-use crate::streams::Listener;
 use beginning::Beginning;
 use kunci_replica::{Observer, Replica};
 use kunci_types::AgreementName;
@@ -106,7 +105,7 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
     };
     let signals = NodeSignals { signals, reload: Arc::new(reload(certificates.clone(), audit.clone())) };
     // Before the data folder: a second node by mistake shouldn't form a cluster that nobody wants.
-    match listening::open(settings, certificates, security, audit).await {
+    match listening::open(settings, certificates, security, audit) {
         Ok(inputs) => {
             kunci_process::spawn(systemd::feed_watchdog());
             if inputs.awaits_cluster() {
@@ -124,15 +123,14 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
 
 /// Runs a node on any network and disk, from its first connection to its end. `entered` gets the replica as soon as
 /// there is one.
-pub async fn live<L: Listener>(
-    inputs: NodeInputs<L>,
+pub async fn live(
+    inputs: NodeInputs,
     mut signals: impl StopSignals,
     entered: impl FnOnce(&Replica) + Send,
 ) -> NodeEnd {
     let awaits_cluster = inputs.awaits_cluster();
     let NodeInputs {
         listener,
-        listen,
         certificates,
         peers,
         storage,
@@ -143,6 +141,7 @@ pub async fn live<L: Listener>(
         native_limits,
         founding,
     } = inputs;
+    let listen = listener.address();
     let (data, agreement) = (replica.data.clone(), replica.agreement.name());
     replica.observer = audit.clone().map(|audit| Arc::new(audit) as Arc<dyn Observer>);
     let mut running = RunningServers::new(http_limits, native_limits, &replica, &certificates, audit);
@@ -244,10 +243,9 @@ mod tests {
             Certificates::new(Some(ClientTls::load(files.clone()).unwrap()), PeerSecurity::Plain);
         let listen = SocketAddr::from(([127, 0, 0, 1], 0));
         let inputs = NodeInputs {
-            listener: tokio::net::TcpListener::bind(listen).await.unwrap(),
-            listen,
+            listener: kunci_process::listen(listen).unwrap(),
             certificates: certificates.clone(),
-            peers: PeerEndpoint::bind(listen, PeerSecurity::Plain).await.unwrap(),
+            peers: PeerEndpoint::new(kunci_process::listen(listen).unwrap(), PeerSecurity::Plain),
             storage: Storage::system(),
             replica: ReplicaConfig::new(&data, Member::default()),
             audit: None,

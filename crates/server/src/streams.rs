@@ -1,32 +1,16 @@
-//! The byte streams of clients, and the listeners that accept them.
+//! The byte streams of clients.
 //!
-//! Owns: the seam between the servers and the network: TCP here, a simulated network in the simulator. Never: looks at a
-//! byte.
+//! Owns: what the servers need of a stream, with or without TLS on it. Never: looks at a byte.
 
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::task::{Context, Poll};
 
-/// Accepts the streams of clients.
-pub trait Listener: Send + 'static {
-    /// What comes in.
-    type Stream: ClientStream;
-
-    /// Waits for the next one. Safe to drop while it waits.
-    ///
-    /// # Errors
-    /// As the network says; the next one may come all the same.
-    fn accept(&mut self) -> impl Future<Output = io::Result<Self::Stream>> + Send;
-
-    /// Closes it, and gives those that were connected and not taken yet: they would be reset with it.
-    fn left_over(self) -> Vec<Self::Stream>;
-}
-
 /// A stream that a client made. Only one task waits for it; reading and writing themselves never wait, and fail with
 /// [`io::ErrorKind::WouldBlock`] where they would have to.
-pub trait ClientStream: Send + Sync + 'static {
-    /// Sets what every connection has: no delay, and an end for a peer that is gone without a word.
+pub(crate) trait ClientStream: Send + Sync + 'static {
+    /// Sets an end for a peer that is gone without a word.
     ///
     /// # Errors
     /// When it is gone already.

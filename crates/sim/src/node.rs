@@ -3,7 +3,7 @@
 //! Owns: one machine and its processes, one after another. Never: builds a node in another way than the product does.
 
 use crate::disk::Disk;
-use crate::network::{CLIENTS, Network, PEER, SimListener};
+use crate::network::{CLIENTS, Network, PEER};
 use crate::plan::{Plan, PriorityPlan};
 use crate::randomness::seeded_host;
 use kunci_process::Process;
@@ -17,6 +17,7 @@ use kunci_server::doors::{DoorSettings, OpenDoors};
 use kunci_server::http::HttpLimits;
 use kunci_server::native::NativeLimits;
 use kunci_server::node::{Founding, NodeEnd, NodeInputs, StopSignals, live};
+use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc;
@@ -134,31 +135,32 @@ impl Machine {
         self.version = crate::upgrade::version_at_start(plan, self);
         self.starts += 1;
         let name = format!("{}.{}", self.name, self.starts);
-        let process = seeded_host(plan.seed, &name).start(name);
+        let host = seeded_host(plan.seed, &name).with_network(network.attach_host(&self.name));
+        let process = host.start(name);
         process.set_rate(self.rate_ppm + crate::plants::node_rate_ppm());
         process.set_slew(self.slew_ppm);
         let (signals, received) = mpsc::channel(2);
         let node = NodeProcess { process, number: self.starts, replica: Arc::default(), signals };
-        let inputs = self.inputs(plan, network, founding);
+        let inputs = node.process.enter(|| self.inputs(plan, founding));
         let replica = Arc::clone(&node.replica);
         node.process.spawn(async move {
             let keep = move |new: &Replica| {
                 *replica.lock().unwrap_or_else(PoisonError::into_inner) = Some(new.clone());
                 entered(new);
             };
+            let Ok(inputs) = inputs else { return ended(NodeEnd::NotStarted) };
             ended(live(inputs, SimSignals(received), keep).await);
         });
         self.process = Some(node.clone());
         node
     }
 
-    fn inputs(&self, plan: &Plan, network: &Network, founding: Founding) -> NodeInputs<SimListener> {
-        let host = network.attach_host(&self.name);
-        NodeInputs {
-            listener: host.listen(CLIENTS),
-            listen: SocketAddr::from(([127, 0, 0, 1], CLIENTS)),
+    fn inputs(&self, plan: &Plan, founding: Founding) -> io::Result<NodeInputs> {
+        let listen = |port| kunci_process::listen(SocketAddr::from(([127, 0, 0, 1], port)));
+        Ok(NodeInputs {
+            listener: listen(CLIENTS)?,
             certificates: Certificates::new(None, PeerSecurity::Plain),
-            peers: PeerEndpoint::new(Box::new(host.listen(PEER)), Arc::new(host), PeerSecurity::Plain),
+            peers: PeerEndpoint::new(listen(PEER)?, PeerSecurity::Plain),
             storage: self.disk.storage(),
             replica: ReplicaConfig {
                 agreement: agreement(plan),
@@ -176,6 +178,6 @@ impl Machine {
             http_limits: HttpLimits::default(),
             native_limits: NativeLimits::default(),
             founding,
-        }
+        })
     }
 }

@@ -8,7 +8,6 @@
 mod access;
 #[cfg(kunci_plants)]
 mod answers;
-mod clocks;
 #[cfg(kunci_plants)]
 mod keys;
 #[cfg(kunci_plants)]
@@ -27,10 +26,8 @@ use crate::plan::Plan;
 use crate::report::BrokenProperty;
 use crate::trace::TraceLines;
 use crate::world::{self, Death, World};
-use kunci_client::unstable::{Clock, RuntimeClock};
 use kunci_server::node::Founding;
 use std::cell::Cell;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -71,13 +68,9 @@ pub(crate) fn begin(name: &str) {
     }
 }
 
-/// The clock by which programs count their leases.
-pub(crate) fn client_clock(clock: RuntimeClock) -> Arc<dyn Clock> {
-    match PLANTED.get() {
-        "client_clock_too_slow" => Arc::new(clocks::Slow::new(clock)),
-        "client_clock_stops_in_suspend" => Arc::new(clocks::Stopping::new()),
-        _ => Arc::new(clock),
-    }
+/// What is added to the rate error of a program's clocks, in millionths.
+pub(crate) fn program_rate_ppm() -> i32 {
+    if is("client_clock_too_slow") { -500_000 } else { 0 }
 }
 
 /// Whether a disk skips its sync of this number.

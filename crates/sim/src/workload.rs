@@ -112,7 +112,8 @@ where
     for life in 1_u64.. {
         let host = world.network().attach_host(name);
         let title = format!("{name}.{life}");
-        let process = crate::randomness::seeded_host(world.plan().seed, &title).start(title);
+        let process =
+            crate::randomness::seeded_host(world.plan().seed, &title).with_network(host.clone()).start(title);
         let running = process.spawn(work(host, life));
         loop {
             let quiet = Duration::from_millis(random.between(5_000, 40_000));

@@ -1,7 +1,6 @@
 //! The simulated network behaves as TCP does.
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
-use kunci_server::Listener as _;
 use kunci_sim::network::{
     CLIENTS, HostEnd, HostNetwork, Network, PEER, RouteQuality, SimListener, SimStream,
 };
@@ -30,7 +29,7 @@ impl Pair {
         let (caller, mut listener) = (network.attach_host("a"), network.attach_host("b").listen(port));
         let address = format!("b:{port}");
         let (near, far) = tokio::join!(caller.connect(&address), listener.accept());
-        Self { network, caller, listener, near: near.unwrap(), far: far.unwrap() }
+        Self { network, caller, listener, near: near.unwrap(), far }
     }
 
     /// Sends from the caller's end, and returns the data that the other end reads within a minute.
@@ -110,9 +109,9 @@ async fn a_killed_process_resets_and_a_dead_machine_says_nothing() {
     let Pair { network, caller, listener, far, .. } = pair;
     drop((far, listener));
     let mut listener = network.attach_host("b").listen(PEER);
-    let (near, far) = tokio::join!(caller.connect(&address), listener.accept());
+    let (near, mut far) = tokio::join!(caller.connect(&address), listener.accept());
     near.unwrap().write_u8(7).await.unwrap();
-    assert_eq!(far.unwrap().read_u8().await.unwrap(), 7);
+    assert_eq!(far.read_u8().await.unwrap(), 7);
 }
 
 #[tokio::test(start_paused = true)]
@@ -136,7 +135,7 @@ async fn an_old_connections_bytes_may_come_after_a_newer_ones() {
         near.unwrap()
     });
     drop(old);
-    let mut newer = pair.listener.accept().await.unwrap();
+    let mut newer = pair.listener.accept().await;
     pair.near.write_all(b"new").await.unwrap();
     let mut read = [0; 3];
     newer.read_exact(&mut read).await.unwrap();

@@ -247,7 +247,7 @@ async fn replica(disk: &Disk) -> Replica {
     let config =
         ReplicaConfig { snapshot_every_bytes: 4 << 10, ..ReplicaConfig::new(DATA, Member::default()) };
     let loopback = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
-    let peers = PeerEndpoint::bind(loopback, PeerSecurity::Plain).await.unwrap();
+    let peers = PeerEndpoint::new(kunci_process::listen(loopback).unwrap(), PeerSecurity::Plain);
     let storage = disk.storage();
     let replica = if Replica::has_identity_on(&storage, Path::new(DATA)) {
         Replica::open_on(storage, config, peers).await.unwrap()

@@ -58,7 +58,10 @@ impl RunningTestServer {
             return Err(TestServerError::NotLoopback(listen));
         }
         let (for_clients, endpoint) = bind(listen).await?;
-        let (for_proxy, node_address) = bind((Ipv4Addr::LOCALHOST, 0).into()).await?;
+        let loopback = (Ipv4Addr::LOCALHOST, 0).into();
+        let for_proxy =
+            kunci_process::listen(loopback).map_err(|error| TestServerError::Listen(loopback, error))?;
+        let node_address = for_proxy.address();
         let access_token = (access == AccessMode::Required).then(random).transpose();
         let access_token = access_token.map_err(TestServerError::Node)?.as_ref().map(AccessToken::new);
         let node = TestNode::start(for_proxy, endpoint, access_token.as_ref())

@@ -14,6 +14,7 @@ use kunci_core::reply::{
     AcquireRefusal, AcquireReply, ChangeAccessReply, ForceReleaseReply, Obstacle, Reply, SetPolicyReply,
 };
 use kunci_core::view::ClosureView;
+use kunci_process::Listener;
 use kunci_replica::{Member, PeerSecurity, Refusal, Replica, TestReplica};
 use kunci_server::doors::DoorSettings;
 use kunci_server::http::{HttpLimits, HttpServer};
@@ -28,7 +29,6 @@ use kunci_types::{
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 /// The longest interval that a control takes, and that any policy allows: 366 days.
@@ -52,7 +52,7 @@ pub(crate) struct TestNode {
 impl TestNode {
     /// Starts a node that serves at `listener`, and tells clients that its address is `endpoint`.
     pub(crate) async fn start(
-        listener: TcpListener,
+        listener: Listener,
         endpoint: SocketAddr,
         admin: Option<&AccessToken>,
     ) -> Result<Self, String> {

@@ -4,7 +4,7 @@ use super::{Worker, noted};
 use crate::caller::{Caller, Failed, Held};
 use crate::recorder::{Kind, Recorder};
 use kunci_client::ResourceName;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 
 /// Each turn acquires the resource or releases it.
 pub(crate) struct AcquireRelease {

@@ -6,7 +6,7 @@ use crate::recorder::{Kind, Recorder};
 use futures::future::ready;
 use futures::stream::{self, StreamExt as _};
 use kunci_client::ResourceName;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::collections::VecDeque;
 use std::pin::pin;
 use tokio_util::sync::CancellationToken;

@@ -4,7 +4,7 @@ use super::{Worker, noted};
 use crate::caller::{Caller, Failed, Held};
 use crate::recorder::{Kind, Recorder};
 use kunci_client::ResourceName;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::sync::Arc;
 
 /// Holds one lock, whose renewals aren't counted, and reads the status of all clients' locks in turn.

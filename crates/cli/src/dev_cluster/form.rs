@@ -8,7 +8,8 @@ use crate::output::Output;
 use crate::target::Target;
 use crate::verbs::cluster::WantedCluster;
 use kunci_api::ClusterBody;
-use kunci_client::unstable::{BootClock, Calls, Clock as _};
+use kunci_client::unstable::Calls;
+use kunci_process::boot_now;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -42,11 +43,11 @@ pub(super) async fn form(layout: &Layout, output: &Output) -> Result<ClusterBody
 
 /// Waits until a node answers at all.
 async fn up(node: &NodeLayout, reads: &Calls) -> Result<(), Failure> {
-    let give_up_at = BootClock.now().plus(STEP_WITHIN);
+    let give_up_at = boot_now().plus(STEP_WITHIN);
     loop {
         match reads.cluster().status().await {
             Ok(_) => return Ok(()),
-            Err(_) if BootClock.now() >= give_up_at => return Err(too_slow(node, "doesn't answer")),
+            Err(_) if boot_now() >= give_up_at => return Err(too_slow(node, "doesn't answer")),
             Err(_) => sleep(PAUSE).await,
         }
     }
@@ -54,14 +55,14 @@ async fn up(node: &NodeLayout, reads: &Calls) -> Result<(), Failure> {
 
 /// Waits until a node serves requests and sees every other node healthy.
 async fn serving(node: &NodeLayout, reads: &Calls) -> Result<ClusterBody, Failure> {
-    let give_up_at = BootClock.now().plus(STEP_WITHIN);
+    let give_up_at = boot_now().plus(STEP_WITHIN);
     loop {
         if reads.ready().await.is_ok()
             && let Some(cluster) = reads.cluster().status().await.ok().filter(is_well)
         {
             return Ok(cluster);
         }
-        if BootClock.now() >= give_up_at {
+        if boot_now() >= give_up_at {
             return Err(too_slow(node, "doesn't serve, or misses others,"));
         }
         sleep(PAUSE).await;

@@ -6,8 +6,8 @@
 use crate::duration::as_ms;
 use crate::grace::Settings;
 use kunci_api::ListedBody;
-use kunci_client::unstable::{BootClock, Clock as _};
 use kunci_client::{HeldLock, InDoubt};
+use kunci_process::{BootClock, boot_now};
 use kunci_types::ResourceName;
 use serde::Serialize;
 use std::sync::Arc;
@@ -125,9 +125,9 @@ impl Standing {
 
     /// Waits until the candidate has stepped down because of its lock, and returns the reason.
     pub(super) async fn until_over(&self, lock: &HeldLock) -> String {
-        let mut alarm = BootClock.alarm();
+        let mut alarm = BootClock::current().alarm();
         // The clock is read first, so that the alarm can only be too early.
-        while let (now, Some(left_ms)) = (BootClock.now(), self.now().remaining_ms) {
+        while let (now, Some(left_ms)) = (boot_now(), self.now().remaining_ms) {
             tokio::select! {
                 biased;
                 loss = lock.lost() => return loss.to_string(),

@@ -4,7 +4,7 @@
 //! the state of the lock.
 
 use crate::grace::{Settings, kill_at};
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::time::Duration;
 
 /// The time between TERM and KILL after the server has ended the lease: another client may already hold the lock.

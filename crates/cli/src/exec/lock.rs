@@ -8,8 +8,9 @@ use super::keeper::LockFacts;
 use crate::names;
 use crate::output::Output;
 use crate::refusal;
-use kunci_client::unstable::{BootClock, Clock as _, Moment, problem};
+use kunci_client::unstable::problem;
 use kunci_client::{Client, Error, ErrorKind, HeldLock, InDoubt, Loss, State, States};
+use kunci_process::{Moment, boot_now};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -35,7 +36,7 @@ pub(super) struct ExecLock {
 impl ExecLock {
     /// A lock that this client renews.
     pub(super) fn new(client: Client, held: HeldLock) -> Self {
-        let deadline = BootClock.now().plus(held.remaining());
+        let deadline = boot_now().plus(held.remaining());
         let states = held.states();
         let resources = names::list(held.resources());
         Self { held, client, resources, states, was: State::Held, deadline }
@@ -49,7 +50,7 @@ impl ExecLock {
     /// Its state now.
     pub(super) fn facts(&mut self) -> LockFacts {
         // The clock is read before the lock's state: a deadline counted from here can only be too early.
-        let now = BootClock.now();
+        let now = boot_now();
         let mut ended = None;
         match self.held.check() {
             Err(InDoubt::Lost(Loss::Ended(ending))) => ended = Some(ending.to_string()),

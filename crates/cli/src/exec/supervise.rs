@@ -9,7 +9,7 @@ use super::tree::{CommandEnd, Tree, TreeChange};
 use crate::grace::{Settings, kill_at};
 use crate::output::Output;
 use crate::signals::{Signals, is_from_terminal};
-use kunci_client::unstable::{BootClock, Clock as _, Moment};
+use kunci_process::{BootClock, Moment, boot_now};
 use rustix::io::Errno;
 use rustix::process::{Signal, getpid};
 use std::time::Duration;
@@ -72,14 +72,14 @@ struct Progress {
 impl Supervisor<'_> {
     /// Keeps the lock and the command together until nothing of the command runs.
     pub(super) async fn run(mut self) -> Outcome {
-        let mut alarm = BootClock.alarm();
+        let mut alarm = BootClock::current().alarm();
         let mut progress = Progress::default();
         loop {
             if self.tree.look() == TreeChange::Stopped {
                 self.stop_with_command();
             }
             self.warn_of_other_rights(&mut progress);
-            let now = BootClock.now();
+            let now = boot_now();
             let facts = self.lock.facts();
             if self.is_over(&mut progress, &facts, now) {
                 break;
@@ -209,7 +209,7 @@ impl Supervisor<'_> {
     /// Without a shell that could continue us, only the command is stopped, and its lock is renewed.
     fn stop_with_command(&mut self) {
         if self.tree.has_terminal() {
-            let left = kill_at(self.lock.facts().deadline).since(BootClock.now());
+            let left = kill_at(self.lock.facts().deadline).since(boot_now());
             let guard = self.tree.kill_after(left);
             if let Err(why) = &guard {
                 self.output
@@ -233,7 +233,7 @@ impl Supervisor<'_> {
         let resource = self.lock.resources();
         match news {
             RenewalNotice::Failing => {
-                let left = self.settings.terminate_at(deadline).since(BootClock.now());
+                let left = self.settings.terminate_at(deadline).since(boot_now());
                 self.output.say(&format!(
                     "renew {resource}: no answer yet; trying again, the command may run on for {left:.1?}"
                 ));

@@ -12,8 +12,9 @@ use crate::output::Output;
 use crate::signals::Signals;
 use crate::target::Target;
 use crate::waiting::Queueing;
-use kunci_client::unstable::{BootClock, Calls, Clock as _};
+use kunci_client::unstable::Calls;
 use kunci_client::{Error, HeldLock, LockRequest};
+use kunci_process::boot_now;
 use kunci_types::LockSet;
 use rustix::process::Signal;
 use std::time::Duration;
@@ -65,7 +66,7 @@ pub(super) async fn take(
         lock.give_back(RELEASE_MAX, output).await;
         return Err(NotTaken::Interrupted(signal));
     }
-    if BootClock.now() >= settings.terminate_at(lock.facts().deadline) {
+    if boot_now() >= settings.terminate_at(lock.facts().deadline) {
         lock.give_back(RELEASE_MAX, output).await;
         let resources = names::list(locks.resources());
         let text =

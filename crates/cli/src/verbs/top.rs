@@ -20,7 +20,7 @@ use crate::exit::{CHECK, Exit, Failure};
 use crate::output::{Form, Output};
 use crate::target::{ENDPOINTS, Target};
 use ask::{Clients, LockQuery};
-use kunci_client::unstable::{BootClock, Clock as _};
+use kunci_process::boot_now;
 use model::Model;
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -49,14 +49,14 @@ async fn once(mut model: Model, target: &Target, output: &Output) -> Result<Exit
     look(&mut model, target).await;
     sleep(BETWEEN).await;
     look(&mut model, target).await;
-    let now = BootClock.now();
+    let now = boot_now();
     let wanted = wanted(&model, None);
     for (asked_at, news) in ask::locks_once(&mut Clients::like(target), &wanted).await {
-        model.take(asked_at, BootClock.now(), news);
+        model.take(asked_at, boot_now(), news);
     }
     match output.form() {
-        Form::Human => output.line(&plain::text(&model, BootClock.now()))?,
-        Form::Json => output.answer(&json::screen(&model, BootClock.now()), |_| String::new())?,
+        Form::Human => output.line(&plain::text(&model, boot_now()))?,
+        Form::Json => output.answer(&json::screen(&model, boot_now()), |_| String::new())?,
     }
     match model.view(now) {
         Some(_) => Ok(Exit::Done),
@@ -73,14 +73,14 @@ async fn look(model: &mut Model, target: &Target) {
     }
     while let Some(learned) = asking.join_next().await {
         if let Ok((asked_at, news)) = learned {
-            model.take(asked_at, BootClock.now(), news);
+            model.take(asked_at, boot_now(), news);
         }
     }
 }
 
 /// What to ask about locks, and which nodes.
 fn wanted(model: &Model, opened: Option<String>) -> LockQuery {
-    let now = BootClock.now();
+    let now = boot_now();
     let revision = model.view(now).map_or(0, |view| view.revision);
     LockQuery { prefix: model.prefix.clone(), opened, ways: model.ways(now), dead: model.dead(), revision }
 }

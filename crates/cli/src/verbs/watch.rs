@@ -5,7 +5,8 @@ use crate::exit::{CHECK, Exit, Failure};
 use crate::kinds;
 use crate::output::{Output, quoted};
 use kunci_api::{Code, EventBody};
-use kunci_client::unstable::{BootClock, Clock as _, Watch, Watched};
+use kunci_client::unstable::{Watch, Watched};
+use kunci_process::boot_now;
 
 /// Prints events until it is stopped. After a broken connection it continues with the next event.
 ///
@@ -13,28 +14,28 @@ use kunci_client::unstable::{BootClock, Clock as _, Watch, Watched};
 /// events of the new cluster.
 pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failure> {
     let mut watch = args.ask.reads()?.watch(args.prefix.clone(), args.after);
-    let mut failing_since = BootClock.now();
+    let mut failing_since = boot_now();
     let mut has_said = false;
     loop {
         let why = match watch.next().await {
             Ok(Watched::Event(event)) => {
                 output.answer(&*event, human_form)?;
-                failing_since = BootClock.now();
+                failing_since = boot_now();
                 continue;
             }
             Ok(Watched::Connected) => {
-                (failing_since, has_said) = (BootClock.now(), false);
+                (failing_since, has_said) = (boot_now(), false);
                 continue;
             }
             Ok(Watched::OtherCluster) => {
-                (failing_since, has_said) = (BootClock.now(), false);
+                (failing_since, has_said) = (boot_now(), false);
                 "this is another cluster than before, and its revisions begin anew: so does this watch"
                     .to_owned()
             }
             Ok(Watched::Interrupted(why)) => why,
             Err(error) => return Err(refusal(error.into(), watch.last_seen())),
         };
-        if BootClock.now().plus(Watch::PAUSE).since(failing_since) >= args.patience {
+        if boot_now().plus(Watch::PAUSE).since(failing_since) >= args.patience {
             return Err(Failure::new(Exit::Unavailable, format!("{why}; {CHECK}")));
         }
         if !has_said {

@@ -2,13 +2,14 @@
 //!
 //! Owns: the use of the client's own connector and tasks for HTTP. Never: looks into the bytes.
 
-use crate::connector::{BoxedStream, NodeConnector};
+use crate::connector::NodeConnector;
 use futures::future::BoxFuture;
 use http::Uri;
 use http::uri::Scheme;
 use hyper::rt::Executor;
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
+use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use std::io;
 use std::pin::Pin;

@@ -86,11 +86,12 @@ mod tests {
     use super::super::link::Link;
     use super::*;
     use crate::access_secret::AccessSecret;
-    use crate::connector::{BoxedStream, Connector, NodeConnector};
+    use crate::connector::NodeConnector;
     use crate::decision::Decision;
     use crate::request::Request;
     use futures::future::BoxFuture;
     use kunci_api::{Proof, Renewed, parse_lease_id};
+    use kunci_process::{Network, SimulatedNetwork, Stream};
     use kunci_types::ResourceName;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio_util::sync::CancellationToken;
@@ -101,8 +102,8 @@ mod tests {
     #[derive(Debug)]
     struct SlowServer;
 
-    impl Connector for SlowServer {
-        fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, std::io::Result<BoxedStream>> {
+    impl SimulatedNetwork for SlowServer {
+        fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, std::io::Result<Stream>> {
             let (near, mut far) = tokio::io::duplex(4_096);
             kunci_process::spawn(async move {
                 sleep(ANSWERS_AFTER).await;
@@ -111,13 +112,13 @@ mod tests {
                 far.write_all(answer.as_bytes()).await?;
                 far.read_to_end(&mut Vec::new()).await
             });
-            Box::pin(async move { Ok(Box::new(near) as BoxedStream) })
+            Box::pin(async move { Ok(Stream::simulated(near, None)) })
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_silent_server_is_left_and_its_late_renewal_counts_at_once() {
-        let connector = NodeConnector::new(Arc::new(SlowServer), None, AccessSecret::default());
+        let connector = NodeConnector::new(Network::simulated(SlowServer), None, AccessSecret::default());
         let server = HttpServer::new("http://a:1", connector);
         let link = Link::over_http(0, server, Arc::default(), CancellationToken::new());
         let proof = Proof::LeaseId(parse_lease_id("AAAAAAAAAAAAAAAAAAAAAA").unwrap());

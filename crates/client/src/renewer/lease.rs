@@ -3,9 +3,9 @@
 //! Owns: the effect of each event on the lease. Never: another lease.
 
 use super::{Failure, Granted, LeaseTime, Renewal};
-use crate::clock::Moment;
 use crate::state::{LeaseFacts, Loss};
 use crate::timing::Timing;
+use kunci_process::Moment;
 use std::time::Duration;
 
 #[derive(Clone, Copy, Debug)]

@@ -4,7 +4,7 @@
 
 use super::{TestServerBuilder, TestServerError};
 use crate::access_secret::AccessSecret;
-use crate::connector::{NodeConnector, TcpConnector};
+use crate::connector::NodeConnector;
 use crate::decision::json;
 use crate::http::{HttpCall, HttpServer};
 use kunci_api::native::Secret;
@@ -14,7 +14,6 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use std::path::PathBuf;
 use std::process::Stdio;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -60,7 +59,7 @@ impl ServerProcess {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
         let mut child = command.spawn().map_err(|error| failed(error.to_string()))?;
         let FirstLine { endpoint, control, access_token } = first_line(&mut child).await.map_err(failed)?;
-        let connector = NodeConnector::new(Arc::new(TcpConnector), None, AccessSecret::default());
+        let connector = NodeConnector::new(kunci_process::Network::current(), None, AccessSecret::default());
         let control = HttpServer::new(&control, connector);
         Ok(Self { endpoint, access_token: access_token.map(Secret::new), control, child })
     }

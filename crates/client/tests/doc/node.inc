@@ -29,14 +29,14 @@ mod node {
     }
 
     async fn start() -> (String, tempfile::TempDir) {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap().to_string();
+        let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = listener.address().to_string();
         let me = Member { address: address.clone(), ..Member::default() };
         let http = HttpServer::new(HttpLimits::default(), me.clone(), kunci_types::AgreementName::Quorum);
         let native = NativeServer::new(NativeLimits::default(), me.clone(), kunci_types::AgreementName::Quorum);
         let stop = tokio_util::sync::CancellationToken::new();
         tokio::spawn(kunci_server::clients::serve(listener, None, Default::default(), http.clone(), native.clone(), stop));
-        let peers = PeerEndpoint::bind(([127, 0, 0, 1], 0).into(), PeerSecurity::Plain).await.unwrap();
+        let peers = PeerEndpoint::new(kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(), PeerSecurity::Plain);
         let data = tempfile::tempdir().unwrap();
         let replica = Replica::form(ReplicaConfig::new(data.path(), me), peers, None).await.unwrap();
         assert!(replica.serving(Duration::from_secs(10)).await);

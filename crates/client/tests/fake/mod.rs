@@ -9,8 +9,8 @@ mod table;
 
 use futures::future::BoxFuture;
 use kunci_api::native::{Op, Request};
-use kunci_client::unstable::{BoxedStream, Connector, RuntimeClock};
 use kunci_client::{Client, ClientBuilder};
+use kunci_process::{Host, Process, SimulatedNetwork, Stream};
 use node::serve;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -180,8 +180,13 @@ impl Fake {
         self.world().fates.push_back((op, fate));
     }
 
+    /// A process that reaches this cluster, and whose boot clock follows the runtime's clock.
+    pub(crate) fn process(&self) -> Process {
+        Host::default().with_network(self.clone()).start("client")
+    }
+
     pub(crate) fn builder(&self) -> ClientBuilder {
-        Client::builder().clock(Arc::new(RuntimeClock::new())).connector(Arc::new(self.clone()))
+        self.process().enter(Client::builder)
     }
 
     pub(crate) async fn client(&self) -> Client {
@@ -228,8 +233,8 @@ impl Fake {
     }
 }
 
-impl Connector for Fake {
-    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<BoxedStream>> {
+impl SimulatedNetwork for Fake {
+    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(async move {
             let weather = {
                 let mut world = self.world();
@@ -258,7 +263,7 @@ impl Connector for Fake {
             drop(world);
             let (fake, node) = (self.clone(), address.to_owned());
             tokio::spawn(async move { cut.run_until_cancelled(serve(fake, node, theirs)).await });
-            Ok(Box::new(ours) as BoxedStream)
+            Ok(Stream::simulated(ours, None))
         })
     }
 }

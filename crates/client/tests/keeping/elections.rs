@@ -8,7 +8,6 @@ use kunci_client::unstable::MovableClock;
 use kunci_client::{ErrorKind, Leader};
 use std::future::pending;
 use std::pin::pin;
-use std::sync::Arc;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
@@ -88,7 +87,7 @@ async fn a_dropped_election_resigns() {
 #[tokio::test(start_paused = true)]
 async fn after_a_pause_past_its_lease_a_leader_takes_no_further_step() {
     let (fake, clock, next_step) = (Fake::one(), MovableClock::default(), Notify::new());
-    let client = fake.builder().clock(Arc::new(clock.clone())).connect([crate::A]).await.unwrap();
+    let client = fake.builder().clock(clock.clone()).connect([crate::A]).await.unwrap();
     let election = client.election("r").ttl(s(600));
     let mut leading = pin!(election.run(async |_| {
         next_step.notified().await;

@@ -12,13 +12,13 @@ use crate::raft_types::{EntryBytes, EntryReplies, LogId};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{SnapshotMaker, StateMachine};
 use kunci_core::{LockTable, Snapshot};
+use kunci_process::Moment;
 use kunci_types::LogIndex;
 use std::collections::VecDeque;
 use std::io;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, mpsc};
-use tokio::time::Instant;
 
 /// A follower that is so many bytes behind gets the whole state instead.
 const LAG_BYTES_MAX: i64 = 4 << 20;
@@ -45,7 +45,7 @@ struct HistoryEnd {
     /// The log's own index for its next record.
     next_record: u64,
     /// While this node leads: until when it may go on without having been seen to run.
-    leads_until: Option<Instant>,
+    leads_until: Option<Moment>,
     /// The last entries, up to `LAG_BYTES_MAX`, and the index before them.
     recent: VecDeque<IndexedEntry>,
     recent_bytes: i64,
@@ -97,8 +97,8 @@ impl NodeHistory {
         Self { parts, state_machine, inner, has_unwritten: Notify::new() }
     }
 
-    /// Makes this node the one that appends until `until`, a time of `kunci_process::longest_now`, or with `None` no longer.
-    pub(super) fn lead_until(&self, until: Option<Instant>) {
+    /// Makes this node the one that appends until `until`, a time of `kunci_process::boot_now`, or with `None` no longer.
+    pub(super) fn lead_until(&self, until: Option<Moment>) {
         self.end().leads_until = until;
     }
 
@@ -219,7 +219,7 @@ impl NodeHistory {
 
 impl HistoryEnd {
     fn leads(&self) -> bool {
-        self.leads_until.is_some_and(|until| kunci_process::longest_now() < until)
+        self.leads_until.is_some_and(|until| kunci_process::boot_now() < until)
     }
 
     fn check_follows(&self, index: LogIndex, fits: bool) -> io::Result<()> {

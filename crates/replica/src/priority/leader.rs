@@ -13,6 +13,7 @@ use crate::leader::own_entry;
 use crate::status::BLOCKS_A_DAY_MAX;
 use crate::term::LeaderPhase;
 use kunci_core::command::{Command, RaiseRevision};
+use kunci_process::Moment;
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -25,8 +26,8 @@ const STALL_MAX: Duration = Duration::from_millis(750);
 pub(super) struct PriorityLoop<'a> {
     priority: &'a Priority,
     promotion: Promotion,
-    /// By `kunci_process::longest_now`, which counts a suspend too.
-    stepped_at: Instant,
+    /// By `kunci_process::boot_now`, which counts a suspend too.
+    stepped_at: Moment,
     told_at: Instant,
     /// The block of the state, and the leader, at the last look.
     measured: (Block, Option<NodeId>),
@@ -35,7 +36,7 @@ pub(super) struct PriorityLoop<'a> {
 impl<'a> PriorityLoop<'a> {
     pub(super) fn new(priority: &'a Priority, promotion: Promotion) -> Self {
         let block = Block::of_index(priority.standing.borrow().index);
-        let (stepped_at, told_at) = (kunci_process::longest_now(), kunci_process::now());
+        let (stepped_at, told_at) = (kunci_process::boot_now(), kunci_process::now());
         Self { priority, promotion, stepped_at, told_at, measured: (block, None) }
     }
 
@@ -56,8 +57,8 @@ impl<'a> PriorityLoop<'a> {
 
     /// What a process knows after a stall is old: another node may have led and died meanwhile.
     fn notice_stall(&mut self) {
-        let now = kunci_process::longest_now();
-        let stalled = now.saturating_duration_since(std::mem::replace(&mut self.stepped_at, now));
+        let now = kunci_process::boot_now();
+        let stalled = now.since(std::mem::replace(&mut self.stepped_at, now));
         if stalled >= STALL_MAX {
             tracing::warn!(
                 ms = stalled.as_millis(),
@@ -75,7 +76,7 @@ impl<'a> PriorityLoop<'a> {
         }
         let mut facts = self.facts();
         if priority.parts.term.phase() != LeaderPhase::NotLeading {
-            priority.history.lead_until(Some(self.stepped_at + STALL_MAX));
+            priority.history.lead_until(Some(self.stepped_at.plus(STALL_MAX)));
         }
         if let Some(change) = self.promotion.step(&facts) {
             self.carry_out(change);
@@ -124,7 +125,7 @@ impl<'a> PriorityLoop<'a> {
         };
         match change {
             LeadChange::TakeOver(block) => {
-                history.lead_until(Some(self.stepped_at + STALL_MAX));
+                history.lead_until(Some(self.stepped_at.plus(STALL_MAX)));
                 if !begin(block, [Command::TakeOver].into_iter().chain(parts.first_raise()).collect()) {
                     return self.resign();
                 }

@@ -4,7 +4,7 @@
 
 use super::endpoint::Incoming;
 use super::handshake::Purpose;
-use super::streams::BoxedStream;
+use kunci_process::BoxedStream;
 use kunci_types::NodeId;
 use std::fmt;
 use tokio::sync::mpsc;

@@ -8,15 +8,14 @@ use super::handshake::{
     Unreadable, VERSIONS,
 };
 use super::roster::{LocalNode, Roster};
-use super::streams::{BoxedStream, PeerConnector};
+use super::streams;
 use super::tls::PeerSecurity;
 use crate::data_folder::ClusterId;
 use crate::raft_types::Member;
-use kunci_process::timeout_at;
+use kunci_process::{BoxedStream, Network, timeout_at};
 use kunci_types::NodeId;
 use std::fmt;
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -29,7 +28,7 @@ const ACCEPT_WITHIN: Duration = Duration::from_secs(10);
 /// Connects to other nodes. A clone is another handle to the same.
 #[derive(Clone)]
 pub(crate) struct Dialer {
-    links: Arc<dyn PeerConnector>,
+    network: Network,
     security: PeerSecurity,
     me: LocalNode,
     roster: Roster,
@@ -91,13 +90,8 @@ impl fmt::Display for DialStep {
 }
 
 impl Dialer {
-    pub(crate) fn new(
-        links: Arc<dyn PeerConnector>,
-        security: PeerSecurity,
-        me: LocalNode,
-        roster: Roster,
-    ) -> Self {
-        Self { links, security, me, roster }
+    pub(crate) fn new(network: Network, security: PeerSecurity, me: LocalNode, roster: Roster) -> Self {
+        Self { network, security, me, roster }
     }
 
     /// Which node calls.
@@ -138,7 +132,7 @@ impl Dialer {
     /// Whether the system at `address` is there and says that no process listens. Not so while nothing is heard.
     pub(crate) async fn is_refused(&self, address: &str) -> bool {
         let until = kunci_process::now() + CONNECT_WITHIN;
-        match timeout_at(until, self.links.connect(address)).await {
+        match timeout_at(until, self.network.connect(address)).await {
             Ok(Err(error)) => error.kind() == io::ErrorKind::ConnectionRefused,
             Ok(Ok(_)) | Err(_) => false,
         }
@@ -188,7 +182,7 @@ struct DialAttempt<'a> {
 impl DialAttempt<'_> {
     /// Connects, with TLS to the node `to`, says `hello`, and waits for the welcome.
     async fn shake(&self, to: NodeId, hello: &Hello) -> Result<(BoxedStream, HandshakeWelcome), DialError> {
-        let connecting = self.dialer.links.connect(self.address);
+        let connecting = streams::connect(&self.dialer.network, self.address);
         let plain = self.in_time(DialStep::Connect, connecting).await?;
         let plain = plain.map_err(|error| self.broken(DialStep::Connect, error))?;
         let mut stream = match &self.dialer.security {

@@ -17,7 +17,6 @@ use super::dial::Dialer;
 use super::frame::PeerConnection;
 use super::handshake::Purpose;
 use super::roster::{LocalNode, Roster};
-use super::streams::{PeerConnector, PeerListener, TcpConnector};
 use super::tls::{PeerSecurity, TlsError};
 use crate::data_folder::ClusterId;
 use crate::peers::Peers;
@@ -25,22 +24,20 @@ use crate::raft_types::Member;
 use called_node::{CalledNode, MemberNode};
 use connection_limit::ConnectionLimit;
 use handshake_server::HandshakeServer;
+use kunci_process::{Listener, Network};
 use kunci_types::NodeId;
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use throttled_log::ThrottledLog;
-use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
 /// Accepts connections of other nodes, and connects to them.
 pub struct PeerEndpoint {
-    listener: Box<dyn PeerListener>,
-    links: Arc<dyn PeerConnector>,
+    listener: Listener,
+    network: Network,
     security: PeerSecurity,
-    local_address: Option<SocketAddr>,
 }
 
 /// A connection whose handshake is over.
@@ -84,38 +81,20 @@ impl Drop for EndpointGuard {
 }
 
 impl PeerEndpoint {
-    /// An endpoint over any kind of streams.
-    pub fn new(
-        listener: Box<dyn PeerListener>,
-        links: Arc<dyn PeerConnector>,
-        security: PeerSecurity,
-    ) -> Self {
-        Self { listener, links, security, local_address: None }
+    /// An endpoint that accepts at `listener`, and connects on the same network.
+    pub fn new(listener: Listener, security: PeerSecurity) -> Self {
+        // The handshake checks who answers, and members must find each other while the name server is gone.
+        Self { network: listener.network().clone().remembering_names(), listener, security }
     }
 
-    /// Listens at a TCP address.
-    ///
-    /// # Errors
-    /// When the address can't be listened at.
-    pub async fn bind(address: SocketAddr, security: PeerSecurity) -> io::Result<Self> {
-        let listener = TcpListener::bind(address).await?;
-        let local_address = Some(listener.local_addr()?);
-        Ok(Self {
-            listener: Box::new(listener),
-            links: Arc::new(TcpConnector::default()),
-            security,
-            local_address,
-        })
-    }
-
-    /// Where it listens, when that is TCP.
-    pub fn local_address(&self) -> Option<SocketAddr> {
-        self.local_address
+    /// Where it listens.
+    pub fn local_address(&self) -> SocketAddr {
+        self.listener.address()
     }
 
     /// A dialer with this endpoint's network and security.
     pub(crate) fn dialer(&self, me: LocalNode, roster: Roster) -> Dialer {
-        Dialer::new(Arc::clone(&self.links), self.security.clone(), me, roster)
+        Dialer::new(self.network.clone(), self.security.clone(), me, roster)
     }
 
     /// Checks that the certificate, if there is one, lets this node be `node_id`.
@@ -135,7 +114,7 @@ impl PeerEndpoint {
             HandshakeServer { security: self.security.clone(), host, log: ThrottledLog::default() };
         tokio::select! {
             biased;
-            never = handshakes::run(self.listener.as_mut(), Arc::new(handshake_server)) => match never {},
+            never = handshakes::run(&mut self.listener, Arc::new(handshake_server)) => match never {},
             Some(invited) = invited.recv() => invited,
         }
     }
@@ -154,9 +133,10 @@ impl PeerEndpoint {
         let places = ConnectionLimit::default();
         let host = CalledNode::Node(MemberNode { me, roster, member, to, places, closed: closed.clone() });
         let handshake_server = Arc::new(HandshakeServer { security, host, log: ThrottledLog::default() });
-        let taking = kunci_process::spawn(async move {
-            match handshakes::run(listener.as_mut(), handshake_server).await {}
-        });
+        let taking =
+            kunci_process::spawn(
+                async move { match handshakes::run(&mut listener, handshake_server).await {} },
+            );
         EndpointGuard { taking: taking.abort_handle(), closed }
     }
 }

@@ -17,7 +17,7 @@ use tokio::io::{
     AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader, BufWriter, ReadHalf, WriteHalf,
 };
 
-use super::streams::BoxedStream;
+use kunci_process::BoxedStream;
 
 /// The most bytes of one body: a batch of entries with the bound of the batcher, with room to spare.
 pub(crate) const BODY_BYTES_MAX: usize = 64 << 20;

@@ -1,41 +1,57 @@
 //! Streams in memory and certificates of the moment, for tests.
 
-use super::streams::{AcceptedStream, BoxedStream, PeerConnector, PeerListener};
 use super::tls::{PeerTls, TlsError};
 use futures::future::BoxFuture;
+use kunci_process::{Arrivals, BoxedStream, Listener, Network, SimulatedNetwork, Stream};
 use kunci_types::NodeId;
 use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use std::io;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;
 
 /// How much is on the way in one direction.
 const BYTES_ON_THE_WAY: usize = 64 << 10;
 
+type Arriving = mpsc::UnboundedReceiver<io::Result<Stream>>;
+
 /// Connects to one listener, whatever the address.
 #[derive(Clone)]
 pub(crate) struct Wire {
-    to: mpsc::UnboundedSender<io::Result<AcceptedStream>>,
+    to: mpsc::UnboundedSender<io::Result<Stream>>,
+    /// Until the listener has it.
+    arriving: Arc<Mutex<Option<Arriving>>>,
 }
 
-/// The listener at its end.
-pub(crate) struct WireEnd {
-    arrivals: mpsc::UnboundedReceiver<io::Result<AcceptedStream>>,
+/// A wire, and the listener at its end.
+pub(crate) fn wire() -> (Wire, Listener) {
+    let (to, arriving) = mpsc::unbounded_channel();
+    let wire = Wire { to, arriving: Arc::new(Mutex::new(Some(arriving))) };
+    let listener = listen_on(&wire.network());
+    (wire, listener)
 }
 
-pub(crate) fn wire() -> (Wire, WireEnd) {
-    let (to, arrivals) = mpsc::unbounded_channel();
-    (Wire { to }, WireEnd { arrivals })
+/// Listens on a network that has one address for each host.
+pub(crate) fn listen_on(network: &Network) -> Listener {
+    network.listen(([0, 0, 0, 0], 7402).into()).unwrap()
+}
+
+/// The connections that are sent into a channel.
+pub(crate) fn arrivals(address: SocketAddr, mut arriving: Arriving) -> Arrivals {
+    Arrivals { address, streams: Box::pin(futures::stream::poll_fn(move |cx| arriving.poll_recv(cx))) }
 }
 
 impl Wire {
     /// A connection without a handshake.
     pub(crate) fn raw(&self) -> BoxedStream {
+        Box::new(self.stream())
+    }
+
+    fn stream(&self) -> Stream {
         let (here, there) = tokio::io::duplex(BYTES_ON_THE_WAY);
-        let arrival = AcceptedStream { stream: Box::new(there), from: "a test".to_owned() };
-        self.to.send(Ok(arrival)).unwrap();
-        Box::new(here)
+        self.to.send(Ok(Stream::simulated(there, None))).unwrap();
+        Stream::simulated(here, None)
     }
 
     /// Makes the listener fail to accept a connection.
@@ -43,25 +59,18 @@ impl Wire {
         self.to.send(Err(error)).unwrap();
     }
 
-    pub(crate) fn links(&self) -> Arc<dyn PeerConnector> {
-        Arc::new(self.clone())
+    pub(crate) fn network(&self) -> Network {
+        Network::simulated(self.clone())
     }
 }
 
-impl PeerConnector for Wire {
-    fn connect<'a>(&'a self, _address: &'a str) -> BoxFuture<'a, io::Result<BoxedStream>> {
-        Box::pin(async { Ok(self.raw()) })
+impl SimulatedNetwork for Wire {
+    fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
+        Ok(arrivals(address, self.arriving.lock().unwrap().take().ok_or(io::ErrorKind::AddrInUse)?))
     }
-}
 
-impl PeerListener for WireEnd {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<AcceptedStream>> {
-        Box::pin(async {
-            match self.arrivals.recv().await {
-                Some(arrival) => arrival,
-                None => std::future::pending().await,
-            }
-        })
+    fn connect<'a>(&'a self, _address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(async { Ok(self.stream()) })
     }
 }
 

@@ -8,8 +8,8 @@ mod files;
 mod tests;
 mod words;
 
-use super::streams::BoxedStream;
 use files::TlsFiles;
+use kunci_process::BoxedStream;
 use kunci_types::NodeId;
 use rustls::client::{Resumption, verify_server_name};
 use rustls::crypto::CryptoProvider;

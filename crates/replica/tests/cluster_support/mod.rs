@@ -2,20 +2,20 @@
 
 pub(crate) use crate::replica_support::until;
 use crate::replica_support::{endpoint, log};
-use kunci_replica::transport::{BoxedStream, PeerConnector, TcpConnector};
+use kunci_process::{Arrivals, Network, SimulatedNetwork, SimulatedStream, Stream};
 use kunci_replica::{
     Lead, Member, NodeVersion, OpenError, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig,
 };
 use kunci_types::NodeId;
 use std::collections::BTreeSet;
 use std::io;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpListener;
 
 /// Which ways are cut: from the node that listens at the first address to the one at the second.
 #[derive(Clone, Debug, Default)]
@@ -43,27 +43,33 @@ struct CutLinks {
     cuts: Cuts,
 }
 
-impl PeerConnector for CutLinks {
-    fn connect<'a>(&'a self, to: &'a str) -> futures::future::BoxFuture<'a, io::Result<BoxedStream>> {
+impl SimulatedNetwork for CutLinks {
+    fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
+        Network::system().listen(address).map(Arrivals::from)
+    }
+
+    fn connect<'a>(&'a self, to: &'a str) -> futures::future::BoxFuture<'a, io::Result<Stream>> {
         Box::pin(async move {
             if self.cuts.is_cut(&self.from, to) {
                 return std::future::pending().await;
             }
-            let inner = TcpConnector::default().connect(to).await?;
+            let inner = Network::system().connect(to).await?;
             let stream =
                 CutStream { inner, from: self.from.clone(), to: to.to_owned(), cuts: self.cuts.clone() };
-            Ok(Box::new(stream) as BoxedStream)
+            Ok(Stream::simulated(stream, None))
         })
     }
 }
 
 /// Lets nothing through while its way is cut; what was written then is lost, so it never comes back to life.
 struct CutStream {
-    inner: BoxedStream,
+    inner: Stream,
     from: String,
     to: String,
     cuts: Cuts,
 }
+
+impl SimulatedStream for CutStream {}
 
 impl AsyncRead for CutStream {
     fn poll_read(
@@ -225,15 +231,15 @@ impl Cluster {
             drop(plain);
             return Box::pin(self.endpoint(Some(&member.peer))).await;
         };
+        let network = Network::simulated(CutLinks { from: at.to_owned(), cuts: self.cuts.clone() });
         let listener = loop {
-            match TcpListener::bind(at).await {
+            match network.listen(at.parse().unwrap()) {
                 Ok(listener) => break listener,
                 // The endpoint of a stopped replica is still closing.
                 Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
             }
         };
-        let links = CutLinks { from: at.to_owned(), cuts: self.cuts.clone() };
-        let endpoint = PeerEndpoint::new(Box::new(listener), Arc::new(links), PeerSecurity::Plain);
+        let endpoint = PeerEndpoint::new(listener, PeerSecurity::Plain);
         let member = Member { peer: at.to_owned(), address: format!("clients of {at}"), ..Member::default() };
         (endpoint, member)
     }

@@ -16,8 +16,8 @@ pub(crate) fn log() {
 /// An endpoint on a free port of loopback, and a member record that names it.
 pub(crate) async fn endpoint() -> (PeerEndpoint, Member) {
     let loopback = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
-    let endpoint = PeerEndpoint::bind(loopback, PeerSecurity::Plain).await.unwrap();
-    let peer = endpoint.local_address().unwrap().to_string();
+    let endpoint = PeerEndpoint::new(kunci_process::listen(loopback).unwrap(), PeerSecurity::Plain);
+    let peer = endpoint.local_address().to_string();
     let member = Member { address: format!("clients of {peer}"), peer, ..Member::default() };
     (endpoint, member)
 }

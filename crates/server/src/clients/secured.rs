@@ -254,11 +254,11 @@ mod tests {
     use rustls::pki_types::pem::PemObject as _;
     use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
     use std::sync::Arc;
-    use tokio::net::{TcpListener, TcpStream};
+    use tokio::net::TcpStream;
     use tokio_rustls::{TlsConnector, client::TlsStream};
 
     /// A node's side of a connection from a client with this certificate, and the client's.
-    async fn connected(client: CertificateParams) -> (Secured<TcpStream>, TlsStream<TcpStream>) {
+    async fn connected(client: CertificateParams) -> (Secured<kunci_process::Stream>, TlsStream<TcpStream>) {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
@@ -293,9 +293,9 @@ mod tests {
                 PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap(),
             )
             .unwrap();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (accepted, _) = listener.accept().await.unwrap();
+        let mut listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let stream = TcpStream::connect(listener.address()).await.unwrap();
+        let accepted = listener.accept().await.unwrap();
         let connector = TlsConnector::from(Arc::new(config));
         let (served, connected) = tokio::join!(
             Secured::plain(accepted).shake_hands(&tls, &[]),

@@ -30,7 +30,10 @@ struct WatchedNode {
 impl WatchedNode {
     async fn start(watches_max: usize) -> Self {
         let data = tempfile::tempdir().unwrap();
-        let peers = PeerEndpoint::bind(([127, 0, 0, 1], 0).into(), PeerSecurity::Plain).await.unwrap();
+        let peers = PeerEndpoint::new(
+            kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
+            PeerSecurity::Plain,
+        );
         let replica =
             Replica::form(ReplicaConfig::new(data.path(), Member::default()), peers, None).await.unwrap();
         assert!(replica.serving(SOON).await);

@@ -132,7 +132,10 @@ mod tests {
     #[tokio::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_bytes_are_taken() {
         let data = tempfile::tempdir().unwrap();
-        let peers = PeerEndpoint::bind(([127, 0, 0, 1], 0).into(), PeerSecurity::Plain).await.unwrap();
+        let peers = PeerEndpoint::new(
+            kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
+            PeerSecurity::Plain,
+        );
         let config = ReplicaConfig::new(data.path(), Member::default());
         let replica = Replica::form(config, peers, None).await.unwrap();
         assert!(replica.serving(Duration::from_secs(5)).await);

@@ -100,7 +100,7 @@ mod tests {
     use kunci_api::{parse, resource};
     use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
     use std::time::Duration;
-    use tokio::net::{TcpListener, TcpStream};
+    use tokio::net::TcpStream;
     use tokio::time::sleep;
 
     async fn granted(service: &Service, name: &str) -> (Answer, Option<OpenCall>) {
@@ -118,17 +118,20 @@ mod tests {
     #[tokio::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_line_is_in_the_socket() {
         let data = tempfile::tempdir().unwrap();
-        let peers = PeerEndpoint::bind(([127, 0, 0, 1], 0).into(), PeerSecurity::Plain).await.unwrap();
+        let peers = PeerEndpoint::new(
+            kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
+            PeerSecurity::Plain,
+        );
         let config = ReplicaConfig::new(data.path(), Member::default());
         let replica = Replica::form(config, peers, None).await.unwrap();
         assert!(replica.serving(Duration::from_secs(5)).await);
         let service = Service::new(replica.clone());
         let change = parse(br#"{"replaces":0,"policy":{"waiterGraceMs":200}}"#).unwrap();
         service.change_policy(&change, &CallSource::default()).await.unwrap();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let _peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (socket, _) = listener.accept().await.unwrap();
-        socket.writable().await.unwrap();
+        let mut listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let _peer = TcpStream::connect(listener.address()).await.unwrap();
+        let socket = listener.accept().await.unwrap();
+        std::future::poll_fn(|cx| socket.poll_writable(cx)).await.unwrap();
 
         let mut output = Output::default();
         let (answer, call) = granted(&service, "handed-out").await;

@@ -8,15 +8,13 @@ use crate::certificates::Certificates;
 use crate::doors::DoorSettings;
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
+use kunci_process::Listener;
 use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig, Storage};
-use std::net::SocketAddr;
 
 /// The inputs of a node: listeners, a disk, and its settings.
-pub struct NodeInputs<L> {
+pub struct NodeInputs {
     /// Where clients come in.
-    pub listener: L,
-    /// Its address, for people.
-    pub listen: SocketAddr,
+    pub listener: Listener,
     /// What the node proves itself with.
     pub certificates: Certificates,
     /// Where other nodes come in, and the way to them.
@@ -37,7 +35,7 @@ pub struct NodeInputs<L> {
     pub founding: Founding,
 }
 
-impl<L> NodeInputs<L> {
+impl NodeInputs {
     /// Whether the node must wait until it is given a cluster.
     pub(super) fn awaits_cluster(&self) -> bool {
         !Replica::has_identity_on(&self.storage, &self.replica.data) && self.founding != Founding::AtOnce

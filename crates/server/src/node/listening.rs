@@ -14,7 +14,6 @@ use kunci_replica::{Member, PeerEndpoint, PeerSecurity, PeerTls, ReplicaConfig, 
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use tokio::net::TcpListener;
 use tracing::{info, warn};
 
 /// Why a node can't listen on an address.
@@ -47,20 +46,20 @@ pub(super) fn client_tls(settings: &Settings) -> Result<Option<ClientTls>, TlsEr
 }
 
 /// Takes the addresses.
-pub(super) async fn open(
+pub(super) fn open(
     settings: &Settings,
     certificates: Certificates,
     security: PeerSecurity,
     audit: Option<Audit>,
-) -> Result<NodeInputs<TcpListener>, ListenError> {
+) -> Result<NodeInputs, ListenError> {
     let refused = |source| ListenError::Clients { address: settings.listen, source };
-    let listener = TcpListener::bind(settings.listen).await.map_err(refused)?;
-    let listen = listener.local_addr().map_err(refused)?;
-    let peers = PeerEndpoint::bind(settings.peer, security)
-        .await
+    let listener = kunci_process::listen(settings.listen).map_err(refused)?;
+    let listen = listener.address();
+    let peers = kunci_process::listen(settings.peer)
+        .map(|listener| PeerEndpoint::new(listener, security))
         .map_err(|source| ListenError::Peers { address: settings.peer, source })?;
     let me = Member {
-        peer: settings.peer_address(peers.local_address().unwrap_or(settings.peer)),
+        peer: settings.peer_address(peers.local_address()),
         address: settings.address(listen),
         zone: settings.zone.clone(),
         priority: settings.priority,
@@ -71,7 +70,6 @@ pub(super) async fn open(
     say(settings, listen, &me);
     Ok(NodeInputs {
         listener,
-        listen,
         certificates,
         peers,
         storage: Storage::system(),

@@ -12,7 +12,7 @@ use crate::http::{HttpLimits, HttpServer};
 use crate::native::{NativeLimits, NativeServer};
 use crate::service::Service;
 use crate::signals;
-use crate::streams::Listener;
+use kunci_process::Listener;
 use kunci_process::{sleep, timeout};
 use kunci_replica::{Lead, Replica, ReplicaConfig};
 use std::time::Duration;
@@ -73,7 +73,7 @@ impl RunningServers {
         Self { servers, stop: CancellationToken::new(), served: JoinSet::new() }
     }
 
-    pub(super) fn serve(&mut self, listener: impl Listener, tls: Option<ClientTls>, doors: DoorSettings) {
+    pub(super) fn serve(&mut self, listener: Listener, tls: Option<ClientTls>, doors: DoorSettings) {
         let Servers { http, native, .. } = self.servers.clone();
         kunci_process::spawn_into(
             &mut self.served,

@@ -10,8 +10,9 @@ use kunci_api::{
 };
 use kunci_core::LockTable;
 use kunci_core::reply::Repeated;
+use kunci_process::BoxedStream;
 use kunci_replica::{
-    BoxedStream, CallsFrom, ChangeRefused, DiskState, Lead, MemberStatus, NoLead, PendingChange, Removal,
+    CallsFrom, ChangeRefused, DiskState, Lead, MemberStatus, NoLead, PendingChange, Removal,
 };
 use kunci_types::{AgreementName, NodeId, ResourceScope};
 use std::io;

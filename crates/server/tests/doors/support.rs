@@ -22,7 +22,7 @@ use tempfile::TempDir;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
 };
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::{SetOnce, mpsc};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -85,13 +85,12 @@ impl WholeNode {
 
     async fn spawn(doors: DoorSettings, tls: Option<ClientTls>, founding: Founding) -> Self {
         let data = tempfile::tempdir().unwrap();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, wire) = (listener.local_addr().unwrap(), Wire::default());
-        let (peers, peer) = wire.endpoint().await;
+        let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let (address, wire) = (listener.address(), Wire::default());
+        let (peers, peer) = wire.endpoint();
         let me = Member { address: address.to_string(), peer: peer.to_string(), ..Member::default() };
         let inputs = NodeInputs {
             listener,
-            listen: address,
             certificates: Certificates::new(tls, PeerSecurity::Plain),
             peers,
             storage: Storage::system(),

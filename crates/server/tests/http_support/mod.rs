@@ -19,7 +19,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -55,10 +55,10 @@ pub(crate) struct Opening {
 
 impl Opening {
     pub(crate) async fn new(data: TempDir, limits: HttpLimits) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
+        let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = listener.address();
         let wire = Wire::default();
-        let (peers, peer) = wire.endpoint().await;
+        let (peers, peer) = wire.endpoint();
         let me = Member { address: address.to_string(), peer: peer.to_string(), ..Member::default() };
         let proof = limits.proof.clone();
         let (http, stop) =

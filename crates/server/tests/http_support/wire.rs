@@ -1,8 +1,9 @@
 //! A peer endpoint on loopback whose wire can be cut: then nothing comes through any more, and neither side is told.
 
+use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
-use kunci_replica::transport::{AcceptedStream, PeerConnector, PeerListener, TcpConnector};
-use kunci_replica::{BoxedStream, PeerEndpoint, PeerSecurity};
+use kunci_process::{Arrivals, Network, SimulatedNetwork, SimulatedStream, Stream};
+use kunci_replica::{PeerEndpoint, PeerSecurity};
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -10,7 +11,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpListener;
 
 /// All of one node's connections to and from its peers.
 #[derive(Clone, Default)]
@@ -18,12 +18,15 @@ pub(crate) struct Wire(Arc<AtomicBool>);
 
 impl Wire {
     /// A peer endpoint on this wire, and its address.
-    pub(crate) async fn endpoint(&self) -> (PeerEndpoint, SocketAddr) {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let cut_listener = Box::new(On { what: listener, wire: self.clone() });
-        let links = Arc::new(On { what: TcpConnector::default(), wire: self.clone() });
-        (PeerEndpoint::new(cut_listener, links, PeerSecurity::Plain), address)
+    pub(crate) fn endpoint(&self) -> (PeerEndpoint, SocketAddr) {
+        let listener = Network::simulated(self.clone()).listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = listener.address();
+        (PeerEndpoint::new(listener, PeerSecurity::Plain), address)
+    }
+
+    fn carry(&self, stream: Stream) -> Stream {
+        let peer = stream.peer_address();
+        Stream::simulated(OnWire { what: stream, wire: self.clone() }, peer)
     }
 
     pub(crate) fn cut(&self) {
@@ -35,33 +38,31 @@ impl Wire {
     }
 }
 
-struct On<T> {
-    what: T,
+impl SimulatedNetwork for Wire {
+    fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
+        let Arrivals { address, streams } = Network::system().listen(address)?.into();
+        let wire = self.clone();
+        Ok(Arrivals { address, streams: Box::pin(streams.map_ok(move |stream| wire.carry(stream))) })
+    }
+
+    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(async move {
+            if self.is_cut() {
+                std::future::pending::<()>().await;
+            }
+            Ok(self.carry(Network::system().connect(address).await?))
+        })
+    }
+}
+
+struct OnWire {
+    what: Stream,
     wire: Wire,
 }
 
-impl PeerConnector for On<TcpConnector> {
-    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<BoxedStream>> {
-        Box::pin(async move {
-            if self.wire.is_cut() {
-                std::future::pending::<()>().await;
-            }
-            let what = self.what.connect(address).await?;
-            Ok(Box::new(On { what, wire: self.wire.clone() }) as BoxedStream)
-        })
-    }
-}
+impl SimulatedStream for OnWire {}
 
-impl PeerListener for On<TcpListener> {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<AcceptedStream>> {
-        Box::pin(async move {
-            let AcceptedStream { stream, from } = PeerListener::accept(&mut self.what).await?;
-            Ok(AcceptedStream { stream: Box::new(On { what: stream, wire: self.wire.clone() }), from })
-        })
-    }
-}
-
-impl AsyncRead for On<BoxedStream> {
+impl AsyncRead for OnWire {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -74,7 +75,7 @@ impl AsyncRead for On<BoxedStream> {
     }
 }
 
-impl AsyncWrite for On<BoxedStream> {
+impl AsyncWrite for OnWire {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         if self.wire.is_cut() {
             return Poll::Ready(Ok(buf.len()));

@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -45,10 +45,13 @@ pub(crate) struct Opening {
 
 impl Opening {
     pub(crate) async fn new(limits: NativeLimits) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let peers = PeerEndpoint::bind(([127, 0, 0, 1], 0).into(), PeerSecurity::Plain).await.unwrap();
-        let peer = peers.local_address().unwrap().to_string();
+        let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = listener.address();
+        let peers = PeerEndpoint::new(
+            kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap(),
+            PeerSecurity::Plain,
+        );
+        let peer = peers.local_address().to_string();
         let me = Member { address: address.to_string(), peer, ..Member::default() };
         let (native, stop) =
             (NativeServer::new(limits, me.clone(), AgreementName::Quorum), CancellationToken::new());

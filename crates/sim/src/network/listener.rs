@@ -1,4 +1,4 @@
-//! Connects the product's code to this network, through the product's own traits for streams.
+//! Connects the product's code to this network, as the network of a simulated process.
 //!
 //! Owns: which process of a host is calling. Never: serves a dead process.
 
@@ -7,11 +7,12 @@ use super::connection::{ConnectionPhase, Side};
 use super::state::{Key, ListenerState};
 use super::stream::SimStream;
 use futures::future::BoxFuture;
-use kunci_replica::transport::{AcceptedStream, PeerConnector, PeerListener};
-use kunci_server::Listener;
+use futures::stream::unfold;
+use kunci_process::{Arrivals, SimulatedNetwork, Stream};
 use std::fmt;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -88,22 +89,15 @@ impl fmt::Debug for HostNetwork {
     }
 }
 
-impl PeerConnector for HostNetwork {
-    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<kunci_replica::BoxedStream>> {
-        Box::pin(
-            async move { Ok(Box::new(Self::connect(self, address).await?) as kunci_replica::BoxedStream) },
-        )
+impl SimulatedNetwork for HostNetwork {
+    fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
+        let next =
+            |mut listener: SimListener| async move { Some((Ok(listener.accept().await.into()), listener)) };
+        Ok(Arrivals { address, streams: Box::pin(unfold(Self::listen(self, address.port()), next)) })
     }
-}
 
-impl kunci_client::unstable::Connector for HostNetwork {
-    fn connect<'a>(
-        &'a self,
-        address: &'a str,
-    ) -> BoxFuture<'a, io::Result<kunci_client::unstable::BoxedStream>> {
-        Box::pin(async move {
-            Ok(Box::new(Self::connect(self, address).await?) as kunci_client::unstable::BoxedStream)
-        })
+    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(async move { Ok(Self::connect(self, address).await?.into()) })
     }
 }
 
@@ -131,7 +125,8 @@ impl SimListener {
         SimStream::new(Arc::clone(&self.host_network.shared), key, Side::Called)
     }
 
-    async fn next(&self) -> SimStream {
+    /// Waits for the next connection. Safe to drop while it waits.
+    pub async fn accept(&mut self) -> SimStream {
         let key = poll_fn(|cx| {
             self.host_network.shared.with(|state| {
                 let Some(listener) = self.own(state) else { return Poll::Pending };
@@ -145,27 +140,6 @@ impl SimListener {
             })
         });
         self.stream(key.await)
-    }
-}
-
-impl PeerListener for SimListener {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<AcceptedStream>> {
-        Box::pin(async move {
-            let stream = self.next().await;
-            Ok(AcceptedStream { from: format!("{stream:?}"), stream: Box::new(stream) })
-        })
-    }
-}
-
-impl Listener for SimListener {
-    type Stream = SimStream;
-
-    async fn accept(&mut self) -> io::Result<SimStream> {
-        Ok(self.next().await)
-    }
-
-    fn left_over(self) -> Vec<SimStream> {
-        std::iter::from_fn(|| self.take()).map(|key| self.stream(key)).collect()
     }
 }
 

@@ -5,9 +5,8 @@
 use super::NetworkShared;
 use super::connection::Side;
 use super::state::Key;
-use kunci_server::ClientStream;
-use std::future::poll_fn;
-use std::io::{self, ErrorKind, IoSlice};
+use kunci_process::{Readiness, SimulatedStream, Stream};
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -23,7 +22,7 @@ pub struct SimStream {
 
 /// The event that a task waits for.
 #[derive(Clone, Copy)]
-enum Readiness {
+enum Wanted {
     Bytes,
     Room,
 }
@@ -37,7 +36,7 @@ impl SimStream {
     fn poll_with<R>(
         &self,
         cx: &mut Context<'_>,
-        wanted: Readiness,
+        wanted: Wanted,
         work: impl FnOnce(&mut super::state::NetworkState) -> io::Result<R>,
     ) -> Poll<io::Result<R>> {
         self.shared.with(|state| match work(state) {
@@ -45,8 +44,8 @@ impl SimStream {
                 if let Some(connection) = state.connections.get_mut(&self.key) {
                     let end = connection.end_mut(self.side);
                     let place = match wanted {
-                        Readiness::Bytes => &mut end.reader,
-                        Readiness::Room => &mut end.writer,
+                        Wanted::Bytes => &mut end.reader,
+                        Wanted::Room => &mut end.writer,
                     };
                     register(place, cx);
                 }
@@ -74,7 +73,7 @@ impl AsyncRead for SimStream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let (key, side) = (self.key, self.side);
         let read =
-            self.poll_with(cx, Readiness::Bytes, |state| state.read(key, side, buf.initialize_unfilled()));
+            self.poll_with(cx, Wanted::Bytes, |state| state.read(key, side, buf.initialize_unfilled()));
         read.map_ok(|count| buf.advance(count))
     }
 }
@@ -82,7 +81,7 @@ impl AsyncRead for SimStream {
 impl AsyncWrite for SimStream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let (key, side) = (self.key, self.side);
-        self.poll_with(cx, Readiness::Room, |state| state.write(key, side, bytes))
+        self.poll_with(cx, Wanted::Room, |state| state.write(key, side, bytes))
     }
 
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -96,23 +95,27 @@ impl AsyncWrite for SimStream {
     }
 }
 
-impl ClientStream for SimStream {
-    fn prepare(&self) -> io::Result<()> {
-        Ok(())
+impl From<SimStream> for Stream {
+    /// The hosts of a world have no addresses of their own, so a few connections share each one.
+    fn from(stream: SimStream) -> Self {
+        let last = u8::try_from(stream.key % 250).unwrap_or_default();
+        Self::simulated(stream, Some(SocketAddr::from(([10, 0, 0, last], 1))))
     }
+}
 
-    /// The clients of a world have no addresses of their own, so a few clients share each one.
-    fn peer_address(&self) -> Option<SocketAddr> {
-        let last = u8::try_from(self.key % 250).unwrap_or_default();
-        Some(SocketAddr::from(([10, 0, 0, last], 1)))
+impl SimulatedStream for SimStream {
+    fn readiness(&self) -> Option<&dyn Readiness> {
+        Some(self)
     }
+}
 
+impl Readiness for SimStream {
     fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_with(cx, Readiness::Bytes, |state| state.is_readable(self.key, self.side))
+        self.poll_with(cx, Wanted::Bytes, |state| state.is_readable(self.key, self.side))
     }
 
     fn poll_writable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_with(cx, Readiness::Room, |state| state.is_writable(self.key, self.side))
+        self.poll_with(cx, Wanted::Room, |state| state.is_writable(self.key, self.side))
     }
 
     fn try_read(&self, bytes: &mut [u8]) -> io::Result<usize> {
@@ -123,28 +126,20 @@ impl ClientStream for SimStream {
         self.shared.with(|state| state.write(self.key, self.side, bytes))
     }
 
-    fn try_write_vectored(&self, bytes: &[IoSlice<'_>]) -> io::Result<usize> {
-        let first = bytes.iter().find(|bytes| !bytes.is_empty());
-        self.try_write(first.map_or(&[], |bytes| bytes))
-    }
-
     fn end_writing(&self) -> io::Result<()> {
         self.shared.with(|state| state.end_writing(self.key, self.side))
     }
 
-    async fn closed_by_peer(&self) {
-        poll_fn(|cx| {
-            self.shared.with(|state| {
-                let Some(connection) = state.connections.get_mut(&self.key) else { return Poll::Ready(()) };
-                let end = connection.end_mut(self.side);
-                if end.is_at_end || end.broken.is_some() {
-                    return Poll::Ready(());
-                }
-                register(&mut end.watcher, cx);
-                Poll::Pending
-            })
+    fn poll_closed_by_peer(&self, cx: &mut Context<'_>) -> Poll<()> {
+        self.shared.with(|state| {
+            let Some(connection) = state.connections.get_mut(&self.key) else { return Poll::Ready(()) };
+            let end = connection.end_mut(self.side);
+            if end.is_at_end || end.broken.is_some() {
+                return Poll::Ready(());
+            }
+            register(&mut end.watcher, cx);
+            Poll::Pending
         })
-        .await;
     }
 }
 

@@ -16,7 +16,6 @@ use crate::network::{HostEnd, HostNetwork};
 use crate::randomness::Seeded;
 use crate::report::{KindUse, SentOver};
 use crate::world::World;
-use kunci_client::unstable::RuntimeClock;
 use kunci_client::{Client, ErrorKind, HeldLock, InDoubt, State, Transferred};
 use kunci_oracle::AskedMode;
 use kunci_process::Process;
@@ -79,9 +78,10 @@ pub(super) async fn live(shared: HolderContext, number: u64) {
     for life in 1_u64.. {
         let host = world.network().attach_host(&name);
         let title = format!("{name}.{life}");
-        let process = crate::randomness::seeded_host(world.plan().seed, &title).start(title);
+        let process =
+            crate::randomness::seeded_host(world.plan().seed, &title).with_network(host.clone()).start(title);
         let rate = i32::try_from(random.below(2 * RATE_PPM + 1)).unwrap_or(0) - 500;
-        process.set_rate(rate);
+        process.set_rate(rate + crate::plants::program_rate_ppm());
         world.trace().tell(&name, || format!("life {life} begins, its clock off by {rate} ppm"));
         let one = Holder::new(shared.clone(), &name, life, (process.clone(), host));
         let running = process.spawn(one.work());
@@ -122,9 +122,11 @@ async fn befall(shared: &HolderContext, name: &str, process: &Process, random: &
             return;
         }
         let ms = random.between(20, 6_000);
-        let is_suspended = random.below(3) == 0 || crate::plants::is("client_clock_stops_in_suspend");
+        let is_suspended = random.below(3) == 0;
         world.trace().tell(name, || format!("stands still for {ms} ms"));
-        if is_suspended {
+        if crate::plants::is("client_clock_stops_in_suspend") {
+            process.freeze();
+        } else if is_suspended {
             process.suspend();
         } else {
             process.pause();
@@ -166,13 +168,11 @@ impl Holder {
     }
 
     async fn work(mut self) {
-        let host = Arc::new(self.host.clone());
         let client = loop {
             if self.shared.finish.is_finished() {
                 return;
             }
-            let clock = crate::plants::client_clock(RuntimeClock::new());
-            let builder = Client::builder().owner(&self.name).connector(host.clone()).clock(clock);
+            let builder = Client::builder().owner(&self.name);
             let builder = builder.best_effort(self.shared.world.plan().priority.is_some());
             let builder = match access::token(&self.shared.world) {
                 Some(token) => builder.access_token(token),

@@ -43,8 +43,17 @@ impl Shared {
     /// Connects under the name of a member; a node that is just dead makes it try again.
     async fn connect(&self, number: u64) -> Client {
         loop {
-            let builder = Client::builder().owner(format!("member-{number}"));
-            match builder.connector(Arc::new(self.renewals.clone())).connect(self.endpoints.clone()).await {
+            let name = format!("member-{number}");
+            let counted = kunci_process::Host::default().with_network(self.renewals.clone()).start(&name);
+            // Only the network is the test's: this clock is made outside, so it runs on the machine's boot clock.
+            let clock = kunci_client::unstable::MovableClock::default();
+            match counted
+                .enter(Client::builder)
+                .clock(clock)
+                .owner(name)
+                .connect(self.endpoints.clone())
+                .await
+            {
                 Ok(client) => return client,
                 Err(error) => self.tally.failed(&error),
             }

@@ -3,7 +3,7 @@
 //! Owns: counting, in each second, on the bytes that clients send. Never: changes a byte.
 
 use crate::clock::now_us;
-use kunci_client::unstable::{BoxedStream, Connector, TcpConnector};
+use kunci_process::{Network, SimulatedNetwork, SimulatedStream, Stream};
 use std::fmt;
 use std::io;
 use std::pin::Pin;
@@ -76,25 +76,27 @@ impl Renewals {
     }
 }
 
-impl Connector for Renewals {
+impl SimulatedNetwork for Renewals {
     fn connect<'a>(
         &'a self,
         address: &'a str,
-    ) -> Pin<Box<dyn Future<Output = io::Result<BoxedStream>> + Send + 'a>> {
+    ) -> Pin<Box<dyn Future<Output = io::Result<Stream>> + Send + 'a>> {
         Box::pin(async move {
-            let stream = TcpConnector.connect(address).await?;
-            Ok(Box::new(Counted { stream, renewals: self.clone(), is_at_start: true }) as BoxedStream)
+            let stream = Network::system().connect(address).await?;
+            Ok(Stream::simulated(Counted { stream, renewals: self.clone(), is_at_start: true }, None))
         })
     }
 }
 
 /// A connection whose lines are looked at.
 struct Counted {
-    stream: BoxedStream,
+    stream: Stream,
     renewals: Renewals,
     /// The next byte begins a line.
     is_at_start: bool,
 }
+
+impl SimulatedStream for Counted {}
 
 impl AsyncWrite for Counted {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {

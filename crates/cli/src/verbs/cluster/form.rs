@@ -13,7 +13,8 @@ use crate::output::Output;
 use crate::target::Target;
 use crate::trouble::patiently;
 use kunci_api::{ClusterBody, Code};
-use kunci_client::unstable::{BootClock, Calls, Clock as _};
+use kunci_client::unstable::Calls;
+use kunci_process::boot_now;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -100,7 +101,7 @@ impl WantedCluster<'_> {
     /// Waits until the leader of a priority cluster has taken a node in, and the node serves.
     async fn until_joined(&self, member: &Calls, node: &NamedNode<'_>) -> Result<(), Failure> {
         let (peer, own) = (own_peer(&node.told).unwrap_or_default(), self.calls_at(node.address)?);
-        let give_up_at = BootClock.now().plus(self.within);
+        let give_up_at = boot_now().plus(self.within);
         loop {
             let cluster = member.cluster().status().await?;
             let (exit, found) = match cluster.nodes.iter().find(|listed| listed.peer == peer) {
@@ -111,7 +112,7 @@ impl WantedCluster<'_> {
                 Some(listed) if listed.healthy && own.cluster().status().await?.leader.is_some() => {
                     return Ok(());
                 }
-                Some(_) if BootClock.now() >= give_up_at => {
+                Some(_) if boot_now() >= give_up_at => {
                     (Exit::Unknown, "hasn't joined in time; its log says why")
                 }
                 Some(_) => {

@@ -4,7 +4,8 @@ use super::voter::{Joined, until_voter};
 use crate::exit::Failure;
 use crate::output::Output;
 use kunci_api::{ClusterBody, Code, NodeBody};
-use kunci_client::unstable::{BootClock, Calls, Clock as _};
+use kunci_client::unstable::Calls;
+use kunci_process::boot_now;
 use kunci_types::NodeRole;
 use serde::Serialize;
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub(super) async fn take_in(
     within: Duration,
     output: &Output,
 ) -> Result<NewVoter, Failure> {
-    let give_up_at = BootClock.now().plus(within);
+    let give_up_at = boot_now().plus(within);
     let (node_id, replaces) = loop {
         let cluster = member.cluster().status().await?;
         let replaces = voters(&cluster).find(|voter| voter.peer == peer).map(|voter| voter.id);
@@ -40,7 +41,7 @@ pub(super) async fn take_in(
         match taken.map_err(Failure::from) {
             Ok(node_id) => break (node_id, replaces),
             // The previous change may still be going on.
-            Err(failure) if is_passing(&failure) && BootClock.now() < give_up_at => sleep(PAUSE).await,
+            Err(failure) if is_passing(&failure) && boot_now() < give_up_at => sleep(PAUSE).await,
             Err(failure) => return Err(failure),
         }
     };

@@ -7,7 +7,8 @@ use crate::args::VoterWaitArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use kunci_api::ClusterBody;
-use kunci_client::unstable::{BootClock, Calls, Clock as _};
+use kunci_client::unstable::Calls;
+use kunci_process::boot_now;
 use kunci_types::NodeRole;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -61,8 +62,8 @@ pub(super) fn is_voter(node_id: u64, replaces: Option<u64>) -> String {
 /// Waits until a member is a voter, and prints its progress.
 pub(super) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) -> Result<(), Failure> {
     let Joined { node_id, within } = joined;
-    let give_up_at = BootClock.now().plus(within);
-    let mut say_at = BootClock.now().plus(SAY_EVERY);
+    let give_up_at = boot_now().plus(within);
+    let mut say_at = boot_now().plus(SAY_EVERY);
     let mut was_there = false;
     loop {
         // The asked node may be back in a moment, and the change goes on meanwhile.
@@ -81,7 +82,7 @@ pub(super) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) 
             }
             Some(JoinProgress::Nothing) | None => {}
         }
-        let now = BootClock.now();
+        let now = boot_now();
         if now >= give_up_at {
             return Err(Failure::new(
                 Exit::Unknown,

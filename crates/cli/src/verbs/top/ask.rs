@@ -11,7 +11,8 @@ use crate::scrape::Scrape;
 use crate::target::Target;
 use kunci_api::Code;
 use kunci_client::Error;
-use kunci_client::unstable::{BootClock, Calls, Clock as _, Moment, PageRequest, Watched, problem};
+use kunci_client::unstable::{Calls, PageRequest, Watched, problem};
+use kunci_process::{Moment, boot_now};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -102,7 +103,7 @@ pub(super) async fn about_node(
 
 /// Asks one node about itself.
 pub(super) async fn node_once(clients: &mut Clients, url: &str) -> Learned {
-    let asked_at = BootClock.now();
+    let asked_at = boot_now();
     let told = match clients.of(url) {
         Ok(client) => node(&client).await,
         Err(why) => Err(why),
@@ -148,7 +149,7 @@ pub(super) async fn about_locks(
 
 /// Asks once for all the data about locks in `wanted`.
 pub(super) async fn locks_once(clients: &mut Clients, wanted: &LockQuery) -> Vec<Learned> {
-    let asked_at = BootClock.now();
+    let asked_at = boot_now();
     let calls = match clients.any(wanted) {
         Ok(calls) => calls,
         Err(why) => return vec![(asked_at, TopUpdate::Hot(Err(why)))],
@@ -238,7 +239,7 @@ pub(super) async fn about_events(
         };
         let Some(why) = why else { return };
         turn += 1;
-        if learned.send((BootClock.now(), TopUpdate::Stream(Err(why)))).await.is_err() {
+        if learned.send((boot_now(), TopUpdate::Stream(Err(why)))).await.is_err() {
             return;
         }
         sleep(PAUSE).await;
@@ -275,7 +276,7 @@ async fn follow(
             }
         };
         *last_seen = watch.last_seen();
-        learned.send((BootClock.now(), news)).await.ok()?;
+        learned.send((boot_now(), news)).await.ok()?;
     }
 }
 

@@ -14,7 +14,7 @@ use super::keys::{Screen, Tab};
 use super::model::{Model, NodeRow, Reach};
 use super::words;
 use grid::Grid;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use kunci_types::NodeRole;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};

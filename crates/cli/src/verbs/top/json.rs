@@ -6,7 +6,7 @@ use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach};
 use super::words;
 use kunci_api::ClosureBody;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use serde::Serialize;
 
 /// One row of a list of locks.

@@ -10,7 +10,7 @@ use super::{wanted, words};
 use crate::exit::{Exit, Failure};
 use crate::signals::{Signals, stop_self};
 use crate::target::Target;
-use kunci_client::unstable::{BootClock, Clock as _};
+use kunci_process::boot_now;
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::cursor;
 use ratatui::crossterm::event::{self, Event};
@@ -113,7 +113,7 @@ impl Top {
                     self.draw()?;
                 }
                 Some((asked_at, told)) = news.recv() => {
-                    self.model.take(asked_at, BootClock.now(), told);
+                    self.model.take(asked_at, boot_now(), told);
                     self.ask();
                 }
                 Some(Err(ended)) = self.asking.join_next() => if ended.is_panic() {
@@ -150,7 +150,7 @@ impl Top {
 
     fn draw(&mut self) -> Result<(), Failure> {
         let Self { model, screen, theme, stage, .. } = self;
-        let drawn = stage.0.draw(|frame| draw::draw(frame, model, screen, theme, BootClock.now()));
+        let drawn = stage.0.draw(|frame| draw::draw(frame, model, screen, theme, boot_now()));
         drawn.map(drop).map_err(|error| broken(&error))
     }
 
@@ -158,7 +158,7 @@ impl Top {
         let list: Vec<String> = match self.screen.tab {
             Tab::Events => self.model.events.iter().map(|event| event.resource.clone()).collect(),
             tab => {
-                let list = words::list(&self.model, tab, BootClock.now());
+                let list = words::list(&self.model, tab, boot_now());
                 list.iter().map(|(lock, _)| lock.resource.clone()).collect()
             }
         };

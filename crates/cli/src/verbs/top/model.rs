@@ -12,7 +12,7 @@ pub(super) use totals::{Operation, Totals};
 use super::told::{Cluster, Detail, Event, Lock, Member};
 use crate::scrape::Scrape;
 use kunci_api::ClosureBody;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use kunci_types::NodeRole;
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 //! Owns: computing them from several scrapes. Never: asks a node, or reads a clock.
 
 use crate::scrape::{Labels, Scrape};
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::collections::VecDeque;
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use super::keys::Tab;
 use super::model::Model;
 use super::words;
 use crate::output::table;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 
 /// How many rows of each list are printed.
 const ROWS_MAX: usize = 20;

@@ -7,7 +7,7 @@ use super::told::{Event, Lock};
 use crate::duration::human;
 use crate::kinds;
 use kunci_api::{NodeBody, is_best_effort};
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 
 /// The cell for an unknown value.
 pub(super) const NONE: &str = "-";

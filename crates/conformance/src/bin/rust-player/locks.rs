@@ -10,7 +10,7 @@ use kunci_client::{Client, Error, ErrorKind, HeldLock, LockRequest, NextHolder, 
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc;
 use std::time::Duration;
 use tokio::task::{JoinHandle, JoinSet, spawn_local};
 use tokio::time::{sleep, timeout};
@@ -23,7 +23,7 @@ enum TaskEnd {
 
 pub(crate) struct PlayerLocks {
     client: Client,
-    clock: Arc<MovableClock>,
+    clock: MovableClock,
     held: BTreeMap<String, HeldLock>,
     /// A transfer consumes its lock, and this is how other tasks go on seeing its state.
     transferred: BTreeMap<String, States>,
@@ -34,7 +34,7 @@ pub(crate) struct PlayerLocks {
 
 impl PlayerLocks {
     pub(crate) async fn connect(command: &PlayerCommand) -> anyhow::Result<Self> {
-        let clock = Arc::new(MovableClock::default());
+        let clock = MovableClock::default();
         let mut builder = Client::builder().owner(command.text("owner")?).clock(clock.clone());
         if let Some(file) = command.optional("ca") {
             builder = builder.ca(file);

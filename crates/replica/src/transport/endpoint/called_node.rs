@@ -13,8 +13,8 @@ use crate::transport::handshake::{
     RefusalCode, VERSIONS,
 };
 use crate::transport::roster::{LocalNode, Roster, RosterStatus};
-use crate::transport::streams::BoxedStream;
 use crate::transport::tls::ShownCertificate;
+use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use kunci_types::NodeId;
 use std::io;

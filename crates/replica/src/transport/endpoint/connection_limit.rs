@@ -2,7 +2,7 @@
 //!
 //! Owns: the count of connections after their handshake, and closing them with the endpoint. Never: their purpose.
 
-use crate::transport::streams::BoxedStream;
+use kunci_process::BoxedStream;
 use kunci_types::NodeId;
 use std::collections::BTreeMap;
 use std::io;

@@ -3,7 +3,7 @@
 //! Owns: the words, for the log here and for the peer. Never: more of them than fit into one message.
 
 use crate::transport::handshake::{self, HandshakeAnswer, HandshakeRefusal, RefusalCode, Unreadable};
-use crate::transport::streams::BoxedStream;
+use kunci_process::BoxedStream;
 use std::fmt;
 use std::io;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -9,8 +9,9 @@ use super::throttled_log::ThrottledLog;
 use crate::transport::handshake::{
     self, HandshakeAnswer, HandshakeRefusal, HandshakeWelcome, Hello, RefusalCode, Unreadable,
 };
-use crate::transport::streams::{AcceptedStream, BoxedStream};
+use crate::transport::streams::AcceptedStream;
 use crate::transport::tls::{PeerSecurity, ShownCertificate};
+use kunci_process::BoxedStream;
 use kunci_process::timeout;
 use std::io;
 use std::sync::Arc;

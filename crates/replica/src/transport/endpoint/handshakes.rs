@@ -5,8 +5,8 @@
 
 use super::handshake_server::HandshakeServer;
 use super::throttled_log::ThrottledLog;
-use crate::transport::streams::{AcceptedStream, PeerListener};
-use kunci_process::sleep_until;
+use crate::transport::streams::{self, AcceptedStream};
+use kunci_process::{Listener, sleep_until};
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
@@ -26,10 +26,7 @@ const SLOW_MAX: Duration = Duration::from_millis(250);
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// Takes connections for good. Dropping this ends those whose handshake isn't over.
-pub(super) async fn run(
-    listener: &mut dyn PeerListener,
-    handshake_server: Arc<HandshakeServer>,
-) -> Infallible {
+pub(super) async fn run(listener: &mut Listener, handshake_server: Arc<HandshakeServer>) -> Infallible {
     let mut handshakes = Handshakes { handshake_server, tasks: JoinSet::new(), slots: Vec::new() };
     let mut again_at = kunci_process::now();
     loop {
@@ -51,9 +48,9 @@ pub(super) async fn run(
     }
 }
 
-async fn accept(listener: &mut dyn PeerListener, not_before: Instant) -> io::Result<AcceptedStream> {
+async fn accept(listener: &mut Listener, not_before: Instant) -> io::Result<AcceptedStream> {
     sleep_until(not_before).await;
-    listener.accept().await
+    streams::accept(listener).await
 }
 
 /// The handshakes in progress.

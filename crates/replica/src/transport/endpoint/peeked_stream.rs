@@ -2,7 +2,7 @@
 //!
 //! Owns: the first byte, until it is read again. Never: interprets it.
 
-use crate::transport::streams::BoxedStream;
+use kunci_process::BoxedStream;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};

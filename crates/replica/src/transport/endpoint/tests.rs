@@ -7,11 +7,12 @@ use crate::transport::dial::{DialError, DialStep, NodeAtAddress};
 use crate::transport::frame::{BODY_BYTES_MAX, Frame, Frames};
 use crate::transport::handshake::{self, HandshakeAnswer, Hello, RefusalCode};
 use crate::transport::roster::RosterStatus;
-use crate::transport::streams::BoxedStream;
 use crate::transport::testing::{Ca, Made, Wire, wire};
 use crate::transport::tls::PeerTls;
+use kunci_process::BoxedStream;
 use kunci_types::NodeId;
 use std::collections::BTreeMap;
+use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, sleep, timeout};
@@ -52,7 +53,7 @@ impl Open {
     fn with(security: PeerSecurity) -> Self {
         let (wire, end) = wire();
         let (to, incoming) = mpsc::channel(1024);
-        let endpoint = PeerEndpoint::new(Box::new(end), wire.links(), security);
+        let endpoint = PeerEndpoint::new(end, security);
         let guard = endpoint.open(node(1), roster(), member("one:7402"), to);
         Self { wire, incoming, guard }
     }
@@ -62,7 +63,7 @@ impl Open {
     }
 
     fn dialer_with(&self, me: LocalNode, security: PeerSecurity) -> Dialer {
-        Dialer::new(self.wire.links(), security, me, Roster::default())
+        Dialer::new(self.wire.network(), security, me, Roster::default())
     }
 
     async fn refusal(&self, me: LocalNode, to: u64) -> (RefusalCode, String) {
@@ -207,9 +208,9 @@ async fn there_are_so_many_places_in_all() {
 /// The receiver of connections stands still: one gets an answer in time all the same.
 #[tokio::test(start_paused = true)]
 async fn a_node_that_is_behind_says_so() {
-    let (wire, end) = wire();
+    let (_, end) = wire();
     let (to, _incoming) = mpsc::channel(1);
-    let endpoint = PeerEndpoint::new(Box::new(end), wire.links(), PeerSecurity::Plain);
+    let endpoint = PeerEndpoint::new(end, PeerSecurity::Plain);
     let dialer = endpoint.dialer(node(2), Roster::default());
     let _guard = endpoint.open(node(1), roster(), member("one:7402"), to);
     dialer.connect(NodeId::new(1), "one:7402", Purpose::Ask).await.unwrap();
@@ -257,13 +258,13 @@ async fn who_is_there_is_answered_to_nodes_of_any_cluster() {
 /// A node of no cluster, and the way to it.
 fn new_node(security: PeerSecurity) -> (PeerEndpoint, Wire) {
     let (wire, end) = wire();
-    (PeerEndpoint::new(Box::new(end), wire.links(), security), wire)
+    (PeerEndpoint::new(end, security), wire)
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_node_of_no_cluster_says_who_it_is_and_takes_one_invitation() {
     let (mut endpoint, wire) = new_node(PeerSecurity::Plain);
-    let dialer = Dialer::new(wire.links(), PeerSecurity::Plain, node(1), roster());
+    let dialer = Dialer::new(wire.network(), PeerSecurity::Plain, node(1), roster());
     let me = member("new:7402");
     let inviting = async {
         assert_eq!(
@@ -301,7 +302,7 @@ async fn a_node_of_no_cluster_says_who_it_is_and_takes_one_invitation() {
 #[tokio::test(start_paused = true)]
 async fn an_inviter_waits_ten_seconds_and_learns_when_the_place_is_not_taken() {
     let (mut endpoint, wire) = new_node(PeerSecurity::Plain);
-    let dialer = Dialer::new(wire.links(), PeerSecurity::Plain, node(1), roster());
+    let dialer = Dialer::new(wire.network(), PeerSecurity::Plain, node(1), roster());
     let me = member("new:7402");
 
     let (refused, ()) = tokio::join!(dialer.invite("one:7402", NodeId::new(4)), async {
@@ -320,7 +321,7 @@ async fn an_inviter_waits_ten_seconds_and_learns_when_the_place_is_not_taken() {
 #[tokio::test(start_paused = true)]
 async fn an_invitation_to_a_place_that_cannot_be_is_refused() {
     let (mut endpoint, wire) = new_node(PeerSecurity::Plain);
-    let dialer = Dialer::new(wire.links(), PeerSecurity::Plain, node(1), roster());
+    let dialer = Dialer::new(wire.network(), PeerSecurity::Plain, node(1), roster());
     let me = member("new:7402");
     tokio::select! {
         _ = endpoint.invitation(&me, None) => panic!("taken up"),
@@ -366,9 +367,9 @@ async fn garbage_ends_at_once() {
 #[tokio::test(start_paused = true)]
 async fn what_answers_with_garbage_or_not_at_all_is_told_in_bounded_time() {
     let (wire, mut end) = wire();
-    let dialer = Dialer::new(wire.links(), PeerSecurity::Plain, node(2), Roster::default());
+    let dialer = Dialer::new(wire.network(), PeerSecurity::Plain, node(2), Roster::default());
     let answering = async {
-        let mut stream = end.accept().await.unwrap().stream;
+        let mut stream = end.accept().await.unwrap();
         stream.write_all(b"HTTP/1.1 400 Bad Request\r\n").await.unwrap();
         stream
     };
@@ -502,7 +503,7 @@ async fn a_certificate_of_another_node_is_refused_on_both_sides() {
 async fn a_new_node_with_tls_needs_the_certificate_of_its_future_id() {
     let ca = Ca::new();
     let (mut endpoint, wire) = new_node(tls(&ca, 4));
-    let dialer = Dialer::new(wire.links(), tls(&ca, 1), node(1), roster());
+    let dialer = Dialer::new(wire.network(), tls(&ca, 1), node(1), roster());
     let me = member("new:7402");
     let inviting = async {
         let wrong = words(dialer.who("one:7402", NodeId::new(5)).await);
@@ -595,8 +596,11 @@ async fn plain_and_tls_tell_each_other_apart_at_once() {
 /// Closing over unread bytes resets a TCP connection, and the peer may lose what it hasn't read yet.
 #[tokio::test]
 async fn over_tcp_a_refusal_reaches_a_peer_that_sent_more_than_was_read() {
-    let endpoint = PeerEndpoint::bind("127.0.0.1:0".parse().unwrap(), PeerSecurity::Plain).await.unwrap();
-    let address = endpoint.local_address().unwrap();
+    let endpoint = PeerEndpoint::new(
+        kunci_process::listen("127.0.0.1:0".parse().unwrap()).unwrap(),
+        PeerSecurity::Plain,
+    );
+    let address = endpoint.local_address();
     let _guard = endpoint.open(node(1), roster(), member("one:7402"), mpsc::channel(1).0);
     let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
     let mut record = vec![0x16, 3, 1];
@@ -619,10 +623,10 @@ async fn over_tcp_a_refusal_reaches_a_peer_that_sent_more_than_was_read() {
 #[tokio::test]
 async fn over_tcp_a_member_comes_in_beside_silent_strangers_and_refusals_arrive() {
     let ca = Ca::new();
-    let endpoint = PeerEndpoint::bind("127.0.0.1:0".parse().unwrap(), tls(&ca, 1)).await.unwrap();
-    let address = endpoint.local_address().unwrap().to_string();
-    let dialer =
-        |me, security| Dialer::new(Arc::new(TcpConnector::default()), security, me, Roster::default());
+    let endpoint =
+        PeerEndpoint::new(kunci_process::listen("127.0.0.1:0".parse().unwrap()).unwrap(), tls(&ca, 1));
+    let address = endpoint.local_address().to_string();
+    let dialer = |me, security| Dialer::new(Network::current(), security, me, Roster::default());
     let (to, mut incoming) = mpsc::channel(8);
     let guard = endpoint.open(node(1), roster(), member("one:7402"), to);
     let mut strangers = Vec::new();

@@ -3,14 +3,16 @@
 use super::super::dial::Dialer;
 use super::super::endpoint::{EndpointGuard, Incoming, PeerEndpoint};
 use super::super::roster::{LocalNode, Roster};
-use super::super::streams::{AcceptedStream, BoxedStream, PeerConnector, PeerListener};
+use super::super::testing::{arrivals, listen_on};
 use super::super::tls::PeerSecurity;
 use crate::data_folder::ClusterId;
 use crate::raft_types::Member;
 use futures::future::BoxFuture;
+use kunci_process::{Arrivals, Network, SimulatedNetwork, Stream};
 use kunci_types::NodeId;
 use std::collections::BTreeMap;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -26,7 +28,7 @@ pub(super) struct Net {
 
 #[derive(Default)]
 struct Inner {
-    listeners: BTreeMap<u64, mpsc::UnboundedSender<AcceptedStream>>,
+    listeners: BTreeMap<u64, mpsc::UnboundedSender<io::Result<Stream>>>,
     /// From one node to another.
     routes: BTreeMap<(u64, u64), Arc<Route>>,
 }
@@ -107,16 +109,16 @@ impl Net {
 
     /// An endpoint for `node`.
     pub(super) fn endpoint(&self, node: u64) -> PeerEndpoint {
-        let (arrivals, arriving) = mpsc::unbounded_channel();
-        self.inner.lock().unwrap().listeners.insert(node, arrivals);
-        let links = NodeLinks { net: self.clone(), node };
-        PeerEndpoint::new(Box::new(NodeListener(arriving)), Arc::new(links), PeerSecurity::Plain)
+        PeerEndpoint::new(listen_on(&self.network(node)), PeerSecurity::Plain)
+    }
+
+    fn network(&self, node: u64) -> Network {
+        Network::simulated(NodeLinks { net: self.clone(), node })
     }
 
     /// A dialer for `node`, which has no endpoint.
     pub(super) fn dialer(&self, node: u64) -> Dialer {
-        let links = NodeLinks { net: self.clone(), node };
-        Dialer::new(Arc::new(links), PeerSecurity::Plain, me(NodeId::new(node)), roster())
+        Dialer::new(self.network(node), PeerSecurity::Plain, me(NodeId::new(node)), roster())
     }
 
     /// An endpoint for `node` whose connections a test answers.
@@ -148,26 +150,19 @@ impl Net {
     }
 }
 
-struct NodeListener(mpsc::UnboundedReceiver<AcceptedStream>);
-
-impl PeerListener for NodeListener {
-    fn accept(&mut self) -> BoxFuture<'_, io::Result<AcceptedStream>> {
-        Box::pin(async move {
-            match self.0.recv().await {
-                Some(arrival) => Ok(arrival),
-                None => std::future::pending().await,
-            }
-        })
-    }
-}
-
 struct NodeLinks {
     net: Net,
     node: u64,
 }
 
-impl PeerConnector for NodeLinks {
-    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<BoxedStream>> {
+impl SimulatedNetwork for NodeLinks {
+    fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
+        let (to, arriving) = mpsc::unbounded_channel();
+        self.net.inner.lock().unwrap().listeners.insert(self.node, to);
+        Ok(arrivals(address, arriving))
+    }
+
+    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(async move {
             let to = node_at(address);
             let route = self.net.route(NodeId::new(self.node), NodeId::new(to));
@@ -182,7 +177,7 @@ impl PeerConnector for NodeLinks {
             let endpoint = endpoint.ok_or(io::ErrorKind::ConnectionRefused)?;
             let ((near, near_end), (far_end, far)) =
                 (tokio::io::duplex(64 << 10), tokio::io::duplex(64 << 10));
-            let arrival = AcceptedStream { stream: Box::new(far), from: format!("n{}", self.node) };
+            let arrival = Ok(Stream::simulated(far, None));
             endpoint.send(arrival).map_err(|_| io::ErrorKind::ConnectionRefused)?;
             route.made.fetch_add(1, Relaxed);
             let broken = route.broken.lock().unwrap().clone().child_token();
@@ -191,7 +186,7 @@ impl PeerConnector for NodeLinks {
             let (far_read, far_write) = tokio::io::split(far_end);
             tokio::spawn(there.run(near_read, far_write, Direction::There));
             tokio::spawn(back.run(far_read, near_write, Direction::Back));
-            Ok(Box::new(near) as BoxedStream)
+            Ok(Stream::simulated(near, None))
         })
     }
 }

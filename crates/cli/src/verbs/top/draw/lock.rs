@@ -7,7 +7,7 @@ use crate::output::card;
 use crate::verbs::top::clean::clean;
 use crate::verbs::top::model::Model;
 use crate::verbs::top::words;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::text::Line;

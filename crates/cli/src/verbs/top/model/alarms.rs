@@ -4,7 +4,7 @@ use super::{Model, Reach};
 use crate::duration::human;
 use crate::kinds;
 use crate::verbs::top::clean::clean;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::time::Duration;
 
 /// How long a change of leader is shown.

@@ -4,7 +4,7 @@ use crate::scrape::{Scrape, quantile_ms};
 use crate::verbs::top::numbers::Numbers;
 use crate::verbs::top::told::{Cluster, Member};
 use kunci_api::NodeBody;
-use kunci_client::unstable::Moment;
+use kunci_process::Moment;
 use std::time::Duration;
 
 /// A node that is asked.

@@ -21,7 +21,7 @@ const ALL_BEGUN_WITHIN: Duration = Duration::from_millis(750);
 ///
 /// # Errors
 /// The error of the last attempt, when all have failed.
-pub async fn connect(addresses: impl IntoIterator<Item = SocketAddr>) -> io::Result<TcpStream> {
+pub(super) async fn connect(addresses: impl IntoIterator<Item = SocketAddr>) -> io::Result<TcpStream> {
     race(in_turn(addresses), TcpStream::connect).await
 }
 

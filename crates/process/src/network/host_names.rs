@@ -3,9 +3,9 @@
 //! Owns: that a name server that is gone, or answers late, neither cuts members off that were reached before nor
 //! takes up a thread for each try. Never: keeps an address for longer than until the next good answer.
 
+use crate::timeout;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
-use kunci_process::timeout;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
@@ -88,13 +88,13 @@ impl HostNames {
                 known.iter().find(|(_, name)| name.asked.is_none()).map(|(name, _)| name.clone());
             let Some(forgettable) = forgettable else {
                 return Err(io::Error::other(format!(
-                    "{NAMES_MAX} names of hosts are being peeked up already"
+                    "{NAMES_MAX} names of hosts are being looked up already"
                 )));
             };
             known.remove(&forgettable);
         }
         // A task of its own: the system's call goes on even if nobody waits for it any more.
-        let task = kunci_process::spawn(self.clone().find(name.to_owned()));
+        let task = crate::spawn(self.clone().find(name.to_owned()));
         let asked = async { task.await.map_err(|error| Arc::new(io::Error::other(error)))? }.boxed().shared();
         known.entry(name.to_owned()).or_default().asked = Some(asked.clone());
         Ok(asked)
@@ -193,7 +193,7 @@ mod tests {
             drop(timeout(Duration::from_millis(1), names.addresses(&format!("host-{at}:7402"))).await);
         }
         let error = names.addresses("one-more:7402").await.unwrap_err();
-        assert_eq!(error.to_string(), "64 names of hosts are being peeked up already");
+        assert_eq!(error.to_string(), "64 names of hosts are being looked up already");
         assert_eq!(asked.load(Ordering::Relaxed), NAMES_MAX);
     }
 }

@@ -3,8 +3,7 @@
 //! Owns: the choice between the machine's clocks, and a timer for them. Never: fails; without a timer of the system it
 //! reads the clock at intervals instead.
 
-use super::{Alarm, Clock, Moment};
-use futures::future::BoxFuture;
+use crate::moment::Moment;
 use rustix::time::{
     ClockId, Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, clock_gettime,
     timerfd_create, timerfd_settime,
@@ -25,11 +24,6 @@ const EQUAL_EVERY: Duration = Duration::from_secs(1);
 const SOONER_BY: u32 = 8;
 /// Below this, the clocks' different rates don't matter.
 const SOON: Duration = Duration::from_millis(4);
-
-/// The default clock of a client: `CLOCK_BOOTTIME`, or `CLOCK_MONOTONIC_RAW` where more time has passed on that one.
-/// Only the first goes on during suspend, and only the second is never made slower by a time daemon.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct BootClock;
 
 static CLOCKS: Mutex<Option<Clocks>> = Mutex::new(None);
 
@@ -52,27 +46,19 @@ impl Clocks {
     }
 }
 
-fn now() -> Moment {
+/// `CLOCK_BOOTTIME`, or `CLOCK_MONOTONIC_RAW` where more time has passed on that one. Only the first goes on during
+/// suspend, and only the second is never made slower by a time daemon.
+pub(super) fn now() -> Moment {
     let mut clocks = CLOCKS.lock().unwrap_or_else(PoisonError::into_inner);
     // Read under the lock, so that no thread sees time go back.
     let (boot, raw) = (read(ClockId::Boottime), read(ClockId::MonotonicRaw));
     Moment::at(clocks.get_or_insert(Clocks { boot, raw, shown: boot }).show(boot, raw))
 }
 
-fn read(id: ClockId) -> Duration {
+pub(crate) fn read(id: ClockId) -> Duration {
     let now = clock_gettime(id);
     // Neither is negative: the clock began at boot, and nanoseconds are a remainder.
     Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
-}
-
-impl Clock for BootClock {
-    fn now(&self) -> Moment {
-        now()
-    }
-
-    fn alarm(&self) -> Box<dyn Alarm> {
-        Box::new(BootAlarm { timer: timer().ok() })
-    }
 }
 
 fn timer() -> io::Result<AsyncFd<OwnedFd>> {
@@ -85,23 +71,27 @@ fn timer() -> io::Result<AsyncFd<OwnedFd>> {
     Ok(timer)
 }
 
-struct BootAlarm {
+/// A timer of this clock.
+#[derive(Debug)]
+pub(super) struct SystemAlarm {
     /// `None` when the system has no more descriptors.
     timer: Option<AsyncFd<OwnedFd>>,
 }
 
-impl Alarm for BootAlarm {
-    fn ring_at(&mut self, at: Moment) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            if let Some(timer) = &self.timer
-                && ring_by(timer, at).await.is_ok()
-            {
-                return;
-            }
-            while now() < at {
-                kunci_process::sleep(LOOK_EVERY.min(at.since(now()))).await;
-            }
-        })
+impl SystemAlarm {
+    pub(super) fn new() -> Self {
+        Self { timer: timer().ok() }
+    }
+
+    pub(super) async fn ring_at(&mut self, at: Moment) {
+        if let Some(timer) = &self.timer
+            && ring_by(timer, at).await.is_ok()
+        {
+            return;
+        }
+        while now() < at {
+            crate::sleep(LOOK_EVERY.min(at.since(now()))).await;
+        }
     }
 }
 
@@ -147,7 +137,7 @@ mod tests {
     #[tokio::test]
     async fn an_alarm_rings_when_its_moment_has_come_and_not_before() {
         for timer in [timer().ok(), None] {
-            let mut alarm = BootAlarm { timer };
+            let mut alarm = SystemAlarm { timer };
             for _ in 0..3 {
                 let at = now().plus(Duration::from_millis(20));
                 alarm.ring_at(at).await;

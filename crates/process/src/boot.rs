@@ -1,0 +1,65 @@
+//! The boot clock of a process: it goes on during suspend, and a time daemon can make it faster, never slower.
+//!
+//! Owns: whose boot clock is read, the machine's or a simulated process's. Never: goes back.
+
+pub(crate) mod system;
+
+use crate::current;
+use crate::moment::Moment;
+use crate::process::Process;
+use crate::time::Sleep;
+use system::SystemAlarm;
+
+/// The time of the caller's boot clock.
+pub fn boot_now() -> Moment {
+    current::look(Process::boot_now).unwrap_or_else(system::now)
+}
+
+/// The boot clock of one process, whoever reads it. A client counts its leases by it, because they go on during suspend too.
+#[derive(Clone, Debug)]
+pub struct BootClock {
+    /// `None` is the real process.
+    process: Option<Process>,
+}
+
+impl BootClock {
+    /// The clock of the caller's process.
+    pub fn current() -> Self {
+        Self { process: current::current() }
+    }
+
+    /// The current instant.
+    pub fn now(&self) -> Moment {
+        self.process.as_ref().map_or_else(system::now, Process::boot_now)
+    }
+
+    /// Makes a timer of this clock. Call it inside the runtime that will wait for the timer.
+    pub fn alarm(&self) -> Alarm {
+        Alarm(
+            self.process.clone().map_or_else(|| AlarmKind::System(SystemAlarm::new()), AlarmKind::Simulated),
+        )
+    }
+}
+
+/// A timer of a boot clock. In a program it holds a descriptor, so it is made once and set many times.
+#[derive(Debug)]
+pub struct Alarm(AlarmKind);
+
+#[derive(Debug)]
+enum AlarmKind {
+    System(SystemAlarm),
+    Simulated(Process),
+}
+
+impl Alarm {
+    /// Returns at the instant `at`, or at once when that has passed. May be dropped and called again.
+    pub async fn ring_at(&mut self, at: Moment) {
+        match &mut self.0 {
+            AlarmKind::System(alarm) => alarm.ring_at(at).await,
+            AlarmKind::Simulated(process) => match process.made().checked_add(at.since_beginning()) {
+                Some(deadline) => Sleep::by_boot_clock(process.clone(), deadline).await,
+                None => std::future::pending().await,
+            },
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The network of a process.
+//!
+//! Owns: listening and connecting, over TCP or on a simulated network. Never: looks at a byte, or bounds the time of a
+//! connect.
+
+mod dial;
+mod host_names;
+mod listener;
+mod stream;
+
+use crate::current;
+use futures::future::BoxFuture;
+use host_names::HostNames;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::{fmt, io};
+use tokio::net::lookup_host;
+
+pub use listener::{Arrivals, Listener};
+pub use stream::{BoxedStream, ByteStream, Keepalive, Readiness, SimulatedStream, Stream};
+
+/// Listens at `address` on the network of the caller's process. Call it inside a runtime.
+///
+/// # Errors
+/// When the address can't be listened at.
+pub fn listen(address: SocketAddr) -> io::Result<Listener> {
+    Network::current().listen(address)
+}
+
+/// The network of one process, whoever uses it. A clone is another handle to the same.
+#[derive(Clone)]
+pub struct Network(NetworkKind);
+
+#[derive(Clone)]
+enum NetworkKind {
+    /// With the addresses that names had, if it remembers them.
+    System(Option<HostNames>),
+    Simulated(Arc<dyn SimulatedNetwork>),
+}
+
+/// One host's access to a network that a simulator or a test provides.
+pub trait SimulatedNetwork: Send + Sync + 'static {
+    /// Takes connections at `address` until the result is dropped.
+    ///
+    /// # Errors
+    /// When the address can't be listened at. By default that is so: the host only connects.
+    fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
+        Err(io::Error::new(io::ErrorKind::AddrNotAvailable, format!("this host can't listen at {address}")))
+    }
+
+    /// Connects to `address`, a `host:port`.
+    fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>>;
+}
+
+impl Network {
+    /// The network of the caller's process.
+    pub fn current() -> Self {
+        current::look(|process| process.host().network.clone()).flatten().unwrap_or(Self::system())
+    }
+
+    /// TCP, also in a simulated process: for a simulated network that carries its streams over real ones.
+    pub const fn system() -> Self {
+        Self(NetworkKind::System(None))
+    }
+
+    /// A network that `network` provides.
+    pub fn simulated(network: impl SimulatedNetwork) -> Self {
+        Self(NetworkKind::Simulated(Arc::new(network)))
+    }
+
+    /// The same network, but when the name server fails or is late, a name has the addresses that it had last. Only for
+    /// callers that check who answers.
+    #[must_use]
+    pub fn remembering_names(self) -> Self {
+        match self.0 {
+            NetworkKind::System(None) => Self(NetworkKind::System(Some(HostNames::default()))),
+            NetworkKind::System(Some(_)) | NetworkKind::Simulated(_) => self,
+        }
+    }
+
+    /// Listens at `address`. Call it inside a runtime.
+    ///
+    /// # Errors
+    /// When the address can't be listened at.
+    pub fn listen(&self, address: SocketAddr) -> io::Result<Listener> {
+        match &self.0 {
+            NetworkKind::System(_) => Listener::bind(self.clone(), address),
+            NetworkKind::Simulated(network) => {
+                Ok(Listener::simulated(self.clone(), network.listen(address)?))
+            }
+        }
+    }
+
+    /// Connects to `address`, a `host:port`. A name is looked up each time, because a host may have moved; if it has several
+    /// addresses, the first one that answers is used. The caller bounds the time.
+    ///
+    /// # Errors
+    /// When the name has no address, or none of them takes the connection.
+    pub async fn connect(&self, address: &str) -> io::Result<Stream> {
+        let addresses = match &self.0 {
+            NetworkKind::Simulated(network) => return network.connect(address).await,
+            NetworkKind::System(Some(names)) => names.addresses(address).await?,
+            NetworkKind::System(None) => lookup_host(address).await?.collect(),
+        };
+        let stream = dial::connect(addresses).await?;
+        let peer = stream.peer_addr().ok();
+        Stream::tcp(stream, peer)
+    }
+}
+
+impl fmt::Debug for Network {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.0 {
+            NetworkKind::System(_) => "the system's network",
+            NetworkKind::Simulated(_) => "a simulated network",
+        })
+    }
+}

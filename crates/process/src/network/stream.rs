@@ -1,0 +1,254 @@
+//! One end of a connection.
+//!
+//! Owns: the options of its socket, and that a TCP stream costs a branch and no more. Never: holds a byte.
+
+use rustix::net::{Shutdown, shutdown, sockopt};
+use std::fmt;
+use std::future::poll_fn;
+use std::io::{self, IoSlice};
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, Interest, ReadBuf};
+use tokio::net::TcpStream;
+
+/// Bytes in both directions, in order: a [`Stream`], or a protocol such as TLS on one.
+pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for S {}
+
+/// Any such stream.
+pub type BoxedStream = Box<dyn ByteStream>;
+
+/// One end of a connection of a simulated network.
+pub trait SimulatedStream: ByteStream + Sync + 'static {
+    /// The calls that don't wait. Only a node's server for clients uses them; without them they fail as unsupported.
+    fn readiness(&self) -> Option<&dyn Readiness> {
+        None
+    }
+}
+
+impl SimulatedStream for DuplexStream {}
+
+/// The calls of a simulated stream that don't wait.
+pub trait Readiness: Sync {
+    /// As [`Stream::poll_readable`].
+    fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
+
+    /// As [`Stream::poll_writable`].
+    fn poll_writable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
+
+    /// As [`Stream::try_read`].
+    fn try_read(&self, bytes: &mut [u8]) -> io::Result<usize>;
+
+    /// As [`Stream::try_write`].
+    fn try_write(&self, bytes: &[u8]) -> io::Result<usize>;
+
+    /// As [`Stream::end_writing`].
+    fn end_writing(&self) -> io::Result<()>;
+
+    /// Ready when [`Stream::closed_by_peer`] returns.
+    fn poll_closed_by_peer(&self, cx: &mut Context<'_>) -> Poll<()>;
+}
+
+/// When a peer that has vanished without a word counts as gone.
+#[derive(Clone, Copy, Debug)]
+pub struct Keepalive {
+    /// A silent peer is asked after this time whether it is there.
+    pub after: Duration,
+    /// Time from one such question to the next.
+    pub every: Duration,
+    /// The stream breaks when bytes or questions weren't acknowledged for this long, in ms.
+    pub unacknowledged_ms: u32,
+}
+
+/// One end of a connection. It sends what is written at once. Only one task waits for each direction.
+pub struct Stream {
+    peer: Option<SocketAddr>,
+    kind: StreamKind,
+}
+
+enum StreamKind {
+    Tcp(TcpStream),
+    Simulated(Box<dyn SimulatedStream>),
+}
+
+impl Stream {
+    pub(super) fn tcp(stream: TcpStream, peer: Option<SocketAddr>) -> io::Result<Self> {
+        // Messages are written whole, so delaying one gains nothing.
+        stream.set_nodelay(true)?;
+        Ok(Self { peer, kind: StreamKind::Tcp(stream) })
+    }
+
+    /// A stream of a simulated network, whose other end is at `peer`.
+    pub fn simulated(stream: impl SimulatedStream, peer: Option<SocketAddr>) -> Self {
+        Self { peer, kind: StreamKind::Simulated(Box::new(stream)) }
+    }
+
+    /// Where the peer is, if that is known.
+    pub const fn peer_address(&self) -> Option<SocketAddr> {
+        self.peer
+    }
+
+    /// Lets the stream break when its peer has vanished. A simulated network has times of its own for that.
+    ///
+    /// # Errors
+    /// When the stream is gone already.
+    pub fn set_keepalive(&self, keepalive: Keepalive) -> io::Result<()> {
+        if let StreamKind::Tcp(stream) = &self.kind {
+            sockopt::set_socket_keepalive(stream, true)?;
+            sockopt::set_tcp_keepidle(stream, keepalive.after)?;
+            sockopt::set_tcp_keepintvl(stream, keepalive.every)?;
+            // With this option Linux judges the questions by their time, and not by their count.
+            sockopt::set_tcp_user_timeout(stream, keepalive.unacknowledged_ms)?;
+        }
+        Ok(())
+    }
+
+    /// Whether there may be something to read: bytes, the end, or an error.
+    ///
+    /// # Errors
+    /// When the stream can't be waited for.
+    pub fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &self.kind {
+            StreamKind::Tcp(stream) => stream.poll_read_ready(cx),
+            StreamKind::Simulated(stream) => readiness(&**stream)?.poll_readable(cx),
+        }
+    }
+
+    /// Whether something may be written.
+    ///
+    /// # Errors
+    /// When the stream can't be waited for.
+    pub fn poll_writable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &self.kind {
+            StreamKind::Tcp(stream) => stream.poll_write_ready(cx),
+            StreamKind::Simulated(stream) => readiness(&**stream)?.poll_writable(cx),
+        }
+    }
+
+    /// Reads what is there; 0 is the end.
+    ///
+    /// # Errors
+    /// With `WouldBlock` when nothing is there, and when the stream is broken.
+    pub fn try_read(&self, bytes: &mut [u8]) -> io::Result<usize> {
+        match &self.kind {
+            StreamKind::Tcp(stream) => stream.try_read(bytes),
+            StreamKind::Simulated(stream) => readiness(&**stream)?.try_read(bytes),
+        }
+    }
+
+    /// Writes as much as there is room for, at least a byte.
+    ///
+    /// # Errors
+    /// With `WouldBlock` when there is no room, and when the stream is broken.
+    pub fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
+        match &self.kind {
+            StreamKind::Tcp(stream) => stream.try_write(bytes),
+            StreamKind::Simulated(stream) => readiness(&**stream)?.try_write(bytes),
+        }
+    }
+
+    /// Says to the peer that nothing more comes. What it sends can still be read.
+    ///
+    /// # Errors
+    /// When the stream is broken.
+    pub fn end_writing(&self) -> io::Result<()> {
+        match &self.kind {
+            StreamKind::Tcp(stream) => Ok(shutdown(stream, Shutdown::Write)?),
+            StreamKind::Simulated(stream) => readiness(&**stream)?.end_writing(),
+        }
+    }
+
+    /// Writes from several places.
+    ///
+    /// # Errors
+    /// As [`Stream::try_write`].
+    pub fn try_write_vectored(&self, bytes: &[IoSlice<'_>]) -> io::Result<usize> {
+        match &self.kind {
+            StreamKind::Tcp(stream) => stream.try_write_vectored(bytes),
+            StreamKind::Simulated(_) => {
+                self.try_write(bytes.iter().find(|bytes| !bytes.is_empty()).map_or(&[], |bytes| bytes))
+            }
+        }
+    }
+
+    /// Waits until the peer has closed its side or the stream has failed, also while bytes that came before are unread.
+    pub async fn closed_by_peer(&self) {
+        match &self.kind {
+            // Unread bytes hide the close from a task that waits to read, so this asks for urgent data, which nobody sends,
+            // and which the runtime also reports as ready when the reading side is closed.
+            StreamKind::Tcp(stream) => drop(stream.ready(Interest::PRIORITY).await),
+            StreamKind::Simulated(stream) => {
+                if let Some(stream) = stream.readiness() {
+                    poll_fn(|cx| stream.poll_closed_by_peer(cx)).await;
+                }
+            }
+        }
+    }
+}
+
+fn readiness(stream: &dyn SimulatedStream) -> io::Result<&dyn Readiness> {
+    stream.readiness().ok_or_else(|| io::ErrorKind::Unsupported.into())
+}
+
+impl AsyncRead for Stream {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        match &mut self.get_mut().kind {
+            StreamKind::Tcp(stream) => Pin::new(stream).poll_read(cx, buffer),
+            StreamKind::Simulated(stream) => Pin::new(stream).poll_read(cx, buffer),
+        }
+    }
+}
+
+impl AsyncWrite for Stream {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        match &mut self.get_mut().kind {
+            StreamKind::Tcp(stream) => Pin::new(stream).poll_write(cx, bytes),
+            StreamKind::Simulated(stream) => Pin::new(stream).poll_write(cx, bytes),
+        }
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        match &mut self.get_mut().kind {
+            StreamKind::Tcp(stream) => Pin::new(stream).poll_write_vectored(cx, bytes),
+            StreamKind::Simulated(stream) => Pin::new(stream).poll_write_vectored(cx, bytes),
+        }
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        match &self.kind {
+            StreamKind::Tcp(stream) => stream.is_write_vectored(),
+            StreamKind::Simulated(stream) => stream.is_write_vectored(),
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut self.get_mut().kind {
+            StreamKind::Tcp(stream) => Pin::new(stream).poll_flush(cx),
+            StreamKind::Simulated(stream) => Pin::new(stream).poll_flush(cx),
+        }
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut self.get_mut().kind {
+            StreamKind::Tcp(stream) => Pin::new(stream).poll_shutdown(cx),
+            StreamKind::Simulated(stream) => Pin::new(stream).poll_shutdown(cx),
+        }
+    }
+}
+
+impl fmt::Debug for Stream {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Stream").field("peer", &self.peer).finish_non_exhaustive()
+    }
+}
