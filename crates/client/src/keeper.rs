@@ -232,7 +232,13 @@ impl Keeper {
         for (key, facts) in due.changed {
             self.publish(key, facts);
         }
+        debug_assert_eq!(
+            self.kept.len(),
+            self.renewer.count(),
+            "a lease isn't renewed, or has no holder to tell"
+        );
         for key in due.renew {
+            debug_assert!(self.kept.contains_key(&key), "lease {key} is due, and its names are unknown");
             let Some(kept) = self.kept.get(&key) else { continue };
             let links = self.links.clone();
             let (lease, within) = (kept.lease.clone(), kept.timing.answer_within);

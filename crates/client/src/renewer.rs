@@ -90,6 +90,7 @@ pub(crate) struct Renewer {
 impl Renewer {
     /// Begins to keep a lease, and returns the first facts about it.
     pub(crate) fn keep(&mut self, key: Key, granted: &Granted) -> LeaseFacts {
+        debug_assert!(!self.leases.contains_key(&key), "lease {key} is kept twice");
         let lease = Lease::new(granted);
         let facts = lease.facts;
         self.put(key, lease);
@@ -103,6 +104,11 @@ impl Renewer {
         {
             self.on_their_way -= 1;
         }
+    }
+
+    /// How many leases are kept.
+    pub(crate) fn count(&self) -> usize {
+        self.leases.len()
     }
 
     /// When to ask [`Self::due`] again; `None` while there is nothing to wait for.
@@ -130,6 +136,20 @@ impl Renewer {
             self.on_their_way += 1;
         }
         due.renew = ready.into_iter().map(|(_, key)| key).collect();
+        debug_assert!(
+            self.wake_at().is_none_or(|at| at > now),
+            "something stays due: the keeper would never sleep"
+        );
+        debug_assert_eq!(
+            self.turns.len(),
+            self.leases.len(),
+            "each lease has one time at which its state changes"
+        );
+        debug_assert!(
+            self.on_their_way <= ON_THEIR_WAY_MAX
+                && self.renewals.len() + self.on_their_way <= self.leases.len(),
+            "more renewals are counted than there can be"
+        );
         due
     }
 
@@ -178,6 +198,10 @@ impl Renewer {
         let Some(mut lease) = self.take(key) else { return };
         let before = lease.facts;
         change(&mut lease);
+        let LeaseFacts { deadline, doubt_at, is_final, .. } = lease.facts;
+        debug_assert!(deadline >= before.deadline, "the holder of lease {key} was promised a later deadline");
+        debug_assert!(is_final || !before.is_final, "lease {key} was final, and is renewed again");
+        debug_assert!(doubt_at.is_none_or(|at| at <= deadline), "lease {key} would be lost late");
         if lease.facts != before {
             changed.push((key, lease.facts));
         }
@@ -192,9 +216,11 @@ impl Renewer {
     fn take(&mut self, key: Key) -> Option<Lease> {
         let lease = self.leases.remove(&key)?;
         if let Some(at) = lease.renew_at() {
-            self.renewals.remove(&(at, key));
+            let was_planned = self.renewals.remove(&(at, key));
+            debug_assert!(was_planned, "lease {key} would never have been renewed");
         }
-        self.turns.remove(&(lease.turns_at(), key));
+        let was_watched = self.turns.remove(&(lease.turns_at(), key));
+        debug_assert!(was_watched, "the loss of lease {key} would never have been told");
         Some(lease)
     }
 

@@ -23,7 +23,8 @@ impl Shared {
     }
 
     pub(crate) fn publish(&self, facts: LeaseFacts) {
-        self.facts.send_replace(facts);
+        let before = self.facts.send_replace(facts);
+        debug_assert!(before.lost.is_none(), "a loss is final, and told once");
         if facts.lost.is_some() {
             self.over.cancel();
         }

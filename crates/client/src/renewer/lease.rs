@@ -64,6 +64,7 @@ impl Lease {
     }
 
     pub(super) fn sent(&mut self) {
+        debug_assert!(self.renew_at().is_some(), "a lease is renewed that is final, or twice at a time");
         self.is_on_its_way = true;
     }
 

@@ -119,6 +119,10 @@ impl Queue {
 
     /// Takes what is said seldom, whether there is room or not.
     pub(super) fn push_always(&self, said: AuditInput) {
+        debug_assert!(
+            !matches!(said, AuditInput::Seen(_) | AuditInput::Denied(_)),
+            "a record passes the bound"
+        );
         self.push(said, 0);
     }
 
@@ -209,6 +213,7 @@ impl Queue {
             }
             return QueueItem::Said(missing, said);
         }
+        debug_assert_eq!(waiting.weight, 0, "an empty queue has lost room");
         let missing = std::mem::take(&mut waiting.missing);
         match (missing.is_nothing(), waiting.phase) {
             (false, _) => QueueItem::Missing(missing),

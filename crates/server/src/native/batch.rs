@@ -87,6 +87,7 @@ async fn each<T>(
 ) -> Vec<(AnswerSlot, RequestEnd)> {
     match called {
         Ok(Stamped { body, position }) => {
+            debug_assert_eq!(body.len(), places.len(), "L2: each request of a batch has one result");
             let ends = body.into_iter().map(|one| RequestEnd::at((outcome(one), position)));
             places.into_iter().zip(ends).collect()
         }

@@ -19,7 +19,7 @@ use crate::streams::ClientStream;
 use futures::FutureExt as _;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use kunci_api::native::{Answer, BadLine, Hello, Line, Request, Subject, Tag};
+use kunci_api::native::{Answer, BadLine, Hello, Line, Op, Outcome, Request, Subject, Tag};
 use kunci_api::{Code, Problem};
 use kunci_process::sleep_until;
 use kunci_replica::Lead;
@@ -151,6 +151,10 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                 self.shared.next_turn().await;
                 continue;
             }
+            debug_assert!(
+                self.order.len() == 0 || !self.calls.is_empty(),
+                "L2: no call will answer a request"
+            );
             if self.is_over() {
                 return Ok(());
             }
@@ -333,6 +337,9 @@ impl<'a, S: ClientStream> Connection<'a, S> {
 
     fn say(&mut self, subject: Option<Subject>, tag: Option<Tag>, end: RequestEnd) {
         let RequestEnd { outcome, position, grant } = end;
+        let is_acquire = subject.as_ref().is_some_and(|subject| subject.op == Op::Acquire);
+        let is_grant = is_acquire && matches!(outcome, Outcome::Granted(_));
+        debug_assert_eq!(is_grant, grant.is_some(), "S7: a grant goes out with its call, or it is abandoned");
         self.proof.of_answer(self.shared, subject.as_ref(), &outcome);
         self.ends.of_answer(self.shared, subject.as_ref(), &outcome);
         self.output.push(&Answer { subject, outcome, at: at(position), tag }, grant);

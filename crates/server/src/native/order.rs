@@ -94,13 +94,15 @@ impl<T> AnswerOrder<T> {
             Turn::InLane(number) => self.end_in_lane(&subject, number, end),
         };
         self.count -= due.len();
+        debug_assert!(self.lanes.len() <= self.count, "a lane is kept without a request");
         due
     }
 
     fn end_in_lane(&mut self, subject: &Subject, number: u64, end: T) -> Vec<DueAnswer<T>> {
-        // A lane exists as long as it has a request.
+        debug_assert!(self.lanes.contains_key(subject), "a lane exists as long as it has a request");
         let Some(lane) = self.lanes.get_mut(subject) else { return Vec::new() };
         let behind = usize::try_from(number - lane.first).unwrap_or(usize::MAX);
+        debug_assert!(matches!(lane.ends.get(behind), Some(None)), "a request ends once, in its own place");
         if let Some(mine) = lane.ends.get_mut(behind) {
             *mine = Some(end);
         }

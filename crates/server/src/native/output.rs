@@ -62,6 +62,11 @@ impl Output {
                 Err(error) => return Err(error),
             }
         }
+        // S7: a call that is dropped after its line went out would have a known grant abandoned.
+        debug_assert!(
+            self.len() > 0 || self.grants.is_empty(),
+            "a grant went out, and isn't noted as delivered"
+        );
         if self.len() == 0 || self.sent > SENT_BYTES_MAX {
             self.before += self.sent as u64;
             self.bytes.drain(..self.sent);

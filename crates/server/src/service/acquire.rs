@@ -114,6 +114,7 @@ impl OpenCall {
         let answered = match outcome {
             CallOutcome::Final(answered) => answered,
             CallOutcome::StillQueued(answered) => {
+                debug_assert!(answered.value > 0, "a waiter that is sent away has a place in its queue");
                 let queued = QueuedBody {
                     acquired: false,
                     queued: true,
@@ -126,6 +127,10 @@ impl OpenCall {
         };
         match &answered.value {
             AcquireReply::Granted(grant) => {
+                debug_assert!(
+                    grant.token.revision() <= answered.revision,
+                    "S2: a token is newer than its answer"
+                );
                 let body = grant_body(grant, &self.request_id, &answered);
                 Ok(Stamped { body: AcquireAnswer::Granted(body), position: answered.position })
             }
