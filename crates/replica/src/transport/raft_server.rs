@@ -9,7 +9,6 @@
 
 mod answers;
 mod appends;
-mod install_gate;
 
 use super::dial::Dialer;
 use super::endpoint::Incoming;
@@ -21,7 +20,6 @@ use crate::quorum::Raft;
 use crate::quorum::abstention::Abstention;
 use crate::quorum::succession::Succession;
 use crate::snapshot_store::SnapshotStore;
-use install_gate::InstallGate;
 use kunci_types::NodeId;
 use std::io;
 use std::sync::Arc;
@@ -40,7 +38,6 @@ pub(crate) struct RaftServer {
     pub(super) on_report: OnReport,
     /// The snapshot that is coming in. One for the node, whatever number of connections there is.
     pub(super) half_received: PartialSnapshot,
-    pub(super) gate: InstallGate,
 }
 
 impl RaftServer {
@@ -53,16 +50,7 @@ impl RaftServer {
     ) -> Self {
         let (roster, half_received) = (dialer.roster().clone(), PartialSnapshot::default());
         let succession = Succession::new(raft.clone(), dialer, abstention.clone());
-        Self {
-            raft,
-            snapshots,
-            roster,
-            succession,
-            abstention,
-            on_report,
-            half_received,
-            gate: InstallGate::default(),
-        }
+        Self { raft, snapshots, roster, succession, abstention, on_report, half_received }
     }
 }
 

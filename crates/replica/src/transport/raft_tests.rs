@@ -2,10 +2,10 @@
 
 mod appends;
 mod cluster;
-mod install_gate;
 mod net;
 mod requests;
 mod rules;
 mod snapshots;
 mod streams;
 mod succession;
+mod two_installs;

@@ -9,7 +9,7 @@ use super::super::raft_frames::{
 };
 use super::{RaftServer, ServeError};
 use crate::raft_types::TypeConfig;
-use futures::StreamExt;
+use futures::{StreamExt, stream};
 use kunci_process::timeout;
 use kunci_types::NodeId;
 use openraft::errors::Fatal;
@@ -29,8 +29,9 @@ pub(super) async fn serve(
     let mut requests = frames(reader, BODY_BYTES_MAX);
     // When this function returns the library's side ends too, for lack of a sender.
     let (to_raft, fed) = mpsc::channel(IN_FLIGHT_MAX);
+    let fed = stream::unfold(fed, |mut fed| async { Some((fed.recv().await?, fed)) });
     // A group of entries gets on disk together, and its answers leave together.
-    let mut answers = pin!(host.raft.stream_append(host.gate.appends(fed)).ready_chunks(IN_FLIGHT_MAX));
+    let mut answers = pin!(host.raft.stream_append(fed).ready_chunks(IN_FLIGHT_MAX));
     let mut under_way = PendingAppends::default();
     loop {
         tokio::select! {

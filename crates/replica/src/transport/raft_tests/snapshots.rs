@@ -42,7 +42,7 @@ pub(super) async fn source(net: &Net, leases: u64) -> (Node, Snapshot) {
 }
 
 /// Sends to node 1 as the library would.
-async fn send(
+pub(super) async fn send(
     net: &Net,
     vote: Vote,
     snapshot: &Snapshot,

@@ -79,6 +79,8 @@ impl Receiving<'_> {
     /// Gives the last answer.
     async fn run(&mut self) -> Result<ReceiverAnswer, ServeError> {
         let half_received = self.host.half_received.clone();
+        // Held until the install has ended: the library can panic when it gets a snapshot during the install of another (its
+        // issue 2116; see `tests/two_installs.rs`).
         let mut half = self.sender.hear_working(half_received.lock()).await;
         if let Some(response) = self.needs_nothing() {
             return Ok(ReceiverAnswer::Done(response));
@@ -156,7 +158,7 @@ impl Receiving<'_> {
 
     async fn install(&mut self, file: SnapshotFile) -> Result<ReceiverAnswer, ServeError> {
         let snapshot = Snapshot { meta: self.offer.meta.clone(), snapshot: file };
-        let installed = self.host.gate.install(&self.host.raft, self.offer.vote, snapshot);
+        let installed = self.host.raft.install_full_snapshot(self.offer.vote, snapshot);
         let installed = self.sender.hear_working(installed).await;
         Ok(ReceiverAnswer::Done(installed.map_err(|fatal| ServeError::Stopped(fatal.to_string()))?))
     }
