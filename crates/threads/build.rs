@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 19] = [
+const FILES: [&str; 20] = [
     "replica/src/access_in_force.rs",
     "replica/src/batcher.rs",
     "replica/src/call.rs",
@@ -19,7 +19,8 @@ const FILES: [&str; 19] = [
     "replica/src/fair_queue.rs",
     "replica/src/holders.rs",
     "replica/src/late.rs",
-    "replica/src/leader.rs",
+    "replica/src/lead.rs",
+    "replica/src/leadership.rs",
     "replica/src/log_answer.rs",
     "replica/src/measures.rs",
     "replica/src/observer.rs",

@@ -15,7 +15,7 @@ use crate::raft_types::{EntryBytes, EntryReplies};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::StateMachine;
 use crate::term::InFlight;
-use crate::transport::IncomingConnections;
+use kunci_transport::IncomingConnections;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -5,11 +5,11 @@
 
 mod restore;
 
-use crate::data_folder::ClusterId;
 use crate::log_answer::LogAnswer;
 use crate::snapshot_store::format::{FileHeader, SnapshotReader, SnapshotWriter};
 use bytes::Bytes;
 use kunci_core::{DecodeError, FEATURE_LEVEL, LockTable, Restore, Snapshot};
+use kunci_transport::ClusterId;
 use kunci_types::{AccessMode, WallTime};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read};

@@ -10,11 +10,11 @@ use crate::agreement::{Agreement, WrittenEntry};
 use crate::config::{BatchLimits, ReplicaConfig};
 use crate::fair_queue::{FairQueue, NotQueued, Weighted};
 use crate::late::LateAcquires;
+use crate::leadership::Leadership;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::measures::Measures;
 use crate::raft_types::{EntryBytes, EntryReplies};
 use crate::read::UnchangedAnswers;
-use crate::replica_parts::ReplicaParts;
 use crate::state_machine::Machine;
 use kunci_core::command::{Command, Entry, Provenance};
 use kunci_core::key::{KeyOperation, KeySelection, Transaction};
@@ -50,12 +50,18 @@ pub(crate) struct Batcher {
 
 impl Batcher {
     /// Starts the loop that forms entries, until this is dropped.
-    pub(crate) fn start(parts: &Arc<ReplicaParts>, agreement: Agreement, config: &ReplicaConfig) -> Self {
+    pub(crate) fn start(
+        machine: &Arc<Machine>,
+        leadership: &Arc<Leadership>,
+        agreement: Agreement,
+        config: &ReplicaConfig,
+    ) -> Self {
         let renewals = Arc::new(FairQueue::new(config.batch.renewals_waiting_max));
         let others = Arc::new(FairQueue::new(config.queued_commands_max));
         let end = CancellationToken::new();
         let forming = BatchLoop {
-            parts: Arc::clone(parts),
+            machine: Arc::clone(machine),
+            leadership: Arc::clone(leadership),
             agreement,
             renewals: Arc::clone(&renewals),
             others: Arc::clone(&others),
@@ -64,7 +70,7 @@ impl Batcher {
             end: end.clone(),
         };
         kunci_process::spawn(forming.run());
-        Self { renewals, others, measures: Arc::clone(&parts.machine.measures), _end: end.drop_guard() }
+        Self { renewals, others, measures: Arc::clone(&machine.measures), _end: end.drop_guard() }
     }
 
     /// Queues a command, or refuses it at once and gives it back.
@@ -86,7 +92,8 @@ impl Batcher {
 }
 
 struct BatchLoop {
-    parts: Arc<ReplicaParts>,
+    machine: Arc<Machine>,
+    leadership: Arc<Leadership>,
     agreement: Agreement,
     renewals: Arc<FairQueue>,
     others: Arc<FairQueue>,
@@ -103,7 +110,7 @@ impl BatchLoop {
             let Some(proposals) = self.gather().await else { break };
             // Asked first, so that the state has all earlier changes in it when it is looked at.
             let is_settled = Arc::strong_count(&self.changing) == 1;
-            match UnchangedAnswers::of(&proposals, &self.parts.machine, &self.parts.term) {
+            match UnchangedAnswers::of(&proposals, &self.machine, &self.leadership.term) {
                 Some(answers) if is_settled && !answers.is_time_due() => {
                     self.read(proposals, answers, permit);
                 }
@@ -123,7 +130,7 @@ impl BatchLoop {
             () = self.end.cancelled() => return None,
             () = self.renewals.ready() => {}
             () = self.others.ready() => {}
-            () = self.parts.time_is_due.notified() => {}
+            () = self.leadership.time_is_due.notified() => {}
         }
         // Tasks that are ready to run may submit further commands.
         tokio::task::yield_now().await;
@@ -141,7 +148,7 @@ impl BatchLoop {
 
     /// Answers commands that change nothing, after one proof for all of them.
     fn read(&self, proposals: Vec<Proposal>, answers: UnchangedAnswers, permit: OwnedSemaphorePermit) {
-        let (agreement, machine) = (self.agreement.clone(), Arc::clone(&self.parts.machine));
+        let (agreement, machine) = (self.agreement.clone(), Arc::clone(&self.machine));
         kunci_process::spawn(async move {
             let proved = agreement.prove_lead().await;
             drop(permit);
@@ -152,12 +159,12 @@ impl BatchLoop {
     /// `held` is dropped once the outcome of the entry is there.
     async fn propose(&mut self, proposals: Vec<Proposal>, held: (OwnedSemaphorePermit, Option<Arc<()>>)) {
         // The time is read after the last command arrived, so no lease can end before its renewal came.
-        let Some((in_flight, now)) = self.parts.term.propose() else {
-            return self.refuse(proposals, self.parts.term.refusal());
+        let Some((in_flight, now)) = self.leadership.term.propose() else {
+            return self.refuse(proposals, self.leadership.term.refusal());
         };
-        let (proposals, late) = LateAcquires::part(proposals, &self.parts.machine, &self.others);
+        let (proposals, late) = LateAcquires::part(proposals, &self.machine, &self.others);
         let began = kunci_process::now();
-        self.parts.machine.measures.batch_commands.record(proposals.len() as u64);
+        self.machine.measures.batch_commands.record(proposals.len() as u64);
         let count = proposals.len();
         let (mut commands, mut origins, mut replies) =
             (Vec::with_capacity(count), Vec::with_capacity(count), Vec::with_capacity(count));
@@ -170,14 +177,14 @@ impl BatchLoop {
         let bytes = EntryBytes(Entry { now, commands, provenance }.encode().into());
         // Appending in this loop, not in a task, keeps the entries in the order of their time.
         let appended = self.agreement.append(bytes, &in_flight).await;
-        let parts = Arc::clone(&self.parts);
+        let (machine, leadership) = (Arc::clone(&self.machine), Arc::clone(&self.leadership));
         kunci_process::spawn(async move {
             let outcome = appended.outcome().await;
             if outcome.is_ok() {
-                parts.machine.measures.commit.record_time(kunci_process::since(began));
+                machine.measures.commit.record_time(kunci_process::since(began));
                 // More leases are due than one entry ends, so the next entry follows without waiting for a tick.
-                if parts.machine.view(|state| state.table.is_behind()) {
-                    parts.time_is_due.notify_one();
+                if machine.view(|state| state.table.is_behind()) {
+                    leadership.time_is_due.notify_one();
                 }
             }
             drop((held, in_flight));
@@ -188,7 +195,7 @@ impl BatchLoop {
 
     fn refuse(&self, proposals: Vec<Proposal>, refusal: Refusal) {
         for proposal in proposals {
-            proposal.refuse(&self.parts.machine, refusal);
+            proposal.refuse(&self.machine, refusal);
         }
     }
 }

@@ -170,8 +170,10 @@ impl CallState {
     /// The end of a term has ended the call, and the next takeover detaches its waiter. But if this node has taken over again,
     /// the acquire may have come after that takeover, so the waiter is detached here.
     async fn end_with_term(&mut self) -> Result<CallOutcome, Refusal> {
-        if matches!(self.replica.parts.term.phase(), LeaderPhase::Serving | LeaderPhase::HandingOver)
-            && let Ok(detached) = self.detach(Departure::Answered).await
+        if matches!(
+            self.replica.parts.leadership.term.phase(),
+            LeaderPhase::Serving | LeaderPhase::HandingOver
+        ) && let Ok(detached) = self.detach(Departure::Answered).await
             && let Reply::Detach(DetachReply::Granted(grant)) = detached.value.clone()
         {
             return self.finish(Ok(detached.map(|_| AcquireReply::Granted(grant))));
@@ -213,7 +215,7 @@ impl CallState {
     async fn propose_surely(&self, command: Command) -> Result<LogAnswer<Reply>, Refusal> {
         loop {
             let decided = self.replica.propose(command.clone()).await;
-            let stays = || self.replica.parts.term.phase() != LeaderPhase::NotLeading;
+            let stays = || self.replica.parts.leadership.term.phase() != LeaderPhase::NotLeading;
             match decided {
                 Err(Refusal::Overloaded) => sleep(AGAIN_AFTER).await,
                 Err(Refusal::NoLeader) if stays() => sleep(AGAIN_AFTER).await,

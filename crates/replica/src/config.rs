@@ -1,11 +1,9 @@
 //! The configuration of a replica, and the errors of opening one.
 
-use crate::data_folder::{ClusterId, FolderError};
+use crate::data_folder::FolderError;
 use crate::log_store::LogOptions;
 use crate::observer::Observer;
-use crate::peers::Peers;
-use crate::raft_types::Member;
-use crate::transport::TlsError;
+use kunci_transport::{ClusterId, Member, Peers, TlsError};
 use kunci_types::{AgreementName, NodeId};
 use std::path::PathBuf;
 use std::sync::Arc;

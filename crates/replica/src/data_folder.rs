@@ -20,8 +20,9 @@ use durable::{make_folder, settle_names};
 pub(crate) use durable::{put_in_place, sync_folder};
 pub use error::FolderError;
 pub(crate) use error::doing;
-pub use identity::{ClusterId, FOLDER_FORMAT, Identity};
-pub(crate) use identity::{Started, identity_file};
+pub use identity::{FOLDER_FORMAT, Identity};
+pub(crate) use identity::{Started, draw_cluster_id, identity_file};
+use kunci_transport::ClusterId;
 use kunci_types::{AgreementName, LogIndex, NodeId, Revision};
 use lock::FolderLock;
 use std::path::{Path, PathBuf};
@@ -155,7 +156,7 @@ async fn new_identity(files: &dyn Files, path: &Path, expected: Expected) -> Res
         return Err(FolderError::IdentityMissing { folder: path.to_owned(), found });
     }
     let identity = Identity {
-        cluster_id: expected.cluster_id.map_or_else(|| ClusterId::draw_for(path), Ok)?,
+        cluster_id: expected.cluster_id.map_or_else(|| draw_cluster_id(path), Ok)?,
         node_id: expected.node_id.unwrap_or(NodeId::new(1)),
         agreement: expected.agreement.unwrap_or(AgreementName::Quorum),
         token_floor: expected.token_floor.unwrap_or(Revision::ZERO),

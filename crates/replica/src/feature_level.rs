@@ -4,12 +4,11 @@
 //! asked to.
 
 use crate::members::ChangeRefused;
-use crate::raft_types::Member;
 use crate::replica::Replica;
 use crate::replica_parts::ReplicaParts;
-use crate::transport::NodeAtAddress;
 use kunci_core::command::{Command, RaiseFeatureLevel};
 use kunci_core::reply::Repeated;
+use kunci_transport::{Member, NodeAtAddress};
 use kunci_types::{NodeId, Origin};
 
 impl Replica {
@@ -19,7 +18,7 @@ impl Replica {
     /// When a member doesn't answer or doesn't know the level, or this node doesn't lead.
     pub async fn raise_feature_level(&self, level: u32, origin: Origin) -> Result<Repeated, ChangeRefused> {
         let parts = &self.parts;
-        parts.term.check_served()?;
+        parts.leadership.term.check_served()?;
         if level <= parts.feature_level() {
             return Ok(Repeated::Yes);
         }

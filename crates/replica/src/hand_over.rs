@@ -42,8 +42,8 @@ pub(crate) trait HandsOver {
     /// When this node doesn't lead, or no member can take over; it goes on leading then.
     async fn hand_over(&self, to: Option<NodeId>) -> Result<NodeId, ChangeRefused> {
         let parts = self.parts();
-        let _one_at_a_time = parts.handing_over.lock().await;
-        parts.term.check_served()?;
+        let _one_at_a_time = parts.leadership.handing_over.lock().await;
+        parts.leadership.term.check_served()?;
         let targets = self.targets();
         let targets = match to {
             Some(to) if to == parts.me.node_id => return Ok(to),
@@ -55,7 +55,7 @@ pub(crate) trait HandsOver {
             None => targets,
         };
         for target in &targets {
-            if !parts.term.pause() {
+            if !parts.leadership.term.pause() {
                 return Err(Refusal::NoLeader.into());
             }
             match self.give_to(*target).await {
@@ -63,7 +63,7 @@ pub(crate) trait HandsOver {
                     tracing::info!(to = leader.get(), "handed leadership over");
                     return Ok(leader);
                 }
-                None if parts.term.resume() => {
+                None if parts.leadership.term.resume() => {
                     tracing::warn!(
                         to = target.get(),
                         "the hand-over didn't succeed in time; this node goes on leading"
@@ -101,7 +101,7 @@ impl Preference {
 
     fn due(&mut self, agreement: &impl HandsOver) -> Option<NodeId> {
         let (parts, now) = (agreement.parts(), kunci_process::now());
-        if parts.term.phase() != LeaderPhase::Serving {
+        if parts.leadership.term.phase() != LeaderPhase::Serving {
             *self = Self::default();
             return None;
         }

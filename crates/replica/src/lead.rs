@@ -2,8 +2,6 @@
 //!
 //! Owns: the answer that both client protocols act on.
 
-use crate::replica_parts::ReplicaParts;
-use crate::term::LeaderPhase;
 use kunci_types::NodeId;
 use tokio::time::Instant;
 
@@ -48,25 +46,5 @@ impl Lead {
             Self::Nobody { since, .. } => Self::Nobody { why, since: *since },
             Self::Here | Self::At { .. } => Self::Nobody { why, since: kunci_process::now() },
         }
-    }
-}
-
-impl ReplicaParts {
-    /// Publishes who leads. Unless that is this node, `otherwise` tells, from the previous answer.
-    pub(crate) fn publish_lead(&self, otherwise: impl FnOnce(&Lead) -> Lead) {
-        self.lead.send_if_modified(|lead| {
-            let seen = match self.term.phase() {
-                LeaderPhase::Serving => Lead::Here,
-                LeaderPhase::HandingOver => lead.then_nobody(NoLead::HandingOver),
-                LeaderPhase::WithoutQuorum => lead.then_nobody(NoLead::NoQuorum),
-                LeaderPhase::NotLeading => otherwise(lead),
-            };
-            let changes = *lead != seen;
-            if changes {
-                self.machine.measures.lead_changed(lead, &seen);
-            }
-            *lead = seen;
-            changes
-        });
     }
 }

@@ -12,19 +12,18 @@ pub mod backup;
 pub mod data_folder;
 pub mod log_store;
 pub mod measures;
-pub mod raft_types;
 pub mod repair;
 pub mod snapshot_store;
 pub mod storage;
-pub mod transport;
 
 /// The entry points of the fuzz targets: readers of bytes from a disk or from another member. Only with `--cfg
 /// fuzzing`.
 #[cfg(fuzzing)]
 pub mod fuzzing {
     pub use crate::log_store::fuzz::{log_file, sealed_record};
+    pub use crate::quorum::network::fuzz::{body as peer_frame, stream as peer_stream};
     pub use crate::snapshot_store::format::fuzz::{sealed_snapshot, snapshot_file};
-    pub use crate::transport::fuzz::{body as peer_frame, sealed_handshake, stream as peer_stream};
+    pub use kunci_transport::fuzz::sealed_handshake;
 }
 
 mod access_in_force;
@@ -35,6 +34,7 @@ mod clock;
 mod clock_check;
 mod config;
 mod disk;
+mod duties;
 mod events;
 mod fair_queue;
 mod feature_level;
@@ -42,7 +42,7 @@ mod hand_over;
 mod holders;
 mod late;
 mod lead;
-mod leader;
+mod leadership;
 mod log_answer;
 mod log_length;
 mod member_health;
@@ -51,7 +51,6 @@ mod members;
 mod membership;
 mod observer;
 mod open;
-mod peers;
 mod pending_calls;
 #[cfg(kunci_plants)]
 pub mod planted;
@@ -65,21 +64,22 @@ mod state_machine;
 mod status;
 mod term;
 mod test_replica;
-mod version;
 
 pub use access_in_force::AccessInForce;
 pub use call::{AcquireCall, CallOutcome};
 pub use config::{AgreementSettings, BatchLimits, OpenError, PrioritySettings, ReplicaConfig};
-pub use data_folder::ClusterId;
 pub use events::{Compacted, Watch};
 pub use holders::LeaseEndSender;
+pub use kunci_transport::{
+    CallsFrom, ClusterId, InvalidPeers, Invited, Member, NodeVersion, PEERS_MAX, PeerEndpoint, PeerSecurity,
+    PeerTls, Peers, TlsError,
+};
 pub use kunci_types::NodeRole;
 pub use lead::{Lead, NoLead};
 pub use log_answer::{LogAnswer, Position, Refusal};
 pub use members::{Added, ChangeRefused, Removal, Removed};
 pub use observer::{ObservedContent, ObservedEntry, Observer};
-pub use peers::{InvalidPeers, PEERS_MAX, Peers};
-pub use raft_types::Member;
+pub use quorum::raft_types;
 pub use replica::Replica;
 pub use state_machine::StateMachine;
 pub use status::{
@@ -87,5 +87,3 @@ pub use status::{
 };
 pub use storage::Storage;
 pub use test_replica::TestReplica;
-pub use transport::{CallsFrom, Invited, PeerEndpoint, PeerSecurity, PeerTls, TlsError};
-pub use version::NodeVersion;

@@ -2,8 +2,12 @@
 //!
 //! Owns: when a snapshot is made, and when the entries in it are purged. Never: writes a snapshot, or removes a file.
 
+use crate::config::ReplicaConfig;
+use crate::disk::DiskHealth;
 use crate::raft_types::LogId;
-use crate::replica_parts::ReplicaParts;
+use crate::snapshot_store::SnapshotStore;
+use crate::state_machine::Machine;
+use std::sync::Arc;
 
 /// With a nearly full disk snapshots are made more often, since they allow files of the log to be removed.
 const SNAPSHOT_WHEN_LOW_BYTES: u64 = 4 << 20;
@@ -11,7 +15,27 @@ const SNAPSHOT_WHEN_LOW_BYTES: u64 = 4 << 20;
 /// consensus, and the log's syncs, for a tenth of a second.
 const PURGED_OF: u64 = 16;
 
-impl ReplicaParts {
+/// Decides when the log is made shorter.
+pub(crate) struct LogLength {
+    snapshot_every_bytes: u64,
+    entries_kept: u64,
+    entries_purged_min: u64,
+    machine: Arc<Machine>,
+    snapshots: SnapshotStore,
+    disk: DiskHealth,
+}
+
+impl LogLength {
+    pub(crate) fn new(
+        config: &ReplicaConfig,
+        machine: Arc<Machine>,
+        snapshots: SnapshotStore,
+        disk: DiskHealth,
+    ) -> Self {
+        let ReplicaConfig { snapshot_every_bytes, entries_kept, entries_purged_min, .. } = *config;
+        Self { snapshot_every_bytes, entries_kept, entries_purged_min, machine, snapshots, disk }
+    }
+
     /// Whether the log has grown enough for the next snapshot.
     pub(crate) fn is_snapshot_due(&self) -> bool {
         let every = if self.disk.is_low() {

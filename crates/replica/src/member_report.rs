@@ -2,7 +2,7 @@
 //!
 //! Owns: the form of these reports. Never: a lock, or anything that a decision about a lock depends on.
 
-use crate::raft_types::Member;
+use kunci_transport::Member;
 use kunci_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,9 +1,8 @@
 //! The answers to a change of the members, the leader or the feature level.
 
-use crate::data_folder::ClusterId;
 use crate::log_answer::Refusal;
-use crate::version::NodeVersion;
 use kunci_core::reply::Repeated;
+use kunci_transport::{ClusterId, NodeVersion};
 use kunci_types::NodeId;
 
 /// A node was taken in.

@@ -1,7 +1,7 @@
 //! The members of a cluster, and how far their last change is.
 
-use crate::raft_types::Member;
 use crate::status::PendingChange;
+use kunci_transport::Member;
 use kunci_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,12 +2,12 @@
 //!
 //! Owns: what an observer gets, in the log's order. Never: waits for it.
 
-use crate::data_folder::ClusterId;
 use crate::log_answer::Refusal;
 use crate::raft_types::StoredMembership;
 use kunci_core::command::{Command, Entry};
 use kunci_core::event::Event;
 use kunci_core::reply::{Placed, Reply};
+use kunci_transport::ClusterId;
 use kunci_types::{ClusterTime, LogIndex, NodeId, Origin};
 use std::collections::BTreeSet;
 use std::fmt;

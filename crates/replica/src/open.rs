@@ -8,18 +8,17 @@ use crate::clock_check::ClockCheck;
 use crate::config::{OpenError, ReplicaConfig};
 use crate::data_folder::{DataFolder, Expected, Identity, Stores, identity_file};
 use crate::disk::DiskHealth;
-use crate::lead::{Lead, NoLead};
-use crate::replica::Replica;
+use crate::leadership::Leadership;
+use crate::log_length::LogLength;
+use crate::replica::{Replica, ReplicaResources};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{MachineState, StateMachine};
 use crate::storage::Storage;
-use crate::term::LeaderTerm;
-use crate::transport::{IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};
+use kunci_transport::{IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};
 use kunci_types::{NodeId, Revision};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
-use tokio::sync::{Notify, mpsc, watch};
-use tokio_util::sync::CancellationToken;
+use std::sync::{Arc, Mutex};
+use tokio::sync::mpsc;
 
 /// The node that founds a quorum. Those that join get larger ids.
 pub(crate) const FOUNDER: NodeId = NodeId::new(1);
@@ -176,39 +175,34 @@ async fn start(
     let roster = Roster::among(config.agreement.peers().cloned());
     let (members, members_here) = mpsc::channel(INCOMING_MAX);
     let (calls, calls_here) = mpsc::channel(INCOMING_MAX);
+    let disk = DiskHealth::new(Arc::clone(storage.files()), config.data.clone(), log.syncs());
     let parts = Arc::new(ReplicaParts {
         me,
         member: config.member.clone(),
+        leadership: Arc::new(Leadership::new(Arc::clone(&machine), identity.token_floor)),
+        log_length: LogLength::new(&config, Arc::clone(&machine), snapshots.clone(), disk.clone()),
         machine,
-        term: LeaderTerm::new(),
-        time_is_due: Notify::new(),
+        duties: Arc::default(),
         dialer: endpoint.dialer(me, roster.clone()),
         roster,
         member_health: Arc::default(),
-        disk: DiskHealth::new(Arc::clone(storage.files()), config.data.clone(), log.syncs()),
+        disk,
         clocks: ClockCheck::default(),
-        log_watch: log.watch(),
         snapshots,
-        lead: watch::Sender::new(Lead::Nobody { why: NoLead::Electing, since: kunci_process::now() }),
-        failed: watch::Sender::new(None),
-        stopped: CancellationToken::new(),
-        token_floor: identity.token_floor,
-        snapshot_every_bytes: config.snapshot_every_bytes,
-        entries_kept: config.entries_kept,
-        entries_purged_min: config.entries_purged_min,
-        handing_over: tokio::sync::Mutex::default(),
-        calls: Mutex::new(Some(calls_here)),
-        endpoint: Mutex::default(),
-        folder: Mutex::new(Some(folder)),
     });
-    let incoming = IncomingConnections { members: members_here, calls, stop: parts.stopped.clone() };
+    let log_watch = log.watch();
+    let incoming = IncomingConnections { members: members_here, calls, stop: parts.duties.stopped.clone() };
     let inputs =
         AgreementInputs { parts: Arc::clone(&parts), config: &config, log, state_machine, incoming, founded };
     let agreement = Agreement::start(inputs).await.map_err(OpenError::Start)?;
     let guard = endpoint.open(me, parts.roster.clone(), config.member.clone(), members);
-    *parts.endpoint.lock().unwrap_or_else(PoisonError::into_inner) = Some(guard);
-    let of_log = Arc::clone(&parts);
-    parts.take_up("watching the log", async move { of_log.watch_log().await });
-    let batcher = Arc::new(Batcher::start(&parts, agreement.clone(), &config));
-    Ok(Replica { parts, agreement, batcher })
+    parts.duties.fail_on(log_watch.failed());
+    let batcher = Arc::new(Batcher::start(&parts.machine, &parts.leadership, agreement.clone(), &config));
+    let resources = Arc::new(ReplicaResources {
+        log: log_watch,
+        calls: Mutex::new(Some(calls_here)),
+        endpoint: Mutex::new(Some(guard)),
+        folder: Mutex::new(Some(folder)),
+    });
+    Ok(Replica { parts, agreement, batcher, resources })
 }

@@ -26,10 +26,10 @@ use crate::membership::Membership;
 use crate::raft_types::EntryBytes;
 use crate::replica_parts::ReplicaParts;
 use crate::status::BLOCKS_A_DAY_MAX;
-use crate::transport::{Incoming, IncomingConnections, Purpose};
 use block::Block;
 use history::NodeHistory;
 use kunci_core::LockTable;
+use kunci_transport::{Incoming, IncomingConnections, Purpose};
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
 use leader::PriorityLoop;
 use links::PeerLinks;
@@ -146,7 +146,7 @@ impl Priority {
     fn take_up_duties(self: &Arc<Self>, promotion: Promotion, log: LogStore, incoming: IncomingConnections) {
         let (node, of_blocks) = (Arc::clone(self), log.clone());
         let serving = incoming.dispatch(move |connection| Arc::clone(&node).serve(connection));
-        self.parts.take_up("serving other members", serving);
+        self.parts.duties.take_up("serving other members", serving);
         self.take_up(
             "deciding who leads",
             |node| async move { PriorityLoop::new(&node, promotion).run().await },
@@ -171,7 +171,7 @@ impl Priority {
         F: Future<Output = ()> + Send + 'static,
     {
         let (node, work) = (Arc::clone(self), work(Arc::clone(self)));
-        self.parts.take_up(duty, async move { node.until_stopped(work).await.unwrap_or_default() });
+        self.parts.duties.take_up(duty, async move { node.until_stopped(work).await.unwrap_or_default() });
     }
 
     /// Starts a duty that uses the disk. It ends by itself when the replica stops, and its failure is the replica's.
@@ -180,9 +180,9 @@ impl Priority {
         F: Future<Output = io::Result<()>> + Send + 'static,
     {
         let (parts, work) = (Arc::clone(&self.parts), work(Arc::clone(self)));
-        let task = self.parts.take_up(duty, async move {
+        let task = self.parts.duties.take_up(duty, async move {
             if let Err(error) = work.await {
-                parts.fail(error.to_string());
+                parts.duties.fail(error.to_string());
             }
         });
         lock(&self.recorders).push(task);
@@ -191,7 +191,7 @@ impl Priority {
     async fn until_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;
-            () = self.parts.stopped.cancelled() => None,
+            () = self.parts.duties.stopped.cancelled() => None,
             done = work => Some(done),
         }
     }
@@ -256,7 +256,7 @@ impl Priority {
             every.tick().await;
             self.parts.disk.look();
             self.parts.clocks.look();
-            if self.parts.is_snapshot_due() {
+            if self.parts.log_length.is_snapshot_due() {
                 self.trigger_snapshot();
             }
             preference.follow(self).await;
@@ -284,7 +284,7 @@ impl Priority {
     }
 
     pub(crate) fn prove_lead(&self) -> Result<(), Refusal> {
-        self.parts.term.check_served()?;
+        self.parts.leadership.term.check_served()?;
         self.history.leads().then_some(()).ok_or(Refusal::NoLeader)
     }
 

@@ -3,19 +3,21 @@
 //! Owns: the running library. Never: a part that a priority cluster has too; those are in `replica_parts`. Next: `quorum/leader`
 //! (the term), `quorum/proposing` (entries and reads), `quorum/members` (who belongs).
 
-pub(crate) mod abstention;
+mod abstention;
 mod digests;
 mod hand_over;
 mod leader;
 mod log;
 mod members;
 mod metrics;
+pub(crate) mod network;
 mod proposing;
+pub mod raft_types;
 mod reports;
-pub(crate) mod runtime;
+mod runtime;
 mod settings;
 mod state_machine;
-pub(crate) mod succession;
+mod succession;
 
 use crate::agreement::{AgreementInputs, AgreementStatus};
 use crate::lead::Lead;
@@ -25,9 +27,9 @@ use crate::open::FOUNDER;
 use crate::raft_types::TypeConfig;
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{MachineState, StateMachine};
-use crate::transport::{PeerNetworks, PeerRequests, RaftServer, serve_raft};
 use abstention::Abstention;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
+use network::{PeerNetworks, PeerRequests, RaftServer, serve_raft};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftMetrics, ServerState};
 use std::collections::BTreeMap;
@@ -67,7 +69,7 @@ impl Quorum {
         let raft = raft.map_err(|error| error.to_string())?;
         begin(&raft, &parts).await?;
         let abstention = if has_lost_end { Abstention::of(&raft, node_id) } else { Abstention::default() };
-        let (member_health, lead) = (Arc::clone(&parts.member_health), parts.lead.subscribe());
+        let (member_health, lead) = (Arc::clone(&parts.member_health), parts.leadership.lead_changes());
         let on_report =
             Arc::new(move |from, report| reports::answer(&member_health, &lead, node_id, from, report));
         let host = RaftServer::new(
@@ -86,14 +88,14 @@ impl Quorum {
             digest: watch::Sender::new(None),
         });
         let parts = &quorum.parts;
-        parts.take_up(
+        parts.duties.take_up(
             "serving other members",
             incoming.dispatch(move |connection| serve_raft(host.clone(), connection)),
         );
-        parts.take_up("following who leads", leader::watch(Arc::clone(&quorum)));
-        parts.take_up("tending the members", members::tend(Arc::clone(&quorum)));
-        parts.take_up("telling how this node is", reports::report_regularly(Arc::clone(&quorum)));
-        parts.take_up(
+        parts.duties.take_up("following who leads", leader::watch(Arc::clone(&quorum)));
+        parts.duties.take_up("tending the members", members::tend(Arc::clone(&quorum)));
+        parts.duties.take_up("telling how this node is", reports::report_regularly(Arc::clone(&quorum)));
+        parts.duties.take_up(
             "computing digests",
             digests::compute_regularly(Arc::clone(&quorum), config.digest_every),
         );
@@ -119,7 +121,7 @@ impl Quorum {
             },
             term: RaftTerm::new(metrics.current_term),
             membership: Membership::of(&metrics),
-            reports: if *self.parts.lead.borrow() == Lead::Here {
+            reports: if self.parts.leadership.lead() == Lead::Here {
                 health.all_lately()
             } else {
                 health.told()

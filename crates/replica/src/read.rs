@@ -3,7 +3,7 @@
 //! Owns: when a command is answered as a read. Never: its answer; `View::answer` gives that.
 
 use crate::batcher::Proposal;
-use crate::leader::TIME_COMMITTED_EVERY_MS;
+use crate::leadership::TIME_COMMITTED_EVERY_MS;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
 use crate::state_machine::Machine;
@@ -24,7 +24,7 @@ impl Replica {
         origin: Origin,
     ) -> Result<LogAnswer<Result<KeyReply, KeyRefusal>>, Refusal> {
         // The first look costs no round trip, so a request that will change something goes to the log at once.
-        let looks_unchanged = self.parts.term.now().is_some_and(|now| {
+        let looks_unchanged = self.parts.leadership.term.now().is_some_and(|now| {
             self.parts.machine.view(|state| state.table.seen_at(now).answer_keys(&request, &origin).is_some())
         });
         if looks_unchanged {

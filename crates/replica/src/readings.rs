@@ -35,10 +35,10 @@ impl Replica {
             closures,
             renewals_queued,
             others_queued,
-            in_flight: parts.term.in_flight(),
+            in_flight: parts.leadership.term.in_flight(),
             last_index: status.last_index.unwrap_or_default().max(applied),
             committed_index: status.committed_index.unwrap_or_default().max(applied),
-            log_bytes: parts.log_watch.bytes(),
+            log_bytes: self.resources.log.bytes(),
             snapshot_bytes: snapshot.as_ref().map_or(0, SnapshotFile::bytes),
             snapshot_index: snapshot
                 .and_then(|file| file.meta().last_log_id)
@@ -46,8 +46,8 @@ impl Replica {
                 .unwrap_or_default(),
             disk_free_bytes: parts.disk.free_bytes(),
             disk_stuck: parts.disk.is_stuck(),
-            cluster_time: parts.term.now().map_or(time, |now| now.max(time)),
-            skipped_us: parts.term.skipped_us(),
+            cluster_time: parts.leadership.term.now().map_or(time, |now| now.max(time)),
+            skipped_us: parts.leadership.term.skipped_us(),
             clocks_disagreed_us: parts.clocks.disagreed_us(),
             without_leader,
         }

@@ -3,16 +3,16 @@
 use crate::access_in_force::AccessInForce;
 use crate::agreement::Agreement;
 use crate::batcher::{Batcher, Proposal};
-use crate::data_folder::ClusterId;
+use crate::data_folder::DataFolder;
 use crate::events::{Compacted, Watch};
 use crate::holders::LeaseEndSender;
 use crate::lead::Lead;
 use crate::log_answer::{LogAnswer, Refusal};
+use crate::log_store::LogWatch;
 use crate::members::{Added, ChangeRefused, Removal, Removed};
 use crate::pending_calls::PendingCalls;
 use crate::replica_parts::ReplicaParts;
 use crate::term::LeaderPhase;
-use crate::transport::{CallsFrom, PeerConnection, Purpose};
 use kunci_core::command::{Command, Proof};
 use kunci_core::event::Event;
 use kunci_core::key::KeyRequest;
@@ -21,9 +21,10 @@ use kunci_core::view::View;
 use kunci_core::{FEATURE_LEVEL_FIRST, LockTable, RequestKey};
 use kunci_process::BoxedStream;
 use kunci_process::timeout;
+use kunci_transport::{CallsFrom, ClusterId, EndpointGuard, PeerConnection, Purpose};
 use kunci_types::{AgreementName, NodeId, Origin, ResourceName, Revision};
 use std::io;
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -37,6 +38,17 @@ pub struct Replica {
     pub(crate) parts: Arc<ReplicaParts>,
     pub(crate) agreement: Agreement,
     pub(crate) batcher: Arc<Batcher>,
+    pub(crate) resources: Arc<ReplicaResources>,
+}
+
+/// What a replica holds for its callers, and no duty may touch.
+pub(crate) struct ReplicaResources {
+    pub(crate) log: LogWatch,
+    pub(crate) calls: Mutex<Option<mpsc::Receiver<CallsFrom>>>,
+    /// Held until the replica stops: other nodes are let in meanwhile.
+    pub(crate) endpoint: Mutex<Option<EndpointGuard>>,
+    /// Held until the replica has stopped, so that no other process takes the folder.
+    pub(crate) folder: Mutex<Option<DataFolder>>,
 }
 
 impl Replica {
@@ -85,7 +97,7 @@ impl Replica {
 
     /// Whether a command may be proposed now.
     fn check_proposed(&self, command: &Command) -> Result<(), Refusal> {
-        self.parts.term.check_served()?;
+        self.parts.leadership.term.check_served()?;
         // The state is read only for commands of later levels.
         let level = command.feature_level();
         if level > FEATURE_LEVEL_FIRST && level > self.parts.feature_level() {
@@ -144,7 +156,7 @@ impl Replica {
     pub async fn read<T>(&self, view: impl FnOnce(&View<'_>) -> T) -> Result<LogAnswer<T>, Refusal> {
         self.agreement.prove_lead().await?;
         // Between two entries only the leader's clock says how much of a lease is left.
-        let now = self.parts.term.now().ok_or(Refusal::NoLeader)?;
+        let now = self.parts.leadership.term.now().ok_or(Refusal::NoLeader)?;
         #[cfg(kunci_plants)]
         if let Some(Some(other)) =
             self.parts.machine.view(|state| crate::planted::with(|planted| planted.looks_at(&state.table)))
@@ -159,7 +171,7 @@ impl Replica {
     /// # Errors
     /// Why it doesn't.
     pub fn check_serves(&self) -> Result<(), Refusal> {
-        self.parts.term.check_served()
+        self.parts.leadership.term.check_served()
     }
 
     /// Who may do what, as this node knows, and each change of it. Looking at it waits for nothing.
@@ -226,12 +238,12 @@ impl Replica {
 
     /// The current leader, as far as this node knows.
     pub fn lead(&self) -> Lead {
-        self.parts.lead.borrow().clone()
+        self.parts.leadership.lead()
     }
 
     /// Who leads, and each change of it.
     pub fn lead_changes(&self) -> watch::Receiver<Lead> {
-        self.parts.lead.subscribe()
+        self.parts.leadership.lead_changes()
     }
 
     /// Opens a connection to another member, over which clients' calls are passed on: HTTP/2 from the first byte.
@@ -244,7 +256,7 @@ impl Replica {
 
     /// The connections that other members open to pass calls on. `None` when they were taken already.
     pub fn take_calls(&self) -> Option<mpsc::Receiver<CallsFrom>> {
-        self.parts.calls.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.resources.calls.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// Takes in the new node whose peer address is `peer`, a `host:port`. It is a learner until it has caught up, and
@@ -307,13 +319,7 @@ impl Replica {
 
     /// Waits until the replica has failed, and returns the reason. The process should end then.
     pub async fn failed(&self) -> String {
-        let mut failed = self.parts.failed.subscribe();
-        let why = failed.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
-        match why {
-            Some(why) => why,
-            // The sender lives as long as this handle.
-            None => std::future::pending().await,
-        }
+        self.parts.duties.failed().await
     }
 
     /// Makes a snapshot now, in the background. A node that has applied nothing makes none: it may not have voted yet,
@@ -325,12 +331,12 @@ impl Replica {
     /// Stops gracefully: waiting calls end with a retriable error, then the log is closed.
     pub async fn stop(&self) {
         let parts = &self.parts;
-        parts.end_term(LeaderPhase::NotLeading);
+        parts.leadership.end_term(LeaderPhase::NotLeading);
         parts.machine.events.close();
-        parts.stopped.cancel();
-        drop(parts.endpoint.lock().unwrap_or_else(PoisonError::into_inner).take());
+        parts.duties.stopped.cancel();
+        drop(self.resources.endpoint.lock().unwrap_or_else(PoisonError::into_inner).take());
         self.agreement.stop().await;
-        drop(parts.folder.lock().unwrap_or_else(PoisonError::into_inner).take());
+        drop(self.resources.folder.lock().unwrap_or_else(PoisonError::into_inner).take());
     }
 
     pub(crate) fn pending_calls(&self) -> &PendingCalls {

@@ -7,13 +7,14 @@
 mod file;
 pub(crate) mod format;
 
-use crate::data_folder::{ClusterId, FolderError, doing, put_in_place, sync_folder};
+use crate::data_folder::{FolderError, doing, put_in_place, sync_folder};
 use crate::raft_types::SnapshotMeta;
 use crate::storage::{Access, Files, OpenFile, Storage, at_once};
 use file::{FileReader, FileWriter, in_file};
 pub use file::{SnapshotChunks, SnapshotFile, SnapshotReceiver};
 pub use format::CHUNK_BYTES_MAX;
 use format::{Header, SnapshotReader, SnapshotWriter};
+use kunci_transport::ClusterId;
 use kunci_types::NodeId;
 use std::ffi::OsStr;
 use std::io::{self, BufReader, BufWriter, Write};

@@ -1,12 +1,10 @@
 //! The status of a node, as it knows by itself.
 
 use crate::agreement::AgreementStatus;
-use crate::data_folder::ClusterId;
 use crate::lead::Lead;
 use crate::member_report::MemberReport;
-use crate::raft_types::Member;
 use crate::replica::Replica;
-use crate::version::NodeVersion;
+use kunci_transport::{ClusterId, Member, NodeVersion};
 use kunci_types::{AgreementName, ClusterTime, LogIndex, ModeName, NodeId, NodeRole, RaftTerm, Revision};
 use std::time::Duration;
 

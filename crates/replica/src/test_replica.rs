@@ -6,16 +6,16 @@
 use crate::config::{OpenError, ReplicaConfig};
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::quorum::Quorum;
-use crate::raft_types::{EntryBytes, Member};
+use crate::raft_types::EntryBytes;
 use crate::replica::Replica;
 use crate::storage::{MemoryFiles, Storage};
 use crate::term::LeaderPhase;
-use crate::transport::{PeerEndpoint, PeerSecurity};
 use futures::future::BoxFuture;
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Entry, ForceRelease};
 use kunci_core::reply::Reply;
 use kunci_process::{Arrivals, Network, SimulatedNetwork, Stream};
+use kunci_transport::{Member, PeerEndpoint, PeerSecurity};
 use kunci_types::{LeaseEnd, RaftTerm};
 use std::future::ready;
 use std::io;
@@ -65,7 +65,8 @@ impl TestReplica {
     /// When the replica has failed.
     pub async fn advance(&mut self, ms: u64) -> Result<(), Refusal> {
         let parts = &self.replica.parts;
-        let now = parts.term.now().unwrap_or_else(|| self.replica.local_view(LockTable::now).value);
+        let now =
+            parts.leadership.term.now().unwrap_or_else(|| self.replica.local_view(LockTable::now).value);
         // The entry has no commands, and the clock follows it: a renewal in the first entry with the new time would
         // save a lease that is over.
         let entry = EntryBytes(Entry::new(now.plus_ms(ms), Vec::new()).encode().into());
@@ -75,7 +76,7 @@ impl TestReplica {
                 break;
             }
         }
-        if let Some(clock) = parts.term.clock().as_mut() {
+        if let Some(clock) = parts.leadership.term.clock().as_mut() {
             clock.advance(ms);
         }
         Ok(())
@@ -84,7 +85,7 @@ impl TestReplica {
     /// Stops cluster time, or lets it go on. [`TestReplica::advance`] moves it either way.
     pub fn set_frozen(&mut self, is_frozen: bool) {
         self.is_frozen = is_frozen;
-        if let Some(clock) = self.replica.parts.term.clock().as_mut() {
+        if let Some(clock) = self.replica.parts.leadership.term.clock().as_mut() {
             clock.set_frozen(is_frozen);
         }
     }

@@ -4,7 +4,8 @@
 
 mod log_store_support;
 
-use kunci_replica::data_folder::{ClusterId, DataFolder, Expected, FolderError, Stores};
+use kunci_replica::ClusterId;
+use kunci_replica::data_folder::{DataFolder, Expected, FolderError, Stores};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
 use kunci_types::NodeId;

@@ -4,11 +4,10 @@
 
 mod log_store_support;
 
-use kunci_replica::StateMachine;
-use kunci_replica::data_folder::ClusterId;
 use kunci_replica::log_store::{LogOptions, LogStore};
 use kunci_replica::raft_types::{LogId, TypeConfig};
 use kunci_replica::snapshot_store::SnapshotStore;
+use kunci_replica::{ClusterId, StateMachine};
 use log_store_support::{append, entry, texts, vote};
 use openraft::storage::RaftLogStorage;
 use openraft::testing::log::{StoreBuilder, Suite};

@@ -260,7 +260,7 @@ async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on(
 /// C108: a snapshot that found no room leaves the old one, and takes none.
 #[test]
 fn a_snapshot_that_finds_no_room_leaves_the_old_one_and_no_file() {
-    use kunci_replica::data_folder::ClusterId;
+    use kunci_replica::ClusterId;
     use kunci_replica::snapshot_store::SnapshotStore;
 
     let disk = SmallDisk::mount();

@@ -5,7 +5,8 @@
 mod log_store_support;
 
 use bytes::Bytes;
-use kunci_replica::data_folder::{ClusterId, FolderError};
+use kunci_replica::ClusterId;
+use kunci_replica::data_folder::FolderError;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
 use kunci_replica::snapshot_store::{SnapshotFile, SnapshotStore};
 use kunci_types::NodeId;

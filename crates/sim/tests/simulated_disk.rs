@@ -12,10 +12,10 @@ mod cluster_words;
 #[path = "../../replica/tests/log_store_support/mod.rs"]
 mod log_store_support;
 
-use kunci_replica::data_folder::{ClusterId, DataFolder, Expected, FolderError, Stores};
+use kunci_replica::data_folder::{DataFolder, Expected, FolderError, Stores};
 use kunci_replica::log_store::LogStore;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
-use kunci_replica::{Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, StateMachine};
+use kunci_replica::{ClusterId, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig, StateMachine};
 use kunci_sim::disk::{DataPart, Disk, Loss};
 use kunci_sim::randomness::Seeded;
 use kunci_types::NodeId;

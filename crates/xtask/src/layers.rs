@@ -10,12 +10,13 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Each crate, with the crates of this workspace that it may depend on, except for its tests.
-const LAYERS: [(&str, &[&str]); 20] = [
+const LAYERS: [(&str, &[&str]); 21] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
     ("kunci-tls", &[]),
-    ("kunci-replica", &["kunci-types", "kunci-process", "kunci-core", "kunci-tls"]),
+    ("kunci-transport", &["kunci-types", "kunci-process", "kunci-core", "kunci-tls"]),
+    ("kunci-replica", &["kunci-types", "kunci-process", "kunci-core", "kunci-transport"]),
     ("kunci-api", &["kunci-types"]),
     ("kunci-door", &["kunci-types", "kunci-core", "kunci-api"]),
     ("kunci-redis", &["kunci-types", "kunci-process", "kunci-core", "kunci-api", "kunci-door"]),

@@ -3,6 +3,7 @@
 //! Owns: which files each rule looks at, and how a finding reads. Never: a rule; each has a file under `tidy/`.
 
 mod clippy_files;
+mod consensus;
 mod names;
 mod pure;
 mod size;
@@ -57,6 +58,7 @@ fn findings(files: &[TextFile]) -> Vec<Finding> {
             let source = RustSource::of(&file.text);
             findings.extend(words::findings(file, &source));
             findings.extend(pure::findings(file, &source));
+            findings.extend(consensus::findings(file, &source));
             findings.extend(style::findings(file, &source));
             findings.extend(size::findings(file));
         }

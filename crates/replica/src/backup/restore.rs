@@ -4,11 +4,12 @@
 //! `LockTable::after_restore` decides that.
 
 use super::Backup;
-use crate::data_folder::{ClusterId, DataFolder, FolderError, Identity, Stores, doing};
+use crate::data_folder::{DataFolder, FolderError, Identity, Stores, doing, draw_cluster_id};
 use crate::open::FOUNDER;
-use crate::raft_types::{LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote};
+use crate::raft_types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
 use crate::storage::Storage;
 use kunci_core::LockTable;
+use kunci_transport::{ClusterId, Member};
 use kunci_types::{AgreementName, CloseFor, Revision, WallTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -79,7 +80,7 @@ impl Backup {
         let revision = self.revision_after_restore(options.token_floor, kunci_process::wall_time())?;
         let close_for = options.close_for.unwrap_or_else(|| self.table.close_after_restore());
         let table = self.table.after_restore(revision, close_for);
-        let cluster_id = ClusterId::draw_for(data)?;
+        let cluster_id = draw_cluster_id(data)?;
         let identity = Identity {
             cluster_id,
             node_id: FOUNDER,

@@ -2,7 +2,7 @@
 //!
 //! Owns: the words. Each says what was found, what was expected, and what to do about it.
 
-use super::identity::ClusterId;
+use kunci_transport::ClusterId;
 use kunci_types::NodeId;
 use std::io;
 use std::path::{Path, PathBuf};

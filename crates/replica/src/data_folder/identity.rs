@@ -5,10 +5,9 @@
 use super::durable::replace_file;
 use super::error::{FolderError, doing};
 use crate::storage::Files;
+use kunci_transport::ClusterId;
 use kunci_types::{AgreementName, NodeId, Revision};
-use std::fmt;
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
@@ -16,46 +15,9 @@ use tokio::sync::Mutex;
 pub const FOLDER_FORMAT: u32 = 1;
 const FIRST_LINE: &str = "kunci data folder";
 
-/// 128 random bits that tell one cluster from every other, shown as 32 hex digits.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct ClusterId([u8; 16]);
-
-impl ClusterId {
-    /// Draws a new one from the system's random numbers.
-    pub fn random() -> std::io::Result<Self> {
-        let mut bytes = [0; 16];
-        kunci_process::fill_random(&mut bytes)?;
-        Ok(Self(bytes))
-    }
-
-    /// The same for a new data folder, which an error names.
-    pub(crate) fn draw_for(folder: &Path) -> Result<Self, FolderError> {
-        Self::random().map_err(doing("draw a cluster id for", folder))
-    }
-}
-
-impl fmt::Display for ClusterId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", u128::from_be_bytes(self.0))
-    }
-}
-
-impl fmt::Debug for ClusterId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-impl FromStr for ClusterId {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let is_hex = text.len() == 32 && text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
-        match u128::from_str_radix(text, 16) {
-            Ok(number) if is_hex => Ok(Self(number.to_be_bytes())),
-            _ => Err(format!("cluster id {text:?} isn't 32 lower-case hex digits")),
-        }
-    }
+/// Draws the cluster id for a new data folder, which an error names.
+pub(crate) fn draw_cluster_id(folder: &Path) -> Result<ClusterId, FolderError> {
+    ClusterId::random().map_err(doing("draw a cluster id for", folder))
 }
 
 /// Which node of which cluster this is, and whether it ever took part.

@@ -29,13 +29,15 @@ impl LogWatch {
     ///
     /// No caller waits for the record of a purge, or for the removal of a file. Without this, a node whose writer stopped
     /// there would seem alive until its next write.
-    pub(crate) async fn failed(&self) -> String {
+    pub(crate) fn failed(&self) -> impl Future<Output = String> + use<> {
         let mut failure = self.failure.clone();
-        let why = failure.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
-        match why {
-            Some(why) => format!("keep the log: {why}"),
-            // The log was closed in good order.
-            None => std::future::pending().await,
+        async move {
+            let why = failure.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
+            match why {
+                Some(why) => format!("keep the log: {why}"),
+                // The log was closed in good order.
+                None => std::future::pending().await,
+            }
         }
     }
 }

@@ -4,7 +4,7 @@
 //! 8. A leader takes its next block above all that it has heard of. So its tokens are larger than any that a predecessor could
 //! have granted, replicated or not. The indexes of a block's entries are numbers of that block too, so an index names its leader.
 
-use crate::peers::PEERS_MAX;
+use kunci_transport::PEERS_MAX;
 use kunci_types::{LogIndex, NodeId, Revision};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

@@ -46,9 +46,9 @@ impl HandsOver for Priority {
     }
 
     async fn give_to(&self, target: NodeId) -> Option<NodeId> {
-        self.parts.term.idle().await;
+        self.parts.leadership.term.idle().await;
         let _named = NamedSuccessor::name(self, target);
-        let mut lead = self.parts.lead.subscribe();
+        let mut lead = self.parts.leadership.lead_changes();
         let succeeded = timeout(TAKEN_OVER_WITHIN, lead.wait_for(|lead| matches!(lead, Lead::At { .. })));
         match *succeeded.await.ok()?.ok()? {
             Lead::At { node_id, .. } => Some(node_id),

@@ -5,8 +5,8 @@ use super::history::IndexedEntry;
 use super::links::STANDING;
 use super::standing::{NodeStanding, PriorityRole};
 use super::stream::{ENTRY, FROM, IN_SYNC, STATE};
+use crate::quorum::network::kept::{check_frames, frame, report};
 use crate::raft_types::EntryBytes;
-use crate::transport::kept::{check_frames, frame, report};
 use kunci_types::{LogIndex, NodeId};
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use super::promotion::{LeadChange, NodeFacts, Promotion};
 use super::standing::{NodeStanding, PriorityRole};
 use crate::clock::SAMPLE_EVERY;
 use crate::lead::{Lead, NoLead};
-use crate::leader::own_entry;
+use crate::leadership::own_entry;
 use crate::status::BLOCKS_A_DAY_MAX;
 use crate::term::LeaderPhase;
 use kunci_core::command::{Command, RaiseRevision};
@@ -51,7 +51,7 @@ impl<'a> PriorityLoop<'a> {
             }
             self.notice_stall();
             self.step();
-            self.priority.parts.keep_time();
+            self.priority.parts.leadership.keep_time();
         }
     }
 
@@ -75,7 +75,7 @@ impl<'a> PriorityLoop<'a> {
             self.promotion.merged();
         }
         let mut facts = self.facts();
-        if priority.parts.term.phase() != LeaderPhase::NotLeading {
+        if priority.parts.leadership.term.phase() != LeaderPhase::NotLeading {
             priority.history.lead_until(Some(self.stepped_at.plus(STALL_MAX)));
         }
         if let Some(change) = self.promotion.step(&facts) {
@@ -118,7 +118,7 @@ impl<'a> PriorityLoop<'a> {
             #[cfg(kunci_plants)]
             let raise = raise.filter(|_| !crate::planted::is(crate::planted::Bug::TokensGoOn));
             let entry = own_entry(
-                parts.term.now().unwrap_or_else(applied_time),
+                parts.leadership.term.now().unwrap_or_else(applied_time),
                 raise.into_iter().chain(then).collect(),
             );
             history.append(entry, Some(block)).is_ok()
@@ -129,7 +129,7 @@ impl<'a> PriorityLoop<'a> {
                 if !begin(block, [Command::TakeOver].into_iter().chain(parts.first_raise()).collect()) {
                     return self.resign();
                 }
-                parts.term.begin(RaftTerm::new(block.0), applied_time());
+                parts.leadership.term.begin(RaftTerm::new(block.0), applied_time());
                 tracing::info!(block = block.0, "took over as leader");
             }
             LeadChange::Raise(block) if begin(block, Vec::new()) => {
@@ -137,7 +137,7 @@ impl<'a> PriorityLoop<'a> {
             }
             LeadChange::Raise(_) => self.resign(),
             LeadChange::StepDown => self.step_down(),
-            LeadChange::OutOfBlocks => parts.fail("the blocks of tokens are used up".to_owned()),
+            LeadChange::OutOfBlocks => parts.duties.fail("the blocks of tokens are used up".to_owned()),
         }
     }
 
@@ -149,9 +149,9 @@ impl<'a> PriorityLoop<'a> {
     fn step_down(&self) {
         let Priority { parts, history, .. } = self.priority;
         history.lead_until(None);
-        if parts.term.phase() != LeaderPhase::NotLeading {
+        if parts.leadership.term.phase() != LeaderPhase::NotLeading {
             tracing::info!("this node leads no more");
-            parts.end_term(LeaderPhase::NotLeading);
+            parts.leadership.end_term(LeaderPhase::NotLeading);
         }
     }
 
@@ -177,7 +177,7 @@ impl<'a> PriorityLoop<'a> {
         // The leader doesn't know this node's holders before they are merged, so their renewals had better wait.
         let followed =
             facts.others.leader().map(|(id, _)| id).filter(|_| matches!(role, PriorityRole::Follower { .. }));
-        parts.publish_lead(|before| {
+        parts.leadership.publish_lead(|before| {
             let at = followed.and_then(|node_id| {
                 Some(Lead::At { node_id, address: parts.roster.member(node_id)?.address })
             });

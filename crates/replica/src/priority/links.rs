@@ -5,9 +5,8 @@
 use super::Priority;
 use super::standing::{NodeStanding, PriorityRole, Sighting, Sightings};
 use crate::member_report::MemberReport;
-use crate::peers::Peers;
-use crate::transport::{DialError, Frame, Frames, Purpose, RefusalCode};
 use kunci_process::{sleep, timeout};
+use kunci_transport::{DialError, Frame, Frames, Peers, Purpose, RefusalCode};
 use kunci_types::NodeId;
 use std::collections::BTreeMap;
 use std::io;

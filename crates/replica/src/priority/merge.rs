@@ -12,9 +12,9 @@
 use super::Priority;
 use super::block::Block;
 use super::stream::{flush, receive, send};
-use crate::leader::own_entry;
-use crate::transport::{BODY_BYTES_MAX, Frame, Frames};
+use crate::leadership::own_entry;
 use kunci_core::command::{Command, Entry};
+use kunci_transport::{BODY_BYTES_MAX, Frame, Frames};
 use kunci_types::NodeId;
 use std::io;
 
@@ -62,7 +62,7 @@ impl Priority {
         let [Command::Merge(part)] = &commands[..] else {
             return Err(io::Error::other("a part isn't one merge"));
         };
-        let Some((_in_flight, now)) = self.parts.term.propose() else {
+        let Some((_in_flight, now)) = self.parts.leadership.term.propose() else {
             return Err(io::Error::other("this node doesn't serve"));
         };
         if Block::of_revision(part.revision())

@@ -50,8 +50,10 @@ pub(super) async fn heard_at_start(
     index: LogIndex,
 ) -> io::Result<Block> {
     let written = log.vote()?.map(|vote| Block(vote.leader_id.term));
-    let heard =
-        written.unwrap_or(Block(0)).max(Block::of_index(index)).max(Block::of_revision(parts.token_floor));
+    let heard = written
+        .unwrap_or(Block(0))
+        .max(Block::of_index(index))
+        .max(Block::of_revision(parts.leadership.token_floor));
     let heard = if log.has_lost_end() { heard.after_loss() } else { heard };
     if written < Some(heard) {
         log.write_vote(Vote::new(heard.0, parts.me.node_id)).await?;
@@ -93,7 +95,7 @@ impl Priority {
             if is_last {
                 return Ok(());
             }
-            let upto = self.parts.purge_upto(log.purged()?, covered(&self.parts).min(log.last()?));
+            let upto = self.parts.log_length.purge_upto(log.purged()?, covered(&self.parts).min(log.last()?));
             if let Some(last) = upto.map(|upto| log.id_at(upto)).transpose()?.flatten() {
                 log.forget_upto(last)?;
             }

@@ -11,9 +11,9 @@
 use super::Priority;
 use super::history::{EntryFeed, IndexedEntry, Lacking, weight};
 use crate::storage::work;
-use crate::transport::{BODY_BYTES_MAX, Frame, Frames};
 use kunci_core::Restore;
 use kunci_process::timeout;
+use kunci_transport::{BODY_BYTES_MAX, Frame, Frames};
 use kunci_types::{LogIndex, NodeId};
 use std::io;
 use std::sync::atomic::Ordering;

@@ -17,7 +17,7 @@ use std::time::Duration;
 pub(super) async fn compute_regularly(quorum: Arc<Quorum>, every: Duration) {
     let parts = &quorum.parts;
     let states = parts.machine.freeze_every(every);
-    while let Some((index, state)) = parts.stopped.run_until_cancelled(states.next()).await {
+    while let Some((index, state)) = parts.duties.stopped.run_until_cancelled(states.next()).await {
         match background_work(parts.snapshots.files(), async move { Ok(state.digest()) }).await {
             Ok(hash) => drop(quorum.digest.send_replace(Some(StateDigest { index, hash }))),
             Err(error) => tracing::warn!(%error, "could not compute the digest of the state"),
@@ -81,7 +81,7 @@ impl Quorum {
             DigestVerdict::Diverged(others) => {
                 let what = format!("its state at index {index} differs from that of {}", named(&others));
                 let marked = mark_diverged(parts.snapshots.files(), parts.disk.folder(), what).await;
-                parts.fail(marked.to_string());
+                parts.duties.fail(marked.to_string());
             }
         }
     }

@@ -105,7 +105,7 @@ impl Quorum {
 
     /// Waits until no entry is in flight, and the target has the whole log.
     async fn settled(&self, target: NodeId) -> Option<LogId> {
-        self.parts.term.idle().await;
+        self.parts.leadership.term.idle().await;
         let mut metrics = self.raft.metrics();
         loop {
             {

@@ -7,7 +7,7 @@
 use super::{QUORUM_SILENT_MAX, Quorum};
 use crate::clock::SAMPLE_EVERY;
 use crate::lead::{Lead, NoLead};
-use crate::leader::own_entry;
+use crate::leadership::own_entry;
 use crate::measures::Measures;
 use crate::membership::Membership;
 use crate::raft_types::TypeConfig;
@@ -99,7 +99,7 @@ pub(crate) async fn watch(quorum: Arc<Quorum>) {
             crate::planted::show(|watching| watching.leads(term, parts.me.node_id));
         }
         if let Some(fatal) = view.fatal {
-            parts.fail(fatal);
+            parts.duties.fail(fatal);
             break;
         }
         measured.look(&parts.machine.measures, &view);
@@ -119,7 +119,7 @@ pub(crate) async fn watch(quorum: Arc<Quorum>) {
             serves_in = Some(term);
             measured.took_over(&parts.machine.measures);
             tracing::info!(term = term.get(), "took over as leader");
-        } else if view.leads_in.is_none() && parts.term.phase() == LeaderPhase::WithoutQuorum {
+        } else if view.leads_in.is_none() && parts.leadership.term.phase() == LeaderPhase::WithoutQuorum {
             quorum.step_down(LeaderPhase::NotLeading, &metrics.borrow_watched());
         }
         quorum.say_who_leads(&metrics.borrow_watched());
@@ -175,19 +175,20 @@ impl Quorum {
                 self.parts.machine.view(|state| (state.table.now(), state.table.revision()));
             let mut commands = vec![Command::TakeOver];
             commands.extend(self.parts.first_raise());
-            if revision < self.parts.token_floor {
-                commands.push(Command::RaiseRevision(RaiseRevision { floor: self.parts.token_floor }));
+            if revision < self.parts.leadership.token_floor {
+                commands
+                    .push(Command::RaiseRevision(RaiseRevision { floor: self.parts.leadership.token_floor }));
             }
             self.submit(own_entry(now, commands), term).await?.written().await.ok()?;
             // A leader whose floor was refused must not serve: its tokens would be too small.
-            self.parts
-                .machine
-                .view(|state| (state.table.revision() >= self.parts.token_floor).then(|| state.table.now()))
+            self.parts.machine.view(|state| {
+                (state.table.revision() >= self.parts.leadership.token_floor).then(|| state.table.now())
+            })
         })
         .await;
         match begun {
             Ok(Some(start)) => {
-                self.parts.term.begin(term, start);
+                self.parts.leadership.term.begin(term, start);
                 true
             }
             Ok(None) | Err(_) => false,
@@ -207,12 +208,14 @@ impl Quorum {
 
     /// Stops serving. Published at once, since the next step may be a takeover, which takes time.
     pub(crate) fn step_down(&self, phase: LeaderPhase, metrics: &RaftMetrics<TypeConfig>) {
-        self.parts.end_term(phase);
+        self.parts.leadership.end_term(phase);
         self.say_who_leads(metrics);
     }
 
     pub(crate) fn say_who_leads(&self, metrics: &RaftMetrics<TypeConfig>) {
-        self.parts.publish_lead(|before| self.followed(metrics).unwrap_or_else(|| self.leaderless(before)));
+        self.parts
+            .leadership
+            .publish_lead(|before| self.followed(metrics).unwrap_or_else(|| self.leaderless(before)));
     }
 
     fn followed(&self, metrics: &RaftMetrics<TypeConfig>) -> Option<Lead> {
@@ -236,19 +239,19 @@ impl Quorum {
 
     async fn on_tick(&self) {
         self.parts.roster.note_ids_used(self.ids_applied());
-        self.parts.keep_time();
+        self.parts.leadership.keep_time();
         self.keep_log_short().await;
     }
 
     /// Asks the library for snapshots and purges, one step for each tick. Failures show in its running state.
     async fn keep_log_short(&self) {
-        if self.parts.is_snapshot_due() {
+        if self.parts.log_length.is_snapshot_due() {
             drop(self.raft.trigger().snapshot().await);
         }
         let upto = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
-            self.parts.purge_upto(metrics.purged, metrics.snapshot)
+            self.parts.log_length.purge_upto(metrics.purged, metrics.snapshot)
         };
         if let Some(upto) = upto {
             drop(self.raft.trigger().purge_log(upto).await);

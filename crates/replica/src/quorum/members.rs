@@ -14,10 +14,9 @@ use crate::hand_over::HandsOver as _;
 use crate::log_answer::Refusal;
 use crate::members::{Added, ChangeRefused, Removal, Removed};
 use crate::membership::Membership;
-use crate::raft_types::Member;
-use crate::transport::NodeAtAddress;
 use kunci_core::reply::Repeated;
 use kunci_process::{sleep, timeout};
+use kunci_transport::{Member, NodeAtAddress};
 use kunci_types::NodeId;
 use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
@@ -148,7 +147,7 @@ impl Quorum {
     }
 
     async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, ChangeRefused> {
-        self.parts.term.check_served()?;
+        self.parts.leadership.term.check_served()?;
         let changing = timeout(SETTLED_WITHIN, self.changing.lock()).await;
         changing.map_err(|_| ChangeRefused::InProgress("a change is under way".to_owned()))
     }
@@ -196,7 +195,7 @@ impl Quorum {
             loop {
                 match self.raft.change_membership(change.clone(), false).await {
                     Err(RaftError::APIError(error))
-                        if puts_off(&error) && self.parts.term.check_served().is_ok() =>
+                        if puts_off(&error) && self.parts.leadership.term.check_served().is_ok() =>
                     {
                         sleep(AGAIN_AFTER).await;
                     }

@@ -2,7 +2,8 @@
 
 use super::QUORUM_SILENT_MAX;
 use crate::membership::{InForce, Membership};
-use crate::raft_types::{Member, TypeConfig};
+use crate::raft_types::TypeConfig;
+use kunci_transport::Member;
 use kunci_types::{LogIndex, NodeId};
 use openraft::{Instant as _, RaftMetrics};
 use std::collections::BTreeMap;

@@ -80,7 +80,7 @@ impl Quorum {
 
     /// Waits until a quorum has confirmed that this node leads, and all that was committed by then is applied.
     pub(crate) async fn prove_lead(&self) -> Result<(), Refusal> {
-        let (raft, term) = (&self.raft, &self.parts.term);
+        let (raft, term) = (&self.raft, &self.parts.leadership.term);
         term.check_served()?;
         // Read-index only: a lease read isn't safe in this version of the library (trap 4 of the design). The library's
         // default wait is shorter than the time after which this node gives up its term, so a slow disk could end a read.

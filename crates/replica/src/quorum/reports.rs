@@ -36,12 +36,12 @@ pub(super) fn answer(
 pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
     let parts = &quorum.parts;
     let mut every = kunci_process::interval(EVERY);
-    let mut lead = parts.lead.subscribe();
+    let mut lead = parts.leadership.lead_changes();
     let mut compared = None;
     loop {
         tokio::select! {
             biased;
-            () = parts.stopped.cancelled() => return,
+            () = parts.duties.stopped.cancelled() => return,
             _ = every.tick() => {}
             // A new leader has no reports yet.
             _ = lead.changed() => {}
@@ -50,7 +50,7 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
         parts.clocks.look();
         let report = MemberReport { digest: *quorum.digest.borrow(), ..parts.report() };
         parts.member_health.note(parts.me.node_id, report.clone());
-        let lead = parts.lead.borrow().clone();
+        let lead = parts.leadership.lead();
         match lead {
             Lead::Here => parts.member_health.count_low(&quorum.membership().voters),
             Lead::At { node_id, .. } => {

@@ -1,7 +1,7 @@
 //! The settings of the consensus library.
 
 use crate::config::ReplicaConfig;
-use crate::transport::LocalNode;
+use kunci_transport::LocalNode;
 use kunci_types::NodeId;
 use openraft::SnapshotPolicy;
 use std::time::Duration;

@@ -13,7 +13,7 @@
 use super::Raft;
 use super::abstention::Abstention;
 use crate::raft_types::Vote;
-use crate::transport::Dialer;
+use kunci_transport::Dialer;
 use kunci_types::NodeId;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;

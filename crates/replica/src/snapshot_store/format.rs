@@ -15,9 +15,9 @@
 #[cfg(fuzzing)]
 pub(crate) mod fuzz;
 
-use crate::data_folder::ClusterId;
 use crate::raft_types::SnapshotMeta;
 use bytes::Bytes;
+use kunci_transport::ClusterId;
 use kunci_types::NodeId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

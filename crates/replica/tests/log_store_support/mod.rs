@@ -9,9 +9,10 @@
 
 use bytes::Bytes;
 use futures::FutureExt;
+use kunci_replica::Member;
 use kunci_replica::data_folder::FolderError;
 use kunci_replica::log_store::{LogOptions, LogStore};
-use kunci_replica::raft_types::{Entry, EntryBytes, LogId, Member, Membership, Payload, Vote};
+use kunci_replica::raft_types::{Entry, EntryBytes, LogId, Membership, Payload, Vote};
 use kunci_types::NodeId;
 use openraft::RaftLogReader;
 use openraft::impls::leader_id_std::LeaderId;

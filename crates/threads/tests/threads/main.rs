@@ -15,7 +15,7 @@ mod scheduled;
 mod stalls;
 mod stand_ins;
 
-use ::kunci_replica::{data_folder, raft_types};
+use ::kunci_replica::raft_types;
 use stand_ins::*;
 
 /// Each file of the product as a module, in which the names of three crates mean those of `scheduled`.
@@ -31,7 +31,7 @@ macro_rules! product_modules {
 }
 
 product_modules! {
-    access_in_force batcher call clock events fair_queue holders late leader log_answer observer pending_calls read
+    access_in_force batcher call clock events fair_queue holders late lead leadership log_answer observer pending_calls read
     state_machine frozen_states term
     denial_budget queue
 }

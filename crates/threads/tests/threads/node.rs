@@ -3,22 +3,20 @@
 use crate::agreement::Agreement;
 use crate::batcher::Batcher;
 use crate::call::CallOutcome;
-use crate::leader::own_entry;
+use crate::leadership::{Leadership, own_entry};
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::observer::Observer;
 use crate::replica::Replica;
 use crate::replica_parts::ReplicaParts;
-use crate::scheduled::tokio::sync::{Notify, oneshot};
+use crate::scheduled::tokio::sync::oneshot;
 use crate::snapshot_store::SnapshotStore;
 use crate::state_machine::StateMachine;
-use crate::term::LeaderTerm;
-use crate::version::NodeVersion;
 use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, RequestIdFrom};
 use kunci_core::reply::{AcquireReply, Grant, Reply};
-use kunci_replica::{BatchLimits, Member, ReplicaConfig};
+use kunci_replica::{BatchLimits, Member, NodeVersion, ReplicaConfig};
 use kunci_types::{
     AgreementName, Attempt, Caller, ClusterTime, LeaseId, LockDelay, Origin, Owner, RaftTerm, RequestId,
-    ResourceName, Ttl, Wait,
+    ResourceName, Revision, Ttl, Wait,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,12 +37,13 @@ impl Replica {
         let (snapshots, version) = (SnapshotStore::default(), NodeVersion::default());
         let machine =
             StateMachine::observed(snapshots, AgreementName::Quorum, version, observer).unwrap().machine();
-        let parts = Arc::new(ReplicaParts { machine, term: LeaderTerm::new(), time_is_due: Notify::new() });
+        let leadership = Arc::new(Leadership::new(Arc::clone(&machine), Revision::ZERO));
+        let parts = Arc::new(ReplicaParts { machine, leadership });
         let agreement = Agreement::start(&parts);
         let batch = BatchLimits { entries_in_flight: IN_FLIGHT_MAX, ..BatchLimits::default() };
         let config = ReplicaConfig::new("", Member::default());
         let config = ReplicaConfig { queued_commands_max: QUEUED_MAX, batch, ..config };
-        let batcher = Arc::new(Batcher::start(&parts, agreement.clone(), &config));
+        let batcher = Arc::new(Batcher::start(&parts.machine, &parts.leadership, agreement.clone(), &config));
         let replica = Self { parts, agreement, batcher };
         replica.take_over().await;
         replica
@@ -52,8 +51,11 @@ impl Replica {
 
     /// Begins a term, after all entries of the one before.
     pub(crate) async fn take_over(&self) {
-        self.parts.term.idle().await;
-        self.parts.term.begin(RaftTerm::new(1), self.apply_after(0, vec![Command::TakeOver]).await);
+        self.parts.leadership.term.idle().await;
+        self.parts
+            .leadership
+            .term
+            .begin(RaftTerm::new(1), self.apply_after(0, vec![Command::TakeOver]).await);
     }
 
     /// Applies an entry that passes the batcher, so many ms after the last one. Returns its time.

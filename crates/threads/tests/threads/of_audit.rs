@@ -1,6 +1,5 @@
 //! The way from an applied entry, through the observer and the audit log's queue, to the thread that writes.
 
-use crate::data_folder::ClusterId;
 use crate::denied::Denied;
 use crate::explore::{finds, holds};
 use crate::log_answer::Refusal;
@@ -11,6 +10,7 @@ use crate::races;
 use crate::replica::Replica;
 use kunci_core::command::Command;
 use kunci_core::reply::Reply;
+use kunci_transport::ClusterId;
 use kunci_types::{ClusterTime, LogIndex, NodeId, Origin};
 use shuttle::thread;
 use std::collections::BTreeSet;

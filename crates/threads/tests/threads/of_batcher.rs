@@ -60,11 +60,11 @@ fn across_a_change_of_the_term_no_refused_command_is_applied() {
         let replica = Replica::leading(None).await;
 
         let sender = beside(&replica, async |replica| send_three(replica, 1).await);
-        replica.parts.end_term(LeaderPhase::WithoutQuorum);
+        replica.parts.leadership.end_term(LeaderPhase::WithoutQuorum);
         replica.take_over().await;
 
         assert_eq!(sender.await.unwrap(), requests_applied(&replica));
-        replica.parts.term.idle().await;
+        replica.parts.leadership.term.idle().await;
     });
 }
 
@@ -73,8 +73,8 @@ async fn a_hand_over_begins_while_commands_arrive() {
     let last_index = || replica.parts.machine.view(MachineState::applied_index);
 
     let sender = beside(&replica, async |replica| send_three(replica, 1).await);
-    assert!(replica.parts.term.pause());
-    replica.parts.term.idle().await;
+    assert!(replica.parts.leadership.term.pause());
+    replica.parts.leadership.term.idle().await;
     let handed_over = last_index();
 
     sender.await.unwrap();
@@ -87,7 +87,7 @@ fn the_batcher_appends_nothing_once_a_paused_term_is_idle() {
 }
 
 async fn a_hand_over_begins_while_an_entry_does() {
-    let term = Arc::clone(&Replica::leading(None).await.parts.term);
+    let term = Arc::clone(&Replica::leading(None).await.parts.leadership.term);
     let proposing = Arc::clone(&term);
     let is_handed_over = Arc::new(AtomicBool::new(false));
     let was_handed_over = Arc::clone(&is_handed_over);
@@ -116,7 +116,7 @@ fn an_entry_that_is_counted_late_is_found() {
 #[test]
 fn an_entry_has_the_time_of_its_own_term_or_learns_that_this_is_over() {
     holds(async || {
-        let term = Arc::clone(&Replica::leading(None).await.parts.term);
+        let term = Arc::clone(&Replica::leading(None).await.parts.leadership.term);
         let (proposing, later) = (Arc::clone(&term), ClusterTime::from_ms(1_000_000));
 
         let entry = shuttle::future::spawn_local(async move {
@@ -139,12 +139,13 @@ fn a_hand_over_that_fails_revives_no_term_that_has_ended() {
     holds(async || {
         let replica = Replica::leading(None).await;
 
-        let hand_over =
-            beside(&replica, async |replica| replica.parts.term.pause() && replica.parts.term.resume());
-        replica.parts.end_term(LeaderPhase::NotLeading);
+        let hand_over = beside(&replica, async |replica| {
+            replica.parts.leadership.term.pause() && replica.parts.leadership.term.resume()
+        });
+        replica.parts.leadership.end_term(LeaderPhase::NotLeading);
 
         hand_over.await.unwrap();
-        assert_eq!(replica.parts.term.phase(), LeaderPhase::NotLeading);
+        assert_eq!(replica.parts.leadership.term.phase(), LeaderPhase::NotLeading);
     });
 }
 
@@ -182,7 +183,7 @@ fn a_release_does_not_pass_the_renewal_that_was_sent_before_it() {
     holds(async || {
         let replica = Replica::leading(None).await;
         replica.grant(1).await;
-        replica.parts.time_is_due.notify_one();
+        replica.parts.leadership.time_is_due.notify_one();
 
         let renewed = replica.send(renew(1)).unwrap();
         let _released = replica.send(release(1)).unwrap();

@@ -46,7 +46,7 @@ async fn the_term_ends_while_a_call_arrives() {
     replica.grant(1).await;
 
     let waiter = beside(&replica, async |replica| replica.call(acquire(2, PATIENT)).await);
-    replica.parts.end_term(LeaderPhase::NotLeading);
+    replica.parts.leadership.end_term(LeaderPhase::NotLeading);
 
     waiter.await.unwrap().unwrap_err();
     assert_eq!(replica.pending_calls().len(), 0);
@@ -70,7 +70,7 @@ fn a_call_that_an_earlier_term_has_ended_leaves_no_attached_waiter() {
         replica.grant(1).await;
         let mut call = replica.acquire(acquire(2, PATIENT)).await.unwrap();
 
-        replica.parts.end_term(LeaderPhase::WithoutQuorum);
+        replica.parts.leadership.end_term(LeaderPhase::WithoutQuorum);
         replica.take_over().await;
         call.answer(Duration::MAX).await.unwrap_err();
         drop(call);

@@ -35,7 +35,7 @@ pub(crate) const REGISTERED_LATE: Race = Race {
 
 pub(crate) const CALLS_ENDED_FIRST: Race = Race {
     name: "the calls are ended before the term is",
-    file: "leader.rs",
+    file: "leadership.rs",
     before: "self.term.end(phase);",
     code: "if PLANTED { self.machine.pending_calls.end_all(); return self.term.end(phase); }",
 };
@@ -72,7 +72,7 @@ pub(crate) const SETTLED_ASKED_LATE: Race = Race {
     name: "the batcher looks at the state before it asks whether changes are in flight",
     file: "batcher.rs",
     before: "// Asked first, so that the state has all earlier changes",
-    code: "if PLANTED && let Some(answers) = UnchangedAnswers::of(&proposals, &self.parts.machine, &self.parts.term) {
+    code: "if PLANTED && let Some(answers) = UnchangedAnswers::of(&proposals, &self.machine, &self.leadership.term) {
         crate::scheduled::switch();
         if Arc::strong_count(&self.changing) == 1 && !answers.is_time_due() {
             self.read(proposals, answers, permit);

@@ -53,7 +53,7 @@ pub(crate) mod agreement {
         }
 
         pub(crate) async fn prove_lead(&self) -> Result<(), Refusal> {
-            self.parts.term.check_served()
+            self.parts.leadership.term.check_served()
         }
     }
 
@@ -65,15 +65,13 @@ pub(crate) mod agreement {
 }
 
 pub(crate) mod replica_parts {
-    use crate::scheduled::tokio::sync::Notify;
+    use crate::leadership::Leadership;
     use crate::state_machine::Machine;
-    use crate::term::LeaderTerm;
     use std::sync::Arc;
 
     pub(crate) struct ReplicaParts {
         pub(crate) machine: Arc<Machine>,
-        pub(crate) term: Arc<LeaderTerm>,
-        pub(crate) time_is_due: Notify,
+        pub(crate) leadership: Arc<Leadership>,
     }
 }
 
@@ -105,7 +103,7 @@ pub(crate) mod replica {
     impl Replica {
         /// The product also checks the feature level and the room on the disk.
         fn check_proposed(&self, _: &Command) -> Result<(), Refusal> {
-            self.parts.term.check_served()
+            self.parts.leadership.term.check_served()
         }
     }
 
@@ -150,23 +148,8 @@ pub(crate) mod storage {
     }
 }
 
-pub(crate) mod version {
-    #[derive(Default)]
-    pub(crate) struct NodeVersion {}
-
-    impl NodeVersion {
-        pub(crate) fn check_knows(&self, _level: u32) -> std::io::Result<()> {
-            Ok(())
-        }
-    }
-}
-
 pub(crate) mod config {
     pub(crate) use ::kunci_replica::{BatchLimits, ReplicaConfig};
-}
-
-pub(crate) mod lead {
-    pub(crate) use ::kunci_replica::Lead;
 }
 
 /// What the audit log's queue takes from that crate is in this one here.

@@ -7,8 +7,8 @@ use crate::hand_over::{HandsOver as _, Preference};
 use crate::membership::Membership;
 use crate::quorum::Quorum;
 use crate::quorum::metrics::matched;
-use crate::raft_types::Member;
 use crate::term::LeaderPhase;
+use kunci_transport::Member;
 use kunci_types::{LogIndex, NodeId};
 use openraft::ChangeMembers;
 use std::collections::BTreeMap;
@@ -93,11 +93,11 @@ pub(crate) async fn tend(quorum: Arc<Quorum>) {
     loop {
         tokio::select! {
             biased;
-            () = parts.stopped.cancelled() => return,
+            () = parts.duties.stopped.cancelled() => return,
             _ = every.tick() => {}
         }
         preference.follow(&*quorum).await;
-        if parts.term.phase() == LeaderPhase::Serving {
+        if parts.leadership.term.phase() == LeaderPhase::Serving {
             quorum.tend_once().await;
         }
     }

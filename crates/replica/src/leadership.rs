@@ -1,0 +1,96 @@
+//! What is the same about leading under both agreements: the term, the entries that carry the time, and who leads.
+//!
+//! Owns: publishing who leads, and asking for entries without commands. Never: decides who leads.
+
+use crate::lead::{Lead, NoLead};
+use crate::raft_types::EntryBytes;
+use crate::state_machine::Machine;
+use crate::term::{LeaderPhase, LeaderTerm};
+use kunci_core::command::{Command, Entry, Provenance};
+use kunci_types::{ClusterTime, Revision};
+use std::sync::Arc;
+use tokio::sync::{Mutex, Notify, watch};
+
+/// While a deadline is pending, the log's time is at most this far behind, so that a leader change costs no more.
+pub(crate) const TIME_COMMITTED_EVERY_MS: u64 = 1_000;
+
+/// An entry with commands that no client has sent.
+pub(crate) fn own_entry(now: ClusterTime, commands: Vec<Command>) -> EntryBytes {
+    let provenance = Provenance::new(kunci_process::wall_time(), Vec::new());
+    EntryBytes(Entry { now, commands, provenance }.encode().into())
+}
+
+/// This node's part in leading its cluster.
+pub(crate) struct Leadership {
+    pub(crate) term: Arc<LeaderTerm>,
+    /// Asks the batcher for an entry that carries the time, with or without commands.
+    pub(crate) time_is_due: Notify,
+    /// Held while leadership is given away: there is one try at a time.
+    pub(crate) handing_over: Mutex<()>,
+    /// Every token of the cluster is larger than this.
+    pub(crate) token_floor: Revision,
+    lead: watch::Sender<Lead>,
+    machine: Arc<Machine>,
+}
+
+impl Leadership {
+    pub(crate) fn new(machine: Arc<Machine>, token_floor: Revision) -> Self {
+        Self {
+            term: LeaderTerm::new(),
+            time_is_due: Notify::new(),
+            handing_over: Mutex::default(),
+            token_floor,
+            lead: watch::Sender::new(Lead::Nobody { why: NoLead::Electing, since: kunci_process::now() }),
+            machine,
+        }
+    }
+
+    /// The current leader, as far as this node knows.
+    pub(crate) fn lead(&self) -> Lead {
+        self.lead.borrow().clone()
+    }
+
+    /// Who leads, and each change of it.
+    pub(crate) fn lead_changes(&self) -> watch::Receiver<Lead> {
+        self.lead.subscribe()
+    }
+
+    /// Publishes who leads. Unless that is this node, `otherwise` tells, from the previous answer.
+    pub(crate) fn publish_lead(&self, otherwise: impl FnOnce(&Lead) -> Lead) {
+        self.lead.send_if_modified(|lead| {
+            let seen = match self.term.phase() {
+                LeaderPhase::Serving => Lead::Here,
+                LeaderPhase::HandingOver => lead.then_nobody(NoLead::HandingOver),
+                LeaderPhase::WithoutQuorum => lead.then_nobody(NoLead::NoQuorum),
+                LeaderPhase::NotLeading => otherwise(lead),
+            };
+            let changes = *lead != seen;
+            if changes {
+                self.machine.measures.lead_changed(lead, &seen);
+            }
+            *lead = seen;
+            changes
+        });
+    }
+
+    /// Asks for an entry that carries the time, if one is due. To be called every [`crate::clock::SAMPLE_EVERY`].
+    pub(crate) fn keep_time(&self) {
+        // The clock is sampled each time, so that an idle log isn't taken for a stalled machine.
+        let Some(now) = self.term.now() else { return };
+        let (deadline, committed) =
+            self.machine.view(|state| (state.table.next_deadline(), state.table.now()));
+        let behind = now.ms_since(committed) >= TIME_COMMITTED_EVERY_MS;
+        #[cfg(kunci_plants)]
+        let deadline = crate::planted::looked_after(deadline);
+        if deadline.is_some_and(|deadline| deadline <= now || behind) {
+            // If one is asked for already, it serves both.
+            self.time_is_due.notify_one();
+        }
+    }
+
+    /// Stops serving, and ends the calls that wait here with a retriable error.
+    pub(crate) fn end_term(&self, phase: LeaderPhase) {
+        self.term.end(phase);
+        self.machine.pending_calls.end_all();
+    }
+}

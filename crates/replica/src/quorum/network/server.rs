@@ -1,0 +1,92 @@
+//! Serves the requests of other members.
+//!
+//! Owns: one incoming connection at a time, from its first frame to its end, and that a node speaks for itself
+//! only. Never: decides; the consensus library does. Next: `server/appends.rs`, `server/answers.rs`,
+//! `snapshot_link/receive.rs`.
+//!
+//! A connection ends when the other end closes it or sends what it may not, when nothing comes for long, or when
+//! the replica has stopped. Nothing that comes in here can stop the replica (trap 8 of the design).
+
+mod answers;
+mod appends;
+
+use super::snapshot_link::{self, PartialSnapshot};
+use crate::member_report::{MemberReport, MemberReports};
+use crate::quorum::Raft;
+use crate::quorum::abstention::Abstention;
+use crate::quorum::succession::Succession;
+use crate::snapshot_store::SnapshotStore;
+use kunci_transport::{Dialer, Incoming, Purpose, Roster};
+use kunci_types::NodeId;
+use std::io;
+use std::sync::Arc;
+
+/// Answers a report of the given node.
+pub(crate) type OnReport = Arc<dyn Fn(NodeId, MemberReport) -> MemberReports + Send + Sync>;
+
+/// Serves incoming connections. A clone is another handle to the same.
+#[derive(Clone)]
+pub(crate) struct RaftServer {
+    pub(super) raft: Raft,
+    pub(super) snapshots: SnapshotStore,
+    pub(super) roster: Roster,
+    pub(super) succession: Succession,
+    pub(super) abstention: Abstention,
+    pub(super) on_report: OnReport,
+    /// The snapshot that is coming in. One for the node, whatever number of connections there is.
+    pub(super) half_received: PartialSnapshot,
+}
+
+impl RaftServer {
+    pub(crate) fn new(
+        raft: Raft,
+        snapshots: SnapshotStore,
+        dialer: Dialer,
+        abstention: Abstention,
+        on_report: OnReport,
+    ) -> Self {
+        let (roster, half_received) = (dialer.roster().clone(), PartialSnapshot::default());
+        let succession = Succession::new(raft.clone(), dialer, abstention.clone());
+        Self { raft, snapshots, roster, succession, abstention, on_report, half_received }
+    }
+}
+
+/// Why a connection ended before the other end closed it.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ServeError {
+    /// The connection broke, or what came can't be read.
+    #[error("{0}")]
+    Io(#[from] io::Error),
+    /// Nothing came.
+    #[error("nothing came for long")]
+    Idle,
+    /// The other end did what it may not.
+    #[error("{0}")]
+    Refused(String),
+    /// This replica has stopped.
+    #[error("the replica has stopped: {0}")]
+    Stopped(String),
+}
+
+/// Serves one connection of the purposes append, ask and snapshot until it ends.
+pub(crate) async fn serve(host: RaftServer, incoming: Incoming) {
+    let Incoming { from, purpose, connection } = incoming;
+    let ended = match purpose {
+        Purpose::Append => appends::serve(&host, from, connection).await,
+        Purpose::Ask => answers::serve(&host, from, connection).await,
+        Purpose::Snapshot => snapshot_link::receive(&host, from, connection).await,
+        Purpose::Standing | Purpose::Follow | Purpose::Merge | Purpose::Calls | Purpose::Identify => Ok(()),
+    };
+    match ended {
+        Ok(()) => tracing::debug!(from = from.get(), %purpose, "a member closed its connection"),
+        Err(ServeError::Refused(what)) => {
+            tracing::warn!(from = from.get(), %purpose, what, "ended the connection of a member");
+        }
+        Err(ended) => {
+            tracing::debug!(from = from.get(), %purpose, %ended, "the connection of a member ended");
+        }
+    }
+    if purpose == Purpose::Append {
+        host.succession.connection_ended(from).await;
+    }
+}

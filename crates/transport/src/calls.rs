@@ -1,0 +1,62 @@
+//! Dispatches the connections that other members open.
+//!
+//! Owns: which task serves a connection, by its purpose, and the number of connections. Never: the messages on it.
+
+use crate::endpoint::Incoming;
+use crate::handshake::Purpose;
+use kunci_process::BoxedStream;
+use kunci_types::NodeId;
+use std::fmt;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+/// A connection that another member made to pass on its clients' calls. It is HTTP/2 from the first byte.
+pub struct CallsFrom {
+    /// The member.
+    pub node_id: NodeId,
+    /// The connection.
+    pub stream: BoxedStream,
+}
+
+impl fmt::Debug for CallsFrom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "calls from node {}", self.node_id)
+    }
+}
+
+/// The connections that other members have opened, and where they go.
+pub struct IncomingConnections {
+    /// Each one, once its handshake is over.
+    pub members: mpsc::Receiver<Incoming>,
+    /// Takes those that carry calls of clients.
+    pub calls: mpsc::Sender<CallsFrom>,
+    /// Ends them all.
+    pub stop: CancellationToken,
+}
+
+impl IncomingConnections {
+    /// Passes the connections for calls on, and starts a task with `serve` for each of the others, until the stop.
+    pub async fn dispatch<F>(mut self, serve: impl Fn(Incoming) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let mut served = JoinSet::new();
+        loop {
+            let incoming = tokio::select! {
+                biased;
+                () = self.stop.cancelled() => return,
+                _ = served.join_next(), if !served.is_empty() => continue,
+                incoming = self.members.recv() => incoming,
+            };
+            match incoming {
+                Some(Incoming { from, purpose: Purpose::Calls, connection }) => {
+                    // If calls aren't taken here, or too many connections wait, this one is closed.
+                    drop(self.calls.try_send(CallsFrom { node_id: from, stream: connection.into_stream() }));
+                }
+                Some(incoming) => drop(kunci_process::spawn_into(&mut served, serve(incoming))),
+                None => return,
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The peer endpoint: accepts connections of other nodes.
+//!
+//! Owns: the listening socket, the connections of members, and invitations for a node without a cluster. Never: reads a
+//! frame.
+
+mod called_node;
+mod connection_limit;
+mod handshake_error;
+mod handshake_server;
+mod handshakes;
+mod peeked_stream;
+#[cfg(test)]
+mod tests;
+mod throttled_log;
+
+use crate::cluster_id::ClusterId;
+use crate::dial::Dialer;
+use crate::frame::PeerConnection;
+use crate::handshake::Purpose;
+use crate::member::Member;
+use crate::peers::Peers;
+use crate::roster::{LocalNode, Roster};
+use crate::tls::{PeerSecurity, TlsError};
+use called_node::{CalledNode, MemberNode};
+use connection_limit::ConnectionLimit;
+use handshake_server::HandshakeServer;
+use kunci_process::{Listener, Network};
+use kunci_types::NodeId;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use throttled_log::ThrottledLog;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::AbortHandle;
+use tokio_util::sync::CancellationToken;
+
+/// Accepts connections of other nodes, and connects to them.
+pub struct PeerEndpoint {
+    listener: Listener,
+    network: Network,
+    security: PeerSecurity,
+}
+
+/// A connection whose handshake is over.
+pub struct Incoming {
+    /// The node at the other end.
+    pub from: NodeId,
+    /// What the connection is for.
+    pub purpose: Purpose,
+    /// The connection.
+    pub connection: PeerConnection,
+}
+
+/// A place in a cluster, for a node that had none.
+#[derive(Debug)]
+pub struct Invited {
+    /// The cluster.
+    pub cluster_id: ClusterId,
+    /// The id that this node gets in it.
+    pub node_id: NodeId,
+    accepted: oneshot::Sender<()>,
+}
+
+impl Invited {
+    /// Tells the inviter that the place is written down.
+    pub fn accept(self) {
+        // It may have waited long enough.
+        self.accepted.send(()).ok();
+    }
+}
+
+/// Keeps the endpoint open. Dropping it closes the endpoint and all connections that it accepted.
+#[derive(Debug)]
+pub struct EndpointGuard {
+    taking: AbortHandle,
+    closed: CancellationToken,
+}
+
+impl Drop for EndpointGuard {
+    fn drop(&mut self) {
+        self.closed.cancel();
+        self.taking.abort();
+    }
+}
+
+impl PeerEndpoint {
+    /// An endpoint that accepts at `listener`, and connects on the same network.
+    pub fn new(listener: Listener, security: PeerSecurity) -> Self {
+        // The handshake checks who answers, and members must find each other while the name server is gone.
+        Self { network: listener.network().clone().remembering_names(), listener, security }
+    }
+
+    /// Where it listens.
+    pub fn local_address(&self) -> SocketAddr {
+        self.listener.address()
+    }
+
+    /// A dialer with this endpoint's network and security.
+    pub fn dialer(&self, me: LocalNode, roster: Roster) -> Dialer {
+        Dialer::new(self.network.clone(), self.security.clone(), me, roster)
+    }
+
+    /// Checks that the certificate, if there is one, lets this node be `node_id`.
+    ///
+    /// # Errors
+    /// When it is for another name.
+    pub fn check_is_for(&self, node_id: NodeId) -> Result<(), TlsError> {
+        self.security.check_is_for(node_id)
+    }
+
+    /// For a node of no cluster: answers who it is, refuses everything else, and waits for an invitation. `me` is how
+    /// it is reached, and `peers` its setting if it is to be in a priority cluster. Safe to drop; then nobody was invited.
+    pub async fn invitation(&mut self, me: &Member, peers: Option<&Peers>) -> Invited {
+        let (invitations, mut invited) = mpsc::channel(1);
+        let host = CalledNode::New { member: me.clone(), peers: peers.cloned(), invitations };
+        let handshake_server =
+            HandshakeServer { security: self.security.clone(), host, log: ThrottledLog::default() };
+        tokio::select! {
+            biased;
+            never = handshakes::run(&mut self.listener, Arc::new(handshake_server)) => match never {},
+            Some(invited) = invited.recv() => invited,
+        }
+    }
+
+    /// Takes connections until the guard is dropped; each whose handshake is right goes to `to`. `member` is how this
+    /// node is reached, as far as the roster doesn't know better.
+    pub fn open(
+        self,
+        me: LocalNode,
+        roster: Roster,
+        member: Member,
+        to: mpsc::Sender<Incoming>,
+    ) -> EndpointGuard {
+        let Self { mut listener, security, .. } = self;
+        let closed = CancellationToken::new();
+        let places = ConnectionLimit::default();
+        let host = CalledNode::Node(MemberNode { me, roster, member, to, places, closed: closed.clone() });
+        let handshake_server = Arc::new(HandshakeServer { security, host, log: ThrottledLog::default() });
+        let taking =
+            kunci_process::spawn(
+                async move { match handshakes::run(&mut listener, handshake_server).await {} },
+            );
+        EndpointGuard { taking: taking.abort_handle(), closed }
+    }
+}

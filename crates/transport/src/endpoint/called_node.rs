@@ -1,0 +1,256 @@
+//! The node that another node has called.
+//!
+//! Owns: whether a caller is let in, and for which purpose. Never: decides who is a member; the roster does.
+
+use super::connection_limit::{ConnectionLimit, ConnectionPermit, LimitedStream};
+use super::handshake_error::end;
+use super::{Incoming, Invited};
+use crate::frame::PeerConnection;
+use crate::handshake::{
+    self, HandshakeAnswer, HandshakeRefusal, HandshakeWelcome, Hello, Invitation, NodeIdentity, Purpose,
+    RefusalCode, VERSIONS,
+};
+use crate::member::Member;
+use crate::peers::Peers;
+use crate::roster::{LocalNode, Roster, RosterStatus};
+use crate::tls::ShownCertificate;
+use kunci_process::BoxedStream;
+use kunci_process::timeout;
+use kunci_types::NodeId;
+use std::io;
+use std::time::Duration;
+use tokio::sync::{mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
+
+/// How long a peer waits for a task that serves it, after it was let in.
+const SERVED_WITHIN: Duration = Duration::from_millis(200);
+/// How long an inviter waits, as it says in `dial.rs`, and a little more.
+const ACCEPT_WITHIN: Duration = Duration::from_secs(11);
+
+/// The node that another node has called.
+pub(super) enum CalledNode {
+    /// Of no cluster yet.
+    New { member: Member, peers: Option<Peers>, invitations: mpsc::Sender<Invited> },
+    /// Of a cluster.
+    Node(MemberNode),
+}
+
+/// A node of a cluster.
+pub(super) struct MemberNode {
+    pub(super) me: LocalNode,
+    pub(super) roster: Roster,
+    /// How it is reached, unless the roster knows better.
+    pub(super) member: Member,
+    pub(super) to: mpsc::Sender<Incoming>,
+    pub(super) places: ConnectionLimit,
+    pub(super) closed: CancellationToken,
+}
+
+/// Where a caller's connection goes.
+pub(super) enum Destination<'a> {
+    Through(&'a MemberNode, Purpose),
+    Identity,
+}
+
+impl CalledNode {
+    /// Where the caller may go, and in which version of the protocol. `shown` is its certificate, with TLS.
+    pub(super) fn way(
+        &self,
+        hello: &Hello,
+        shown: Option<&ShownCertificate>,
+    ) -> Result<(u16, Destination<'_>), HandshakeRefusal> {
+        let (version, purpose) = understand(hello)?;
+        if let Some(shown) = shown {
+            shown.check_is(hello.caller.node_id).map_err(|text| {
+                HandshakeRefusal::new(RefusalCode::Certificate, format!("{}: {text}", hello.caller))
+            })?;
+        }
+        self.check_peers(hello)?;
+        let way = match (purpose, self) {
+            (Purpose::Identify, _) => Destination::Identity,
+            (_, Self::Node(node)) => {
+                node.check(hello)?;
+                Destination::Through(node, purpose)
+            }
+            (_, Self::New { .. }) => {
+                let text = format!("{} calls a node that isn't in a cluster yet: add it first", hello.caller);
+                return Err(HandshakeRefusal::new(RefusalCode::NoCluster, text));
+            }
+        };
+        Ok((version, way))
+    }
+
+    /// Whether the caller has this node's agreement, and gives no node another place in `peers`.
+    fn check_peers(&self, hello: &Hello) -> Result<(), HandshakeRefusal> {
+        let own = match self {
+            Self::New { peers, .. } => peers.as_ref(),
+            Self::Node(node) => node.roster.peers(),
+        };
+        let (caller, fix) = (hello.caller, "give all nodes the same --agreement and --peers");
+        let text = match (&hello.peers, own) {
+            (None, None) => return Ok(()),
+            (Some(theirs), Some(own)) if theirs.agrees_with(own) => return Ok(()),
+            (Some(theirs), Some(own)) => {
+                format!("{caller} has the peers {theirs}, and the node it calls {own}: {fix}")
+            }
+            (Some(_), None) => format!("{caller} agrees by priority, and the node it calls by quorum: {fix}"),
+            (None, Some(_)) => format!("{caller} agrees by quorum, and the node it calls by priority: {fix}"),
+        };
+        Err(HandshakeRefusal::new(RefusalCode::OtherCluster, text))
+    }
+
+    /// Who is here.
+    pub(super) fn card(&self) -> (Option<NodeIdentity>, Member) {
+        match self {
+            Self::New { member, .. } => (None, member.clone()),
+            Self::Node(node) => {
+                let member = node.roster.member(node.me.node_id).unwrap_or_else(|| node.member.clone());
+                // The roster has the release that this node ran when the leader last heard of it.
+                (Some(node.me.into()), Member { version: node.member.version.clone(), ..member })
+            }
+        }
+    }
+
+    pub(super) fn invited(
+        &self,
+        inviter: NodeIdentity,
+        Invitation { place }: Invitation,
+    ) -> Result<Admitted<'_>, HandshakeRefusal> {
+        let (invitations, own_place) = match self {
+            Self::New { member, peers, invitations } => {
+                (invitations, peers.as_ref().map(|peers| peers.id_of(&member.peer)))
+            }
+            Self::Node(node) => {
+                let text =
+                    format!("{inviter} invites {}, which has a cluster already", NodeIdentity::from(node.me));
+                return Err(HandshakeRefusal::new(RefusalCode::HasCluster, text));
+            }
+        };
+        if place.cluster_id != inviter.cluster_id
+            || place.node_id == NodeId::default()
+            || place.node_id == inviter.node_id
+            || own_place.is_some_and(|own| own != Some(place.node_id))
+        {
+            let text = format!("{inviter} can't give the place of {place}");
+            return Err(HandshakeRefusal::new(RefusalCode::Other, text));
+        }
+        let busy = |_| HandshakeRefusal::new(RefusalCode::Busy, "the node is taking up another invitation");
+        Ok(Admitted::Invited(place, invitations.try_reserve().map_err(busy)?))
+    }
+}
+
+impl MemberNode {
+    /// Whether the caller is a member of this cluster that wants this node.
+    fn check(&self, hello: &Hello) -> Result<(), HandshakeRefusal> {
+        let (caller, here) = (hello.caller, NodeIdentity::from(self.me));
+        if caller.cluster_id != here.cluster_id {
+            let text = format!(
+                "{caller} calls {here}, and clusters have nothing to say to each other: check the peer addresses, \
+                 and whose data folder is whose"
+            );
+            return Err(HandshakeRefusal::new(RefusalCode::OtherCluster, text));
+        }
+        if hello.to != Some(here.node_id) {
+            let wanted = hello.to.map_or_else(|| "no node".to_owned(), |to| format!("node {to}"));
+            let text = format!(
+                "node {} wants {wanted} and this is node {}: check --advertise-peer of both",
+                caller.node_id, here.node_id
+            );
+            return Err(HandshakeRefusal::new(RefusalCode::WrongNode, text));
+        }
+        if caller.node_id == here.node_id {
+            let text = format!(
+                "two nodes say that they are node {}: one of them runs on a copy of the other's data folder; stop it",
+                here.node_id
+            );
+            return Err(HandshakeRefusal::new(RefusalCode::WrongNode, text));
+        }
+        match self.roster.standing(caller.node_id) {
+            // One that isn't known yet may have been added by entries that this node hasn't got.
+            RosterStatus::Member | RosterStatus::Newer => Ok(()),
+            RosterStatus::Removed => {
+                let text = format!(
+                    "node {} was removed from cluster {}; to use its machine again, empty its data folder and add it \
+                     as a new node",
+                    caller.node_id, here.cluster_id
+                );
+                Err(HandshakeRefusal::new(RefusalCode::Removed, text))
+            }
+        }
+    }
+
+    pub(super) async fn let_in(
+        &self,
+        from: NodeId,
+        purpose: Purpose,
+    ) -> Result<Admitted<'_>, HandshakeRefusal> {
+        let place = self.places.take(from).map_err(|text| HandshakeRefusal::new(RefusalCode::Busy, text))?;
+        match timeout(SERVED_WITHIN, self.to.reserve()).await {
+            Ok(Ok(parts)) => Ok(Admitted::Node { node: self, from, purpose, place, parts }),
+            Ok(Err(_)) => Err(HandshakeRefusal::new(RefusalCode::Busy, "the node called is stopping")),
+            Err(_) => Err(HandshakeRefusal::new(
+                RefusalCode::Busy,
+                "the node called is behind with new connections",
+            )),
+        }
+    }
+}
+
+/// The version that both sides speak, and what the caller wants.
+fn understand(hello: &Hello) -> Result<(u16, Purpose), HandshakeRefusal> {
+    let Some(version) = hello.common_version() else {
+        let text = format!(
+            "{} speaks versions {} to {} of the peer protocol, and the node it calls {} to {}: update the older one",
+            hello.caller,
+            hello.version_min,
+            hello.version_max,
+            VERSIONS.start(),
+            VERSIONS.end()
+        );
+        return Err(HandshakeRefusal::new(RefusalCode::Version, text));
+    };
+    let Some(purpose) = Purpose::from_word(&hello.purpose) else {
+        let text = format!("the release of the node called knows no purpose {:?}: update it", hello.purpose);
+        return Err(HandshakeRefusal::new(RefusalCode::Version, text));
+    };
+    Ok((version, purpose))
+}
+
+/// One that gets what it wants once its welcome is out.
+pub(super) enum Admitted<'a> {
+    Node {
+        node: &'a MemberNode,
+        from: NodeId,
+        purpose: Purpose,
+        place: ConnectionPermit,
+        parts: mpsc::Permit<'a, Incoming>,
+    },
+    Invited(NodeIdentity, mpsc::Permit<'a, Invited>),
+}
+
+impl Admitted<'_> {
+    pub(super) fn go(self, stream: BoxedStream) {
+        match self {
+            Self::Node { node, from, purpose, place, parts } => {
+                let stream = Box::new(LimitedStream::new(stream, &node.closed, place));
+                parts.send(Incoming { from, purpose, connection: PeerConnection::over(stream) });
+            }
+            Self::Invited(NodeIdentity { cluster_id, node_id }, parts) => {
+                let (accepted, is_accepted) = oneshot::channel();
+                // It outlives the lobby, which is over with the invitation.
+                kunci_process::spawn(timeout(ACCEPT_WITHIN, tell_inviter(stream, is_accepted)));
+                parts.send(Invited { cluster_id, node_id, accepted });
+            }
+        }
+    }
+}
+
+async fn tell_inviter(mut stream: BoxedStream, is_accepted: oneshot::Receiver<()>) -> io::Result<()> {
+    // Dropped without a word: closing tells that.
+    if is_accepted.await.is_ok() {
+        let welcome = HandshakeWelcome { version: *VERSIONS.end(), place: None, member: None };
+        handshake::write(&mut stream, &HandshakeAnswer::Welcome(welcome)).await?;
+        end(stream).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,160 @@
+//! The members known to this node, and when each was last heard.
+//!
+//! Owns: the answer to "may this node call me?", from the newest membership that is known here. Never: changes the
+//! membership.
+
+use crate::cluster_id::ClusterId;
+use crate::member::Member;
+use crate::peers::Peers;
+use kunci_types::NodeId;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Which node of which cluster this is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LocalNode {
+    /// The cluster.
+    pub cluster_id: ClusterId,
+    /// The node in it.
+    pub node_id: NodeId,
+}
+
+/// The standing of a node in the newest membership that is known here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RosterStatus {
+    /// It is a voter or a learner.
+    Member,
+    /// Its id was used and isn't a member's any more. Its votes and messages are refused.
+    Removed,
+    /// Its id is newer than what is known here: this node may be behind, so it isn't refused.
+    Newer,
+}
+
+/// The members as this node knows them. A clone is another handle to the same.
+#[derive(Clone, Debug, Default)]
+pub struct Roster {
+    inner: Arc<Mutex<KnownMembers>>,
+    /// The setting of a priority cluster.
+    peers: Option<Arc<Peers>>,
+}
+
+#[derive(Debug, Default)]
+struct KnownMembers {
+    members: BTreeMap<NodeId, Member>,
+    /// The largest node id that was ever given out, as far as it is applied here: an addition that is taken back
+    /// gives its id back too.
+    ids_used: NodeId,
+    heard: BTreeMap<NodeId, Instant>,
+    /// Another member said that this node was removed.
+    is_removed: bool,
+}
+
+impl Roster {
+    /// The roster of a priority cluster has its `peers` from the beginning; that of a quorum is empty at first.
+    pub fn among(peers: Option<Peers>) -> Self {
+        let at = |(id, peer): (NodeId, &str)| (id, Member { peer: peer.to_owned(), ..Member::default() });
+        let members = peers.iter().flat_map(Peers::iter).map(at).collect();
+        let known = KnownMembers { members, ..KnownMembers::default() };
+        Self { inner: Arc::new(Mutex::new(known)), peers: peers.map(Arc::new) }
+    }
+
+    /// The nodes of a priority cluster; `None` in a quorum.
+    pub fn peers(&self) -> Option<&Peers> {
+        self.peers.as_deref()
+    }
+
+    /// Takes over what a member says of itself, but for the peer address, which `peers` has.
+    pub fn describe(&self, node_id: NodeId, said: Member) {
+        if let Some(member) = self.known().members.get_mut(&node_id) {
+            *member = Member { peer: std::mem::take(&mut member.peer), ..said };
+        }
+    }
+
+    /// All members, with their addresses.
+    pub fn members(&self) -> BTreeMap<NodeId, Member> {
+        self.known().members.clone()
+    }
+
+    /// Takes over a newer membership.
+    pub fn update(&self, members: BTreeMap<NodeId, Member>) {
+        let mut known = self.known();
+        known.heard.retain(|id, _| members.contains_key(id));
+        known.members = members;
+    }
+
+    /// Takes over the largest node id that was ever given out.
+    pub fn note_ids_used(&self, ids_used: NodeId) {
+        self.known().ids_used = ids_used;
+    }
+
+    /// How `node_id` stands.
+    pub fn standing(&self, node_id: NodeId) -> RosterStatus {
+        let known = self.known();
+        if known.members.contains_key(&node_id) {
+            RosterStatus::Member
+        } else if node_id <= known.ids_used {
+            RosterStatus::Removed
+        } else {
+            RosterStatus::Newer
+        }
+    }
+
+    /// How a member is reached.
+    pub fn member(&self, node_id: NodeId) -> Option<Member> {
+        self.known().members.get(&node_id).cloned()
+    }
+
+    /// Notes a sign of life: bytes of a member that passed its handshake.
+    pub fn heard_from(&self, node_id: NodeId) {
+        let mut known = self.known();
+        if known.members.contains_key(&node_id) {
+            known.heard.insert(node_id, kunci_process::now());
+        }
+    }
+
+    /// How long ago a member was last heard from; `None` if never since the start.
+    pub fn silent_for(&self, node_id: NodeId) -> Option<Duration> {
+        let heard = self.known().heard.get(&node_id).copied()?;
+        Some(kunci_process::now().saturating_duration_since(heard))
+    }
+
+    /// Notes that another member refused this node as removed.
+    pub(crate) fn note_removed(&self) {
+        self.known().is_removed = true;
+    }
+
+    /// Notes that a leader counts this node among the members. A member that said otherwise was behind.
+    pub fn note_followed(&self) {
+        self.known().is_removed = false;
+    }
+
+    /// Whether another member refused this node as removed, and no leader was followed since.
+    pub fn is_removed(&self) -> bool {
+        self.known().is_removed
+    }
+
+    fn known(&self) -> MutexGuard<'_, KnownMembers> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Cases C40 and C86: a removed node is told from one that this node doesn't know yet.
+    #[test]
+    fn an_id_that_was_used_before_is_no_member_and_a_larger_one_may_be() {
+        let roster = Roster::default();
+        let members = |ids: &[u64]| ids.iter().map(|id| (NodeId::new(*id), Member::default())).collect();
+        roster.note_ids_used(NodeId::new(3));
+        roster.update(members(&[1, 2, 3]));
+        roster.update(members(&[1, 2]));
+
+        assert_eq!(roster.standing(NodeId::new(2)), RosterStatus::Member);
+        assert_eq!(roster.standing(NodeId::new(3)), RosterStatus::Removed);
+        assert_eq!(roster.standing(NodeId::new(4)), RosterStatus::Newer);
+    }
+}

@@ -1,0 +1,36 @@
+//! The byte streams between nodes.
+//!
+//! Owns: when a peer that has vanished counts as gone. Never: looks at a byte.
+
+use kunci_process::{BoxedStream, Keepalive, Listener, Network};
+use std::io;
+use std::time::Duration;
+
+/// Every purpose has deadlines of its own; this ends the streams that none of them watches.
+const KEEPALIVE: Keepalive =
+    Keepalive { after: Duration::from_secs(2), every: Duration::from_secs(1), unacknowledged_ms: 5_000 };
+
+/// A stream that another node made.
+pub(crate) struct AcceptedStream {
+    pub(crate) stream: BoxedStream,
+    /// Where it comes from, for people.
+    pub(crate) from: String,
+}
+
+/// Connects to `address`, a `host:port`. The caller bounds the time.
+pub(crate) async fn connect(network: &Network, address: &str) -> io::Result<BoxedStream> {
+    let stream = network.connect(address).await?;
+    stream.set_keepalive(KEEPALIVE)?;
+    Ok(Box::new(stream))
+}
+
+/// Waits for the next stream of another node. Safe to drop while it waits.
+pub(crate) async fn accept(listener: &mut Listener) -> io::Result<AcceptedStream> {
+    let stream = listener.accept().await?;
+    // It is gone already. That is no fault of the listener.
+    stream
+        .set_keepalive(KEEPALIVE)
+        .map_err(|error| io::Error::new(io::ErrorKind::ConnectionAborted, error))?;
+    let from = stream.peer_address().map_or_else(|| "an unknown address".to_owned(), |peer| peer.to_string());
+    Ok(AcceptedStream { stream: Box::new(stream), from })
+}
