@@ -19,7 +19,7 @@ use crate::state_machine::Machine;
 use kunci_core::command::{Command, Entry, Provenance};
 use kunci_core::key::{KeyOperation, KeySelection, Transaction};
 use kunci_core::reply::Reply;
-use kunci_types::Origin;
+use kunci_types::{ClusterTime, Origin};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
@@ -56,6 +56,8 @@ impl Batcher {
         agreement: Agreement,
         config: &ReplicaConfig,
     ) -> Self {
+        let BatchLimits { entry_weight_max, entries_in_flight, .. } = config.batch;
+        assert!(entry_weight_max > 0 && entries_in_flight > 0, "no command would ever be proposed");
         let renewals = Arc::new(FairQueue::new(config.batch.renewals_waiting_max));
         let others = Arc::new(FairQueue::new(config.queued_commands_max));
         let end = CancellationToken::new();
@@ -66,6 +68,7 @@ impl Batcher {
             renewals: Arc::clone(&renewals),
             others: Arc::clone(&others),
             limits: config.batch,
+            last_stamp: (0, ClusterTime::START),
             changing: Arc::default(),
             end: end.clone(),
         };
@@ -98,6 +101,8 @@ struct BatchLoop {
     renewals: Arc<FairQueue>,
     others: Arc<FairQueue>,
     limits: BatchLimits,
+    /// The takeover and the time of the last entry.
+    last_stamp: (u64, ClusterTime),
     /// Each entry in flight whose commands may change the locks has a clone.
     changing: Arc<()>,
     end: CancellationToken,
@@ -163,6 +168,9 @@ impl BatchLoop {
             return self.refuse(proposals, self.leadership.term.refusal());
         };
         let (proposals, late) = LateAcquires::part(proposals, &self.machine, &self.others);
+        let stamp = (in_flight.takeover(), now);
+        debug_assert!(stamp >= self.last_stamp, "the time of a term's entries never goes back");
+        self.last_stamp = stamp;
         let began = kunci_process::now();
         self.machine.measures.batch_commands.record(proposals.len() as u64);
         let count = proposals.len();

@@ -138,6 +138,12 @@ impl<T: Weighted> FairQueue<T> {
         {
             taken.push(next);
         }
+        debug_assert_eq!(waiting.items.is_empty(), waiting.weight == 0, "each item weighs something");
+        debug_assert_eq!(
+            waiting.items.is_empty(),
+            waiting.sources.is_empty(),
+            "a source is kept while it has items"
+        );
         drop(waiting);
         taken.sort_unstable_by_key(|(turn, _)| turn.arrival);
         taken.into_iter().map(|(_, item)| item).collect()

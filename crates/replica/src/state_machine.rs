@@ -215,6 +215,7 @@ impl Machine {
         let mut state = self.state_mut();
         #[cfg(kunci_plants)]
         state.show(id, self.index_of(id), &[], membership.as_ref());
+        debug_assert!(Some(id) > state.last, "entry {id} is applied after {:?}", state.last);
         (state.last, state.applied_index) = (Some(id), self.index_of(id));
         state.steps = 0;
         if let Some(membership) = membership {
@@ -320,6 +321,10 @@ impl StateMachine {
 
     /// Keeps the snapshot of a quorum's leader, and takes over its state. After an error the replica must stop.
     pub(crate) async fn install(&self, snapshot: SnapshotFile) -> io::Result<()> {
+        debug_assert!(
+            snapshot.meta().last_log_id >= self.last_applied().0,
+            "a snapshot takes back no applied entry"
+        );
         let snapshots = self.snapshots.clone();
         let kept = async move { restore(&snapshots.keep(snapshot).await?, AgreementName::Quorum) };
         self.machine.install(work(self.snapshots.files(), kept).await?)
@@ -333,6 +338,10 @@ impl StateMachine {
     pub(crate) fn snapshot_maker(&self) -> SnapshotMaker {
         // Freezing is O(1): what is applied afterwards copies what it changes.
         let mut state = self.machine.state_mut();
+        debug_assert!(
+            *state.membership.log_id() <= state.last,
+            "the members of a state are those of an applied entry"
+        );
         state.unsnapped_bytes = 0;
         if let Some(observer) = &self.machine.observer {
             observer.will_be_skipped(state.applied_index());

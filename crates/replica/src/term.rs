@@ -64,6 +64,11 @@ impl InFlight {
         self.stamped.term
     }
 
+    /// How often this node had taken over then.
+    pub(crate) fn takeover(&self) -> u64 {
+        self.stamped.takeovers
+    }
+
     /// Waits until this node has stopped serving since the entry got its time, even if it serves again.
     pub(crate) fn over(&self) -> impl Future<Output = ()> + use<> {
         self.term.over_since(self.stamped.takeovers)
@@ -116,7 +121,10 @@ impl LeaderTerm {
         if in_flight.stamped.phase != LeaderPhase::Serving {
             return None;
         }
-        Some((in_flight, self.now()?))
+        let now = self.now()?;
+        // Another thread may have ended the term meanwhile, and started the clock of the next takeover.
+        let is_over = self.state.borrow().is_over_since(in_flight.takeover());
+        (!is_over).then_some((in_flight, now))
     }
 
     pub(crate) fn phase(&self) -> LeaderPhase {

@@ -68,6 +68,12 @@ impl LogContent {
             Record::Vote(vote) => self.ends.vote = Some(vote),
             Record::Entry(entry) => {
                 let place = EntryPlace { id: entry.log_id, start, end };
+                debug_assert!(
+                    self.places
+                        .back()
+                        .is_none_or(|last| last.id.index + 1 == place.id.index && last.end <= start),
+                    "places have no gap, and follow the files"
+                );
                 self.ends.last = Some(place.id);
                 self.cached_bytes += place.cached_bytes();
                 self.places.push_back(place);

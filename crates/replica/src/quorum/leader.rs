@@ -188,6 +188,11 @@ impl Quorum {
         .await;
         match begun {
             Ok(Some(start)) => {
+                debug_assert_ne!(
+                    self.parts.leadership.term.phase(),
+                    LeaderPhase::Serving,
+                    "a term begins after the last has ended"
+                );
                 self.parts.leadership.term.begin(term, start);
                 true
             }
@@ -254,6 +259,11 @@ impl Quorum {
             self.parts.log_length.purge_upto(metrics.purged, metrics.snapshot)
         };
         if let Some(upto) = upto {
+            let covered = self.parts.snapshots.newest().and_then(|newest| newest.meta().last_log_id);
+            debug_assert!(
+                covered.is_some_and(|covered| upto <= covered.index),
+                "entry {upto} is purged only behind a snapshot on disk"
+            );
             drop(self.raft.trigger().purge_log(upto).await);
         }
     }

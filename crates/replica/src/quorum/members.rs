@@ -186,6 +186,13 @@ impl Quorum {
     }
 
     async fn change(&self, change: ChangeMembers<NodeId, Member>) -> Result<(), ChangeRefused> {
+        debug_assert!(self.changing.try_lock().is_err(), "the members change one step at a time");
+        if let ChangeMembers::AddNodes(nodes) = &change {
+            debug_assert!(
+                nodes.keys().all(|id| *id > self.ids_applied()),
+                "an id is given out once: {nodes:?}"
+            );
+        }
         // A node can be elected while its removal is under way. It commits that, and the library lets it lead for a moment more,
         // but panics when it changes the members then: the simulator's seed 795.
         if !self.membership().members.contains_key(&self.parts.me.node_id) {

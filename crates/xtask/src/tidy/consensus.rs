@@ -12,7 +12,8 @@ pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {
         return Vec::new();
     }
     let named = source.identifiers().filter(|(_, name)| *name == "openraft");
-    let text = format!("openraft is named outside {HOME}: use the names of `raft_types`, or move the code there");
+    let text =
+        format!("openraft is named outside {HOME}: use the names of `raft_types`, or move the code there");
     named.map(|(line, _)| Finding { path: file.path.clone(), line, text: text.clone() }).collect()
 }
 

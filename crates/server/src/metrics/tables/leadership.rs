@@ -70,7 +70,7 @@ const ROWS: &[Row] = &[
         &[],
         "Comparisons of this node's state with other members': one a minute while the state changes.",
         |from, out| {
-            from.member.iter().for_each(|member| out.one(member.service.measures().digests_compared.get()))
+            from.member.iter().for_each(|member| out.one(member.service.measures().digests_compared.get()));
         },
     ),
     Row::counter(
@@ -78,7 +78,7 @@ const ROWS: &[Row] = &[
         &[],
         "Comparisons that found another state. A node stops instead if a majority agrees against it.",
         |from, out| {
-            from.member.iter().for_each(|member| out.one(member.service.measures().digests_differed.get()))
+            from.member.iter().for_each(|member| out.one(member.service.measures().digests_differed.get()));
         },
     ),
     Row::counter(
