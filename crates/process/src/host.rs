@@ -2,6 +2,7 @@
 //!
 //! Owns: which parts of the outside are simulated for a process. Never: implements one of them.
 
+use crate::files::Files;
 use crate::network::{Network, SimulatedNetwork};
 use crate::process::Process;
 use crate::random::Randomness;
@@ -12,11 +13,18 @@ use std::sync::Arc;
 #[derive(Clone, Default)]
 #[must_use = "nothing happens before `start`"]
 pub struct Host {
+    pub(crate) files: Option<Arc<dyn Files>>,
     pub(crate) network: Option<Network>,
     pub(crate) randomness: Option<Arc<dyn Randomness>>,
 }
 
 impl Host {
+    /// Its processes keep their data in `files`.
+    pub fn with_files(mut self, files: impl Files + 'static) -> Self {
+        self.files = Some(Arc::new(files));
+        self
+    }
+
     /// Its processes listen and connect on `network`.
     pub fn with_network(mut self, network: impl SimulatedNetwork) -> Self {
         self.network = Some(Network::simulated(network));

@@ -1,10 +1,13 @@
-//! The process that a task belongs to.
+//! The process that a task belongs to, and its one seam to the outside: tasks, time, network, randomness and files.
 //!
-//! Owns: starting tasks, whether a task may run, the clock that its process reads, and the share of a process's resources
+//! Owns: starting tasks, whether a task may run, what its process reaches outside, and the share of a process's resources
 //! that one client may take. Never: decides when a process dies or is paused; a simulated world does.
 //!
-//! A program is one process: there everything here is tokio's own, at the cost of a branch. A simulated world has many
-//! processes on one thread: the tasks that a task starts belong to its process.
+//! A program is one process: there everything here is tokio's or the system's own, at the cost of a branch. A simulated world
+//! has many processes on one thread, each with its own clocks and its [`Host`]. The tasks that a task starts belong to its
+//! process.
+
+pub mod files;
 
 mod boot;
 mod clock;

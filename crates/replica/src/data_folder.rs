@@ -14,7 +14,6 @@ mod private;
 
 use crate::log_store::{LogOptions, LogStore, scan};
 use crate::snapshot_store::SnapshotStore;
-use crate::storage::{Files, Storage, at_once};
 pub(crate) use diverged::mark_diverged;
 use durable::{make_folder, settle_names};
 pub(crate) use durable::{put_in_place, sync_folder};
@@ -22,6 +21,7 @@ pub use error::FolderError;
 pub(crate) use error::doing;
 pub use identity::{FOLDER_FORMAT, Identity};
 pub(crate) use identity::{Started, draw_cluster_id, identity_file};
+use kunci_process::files::{self, Files};
 use kunci_transport::ClusterId;
 use kunci_types::{AgreementName, LogIndex, NodeId, Revision};
 use lock::FolderLock;
@@ -45,7 +45,7 @@ pub struct Expected {
 /// A data folder that this process has for itself until this is dropped. Keep it as long as the stores live.
 #[derive(Debug)]
 pub struct DataFolder {
-    storage: Storage,
+    files: Arc<dyn Files>,
     path: PathBuf,
     identity: Identity,
     _lock: FolderLock,
@@ -61,13 +61,9 @@ pub struct Stores {
 
 impl DataFolder {
     /// Opens the folder at `path`. Makes it, with a new identity, if it doesn't exist.
-    pub fn open(path: &Path, expected: Expected) -> Result<Self, FolderError> {
-        at_once(Self::open_on(&Storage::system(), path, expected))
-    }
-
-    /// As [`DataFolder::open`], on any storage.
-    pub async fn open_on(storage: &Storage, path: &Path, expected: Expected) -> Result<Self, FolderError> {
-        let files = &**storage.files();
+    pub async fn open(path: &Path, expected: Expected) -> Result<Self, FolderError> {
+        let disk = files::current();
+        let files = &*disk;
         make_folder(files, path)?;
         let lock = FolderLock::take(files, path)?;
         private::close(files, path);
@@ -76,12 +72,13 @@ impl DataFolder {
             None => new_identity(files, path, expected).await?,
         };
         check_expected(path, &identity, expected)?;
-        Ok(Self { storage: storage.clone(), path: path.to_owned(), identity, _lock: lock })
+        Ok(Self { files: disk, path: path.to_owned(), identity, _lock: lock })
     }
 
     /// Opens a folder that must exist.
-    pub(crate) fn open_existing(storage: &Storage, path: &Path) -> Result<Self, FolderError> {
-        let files = &**storage.files();
+    pub(crate) fn open_existing(path: &Path) -> Result<Self, FolderError> {
+        let disk = files::current();
+        let files = &*disk;
         files.list(path).map_err(doing("open data folder", path))?;
         let lock = FolderLock::take(files, path)?;
         private::close(files, path);
@@ -89,7 +86,7 @@ impl DataFolder {
             let found = existing_data(files, path)?.unwrap_or_else(|| "nothing of a node".to_owned());
             return Err(FolderError::IdentityMissing { folder: path.to_owned(), found });
         };
-        Ok(Self { storage: storage.clone(), path: path.to_owned(), identity, _lock: lock })
+        Ok(Self { files: disk, path: path.to_owned(), identity, _lock: lock })
     }
 
     /// Which node of which cluster this folder belongs to.
@@ -114,13 +111,13 @@ impl DataFolder {
 
     /// Opens log and snapshots, and checks that they belong together.
     pub async fn open_stores(&self, options: &LogOptions) -> Result<Stores, FolderError> {
-        let files = self.storage.files();
+        let files = &self.files;
         diverged::check_not_diverged(&**files, &self.path)?;
         let (log_folder, snapshots_folder) = (self.log_folder(), self.snapshots_folder());
         make_folder(&**files, &log_folder)?;
         make_folder(&**files, &snapshots_folder)?;
         settle_names(&**files, &self.path).await?;
-        let (log, _) = LogStore::open_on(&self.storage, &log_folder, options).await?;
+        let (log, _) = LogStore::open(&log_folder, options).await?;
         let io = doing("read log", &log_folder);
         let (vote, last, purged) =
             (log.vote().map_err(&io)?, log.last().map_err(&io)?, log.purged().map_err(&io)?);
@@ -132,7 +129,7 @@ impl DataFolder {
             self.check_is_new(last.map(|last| LogIndex::new(last.index)), &snapshots_folder)?;
         }
         let (cluster_id, purged) = (self.identity.cluster_id, purged.map(|purged| purged.index));
-        let snapshots = SnapshotStore::open_on(&self.storage, &snapshots_folder, cluster_id, purged).await?;
+        let snapshots = SnapshotStore::open(&snapshots_folder, cluster_id, purged).await?;
         Ok(Stores { log: log.with_started(started), snapshots })
     }
 
@@ -140,7 +137,7 @@ impl DataFolder {
     fn check_is_new(&self, last_index: Option<LogIndex>, snapshots_folder: &Path) -> Result<(), FolderError> {
         let found = if let Some(last_index) = last_index {
             format!("entries up to index {last_index} without a vote")
-        } else if has_snapshots(&**self.storage.files(), snapshots_folder)? {
+        } else if has_snapshots(&*self.files, snapshots_folder)? {
             "no entry, beside snapshots".to_owned()
         } else if self.identity.has_started {
             "no entry at all".to_owned()

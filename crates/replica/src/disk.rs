@@ -3,7 +3,7 @@
 //! Owns: the reserve of space, and how long a sync may take. Never: writes anything.
 
 use crate::measures::{Histogram, of_syncs};
-use crate::storage::Files;
+use kunci_process::files::Files;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -126,12 +126,11 @@ impl DiskHealth {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::SystemFiles;
 
     #[tokio::test(start_paused = true)]
     async fn a_sync_that_takes_long_is_seen_until_it_ends() {
         let syncs = Syncs::default();
-        let disk = DiskHealth::new(Arc::new(SystemFiles), PathBuf::from("."), syncs.clone());
+        let disk = DiskHealth::new(kunci_process::files::current(), PathBuf::from("."), syncs.clone());
         syncs.begin();
         tokio::time::advance(Duration::from_millis(600)).await;
         syncs.begin();

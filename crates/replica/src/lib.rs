@@ -14,7 +14,6 @@ pub mod log_store;
 pub mod measures;
 pub mod repair;
 pub mod snapshot_store;
-pub mod storage;
 
 /// The entry points of the fuzz targets: readers of bytes from a disk or from another member. Only with `--cfg
 /// fuzzing`.
@@ -85,5 +84,4 @@ pub use state_machine::StateMachine;
 pub use status::{
     BLOCKS_A_DAY_MAX, DISK_RESERVE_BYTES, DiskState, MemberStatus, NodeStatus, PendingChange, Readings,
 };
-pub use storage::Storage;
 pub use test_replica::TestReplica;

@@ -23,7 +23,7 @@ use crate::data_folder::{FolderError, Started};
 use crate::disk::Syncs;
 use crate::measures::Counter;
 use crate::raft_types::{Entry, LogId, Vote};
-use crate::storage::{Storage, at_once};
+use kunci_process::files;
 use log::Log;
 use record::{LogEnds, Record};
 use scan::LogScan;
@@ -71,17 +71,11 @@ pub struct LogStore {
 impl LogStore {
     /// Opens the log in `folder`, which must exist and be locked by this process. Cuts an unfinished last
     /// record and says so; refuses a damaged log.
-    pub fn open(folder: &Path, options: &LogOptions) -> Result<(Self, Vec<UnfinishedEnd>), FolderError> {
-        at_once(Self::open_on(&Storage::system(), folder, options))
-    }
-
-    /// As [`LogStore::open`], on any storage.
-    pub async fn open_on(
-        storage: &Storage,
+    pub async fn open(
         folder: &Path,
         options: &LogOptions,
     ) -> Result<(Self, Vec<UnfinishedEnd>), FolderError> {
-        let files = storage.files();
+        let files = &files::current();
         let scan = LogScan::of(&**files, folder)?;
         scan.cut_unfinished(&**files, folder).await?;
         scan::settle(&**files, folder).await?;

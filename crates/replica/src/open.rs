@@ -13,7 +13,7 @@ use crate::log_length::LogLength;
 use crate::replica::{Replica, ReplicaResources};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{MachineState, StateMachine};
-use crate::storage::Storage;
+use kunci_process::files;
 use kunci_transport::{IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};
 use kunci_types::{NodeId, Revision};
 use std::path::Path;
@@ -28,12 +28,7 @@ const INCOMING_MAX: usize = 64;
 impl Replica {
     /// Whether a node lives in the folder already.
     pub fn has_identity(data: &Path) -> bool {
-        Self::has_identity_on(&Storage::system(), data)
-    }
-
-    /// As [`Replica::has_identity`], on any storage.
-    pub fn has_identity_on(storage: &Storage, data: &Path) -> bool {
-        storage.files().exists(&identity_file(data))
+        files::current().exists(&identity_file(data))
     }
 
     /// Starts the node that lives in the data folder.
@@ -41,22 +36,10 @@ impl Replica {
     /// # Errors
     /// In plain words, when there is none, or the folder can't be used as it is.
     pub async fn open(config: ReplicaConfig, endpoint: PeerEndpoint) -> Result<Self, OpenError> {
-        Self::open_on(Storage::system(), config, endpoint).await
-    }
-
-    /// As [`Replica::open`], on any storage.
-    ///
-    /// # Errors
-    /// As [`Replica::open`].
-    pub async fn open_on(
-        storage: Storage,
-        config: ReplicaConfig,
-        endpoint: PeerEndpoint,
-    ) -> Result<Self, OpenError> {
-        let folder = DataFolder::open_existing(&storage, &config.data)?;
+        let folder = DataFolder::open_existing(&config.data)?;
         check_fits(&config, folder.identity())?;
         endpoint.check_is_for(folder.identity().node_id)?;
-        start(storage, config, endpoint, folder, Founded::Earlier).await
+        start(config, endpoint, folder, Founded::Earlier).await
     }
 
     /// Forms a new cluster, whose tokens are all larger than `token_floor`, with this node as its first member.
@@ -68,25 +51,12 @@ impl Replica {
         endpoint: PeerEndpoint,
         token_floor: Option<Revision>,
     ) -> Result<Self, OpenError> {
-        Self::form_on(Storage::system(), config, endpoint, token_floor).await
-    }
-
-    /// As [`Replica::form`], on any storage.
-    ///
-    /// # Errors
-    /// As [`Replica::form`].
-    pub async fn form_on(
-        storage: Storage,
-        config: ReplicaConfig,
-        endpoint: PeerEndpoint,
-        token_floor: Option<Revision>,
-    ) -> Result<Self, OpenError> {
         let node_id = config.id_by_peers()?.unwrap_or(FOUNDER);
         endpoint.check_is_for(node_id)?;
         let agreement = Some(config.agreement.name());
         let expected = Expected { node_id: Some(node_id), cluster_id: None, token_floor, agreement };
-        let folder = new_folder(&storage, &config.data, expected).await?;
-        start(storage, config, endpoint, folder, Founded::Now).await
+        let folder = new_folder(&config.data, expected).await?;
+        start(config, endpoint, folder, Founded::Now).await
     }
 
     /// Takes up an invitation into a cluster, with an empty log.
@@ -98,33 +68,20 @@ impl Replica {
         endpoint: PeerEndpoint,
         invited: Invited,
     ) -> Result<Self, OpenError> {
-        Self::join_on(Storage::system(), config, endpoint, invited).await
-    }
-
-    /// As [`Replica::join`], on any storage.
-    ///
-    /// # Errors
-    /// As [`Replica::join`].
-    pub async fn join_on(
-        storage: Storage,
-        config: ReplicaConfig,
-        endpoint: PeerEndpoint,
-        invited: Invited,
-    ) -> Result<Self, OpenError> {
         endpoint.check_is_for(invited.node_id)?;
         let (node_id, cluster_id) = (Some(invited.node_id), Some(invited.cluster_id));
         let expected =
             Expected { node_id, cluster_id, token_floor: None, agreement: Some(config.agreement.name()) };
-        let folder = new_folder(&storage, &config.data, expected).await?;
-        let replica = start(storage, config, endpoint, folder, Founded::Earlier).await?;
+        let folder = new_folder(&config.data, expected).await?;
+        let replica = start(config, endpoint, folder, Founded::Earlier).await?;
         invited.accept();
         Ok(replica)
     }
 }
 
-async fn new_folder(storage: &Storage, data: &Path, expected: Expected) -> Result<DataFolder, OpenError> {
-    if Replica::has_identity_on(storage, data) {
-        let folder = DataFolder::open_existing(storage, data)?;
+async fn new_folder(data: &Path, expected: Expected) -> Result<DataFolder, OpenError> {
+    if Replica::has_identity(data) {
+        let folder = DataFolder::open_existing(data)?;
         let identity = folder.identity();
         return Err(OpenError::Occupied {
             folder: data.to_owned(),
@@ -132,7 +89,7 @@ async fn new_folder(storage: &Storage, data: &Path, expected: Expected) -> Resul
             cluster_id: identity.cluster_id,
         });
     }
-    Ok(DataFolder::open_on(storage, data, expected).await?)
+    Ok(DataFolder::open(data, expected).await?)
 }
 
 /// A folder keeps its agreement and its id for life. A member of a quorum that served alone would break every guarantee, and a
@@ -151,7 +108,6 @@ fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenErr
 }
 
 async fn start(
-    storage: Storage,
     config: ReplicaConfig,
     endpoint: PeerEndpoint,
     folder: DataFolder,
@@ -175,7 +131,7 @@ async fn start(
     let roster = Roster::among(config.agreement.peers().cloned());
     let (members, members_here) = mpsc::channel(INCOMING_MAX);
     let (calls, calls_here) = mpsc::channel(INCOMING_MAX);
-    let disk = DiskHealth::new(Arc::clone(storage.files()), config.data.clone(), log.syncs());
+    let disk = DiskHealth::new(files::current(), config.data.clone(), log.syncs());
     let parts = Arc::new(ReplicaParts {
         me,
         member: config.member.clone(),

@@ -7,7 +7,7 @@
 use crate::data_folder::{DataFolder, FolderError};
 use crate::log_store::UnfinishedEnd;
 use crate::log_store::scan::LogScan;
-use crate::storage::{Storage, at_once};
+use kunci_process::files::{self, at_once};
 use std::fmt;
 use std::path::Path;
 
@@ -44,9 +44,8 @@ impl fmt::Display for RepairReport {
 /// Cuts an unfinished last record of the log in the data folder at `path`. Fails, and changes nothing, if a
 /// node runs on the folder or if the log is damaged beyond that.
 pub fn repair(path: &Path) -> Result<RepairReport, FolderError> {
-    let storage = Storage::system();
-    let files = &**storage.files();
-    let folder = DataFolder::open_existing(&storage, path)?;
+    let files = &*files::current();
+    let folder = DataFolder::open_existing(path)?;
     let log_folder = folder.log_folder();
     if !files.exists(&log_folder) {
         return Ok(RepairReport { files: 0, records: 0, cut: Vec::new() });

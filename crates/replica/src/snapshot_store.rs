@@ -9,11 +9,11 @@ pub(crate) mod format;
 
 use crate::data_folder::{FolderError, doing, put_in_place, sync_folder};
 use crate::raft_types::SnapshotMeta;
-use crate::storage::{Access, Files, OpenFile, Storage, at_once};
 use file::{FileReader, FileWriter, in_file};
 pub use file::{SnapshotChunks, SnapshotFile, SnapshotReceiver};
 pub use format::CHUNK_BYTES_MAX;
 use format::{Header, SnapshotReader, SnapshotWriter};
+use kunci_process::files::{self, Access, Files, OpenFile};
 use kunci_transport::ClusterId;
 use kunci_types::NodeId;
 use std::ffi::OsStr;
@@ -58,18 +58,12 @@ impl SnapshotStore {
     /// completely, and chooses the newest whole one that, with the log behind index `purged`, leaves no gap.
     ///
     /// A damaged file is set aside as `….damaged` when the log still covers it, and else refused.
-    pub fn open(folder: &Path, cluster_id: ClusterId, purged: Option<u64>) -> Result<Self, FolderError> {
-        at_once(Self::open_on(&Storage::system(), folder, cluster_id, purged))
-    }
-
-    /// As [`SnapshotStore::open`], on any storage.
-    pub async fn open_on(
-        storage: &Storage,
+    pub async fn open(
         folder: &Path,
         cluster_id: ClusterId,
         purged: Option<u64>,
     ) -> Result<Self, FolderError> {
-        let files = Arc::clone(storage.files());
+        let files = files::current();
         remove_temporaries(&*files, folder)?;
         let inner = SnapshotFolder {
             files,

@@ -3,20 +3,23 @@
 //! Owns: the only way to move or stop cluster time, to choose how a lease ends, and to do without a leader on demand.
 //! Never: a disk or another member. A [`TestReplica`] can't be made from a [`Replica`], so no other replica has these.
 
+mod memory_files;
+
 use crate::config::{OpenError, ReplicaConfig};
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::quorum::Quorum;
 use crate::raft_types::EntryBytes;
 use crate::replica::Replica;
-use crate::storage::{MemoryFiles, Storage};
 use crate::term::LeaderPhase;
 use futures::future::BoxFuture;
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Entry, ForceRelease};
 use kunci_core::reply::Reply;
+use kunci_process::files;
 use kunci_process::{Arrivals, Network, SimulatedNetwork, Stream};
 use kunci_transport::{Member, PeerEndpoint, PeerSecurity};
 use kunci_types::{LeaseEnd, RaftTerm};
+use memory_files::MemoryFiles;
 use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
@@ -48,7 +51,7 @@ impl TestReplica {
         let listener = Network::simulated(NoPeers).listen(([0, 0, 0, 0], 0).into());
         let listener = listener.map_err(|error| OpenError::Start(error.to_string()))?;
         let peers = PeerEndpoint::new(listener, PeerSecurity::Plain);
-        let replica = Replica::form_on(Storage::on(MemoryFiles::default()), config, peers, None).await?;
+        let replica = files::using(MemoryFiles::default(), Replica::form(config, peers, None)).await?;
         let quorum =
             Arc::clone(replica.agreement.quorum().map_err(|error| OpenError::Start(error.to_string()))?);
         Ok(Self { replica, quorum, is_frozen: false })

@@ -1,5 +1,6 @@
 //! A node starts as new only in a folder where nothing ever happened.
 
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
 mod log_store_support;
@@ -15,7 +16,7 @@ use std::fs;
 use std::path::Path;
 
 fn open(folder: &Path) -> Result<(DataFolder, Stores), FolderError> {
-    let data = DataFolder::open(folder, Expected::default())?;
+    let data = at_once(DataFolder::open(folder, Expected::default()))?;
     let stores = at_once(data.open_stores(&LogOptions::default()))?;
     Ok((data, stores))
 }
@@ -39,29 +40,30 @@ async fn a_folder_keeps_its_cluster_and_node_over_restarts() {
     let folder = tempfile::tempdir().unwrap();
     let nested = folder.path().join("a/b");
     let expected = Expected { node_id: Some(NodeId::new(7)), ..Expected::default() };
-    let first = *DataFolder::open(&nested, expected).unwrap().identity();
+    let first = *DataFolder::open(&nested, expected).await.unwrap().identity();
     assert_eq!(first.node_id, NodeId::new(7));
 
-    let second = *DataFolder::open(&nested, Expected::default()).unwrap().identity();
+    let second = *DataFolder::open(&nested, Expected::default()).await.unwrap().identity();
 
     assert_eq!(second, first);
     let other_node =
         DataFolder::open(&nested, Expected { node_id: Some(NodeId::new(8)), ..Expected::default() })
+            .await
             .unwrap_err();
     assert!(matches!(
         other_node,
         FolderError::OtherNode { found, expected, .. } if (found.get(), expected.get()) == (7, 8)
     ));
     let other = Expected { cluster_id: Some(ClusterId::random().unwrap()), ..Expected::default() };
-    assert!(matches!(DataFolder::open(&nested, other), Err(FolderError::OtherCluster { .. })));
+    assert!(matches!(DataFolder::open(&nested, other).await, Err(FolderError::OtherCluster { .. })));
 }
 
 #[test]
 fn a_second_process_is_refused_and_told_who_has_the_folder() {
     let folder = tempfile::tempdir().unwrap();
-    let _first = DataFolder::open(folder.path(), Expected::default()).unwrap();
+    let _first = at_once(DataFolder::open(folder.path(), Expected::default())).unwrap();
 
-    let words = DataFolder::open(folder.path(), Expected::default()).unwrap_err().to_string();
+    let words = at_once(DataFolder::open(folder.path(), Expected::default())).unwrap_err().to_string();
 
     assert!(words.contains(&format!("is in use by process {}", std::process::id())), "{words}");
 }
@@ -133,7 +135,7 @@ async fn a_damaged_identity_is_refused_at_every_bit_and_every_length() {
     let content = fs::read(&file).unwrap();
     let check = |changed: &[u8], what: &str| {
         fs::write(&file, changed).unwrap();
-        let refused = DataFolder::open(folder.path(), Expected::default()).map(drop);
+        let refused = at_once(DataFolder::open(folder.path(), Expected::default())).map(drop);
         assert!(matches!(refused, Err(FolderError::IdentityDamaged { .. })), "{what}: {refused:?}");
     };
     for bit in 0..content.len() * 8 {
@@ -155,7 +157,7 @@ fn a_folder_of_a_later_version_is_refused_by_its_format() {
     let text = format!("{body}checksum {:08x}\n", crc32fast::hash(body.as_bytes()));
     fs::write(folder.path().join("identity"), text).unwrap();
 
-    let refused = DataFolder::open(folder.path(), Expected::default()).unwrap_err();
+    let refused = at_once(DataFolder::open(folder.path(), Expected::default())).unwrap_err();
 
     assert!(matches!(refused, FolderError::NewerFormat { found: 2, known: 1, .. }), "{refused}");
 }

@@ -1,5 +1,6 @@
 //! Killed at any moment, with snapshots and purges running all the time, a replica keeps what it acknowledged.
 
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
 mod cluster_words;

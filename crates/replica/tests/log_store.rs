@@ -1,5 +1,6 @@
 //! The log keeps openraft's storage contract, together with a state machine over our snapshot files.
 
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
 mod log_store_support;
@@ -19,8 +20,8 @@ struct InTemporaryFolder(ClusterId);
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, (TempDir, TempDir)> for InTemporaryFolder {
     async fn build(&self) -> Result<((TempDir, TempDir), LogStore, StateMachine), StorageError<TypeConfig>> {
         let (log, snapshots) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (store, _) = LogStore::open(log.path(), &LogOptions::default()).unwrap();
-        let snapshot_store = SnapshotStore::open(snapshots.path(), self.0, None).unwrap();
+        let (store, _) = LogStore::open(log.path(), &LogOptions::default()).await.unwrap();
+        let snapshot_store = SnapshotStore::open(snapshots.path(), self.0, None).await.unwrap();
         Ok(((log, snapshots), store, StateMachine::open(snapshot_store).unwrap()))
     }
 }
@@ -35,14 +36,14 @@ fn the_storage_contract_of_the_consensus_library_holds() {
 #[tokio::test]
 async fn vote_entries_and_purge_are_there_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
     log.save_vote(&vote(3)).await.unwrap();
     append(&mut log, (1..=5).map(|index| entry(index, &format!("entry {index}")))).await.unwrap();
     log.save_committed(Some(LogId::new_term_index(1, 4))).await.unwrap();
     log.purge(LogId::new_term_index(1, 2)).await.unwrap();
     drop(log);
 
-    let (mut log, cut) = LogStore::open(folder.path(), &LogOptions::default()).unwrap();
+    let (mut log, cut) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
 
     assert_eq!(cut, []);
     assert_eq!(log.vote().unwrap(), Some(vote(3)));
@@ -54,7 +55,7 @@ async fn vote_entries_and_purge_are_there_after_a_restart() {
 #[tokio::test]
 async fn taking_back_past_the_end_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
     append(&mut log, [entry(1, "one")]).await.unwrap();
 
     log.truncate_after(Some(LogId::new_term_index(1, 9))).await.unwrap();
@@ -65,7 +66,7 @@ async fn taking_back_past_the_end_changes_nothing() {
 #[tokio::test]
 async fn one_read_gives_back_a_bounded_number_of_bytes() {
     let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
     let megabyte = "x".repeat(1 << 20);
     append(&mut log, (1..=12).map(|index| entry(index, &megabyte))).await.unwrap();
 

@@ -1,5 +1,6 @@
 //! What is acknowledged is on disk, by name and by content; and a full disk loses nothing.
 
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(
     clippy::panic,
     clippy::unwrap_used,
@@ -32,7 +33,7 @@ async fn traced_child() {
     let mut acknowledged = fs::File::create(folder.join("acknowledged")).unwrap();
     let mut acknowledge = || acknowledged.write_all(b"!").unwrap();
 
-    let data = DataFolder::open(&folder.join("DATA"), Expected::default()).unwrap();
+    let data = DataFolder::open(&folder.join("DATA"), Expected::default()).await.unwrap();
     let mut stores = data.open_stores(&small_files()).await.unwrap();
     stores.log.save_vote(&vote(1)).await.unwrap();
     acknowledge();
@@ -228,7 +229,7 @@ async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on(
     let (folder, filler) = (disk.0.path().join("log"), disk.0.path().join("filler"));
     fs::create_dir(&folder).unwrap();
     fs::write(&filler, vec![1; 300 << 10]).unwrap();
-    let (mut log, _) = LogStore::open(&folder, &LogOptions::default()).unwrap();
+    let (mut log, _) = LogStore::open(&folder, &LogOptions::default()).await.unwrap();
     log.save_vote(&vote(1)).await.unwrap();
     let mut acknowledged = 0;
     let failure = loop {
@@ -247,13 +248,13 @@ async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on(
     drop(log);
 
     fs::remove_file(&filler).unwrap();
-    let (mut log, _) = LogStore::open(&folder, &LogOptions::default()).unwrap();
+    let (mut log, _) = LogStore::open(&folder, &LogOptions::default()).await.unwrap();
     let found = texts(&mut log).await.len() as u64;
     assert!(found >= acknowledged, "{found} entries found, {acknowledged} were acknowledged");
     append(&mut log, [entry(found + 1, "after")]).await.unwrap();
     drop(log);
 
-    let (mut log, cut) = LogStore::open(&folder, &LogOptions::default()).unwrap();
+    let (mut log, cut) = LogStore::open(&folder, &LogOptions::default()).await.unwrap();
     assert_eq!((texts(&mut log).await.len() as u64, cut.len()), (found + 1, 0));
 }
 
@@ -264,7 +265,7 @@ fn a_snapshot_that_finds_no_room_leaves_the_old_one_and_no_file() {
     use kunci_replica::snapshot_store::SnapshotStore;
 
     let disk = SmallDisk::mount();
-    let store = SnapshotStore::open(disk.0.path(), ClusterId::random().unwrap(), None).unwrap();
+    let store = at_once(SnapshotStore::open(disk.0.path(), ClusterId::random().unwrap(), None)).unwrap();
     let covering = |index| {
         let last = Some(LogId::new_term_index(1, index));
         SnapshotMeta { last_log_id: last, last_membership: StoredMembership::new(last, membership()) }

@@ -1,5 +1,6 @@
 //! A log survives a crash in the middle of a write, and refuses damage.
 
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(
     clippy::panic,
     clippy::unwrap_used,
@@ -21,7 +22,7 @@ use std::path::Path;
 
 /// A log of five entries in one file, and where the file ended after each record from the third entry on.
 async fn five_entries(folder: &Path) -> Vec<usize> {
-    let (mut log, _) = LogStore::open(folder, &LogOptions::default()).unwrap();
+    let (mut log, _) = LogStore::open(folder, &LogOptions::default()).await.unwrap();
     log.save_vote(&vote(1)).await.unwrap();
     let mut ends = Vec::new();
     for index in 1..=5 {
@@ -39,12 +40,12 @@ async fn expect_recovery(original: &Path, content: &[u8], whole: usize, what: &s
     let mut expected: Vec<_> = (1..=whole).map(|index| format!("entry {index}")).collect();
 
     let (mut log, _) =
-        LogStore::open(copy.path(), &LogOptions::default()).unwrap_or_else(|e| panic!("{what}: {e}"));
+        LogStore::open(copy.path(), &LogOptions::default()).await.unwrap_or_else(|e| panic!("{what}: {e}"));
     assert_eq!(texts(&mut log).await, expected, "{what}");
     append(&mut log, [entry(whole as u64 + 1, "after the crash")]).await.unwrap();
     drop(log);
 
-    let (mut log, cut) = LogStore::open(copy.path(), &LogOptions::default()).unwrap();
+    let (mut log, cut) = LogStore::open(copy.path(), &LogOptions::default()).await.unwrap();
     expected.push("after the crash".to_owned());
     assert_eq!(texts(&mut log).await, expected, "{what}, after writing on");
     assert_eq!(log.vote().unwrap(), Some(vote(1)), "{what}");
@@ -91,7 +92,7 @@ async fn with_a_long_write(is_synced: bool) -> (tempfile::TempDir, usize, Vec<u8
     let before = *five_entries(folder.path()).await.last().unwrap();
     let mark = folder.path().join("synced");
     let marked_before = fs::read(&mark).unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
     append(&mut log, (6..=15).map(|index| entry(index, &"x".repeat(1_700)))).await.unwrap();
     drop(log);
     if !is_synced {
@@ -127,6 +128,7 @@ async fn a_log_that_lacks_any_piece_of_an_unsynced_write_starts_with_all_that_co
         fs::write(&log_files(copy.path())[0], &torn).unwrap();
 
         let (mut log, cut) = LogStore::open(copy.path(), &LogOptions::default())
+            .await
             .unwrap_or_else(|error| panic!("without the piece at {piece}: {error}"));
 
         let found = texts(&mut log).await.len();
@@ -159,7 +161,7 @@ async fn a_log_that_lacks_a_piece_of_a_synced_write_refuses_to_open() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_newly_begun_file_without_its_whole_first_record_is_taken_away() {
     let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &small_files()).unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &small_files()).await.unwrap();
     log.save_vote(&vote(1)).await.unwrap();
     // One checkpoint, one vote and four entries fill the first file of six records; the second is begun.
     append(&mut log, (1..=4).map(|index| entry(index, &format!("entry {index}")))).await.unwrap();
@@ -180,6 +182,7 @@ async fn a_newly_begun_file_without_its_whole_first_record_is_taken_away() {
             fs::write(&log_files(copy.path())[1], &torn).unwrap();
 
             let (mut log, cut_ends) = LogStore::open(copy.path(), &small_files())
+                .await
                 .unwrap_or_else(|error| panic!("cut at {cut}, length {length}: {error}"));
 
             assert_eq!(texts(&mut log).await.len(), 4, "cut at {cut}, length {length}");
@@ -214,7 +217,7 @@ async fn a_flipped_bit_anywhere_in_the_log_refuses_to_open() {
         }
         fs::write(&file, &content).unwrap();
     }
-    let (log, cut) = LogStore::open(folder.path(), &small_files()).unwrap();
+    let (log, cut) = LogStore::open(folder.path(), &small_files()).await.unwrap();
     assert_eq!(cut, []);
     assert_eq!(log.vote().unwrap(), Some(vote(2)));
 }
@@ -229,7 +232,7 @@ async fn a_flipped_bit_in_a_last_record_of_any_kind_refuses_to_open() {
     // Cutting at each length that is sound gives each record of the file a turn as the last.
     for length in 1..=content.len() {
         fs::write(&file, &content[..length]).unwrap();
-        if !matches!(LogStore::open(folder.path(), &small_files()), Ok((_, cut)) if cut.is_empty()) {
+        if !matches!(LogStore::open(folder.path(), &small_files()).await, Ok((_, cut)) if cut.is_empty()) {
             fs::write(&file, &content).unwrap();
             continue;
         }
@@ -268,7 +271,7 @@ async fn a_log_cut_at_any_byte_of_any_file_keeps_all_whole_records_or_refuses_to
     let content = fs::read(last).unwrap();
     let mut votes = Vec::new();
     for cut in 0..=content.len() {
-        let (log, _) = LogStore::open(cut_copy(last, &content[..cut]).path(), &small_files()).unwrap();
+        let (log, _) = LogStore::open(cut_copy(last, &content[..cut]).path(), &small_files()).await.unwrap();
         votes.push(log.vote().unwrap());
     }
     votes.dedup();
@@ -297,7 +300,7 @@ async fn a_missing_first_file_refuses_to_open_unless_it_was_purged() {
 #[tokio::test]
 async fn damage_to_an_open_log_is_found_when_the_entry_is_read() {
     let folder = tempfile::tempdir().unwrap();
-    let (mut log, _) = LogStore::open(folder.path(), &small_files()).unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &small_files()).await.unwrap();
     for index in 1..=9 {
         append(&mut log, [entry(index, "text")]).await.unwrap();
     }
@@ -334,7 +337,7 @@ async fn garbage_behind_the_last_record_refuses_to_open_and_says_what_to_do() {
 #[tokio::test]
 async fn repair_cuts_only_an_unfinished_last_record_and_reports_it() {
     let folder = tempfile::tempdir().unwrap();
-    let data = DataFolder::open(folder.path(), Expected::default()).unwrap();
+    let data = DataFolder::open(folder.path(), Expected::default()).await.unwrap();
     let mut log = data.open_stores(&LogOptions::default()).await.unwrap().log;
     log.save_vote(&vote(1)).await.unwrap();
     append(&mut log, [entry(1, "one"), entry(2, "two")]).await.unwrap();

@@ -14,6 +14,7 @@ use cluster_words::{acquire, grant, held};
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Proof, Release, SetPolicy};
 use kunci_core::reply::{Reply, SetPolicyReply};
+use kunci_process::files::at_once;
 use kunci_replica::data_folder::{DataFolder, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
@@ -129,7 +130,7 @@ async fn stop_and_lose_end(cluster: &mut Cluster, node_id: NodeId) -> Node {
 /// Waits until the tasks of a stopped replica have closed its log.
 async fn until_closed(data: &Path) {
     for _ in 0..100 {
-        if let Ok(folder) = DataFolder::open(data, Expected::default())
+        if let Ok(folder) = at_once(DataFolder::open(data, Expected::default()))
             && folder.open_stores(&LogOptions::default()).await.is_ok()
         {
             return;

@@ -304,7 +304,7 @@ async fn a_failed_purge_ends_an_idle_replica() {
 
 /// Appends an entry with command 200 behind what is in the log.
 async fn append_of_a_later_release(data: &Path) {
-    let folder = DataFolder::open(data, Expected::default()).unwrap();
+    let folder = DataFolder::open(data, Expected::default()).await.unwrap();
     let mut log = folder.open_stores(&LogOptions::default()).await.unwrap().log;
     let last = log.last().unwrap().unwrap();
     let mut bytes = vec![kunci_core::ENTRY_FORMAT];

@@ -1,5 +1,6 @@
 //! A snapshot file is whole or it isn't used, and a crash leaves the old or the new one.
 
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
 mod log_store_support;
@@ -25,7 +26,7 @@ fn covering(index: u64) -> SnapshotMeta {
 }
 
 fn open(folder: &Path, purged: Option<u64>) -> Result<SnapshotStore, FolderError> {
-    SnapshotStore::open(folder, cluster(), purged)
+    at_once(SnapshotStore::open(folder, cluster(), purged))
 }
 
 fn body(snapshot: &SnapshotFile) -> io::Result<Vec<u8>> {
@@ -143,7 +144,8 @@ fn half_written_files_of_a_crash_are_removed_at_open() {
 fn a_snapshot_of_another_cluster_is_refused() {
     let (folder, _) = one_snapshot();
 
-    let refused = SnapshotStore::open(folder.path(), ClusterId::random().unwrap(), None).unwrap_err();
+    let refused =
+        at_once(SnapshotStore::open(folder.path(), ClusterId::random().unwrap(), None)).unwrap_err();
 
     assert!(refused.to_string().contains("belongs to cluster 00112233445566778899aabbccddeeff"), "{refused}");
 }

@@ -133,7 +133,6 @@ pub async fn live(
         listener,
         certificates,
         peers,
-        storage,
         mut replica,
         audit,
         doors,
@@ -148,7 +147,7 @@ pub async fn live(
     // Certificates may be replaced during the wait for a cluster, too.
     kunci_process::spawn(certificates.clone().keep_up());
     let servers = running.servers.clone();
-    let beginning = Beginning { storage, config: replica, founding, peers, servers: &servers };
+    let beginning = Beginning { config: replica, founding, peers, servers: &servers };
     let begun = if awaits_cluster {
         running.serve(listener, certificates.clients(), doors);
         signals.or_else(beginning.wait(listen)).await
@@ -216,7 +215,7 @@ mod tests {
     use crate::doors::DoorSettings;
     use crate::http::HttpLimits;
     use crate::native::NativeLimits;
-    use kunci_replica::{Member, PeerEndpoint, PeerSecurity, ReplicaConfig, Storage};
+    use kunci_replica::{Member, PeerEndpoint, PeerSecurity, ReplicaConfig};
     use std::net::SocketAddr;
     use std::time::Duration;
 
@@ -246,7 +245,6 @@ mod tests {
             listener: kunci_process::listen(listen).unwrap(),
             certificates: certificates.clone(),
             peers: PeerEndpoint::new(kunci_process::listen(listen).unwrap(), PeerSecurity::Plain),
-            storage: Storage::system(),
             replica: ReplicaConfig::new(&data, Member::default()),
             audit: None,
             doors: DoorSettings::default(),

@@ -23,7 +23,7 @@ use content::Content;
 #[cfg(kunci_plants)]
 pub(crate) use durable::Durable;
 use folder_tree::FolderTree;
-use kunci_replica::Storage;
+use kunci_process::files::Files;
 use mount::Mount;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -138,10 +138,10 @@ impl Disk {
     }
 
     /// Gives the disk to a new process of the node. Older processes can't reach it any more.
-    pub fn storage(&self) -> Storage {
+    pub fn mount(&self) -> impl Files + use<> {
         self.cut();
         let number = self.state().mount;
-        Storage::on(Mount::new(self.clone(), number))
+        Mount::new(self.clone(), number)
     }
 
     /// Takes the disk away from its process, which is about to die. All written data stays.

@@ -136,7 +136,7 @@ impl Machine {
         self.starts += 1;
         let name = format!("{}.{}", self.name, self.starts);
         let host = seeded_host(plan.seed, &name).with_network(network.attach_host(&self.name));
-        let process = host.start(name);
+        let process = host.with_files(self.disk.mount()).start(name);
         process.set_rate(self.rate_ppm + crate::plants::node_rate_ppm());
         process.set_slew(self.slew_ppm);
         let (signals, received) = mpsc::channel(2);
@@ -161,7 +161,6 @@ impl Machine {
             listener: listen(CLIENTS)?,
             certificates: Certificates::new(None, PeerSecurity::Plain),
             peers: PeerEndpoint::new(listen(PEER)?, PeerSecurity::Plain),
-            storage: self.disk.storage(),
             replica: ReplicaConfig {
                 agreement: agreement(plan),
                 heartbeat: plan.heartbeat,

@@ -12,6 +12,7 @@ mod cluster_words;
 #[path = "../../replica/tests/log_store_support/mod.rs"]
 mod log_store_support;
 
+use kunci_process::files;
 use kunci_replica::data_folder::{DataFolder, Expected, FolderError, Stores};
 use kunci_replica::log_store::LogStore;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
@@ -41,9 +42,12 @@ async fn open_at(
     cluster_id: Option<ClusterId>,
 ) -> Result<(DataFolder, Stores), FolderError> {
     let expected = Expected { cluster_id, ..Expected::default() };
-    let data = DataFolder::open_on(&disk.storage(), Path::new(folder), expected).await?;
-    let stores = data.open_stores(&small_files()).await?;
-    Ok((data, stores))
+    files::using(disk.mount(), async {
+        let data = DataFolder::open(Path::new(folder), expected).await?;
+        let stores = data.open_stores(&small_files()).await?;
+        Ok((data, stores))
+    })
+    .await
 }
 
 fn covering(index: u64) -> SnapshotMeta {
@@ -248,12 +252,14 @@ async fn replica(disk: &Disk) -> Replica {
         ReplicaConfig { snapshot_every_bytes: 4 << 10, ..ReplicaConfig::new(DATA, Member::default()) };
     let loopback = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
     let peers = PeerEndpoint::new(kunci_process::listen(loopback).unwrap(), PeerSecurity::Plain);
-    let storage = disk.storage();
-    let replica = if Replica::has_identity_on(&storage, Path::new(DATA)) {
-        Replica::open_on(storage, config, peers).await.unwrap()
-    } else {
-        Replica::form_on(storage, config, peers, None).await.unwrap()
+    let open = async {
+        if Replica::has_identity(Path::new(DATA)) {
+            Replica::open(config, peers).await
+        } else {
+            Replica::form(config, peers, None).await
+        }
     };
+    let replica = files::using(disk.mount(), open).await.unwrap();
     assert!(replica.serving(Duration::from_secs(5)).await, "the replica doesn't serve");
     replica
 }
@@ -275,4 +281,15 @@ async fn a_replica_keeps_what_it_granted_over_crashes_of_its_machine() {
         replica.stop().await;
     }
     assert!(disk.files().iter().any(|(path, _)| path.starts_with("/data/snapshots")), "no snapshot was made");
+}
+
+/// A simulated process needs no parameter for its disk, and its tasks have the same.
+#[tokio::test(start_paused = true)]
+async fn a_process_keeps_its_data_on_the_disk_of_its_host() {
+    let disk = Disk::new(Seeded::new(3));
+    let process = kunci_process::Host::default().with_files(disk.mount()).start("node");
+    process.run(DataFolder::open(Path::new(DATA), Expected::default())).await.unwrap().unwrap();
+    assert!(process.enter(|| Replica::has_identity(Path::new(DATA))));
+    assert!(disk.files().iter().any(|(path, _)| path.starts_with(DATA)));
+    assert!(!Replica::has_identity(Path::new(DATA)));
 }

@@ -7,7 +7,6 @@ use super::Backup;
 use crate::data_folder::{DataFolder, FolderError, Identity, Stores, doing, draw_cluster_id};
 use crate::open::FOUNDER;
 use crate::raft_types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
-use crate::storage::Storage;
 use kunci_core::LockTable;
 use kunci_transport::{ClusterId, Member};
 use kunci_types::{AgreementName, CloseFor, Revision, WallTime};
@@ -90,7 +89,7 @@ impl Backup {
         };
         let fill =
             async |stores| write_beginning(stores, &table).await.map_err(doing("fill data folder", data));
-        DataFolder::make_filled(&Storage::system(), data, identity, fill).await?;
+        DataFolder::make_filled(data, identity, fill).await?;
         Ok(RestoredCluster { cluster_id, revision, close_for })
     }
 

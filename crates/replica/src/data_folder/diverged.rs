@@ -5,7 +5,7 @@
 
 use super::durable::replace_file;
 use super::error::{FolderError, doing};
-use crate::storage::{Files, work};
+use kunci_process::files::{Files, work};
 use std::path::Path;
 use std::sync::Arc;
 

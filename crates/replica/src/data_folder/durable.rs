@@ -3,7 +3,7 @@
 //! Owns: the order of write, sync, rename and folder sync. Never: what is in the files.
 
 use super::error::{FolderError, doing};
-use crate::storage::{Access, Files};
+use kunci_process::files::{Access, Files};
 use std::path::Path;
 
 /// Makes new, renamed and removed names in `folder` durable.

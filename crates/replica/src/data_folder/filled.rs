@@ -8,8 +8,9 @@ use super::lock::FolderLock;
 use super::{DataFolder, FolderError, Identity, Stores, doing, private};
 use crate::log_store::{LogOptions, LogStore};
 use crate::snapshot_store::SnapshotStore;
-use crate::storage::{Files, Storage};
+use kunci_process::files::{self, Files};
 use std::path::Path;
+use std::sync::Arc;
 
 /// A new file system has this folder, and a data folder is often a volume of its own.
 const OF_FILE_SYSTEM: &str = "lost+found";
@@ -17,25 +18,25 @@ const OF_FILE_SYSTEM: &str = "lost+found";
 impl DataFolder {
     /// Makes the folder at `path`, which must be empty or missing, and lets `fill` write its log and its snapshot.
     pub(crate) async fn make_filled(
-        storage: &Storage,
         path: &Path,
         identity: Identity,
         fill: impl AsyncFnOnce(Stores) -> Result<(), FolderError>,
     ) -> Result<(), FolderError> {
-        let files = &**storage.files();
+        let disk = files::current();
+        let files = &*disk;
         make_folder(files, path)?;
         check_is_empty(files, path, &[OF_FILE_SYSTEM])?;
         let lock = FolderLock::take(files, path)?;
         // Another process may have come and gone before the lock was taken.
         check_is_empty(files, path, &[OF_FILE_SYSTEM, "lock"])?;
         private::close(files, path);
-        let folder = Self { storage: storage.clone(), path: path.to_owned(), identity, _lock: lock };
+        let folder = Self { files: Arc::clone(&disk), path: path.to_owned(), identity, _lock: lock };
         let (log_folder, snapshots_folder) = (folder.log_folder(), folder.snapshots_folder());
         make_folder(files, &log_folder)?;
         make_folder(files, &snapshots_folder)?;
         settle_names(files, path).await?;
-        let (log, _) = LogStore::open_on(storage, &log_folder, &LogOptions::default()).await?;
-        let snapshots = SnapshotStore::open_on(storage, &snapshots_folder, identity.cluster_id, None).await?;
+        let (log, _) = LogStore::open(&log_folder, &LogOptions::default()).await?;
+        let snapshots = SnapshotStore::open(&snapshots_folder, identity.cluster_id, None).await?;
         fill(Stores { log, snapshots }).await?;
         identity.write(files, path).await
     }

@@ -4,7 +4,7 @@
 
 use super::durable::replace_file;
 use super::error::{FolderError, doing};
-use crate::storage::Files;
+use kunci_process::files::Files;
 use kunci_transport::ClusterId;
 use kunci_types::{AgreementName, NodeId, Revision};
 use std::path::{Path, PathBuf};

@@ -4,7 +4,7 @@
 //! a killed process left behind stops nobody.
 
 use super::error::{FolderError, doing};
-use crate::storage::{FileLock, FileLockGuard, Files};
+use kunci_process::files::{FileLock, FileLockGuard, Files};
 use std::path::Path;
 
 /// The lock on a data folder, held as long as this lives.

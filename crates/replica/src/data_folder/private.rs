@@ -3,7 +3,7 @@
 //! Owns: taking the rights of other accounts away from a folder that an earlier version or a person left readable.
 //! Never: changes files that aren't the node's, or keeps a node from starting.
 
-use crate::storage::Files;
+use kunci_process::files::Files;
 use std::io;
 use std::path::Path;
 
@@ -78,7 +78,7 @@ mod tests {
     }
 
     async fn life(data: &Path) {
-        let folder = DataFolder::open(data, Expected::default()).unwrap();
+        let folder = DataFolder::open(data, Expected::default()).await.unwrap();
         drop(folder.open_stores(&LogOptions::default()).await.unwrap());
     }
 

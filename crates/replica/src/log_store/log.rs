@@ -11,7 +11,7 @@ use super::stored::StoredEntries;
 use super::writer::{LogWriter, OnSynced, WriterCommand};
 use crate::data_folder::{FolderError, doing};
 use crate::raft_types::{Entry, LogId};
-use crate::storage::Files;
+use kunci_process::files::Files;
 use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};

@@ -20,7 +20,7 @@
 use super::record::{Record, is_short_entry, may_be_record};
 use super::synced_mark::SyncedMark;
 use crate::data_folder::{FolderError, doing, sync_folder};
-use crate::storage::{Access, Files};
+use kunci_process::files::{Access, Files};
 use std::io;
 use std::path::{Path, PathBuf};
 

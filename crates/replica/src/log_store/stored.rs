@@ -7,7 +7,7 @@ use super::record::Record;
 use super::scan::{LogFile, damage};
 use crate::data_folder::{FolderError, doing};
 use crate::raft_types::Entry;
-use crate::storage::{Access, Files, OpenFile};
+use kunci_process::files::{Access, Files, OpenFile};
 use std::sync::Arc;
 
 /// Some entries in one file.

@@ -12,7 +12,7 @@
 //! cut, but it is never too large.
 
 use crate::data_folder::{FolderError, doing, sync_folder};
-use crate::storage::{Access, Files, OpenFile};
+use kunci_process::files::{Access, Files, OpenFile};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

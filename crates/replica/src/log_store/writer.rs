@@ -7,7 +7,7 @@
 use super::scan::LogFile;
 use super::synced_mark::SyncedMark;
 use crate::data_folder::{FolderError, doing, sync_folder};
-use crate::storage::{Access, Files, OpenFile, at_once};
+use kunci_process::files::{Access, Files, OpenFile, at_once};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

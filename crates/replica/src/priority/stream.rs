@@ -10,8 +10,8 @@
 
 use super::Priority;
 use super::history::{EntryFeed, IndexedEntry, Lacking, weight};
-use crate::storage::work;
 use kunci_core::Restore;
+use kunci_process::files::work;
 use kunci_process::timeout;
 use kunci_transport::{BODY_BYTES_MAX, Frame, Frames};
 use kunci_types::{LogIndex, NodeId};

@@ -7,7 +7,7 @@
 use super::Quorum;
 use crate::data_folder::mark_diverged;
 use crate::member_report::{MemberReport, StateDigest};
-use crate::storage::background_work;
+use kunci_process::files::background_work;
 use kunci_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

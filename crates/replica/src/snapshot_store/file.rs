@@ -6,8 +6,8 @@
 use super::SnapshotStore;
 use super::format::SnapshotReader;
 use crate::raft_types::SnapshotMeta;
-use crate::storage::{Files, OpenFile};
 use bytes::Bytes;
+use kunci_process::files::{Files, OpenFile};
 use kunci_types::NodeId;
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};

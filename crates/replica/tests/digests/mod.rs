@@ -3,6 +3,7 @@
 use crate::cluster_support::{Cluster, Node, until};
 use crate::cluster_words::grant;
 use kunci_core::LockTable;
+use kunci_process::files::at_once;
 use kunci_replica::snapshot_store::SnapshotStore;
 use kunci_replica::{Lead, NodeVersion};
 use kunci_types::NodeId;
@@ -11,7 +12,7 @@ use std::time::Duration;
 /// Gives a stopped node a snapshot with sound checksums, from which all locks are missing.
 async fn lose_the_locks(node: &Node) {
     let folder = node.data.join("snapshots");
-    let open = || SnapshotStore::open(&folder, node.replica.cluster_id(), None).unwrap();
+    let open = || at_once(SnapshotStore::open(&folder, node.replica.cluster_id(), None)).unwrap();
     let sound = open().newest().unwrap();
     std::fs::remove_file(sound.path()).unwrap();
     open().write(sound.meta().clone(), NodeId::new(3), LockTable::new().snapshot().chunks()).await.unwrap();

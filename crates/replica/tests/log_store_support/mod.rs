@@ -75,7 +75,7 @@ pub(crate) fn text_of(entry: &Entry) -> String {
 
 /// A log with every kind of record in it, over several files.
 pub(crate) async fn write_every_kind_of_record(folder: &Path) {
-    let (mut log, _) = LogStore::open(folder, &small_files()).unwrap();
+    let (mut log, _) = LogStore::open(folder, &small_files()).await.unwrap();
     log.save_vote(&vote(1)).await.unwrap();
     append(&mut log, [Entry { log_id: LogId::new_term_index(1, 0), payload: Payload::Blank }]).await.unwrap();
     append(&mut log, [membership_entry(1)]).await.unwrap();
@@ -110,7 +110,7 @@ pub(crate) fn copy_of(from: &Path) -> tempfile::TempDir {
 
 /// Opens a log that must be refused, and gives the reason.
 pub(crate) fn refusal(folder: &Path) -> FolderError {
-    match LogStore::open(folder, &small_files()) {
+    match at_once(LogStore::open(folder, &small_files())) {
         Ok(_) => panic!("a damaged log was opened"),
         Err(error) => error,
     }

@@ -7,7 +7,7 @@ use super::inputs::Founding;
 use super::servers::Servers;
 use crate::config::Settings;
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
-use kunci_replica::{OpenError, PeerEndpoint, Refusal, Replica, ReplicaConfig, Storage};
+use kunci_replica::{OpenError, PeerEndpoint, Refusal, Replica, ReplicaConfig};
 use kunci_types::{
     AccessMode, AccessTokenHash, AccessTokenId, AccessTokenKind, AccessTokenRecord, AgreementName,
     CallerName, CallerRecord, Revision, RoleName,
@@ -19,7 +19,6 @@ use tracing::{info, warn};
 
 /// A node that accepts connections.
 pub(super) struct Beginning<'a> {
-    pub(super) storage: Storage,
     pub(super) config: ReplicaConfig,
     pub(super) founding: Founding,
     pub(super) peers: PeerEndpoint,
@@ -31,8 +30,8 @@ impl Beginning<'_> {
     /// Goes on where this node left off, or forms a cluster of its own in an empty folder.
     pub(super) async fn at_once(self) -> Result<Replica, OpenError> {
         let data = self.config.data.clone();
-        if !Replica::has_identity_on(&self.storage, &data) {
-            let replica = Replica::form_on(self.storage, self.config, self.peers, None).await?;
+        if !Replica::has_identity(&data) {
+            let replica = Replica::form(self.config, self.peers, None).await?;
             // Nobody has said that this folder may be empty.
             warn!(
                 "{}, and its fencing tokens begin at 1. If this node had data before, stop it and look whether its volume is \
@@ -43,7 +42,7 @@ impl Beginning<'_> {
             self.servers.enter(&replica);
             return Ok(replica);
         }
-        let replica = Replica::open_on(self.storage, self.config, self.peers).await?;
+        let replica = Replica::open(self.config, self.peers).await?;
         let (folder, cluster) = (data.display(), replica.cluster_id());
         info!("data folder {folder}: node {} of cluster {cluster}", replica.node_id());
         self.servers.enter(&replica);
@@ -53,12 +52,12 @@ impl Beginning<'_> {
     /// Waits until a client asks this node to form a cluster, or a member invites it.
     pub(super) async fn wait(self, listen: SocketAddr) -> Result<Replica, OpenError> {
         self.say_what_is_awaited(listen);
-        let Self { storage, config, mut peers, servers, .. } = self;
+        let Self { config, mut peers, servers, .. } = self;
         let (data, me, agreement) = (config.data.clone(), config.member.clone(), config.agreement.clone());
         tokio::select! {
             biased;
             asked = servers.http.asked_to_form() => {
-                match Replica::form_on(storage, config, peers, asked.token_floor).await {
+                match Replica::form(config, peers, asked.token_floor).await {
                     Ok(replica) => {
                         let floor = asked.token_floor.unwrap_or(Revision::ZERO);
                         info!("{}, and its fencing tokens are larger than {floor}", formed(&data, &replica));
@@ -83,7 +82,7 @@ impl Beginning<'_> {
                 }
             }
             invited = peers.invitation(&me, agreement.peers()) => {
-                let replica = Replica::join_on(storage, config, peers, invited).await?;
+                let replica = Replica::join(config, peers, invited).await?;
                 let then = match agreement.name() {
                     AgreementName::Quorum => "a learner until it has caught up, then a voter",
                     AgreementName::Priority => "it can lead once it has caught up",
@@ -148,7 +147,7 @@ fn formed(data: &Path, replica: &Replica) -> String {
 
 /// Fails when the settings say that this node has data, and there is none.
 pub(super) fn check_has_data(settings: &Settings) -> Result<(), String> {
-    if settings.expect_data && !Replica::has_identity_on(&Storage::system(), &settings.data) {
+    if settings.expect_data && !Replica::has_identity(&settings.data) {
         return Err(format!(
             "data folder {} has no data of a node, and --expect-data says that it has: is its volume mounted? A node that \
              began anew would forget every lock, and give out fencing tokens from 1 again. If the data is lost for good: \

@@ -1,6 +1,6 @@
 //! The inputs of a node.
 //!
-//! Owns: the seam between a node's life and where it lives: the system here, a simulated world in the simulator. Never:
+//! Owns: what a node is given at its start, by its settings or by a simulated world. Never:
 //! opens anything.
 
 use crate::audit::Audit;
@@ -9,9 +9,9 @@ use crate::doors::DoorSettings;
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
 use kunci_process::Listener;
-use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig, Storage};
+use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig};
 
-/// The inputs of a node: listeners, a disk, and its settings.
+/// The inputs of a node: its listeners and its settings.
 pub struct NodeInputs {
     /// Where clients come in.
     pub listener: Listener,
@@ -19,11 +19,9 @@ pub struct NodeInputs {
     pub certificates: Certificates,
     /// Where other nodes come in, and the way to them.
     pub peers: PeerEndpoint,
-    /// Where the data is.
-    pub storage: Storage,
     /// The data folder, how this node is reached, and its times.
     pub replica: ReplicaConfig,
-    /// The audit log, if one is kept. Its files are the system's, whatever `storage` is.
+    /// The audit log, if one is kept. Its files are the system's, also in a simulated process.
     pub audit: Option<Audit>,
     /// Which protocols clients may speak.
     pub doors: DoorSettings,
@@ -38,7 +36,7 @@ pub struct NodeInputs {
 impl NodeInputs {
     /// Whether the node must wait until it is given a cluster.
     pub(super) fn awaits_cluster(&self) -> bool {
-        !Replica::has_identity_on(&self.storage, &self.replica.data) && self.founding != Founding::AtOnce
+        !Replica::has_identity(&self.replica.data) && self.founding != Founding::AtOnce
     }
 }
 

@@ -10,7 +10,7 @@ use crate::clients::ClientTls;
 use crate::config::Settings;
 use crate::doors::OpenDoors;
 use kunci_api::BEST_EFFORT;
-use kunci_replica::{Member, PeerEndpoint, PeerSecurity, PeerTls, ReplicaConfig, Storage, TlsError};
+use kunci_replica::{Member, PeerEndpoint, PeerSecurity, PeerTls, ReplicaConfig, TlsError};
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -72,7 +72,6 @@ pub(super) fn open(
         listener,
         certificates,
         peers,
-        storage: Storage::system(),
         replica: ReplicaConfig {
             agreement: settings.agreement.clone(),
             queued_commands_max: settings.queued_commands_max,

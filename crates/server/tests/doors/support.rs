@@ -6,7 +6,7 @@ use axum::body::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use kunci_api::AccessToken;
-use kunci_replica::{Lead, Member, PeerSecurity, Replica, ReplicaConfig, Storage};
+use kunci_replica::{Lead, Member, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::Certificates;
 use kunci_server::audit::{Audit, AuditSettings, Renewals};
 use kunci_server::clients::ClientTls;
@@ -93,7 +93,6 @@ impl WholeNode {
             listener,
             certificates: Certificates::new(tls, PeerSecurity::Plain),
             peers,
-            storage: Storage::system(),
             replica: ReplicaConfig::new(data.path(), me),
             audit: Some(
                 Audit::start(AuditSettings {

@@ -5,7 +5,7 @@
 
 use super::content::{self, Content};
 use super::{DataPart, Disk, SimDiskState};
-use kunci_replica::storage::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
+use kunci_process::files::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};

@@ -137,6 +137,15 @@ pub(crate) mod kunci_process {
         static TASKS: RefCell<Vec<JoinHandle<()>>> = const { RefCell::new(Vec::new()) };
     }
 
+    /// Work with files, of which there are none here.
+    pub(crate) mod files {
+        pub(crate) use background_work as work;
+
+        pub(crate) async fn background_work<T>(_: &(), work: impl Future<Output = T>) -> T {
+            work.await
+        }
+    }
+
     /// Stands for the handle of a task, which the product's code drops.
     pub(crate) struct Spawned;
 

@@ -140,14 +140,6 @@ pub(crate) mod snapshot_store {
     }
 }
 
-pub(crate) mod storage {
-    pub(crate) use background_work as work;
-
-    pub(crate) async fn background_work<T>(_: &(), work: impl Future<Output = T>) -> T {
-        work.await
-    }
-}
-
 pub(crate) mod config {
     pub(crate) use ::kunci_replica::{BatchLimits, ReplicaConfig};
 }

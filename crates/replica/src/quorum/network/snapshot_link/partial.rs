@@ -6,8 +6,8 @@
 use super::{HALF_KEPT_FOR, SnapshotOffer};
 use crate::disk::RESERVE_BYTES;
 use crate::snapshot_store::{SnapshotFile, SnapshotReceiver, SnapshotStore};
-use crate::storage::{Files, work};
 use bytes::Bytes;
+use kunci_process::files::{Files, work};
 use kunci_process::sleep;
 use kunci_types::NodeId;
 use std::io;
@@ -176,7 +176,7 @@ mod tests {
     async fn what_was_received_is_kept_for_a_minute_and_not_longer() {
         let folder = tempfile::tempdir().unwrap();
         let cluster_id = "00112233445566778899aabbccddeeff".parse().unwrap();
-        let store = SnapshotStore::open(folder.path(), cluster_id, None).unwrap();
+        let store = SnapshotStore::open(folder.path(), cluster_id, None).await.unwrap();
         let files = || std::fs::read_dir(folder.path()).unwrap().count();
         let vote = Vote { leader_id: LeaderId { term: 1, voted_for: NodeId::new(2) }, committed: true };
         let offer = SnapshotOffer { vote, meta: SnapshotMeta::default(), bytes: 10 };

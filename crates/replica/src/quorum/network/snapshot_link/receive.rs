@@ -13,7 +13,7 @@ use super::{
 };
 use crate::raft_types::{Snapshot, TypeConfig};
 use crate::snapshot_store::SnapshotFile;
-use crate::storage::work;
+use kunci_process::files::work;
 use kunci_process::{sleep, timeout};
 use kunci_transport::{Frame, FrameWriter, Frames, PeerConnection};
 use kunci_types::NodeId;

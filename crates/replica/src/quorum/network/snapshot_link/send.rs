@@ -10,7 +10,7 @@ use super::{
 };
 use crate::raft_types::{Snapshot, TypeConfig, Vote};
 use crate::snapshot_store::SnapshotFile;
-use crate::storage::work;
+use kunci_process::files::work;
 use kunci_process::timeout;
 use kunci_transport::{DialError, Dialer, Frame, FrameWriter, Frames, Purpose};
 use kunci_types::NodeId;

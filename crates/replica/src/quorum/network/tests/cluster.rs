@@ -65,8 +65,8 @@ impl Node {
         let (log_folder, snapshot_folder) = (folder.path().join("log"), folder.path().join("snapshots"));
         std::fs::create_dir(&log_folder).unwrap();
         std::fs::create_dir(&snapshot_folder).unwrap();
-        let (log, _) = LogStore::open(&log_folder, &LogOptions::default()).unwrap();
-        let snapshots = SnapshotStore::open(&snapshot_folder, me(id).cluster_id, None).unwrap();
+        let (log, _) = LogStore::open(&log_folder, &LogOptions::default()).await.unwrap();
+        let snapshots = SnapshotStore::open(&snapshot_folder, me(id).cluster_id, None).await.unwrap();
         let state_machine = StateMachine::open(snapshots.clone()).unwrap();
         let machine = state_machine.machine();
         let endpoint = net.endpoint(id.get());

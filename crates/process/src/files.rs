@@ -1,16 +1,14 @@
-//! Where a node keeps its data: the files of the system, those of a simulated disk, or files in memory.
+//! The files of a process: those of the system, or those of a simulated disk.
 //!
-//! Owns: the few file operations that a data folder needs. Never: the content of a
-//! file, or the order of write, sync and rename; the owner of each file decides that.
+//! Owns: the few file operations that a data folder needs, and whose files they reach. Never: the content of a file, or
+//! the order of write, sync and rename; the owner of each file decides that.
 //!
 //! Only syncs take time. The system's files block their thread for it, so such work runs on other threads (`work`); on
 //! a simulated disk the task waits, and simulated time passes.
 
-mod memory;
 mod system;
 
 use futures::future::BoxFuture;
-pub(crate) use memory::MemoryFiles;
 use std::any::Any;
 use std::fmt;
 use std::io;
@@ -18,13 +16,25 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-pub(crate) use system::SystemFiles;
+use system::SystemFiles;
 use tokio::sync::oneshot;
 
-/// Where a node keeps its data. A clone is another handle to the same.
-#[derive(Clone, Debug)]
-pub struct Storage {
-    files: Arc<dyn Files>,
+tokio::task_local! {
+    /// The files that [`using`] has put in place of the process's.
+    static IN_PLACE: Arc<dyn Files>;
+}
+
+/// The files of the caller's process. They stay the same files on any thread that the handle is given to.
+pub fn current() -> Arc<dyn Files> {
+    let in_place = IN_PLACE.try_with(Arc::clone).ok();
+    let of_host = || crate::current::look(|process| process.host().files.clone()).flatten();
+    in_place.or_else(of_host).unwrap_or_else(|| Arc::new(SystemFiles))
+}
+
+/// Runs `open` with `files` in place of the process's, for a process that has real clocks and must not touch a disk. Tasks
+/// that `open` starts have them only through a handle.
+pub async fn using<T>(files: impl Files + 'static, open: impl Future<Output = T>) -> T {
+    IN_PLACE.scope(Arc::new(files), open).await
 }
 
 /// A future sync. Once it succeeds, everything written before its start is on disk.
@@ -168,38 +178,28 @@ impl fmt::Debug for FileLockGuard {
     }
 }
 
-impl Storage {
-    /// The files of the system.
-    pub fn system() -> Self {
-        Self { files: Arc::new(SystemFiles) }
-    }
-
-    /// Other files, as of a simulated disk.
-    pub fn on(files: impl Files + 'static) -> Self {
-        Self { files: Arc::new(files) }
-    }
-
-    pub(crate) fn files(&self) -> &Arc<dyn Files> {
-        &self.files
-    }
-}
-
 /// Does work with files without holding up other tasks.
-pub(crate) async fn work<T: Send + 'static>(
+///
+/// # Errors
+/// Those of the work, and when it panicked.
+pub async fn work<T: Send + 'static>(
     files: &Arc<dyn Files>,
     work: impl Future<Output = io::Result<T>> + Send + 'static,
 ) -> io::Result<T> {
     if !files.blocks() {
         return work.await;
     }
-    kunci_process::blocking(move || at_once(work)).await.map_err(io::Error::other)?
+    crate::blocking(move || at_once(work)).await.map_err(io::Error::other)?
 }
 
 /// The nice value of background threads: on a busy machine they get about a tenth of what others get.
 const BACKGROUND_NICE: i32 = 10;
 
 /// As [`work`], for long work that no call waits for: other threads of the node, and of other programs, go first.
-pub(crate) async fn background_work<T: Send + 'static>(
+///
+/// # Errors
+/// Those of the work, and when it panicked or got no thread.
+pub async fn background_work<T: Send + 'static>(
     files: &Arc<dyn Files>,
     work: impl Future<Output = io::Result<T>> + Send + 'static,
 ) -> io::Result<T> {
@@ -221,7 +221,7 @@ pub(crate) async fn background_work<T: Send + 'static>(
 }
 
 /// Does work with the system's files, which never lets anybody wait: it blocks the thread instead.
-pub(crate) fn at_once<T>(work: impl Future<Output = T>) -> T {
+pub fn at_once<T>(work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
     loop {
         if let Poll::Ready(done) = work.as_mut().poll(&mut Context::from_waker(Waker::noop())) {

@@ -2,7 +2,7 @@
 //!
 //! Owns: their names and bytes. Never: a system call, so nothing is left behind however the process ends.
 
-use super::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
+use kunci_process::files::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -14,7 +14,7 @@ const FREE_BYTES: u64 = 1 << 40;
 
 /// The files of one replica. At first there is only the root folder.
 #[derive(Debug, Default)]
-pub(crate) struct MemoryFiles {
+pub(super) struct MemoryFiles {
     folders: Mutex<BTreeSet<PathBuf>>,
     files: Mutex<BTreeMap<PathBuf, Arc<MemoryFile>>>,
 }

@@ -20,7 +20,7 @@ const OF_OTHERS: u32 = 0o077;
 
 /// The files of the system.
 #[derive(Debug)]
-pub(crate) struct SystemFiles;
+pub(super) struct SystemFiles;
 
 #[derive(Debug)]
 struct SystemFile(File);
