@@ -25,16 +25,16 @@ const SOONER_BY: u32 = 8;
 /// Below this, the clocks' different rates don't matter.
 const SOON: Duration = Duration::from_millis(4);
 
-static CLOCKS: Mutex<Option<Clocks>> = Mutex::new(None);
+static CLOCKS: Mutex<Option<EqualReadings>> = Mutex::new(None);
 
 /// Both clocks at the instant when they were set equal, and the time that was shown then.
-struct Clocks {
+struct EqualReadings {
     boot: Duration,
     raw: Duration,
     shown: Duration,
 }
 
-impl Clocks {
+impl EqualReadings {
     /// The time to show at these later readings.
     fn show(&mut self, boot: Duration, raw: Duration) -> Duration {
         let passed = boot.saturating_sub(self.boot).max(raw.saturating_sub(self.raw));
@@ -52,7 +52,7 @@ pub(super) fn now() -> Moment {
     let mut clocks = CLOCKS.lock().unwrap_or_else(PoisonError::into_inner);
     // Read under the lock, so that no thread sees time go back.
     let (boot, raw) = (read(ClockId::Boottime), read(ClockId::MonotonicRaw));
-    Moment::at(clocks.get_or_insert(Clocks { boot, raw, shown: boot }).show(boot, raw))
+    Moment::at(clocks.get_or_insert(EqualReadings { boot, raw, shown: boot }).show(boot, raw))
 }
 
 pub(crate) fn read(id: ClockId) -> Duration {
@@ -149,7 +149,7 @@ mod tests {
     /// The time that is shown to have passed while the two clocks advance by these seconds, in a thousand steps.
     fn passed(boot_s: f64, raw_s: f64) -> Duration {
         let start = Duration::from_secs(1_000);
-        let mut clocks = Clocks { boot: start, raw: Duration::ZERO, shown: start };
+        let mut clocks = EqualReadings { boot: start, raw: Duration::ZERO, shown: start };
         let mut shown = start;
         for step in 1..=1_000 {
             let part = f64::from(step) / 1_000.0;
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn looking_often_adds_nothing() {
-        let mut clocks = Clocks { boot: Duration::ZERO, raw: Duration::ZERO, shown: Duration::ZERO };
+        let mut clocks = EqualReadings { boot: Duration::ZERO, raw: Duration::ZERO, shown: Duration::ZERO };
         let mut shown = Duration::ZERO;
         for look in 1..=1_000_000_u64 {
             // One clock is read a little after the other, in turns.
