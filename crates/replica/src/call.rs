@@ -190,7 +190,10 @@ impl CallState {
                 detached.map(|answered| CallOutcome::StillQueued(answered.map(|_| position)))
             }
             Ok(LogAnswer { value: Reply::Detach(DetachReply::Granted(grant)), .. }) => {
-                self.finish(detached.map(|answered| answered.map(|_| AcquireReply::Granted(grant))))
+                // The grant's own answer has its place in the log, which is before that of the detach.
+                let at_detach = detached.map(|answered| answered.map(|_| AcquireReply::Granted(grant)));
+                let at_grant = self.answer.try_recv().ok().filter(Result::is_ok);
+                self.finish(at_grant.unwrap_or(at_detach))
             }
             // The request ended in another way before, and its answer is here or arrives soon.
             Ok(_) => {

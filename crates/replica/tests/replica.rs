@@ -213,6 +213,28 @@ async fn a_call_that_was_held_long_enough_is_told_its_place_and_detached() {
     replica.stop().await;
 }
 
+/// Defends S2: the position of a first grant is that of the step that made it.
+#[tokio::test]
+async fn a_grant_that_comes_just_before_a_call_is_sent_away_keeps_its_position() {
+    let data = tempfile::tempdir().unwrap();
+    let replica = open(data.path()).await;
+    let held = granted(&replica, acquire("a", Wait::Try)).await;
+    let mut call = replica.acquire(acquire("b", Wait::UpToMs(60_000))).await.unwrap();
+    assert!(call.decided().await.unwrap().is_none());
+    let mut answer = std::pin::pin!(call.answer(Duration::from_millis(100)));
+    assert!(futures::poll!(&mut answer).is_pending());
+    tokio::time::sleep(Duration::from_millis(200)).await;
+
+    // The release is queued first, and the detach before either is applied.
+    let release = Release { resource: name("r"), proof: Proof::LeaseId(held.lease_id), close_for: None };
+    let (released, outcome) = tokio::join!(biased; replica.propose(Command::Release(release)), answer);
+
+    let CallOutcome::Final(answered) = outcome.unwrap() else { panic!("still queued") };
+    assert!(matches!(answered.value, AcquireReply::Granted(_)), "{answered:?}");
+    assert_eq!(answered.position, released.unwrap().position);
+    replica.stop().await;
+}
+
 #[tokio::test]
 async fn stopping_ends_waiting_calls_and_refuses_new_ones() {
     let data = tempfile::tempdir().unwrap();

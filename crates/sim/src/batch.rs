@@ -4,13 +4,14 @@
 //! seeds may fail differently.
 
 use crate::minimums::RunMinimums;
+use crate::seeds::Seeds;
 use crate::show_broken;
 use kunci_sim::plan::Plan;
 use kunci_sim::report::WorldCounts;
 use kunci_sim::trace::TraceLines;
 use kunci_sim::world;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -45,20 +46,13 @@ impl Batch {
     }
 
     /// Runs the worlds until the last one, or until `is_enough`.
-    pub(crate) fn run(
-        &self,
-        seeds: Range<u64>,
-        is_enough: impl Fn(&WorldCounts) -> bool + Sync,
-    ) -> BatchResult {
-        let next = AtomicU64::new(seeds.start);
+    pub(crate) fn run(&self, seeds: &Seeds, is_enough: impl Fn(&WorldCounts) -> bool + Sync) -> BatchResult {
+        let next = AtomicU64::new(0);
         std::thread::scope(|scope| {
             for _ in 0..self.threads {
                 scope.spawn(|| {
-                    loop {
-                        let seed = next.fetch_add(1, Ordering::Relaxed);
-                        if seed >= seeds.end || is_enough(&self.sum().counts) {
-                            return;
-                        }
+                    while !is_enough(&self.sum().counts) {
+                        let Some(seed) = seeds.at(next.fetch_add(1, Ordering::Relaxed)) else { return };
                         self.run_one(seed);
                         self.tell();
                     }
@@ -114,6 +108,12 @@ impl BatchResult {
     /// How many worlds ran to their end.
     pub(crate) fn seeds(&self) -> u64 {
         self.counts.seeds
+    }
+
+    /// The total of a batch whose seeds follow each other, from the seed `from` on.
+    pub(crate) fn as_json(&self, from: u64) -> Value {
+        let (seeds, hours) = (from..from + self.seeds(), self.counts.time.as_secs_f64() / 3_600.0);
+        json!({ "seeds": format!("{seeds:?}"), "hours": hours, "failed": self.failed })
     }
 
     /// Prints the total, and returns whether all properties held and the run was large enough.

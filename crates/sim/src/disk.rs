@@ -13,13 +13,13 @@
 //! When only a process dies, the page cache stays: everything that it wrote is still there, synced or not.
 
 mod content;
+mod damage;
 #[cfg(kunci_plants)]
 mod durable;
 mod folder_tree;
 mod mount;
 
 use crate::randomness::Seeded;
-use content::Content;
 #[cfg(kunci_plants)]
 pub(crate) use durable::Durable;
 use folder_tree::FolderTree;
@@ -58,6 +58,8 @@ struct SimDiskState {
     room: Option<u64>,
     sync_us: (u64, u64),
     fails: bool,
+    /// How many of a million reads fail.
+    failing_reads_ppm: u32,
     counts: DiskCounts,
     wipes: usize,
     /// All log data that was ever on the disk, with a new record for each time that it was emptied.
@@ -73,6 +75,10 @@ pub struct DiskCounts {
     /// Failed syncs, without those of snapshots: a snapshot that can't be synced is thrown away, and the log still has
     /// all its data.
     pub failed_syncs: u64,
+    /// Reads that failed.
+    pub failed_reads: u64,
+    /// Those of the log.
+    pub failed_log_reads: u64,
     /// Writes that found no room.
     pub full_writes: u64,
     /// Files whose unsynced end was cut in the middle or has zeros after a crash.
@@ -128,6 +134,7 @@ impl Disk {
             room: None,
             sync_us: SYNC_US,
             fails: false,
+            failing_reads_ppm: 0,
             counts: DiskCounts::default(),
             wipes: 0,
             #[cfg(kunci_plants)]
@@ -166,7 +173,7 @@ impl Disk {
         state.wipes += 1;
         #[cfg(kunci_plants)]
         state.durable.push(Durable::default());
-        (state.room, state.sync_us, state.fails) = (None, SYNC_US, false);
+        (state.room, state.sync_us, state.fails, state.failing_reads_ppm) = (None, SYNC_US, false, 0);
         drop(state);
         self.set_hanging(false);
     }
@@ -187,6 +194,11 @@ impl Disk {
         self.state().fails = fails;
     }
 
+    /// How many of a million reads fail with an I/O error from now on.
+    pub fn set_failing_reads(&self, ppm: u32) {
+        self.state().failing_reads_ppm = ppm;
+    }
+
     /// Limits the free space to `bytes`; `None` removes the limit.
     pub fn set_room(&self, bytes: Option<u64>) {
         let mut state = self.state();
@@ -198,6 +210,18 @@ impl Disk {
     /// crash.
     pub fn flip_bit(&self, part: DataPart) -> Option<String> {
         self.state().flip_bit(part)
+    }
+
+    /// Moves the last synced write of the log onto older data of the log or of a snapshot, as if the disk had put it there. Returns
+    /// a description; `None` as for [`Disk::flip_bit`].
+    pub fn misdirect_write(&self) -> Option<String> {
+        self.state().misdirect_write()
+    }
+
+    /// Whether a file of that part is still damaged. A log that ends in zeros doesn't count: a node takes it for one that
+    /// has lost its end, starts, and abstains until it has those entries again.
+    pub fn has_damage(&self, part: DataPart) -> bool {
+        self.state().has_damage(part)
     }
 
     /// Waits until the part has a write that isn't synced yet.
@@ -287,23 +311,5 @@ impl SimDiskState {
         }
         lost.extend(self.names.crash(loss, &mut self.random));
         if lost.is_empty() { "nothing was unsynced".to_owned() } else { lost.join("; ") }
-    }
-
-    fn flip_bit(&mut self, part: DataPart) -> Option<String> {
-        // An unfinished new identity is simply overwritten, so damage to it doesn't matter.
-        let counts = |path: &Path| part != DataPart::Identity || path.ends_with("identity");
-        let files = self.names.files().filter(|(path, _)| DataPart::of(path) == part && counts(path));
-        let files: Vec<_> = files.collect();
-        let is_sound = |file: &Arc<Mutex<Content>>| {
-            let content = content::lock(file);
-            content.synced() > 0 && !content.is_torn()
-        };
-        let sound: Vec<_> = files.iter().filter(|(_, file)| is_sound(file)).collect();
-        if part == DataPart::Log && sound.len() < files.len() {
-            return None;
-        }
-        let (path, file) = self.random.pick(&sound)?;
-        let bit = content::lock(file).flip(&mut self.random);
-        Some(format!("bit {bit} of {}", path.display()))
     }
 }

@@ -5,17 +5,20 @@
 mod clocks;
 mod connections;
 mod cuts;
+mod damage;
 mod death;
 mod failing_sync;
-mod flipped_bit;
 mod full_disk;
 mod membership;
+mod read_error;
 mod replay;
 mod routes;
 mod slow_sync;
 mod snapshots;
 mod stand_still;
 mod torn_write;
+
+pub(crate) use clocks::CATCHES_UP_PPM;
 
 use crate::randomness::Seeded;
 use crate::world::World;
@@ -151,29 +154,61 @@ pub const ALL: &[FaultKind] = &[
     },
     FaultKind {
         name: "flipped_bit",
-        weight: 1,
-        strike: |world, random| Box::pin(flipped_bit::flip(world, random)),
+        weight: 2,
+        strike: |world, random| Box::pin(damage::flip(world, random)),
+    },
+    FaultKind {
+        name: "damage_while_running",
+        weight: 2,
+        strike: |world, random| Box::pin(damage::flip_while_running(world, random)),
+    },
+    FaultKind {
+        name: "damage_on_several",
+        weight: 5,
+        strike: |world, random| Box::pin(damage::flip_on_several(world, random)),
+    },
+    FaultKind {
+        name: "misdirected_write",
+        weight: 2,
+        strike: |world, random| Box::pin(damage::misdirect(world, random)),
+    },
+    FaultKind {
+        name: "read_error",
+        weight: 3,
+        strike: |world, random| Box::pin(read_error::fail(world, random)),
+    },
+    FaultKind {
+        name: "freeze",
+        weight: 2,
+        strike: |world, random| Box::pin(stand_still::freeze(world, random)),
+    },
+    FaultKind {
+        name: "refusal",
+        weight: 3,
+        strike: |world, random| Box::pin(connections::refuse(world, random)),
     },
 ];
+
+/// A time daemon slews the clocks of a program. The load causes the faults of programs, in `workload/holders/fate.rs`.
+pub(crate) const PROGRAM_SLEW: &str = "program_slew";
+/// A hypervisor pauses the machine of a program.
+pub(crate) const PROGRAM_FREEZE: &str = "program_freeze";
+
+/// The names of all kinds that are counted.
+pub fn names() -> impl Iterator<Item = &'static str> {
+    ALL.iter().map(|kind| kind.name).chain([PROGRAM_SLEW, PROGRAM_FREEZE])
+}
 
 /// Begins faults for the duration in the plan, and waits until all have ended.
 pub(crate) async fn storm(world: &World) {
     let mut random = world.random("storm");
-    let end = Instant::now() + world.plan().storm;
     let mut striking = JoinSet::new();
-    let every_ms = u64::try_from(world.plan().fault_every.as_millis()).unwrap_or(u64::MAX);
-    while Instant::now() < end {
-        sleep(Duration::from_millis(random.between(every_ms / 4, every_ms * 7 / 4))).await;
-        while striking.try_join_next().is_some() {}
-        if striking.len() < AT_ONCE_MAX {
-            let kind = pick(&mut random);
-            let (world, random) = (world.clone(), Seeded::new(random.bits()));
-            striking.spawn(async move {
-                if (kind.strike)(world.clone(), random).await {
-                    world.count_fault(kind.name);
-                }
-            });
-        }
+    if world.plan().lull.is_zero() {
+        strike_for(world, world.plan().storm, &mut random, &mut striking).await;
+    } else {
+        strike_for(world, world.plan().storm / 2, &mut random, &mut striking).await;
+        world.lull().await;
+        strike_for(world, world.plan().storm / 2, &mut random, &mut striking).await;
     }
     world.end_storm();
     let all = async { while striking.join_next().await.is_some() {} };
@@ -181,6 +216,24 @@ pub(crate) async fn storm(world: &World) {
         world.broken("l4_heals", || {
             format!("a change of the members wasn't done {UNDONE_WITHIN:?} after the last fault")
         });
+    }
+}
+
+async fn strike_for(world: &World, time: Duration, random: &mut Seeded, striking: &mut JoinSet<()>) {
+    let end = Instant::now() + time;
+    let every_ms = u64::try_from(world.plan().fault_every.as_millis()).unwrap_or(u64::MAX);
+    while Instant::now() < end {
+        sleep(Duration::from_millis(random.between(every_ms / 4, every_ms * 7 / 4))).await;
+        while striking.try_join_next().is_some() {}
+        if striking.len() < AT_ONCE_MAX {
+            let kind = pick(random);
+            let (world, random) = (world.clone(), Seeded::new(random.bits()));
+            striking.spawn(async move {
+                if (kind.strike)(world.clone(), random).await {
+                    world.count_fault(kind.name);
+                }
+            });
+        }
     }
 }
 

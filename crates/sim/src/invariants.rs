@@ -6,7 +6,7 @@
 //!
 //! The checks of running nodes (`s1_one_state`, `s1_one_history`, `l4_serves`, `l4_heals`, `node_lives`) are in
 //! `world/observations.rs` and `world/processes.rs`, those at the moment when a node applies an entry in
-//! `invariants/apply_record.rs`, and the check that damage is found in `faults/flipped_bit.rs`.
+//! `invariants/apply_record.rs`, and the check that damage is found in `faults/damage.rs`.
 
 pub(crate) mod apply_record;
 mod asked_once;
@@ -35,6 +35,7 @@ mod policy;
 pub(crate) mod priority;
 pub(crate) mod renewing_holder;
 mod replayed;
+mod retry_window;
 mod s10_access;
 mod s1_one_holder;
 mod s2_tokens;
@@ -46,6 +47,7 @@ mod s7_lease_time;
 mod s8_reads;
 mod s9_fence;
 
+use crate::report::RarePath;
 use crate::workload::{AccessRecord, KeyRecord, Write};
 use crate::world::World;
 use apply_record::ApplyRecord;
@@ -66,6 +68,8 @@ pub(crate) struct LoadRecord {
     pub(crate) keys: KeyRecord,
     /// The time without any fault, in µs of the world.
     pub(crate) well: Option<Range<u64>>,
+    /// The shortest retry window of all policies.
+    pub(crate) retry_window_ms: u64,
 }
 
 /// The record of a load, with the breaches that the oracle found and the history that the nodes committed.
@@ -112,12 +116,13 @@ impl Evidence<'_> {
 type Property = (&'static str, fn(&Evidence<'_>) -> Vec<Violation>);
 
 /// Every property of a load.
-const ALL: [Property; 26] = [
+const ALL: [Property; 27] = [
     ("s1_one_holder", s1_one_holder::check),
     ("s2_tokens", s2_tokens::check),
     ("s3_proof", s3_proof::check),
     ("s4_quorum", s4_quorum::check),
     ("s5_one_effect", s5_one_effect::check),
+    ("retry_window", retry_window::check),
     ("s6_order", s6_order::check),
     ("s7_lease_time", s7_lease_time::check),
     ("s8_reads", s8_reads::check),
@@ -157,8 +162,12 @@ const TOLD_MAX: usize = 5;
 /// Checks all properties against the record of a load.
 pub(crate) fn judge(world: &World, gathered: &LoadRecord) {
     let is_quorum = world.plan().priority.is_none();
-    let (summary, breaches) = judge_in_order(if is_quorum { &gathered.calls } else { &[] });
+    let calls = if is_quorum { &gathered.calls[..] } else { &[] };
+    let (summary, breaches) = judge_in_order(&retry_window::within_window(calls, gathered.retry_window_ms));
     let committed = CommittedHistory::of(world);
+    if is_quorum {
+        world.counts().add_path(RarePath::WindowOver, retry_window::new_beginnings(&committed).len() as u64);
+    }
     let watched = world.watched();
     let keys =
         if world.plan().has_keys && is_quorum { KeyStates::of(&committed) } else { KeyStates::default() };

@@ -10,6 +10,7 @@ mod elsewhere;
 mod meta;
 mod minimums;
 mod planting;
+mod seeds;
 
 use batch::Batch;
 use clap::Parser;
@@ -18,6 +19,7 @@ use kunci_sim::report::{WorldCounts, WorldReport};
 use kunci_sim::trace::TraceLines;
 use kunci_sim::{randomness, runtime, world};
 use minimums::RunMinimums;
+use seeds::Seeds;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -39,6 +41,9 @@ struct Arguments {
     /// Run many worlds, from the first seed to the last, that one not included.
     #[arg(long, value_name = "A..B", value_parser = range, conflicts_with = "seed")]
     seeds: Option<Range<u64>>,
+    /// Take a third of these seeds from the id of a commit instead.
+    #[arg(long, value_name = "ID", value_parser = seeds::of_commit, requires = "seeds")]
+    commit: Option<u64>,
     /// Begin no more of these worlds once this file exists and --seeds-least have run. The minimums that are totals then
     /// shrink with the run.
     #[arg(long, value_name = "FILE", requires = "seeds")]
@@ -46,6 +51,9 @@ struct Arguments {
     /// Run worlds of new seeds until this many hours are simulated.
     #[arg(long, conflicts_with_all = ["seed", "seeds"])]
     hours: Option<f64>,
+    /// Write the seeds, the hours and the failures of these worlds to this file, as JSON.
+    #[arg(long, value_name = "FILE", requires = "hours")]
+    result_file: Option<PathBuf>,
     /// Check first of all that a seed is the same world each time: twice in this process, in a fresh one, and as on
     /// another machine.
     #[arg(long, value_name = "A..B", value_parser = range, conflicts_with_all = ["seed", "seeds", "hours"])]
@@ -97,7 +105,7 @@ fn main() -> ExitCode {
     let is_well = match &cli {
         Arguments { seed: Some(seed), trace, .. } => one(*seed, *trace),
         Arguments { meta: Some(seeds), .. } => meta::check(seeds.clone()),
-        Arguments { seeds: Some(seeds), .. } => many(seeds, &cli),
+        Arguments { seeds: Some(seeds), .. } => many(&Seeds::new(seeds.clone(), cli.commit), &cli),
         Arguments { plant: Some(name), .. } => planting::run(name),
         Arguments { plants: true, .. } => planting::list(),
         Arguments { check_plants: true, .. } => planting::check(),
@@ -125,17 +133,19 @@ fn one(seed: u64, trace: bool) -> bool {
 }
 
 /// Runs a range of seeds, or as many of them as begin before the stop file appears, but never fewer than the least.
-fn many(seeds: &Range<u64>, cli: &Arguments) -> bool {
+fn many(seeds: &Seeds, cli: &Arguments) -> bool {
+    if cli.commit.is_some() {
+        println!("the seeds of this commit: {}", seeds.after(0));
+    }
     let stop_file = || cli.stop_file.as_ref().filter(|file| file.exists());
     let is_enough = |counts: &WorldCounts| counts.seeds >= cli.least.seeds_least && stop_file().is_some();
-    let result = Batch::new(cli.threads).run(seeds.clone(), is_enough);
-    let (ran, planned) = (result.seeds(), seeds.end - seeds.start);
+    let result = Batch::new(cli.threads).run(seeds, is_enough);
+    let (ran, planned) = (result.seeds(), seeds.count());
     if let Some(file) = stop_file().filter(|_| ran < planned) {
         println!(
-            "warning: only {ran} of {planned} worlds ran, since {} exists; the others: cargo xtask sim --seeds {}..{}",
+            "warning: only {ran} of {planned} worlds ran, since {} exists; the others: {}",
             file.display(),
-            seeds.start + ran,
-            seeds.end
+            seeds.after(ran)
         );
     }
     result.is_well(&cli.least.of_share(ran, planned))
@@ -151,8 +161,16 @@ fn soak(hours: f64, cli: &Arguments) -> bool {
     // Short enough to be typed.
     let from = u64::from_le_bytes(bits) % 1_000_000_000_000;
     println!("seeds from {from} on, for {hours} simulated hours");
-    let batch = Batch::new(cli.threads);
-    batch.run(from..u64::MAX, |counts| counts.time.as_secs_f64() >= hours * 3_600.0).is_well(&cli.least)
+    let is_enough = |counts: &WorldCounts| counts.time.as_secs_f64() >= hours * 3_600.0;
+    let result = Batch::new(cli.threads).run(&Seeds::new(from..u64::MAX, None), is_enough);
+    let is_well = result.is_well(&cli.least);
+    if let Some(file) = &cli.result_file
+        && let Err(error) = std::fs::write(file, result.as_json(from).to_string())
+    {
+        eprintln!("error: write {}: {error}", file.display());
+        return false;
+    }
+    is_well
 }
 
 fn show_broken(report: &WorldReport) {

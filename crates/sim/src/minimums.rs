@@ -4,7 +4,7 @@
 
 use clap::Args;
 use kunci_sim::faults;
-use kunci_sim::report::{KeyUse, KindUse, SentOver, WorldCounts};
+use kunci_sim::report::{KeyUse, KindUse, RarePath, SentOver, WorldCounts};
 
 /// The minimums of a run.
 #[derive(Args, Clone, Debug, Default)]
@@ -21,12 +21,15 @@ pub(crate) struct RunMinimums {
     /// Fail unless at least this many hours were simulated.
     #[arg(long, value_name = "HOURS", default_value_t = 0.0)]
     hours_least: f64,
-    /// Fail unless at least this many operations of clients were checked for each simulated second.
+    /// Fail unless at least this many operations of clients were checked for each simulated second outside of lulls.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     operations_least: u64,
-    /// Fail unless at least this percentage of the worlds with a quorum began with five members.
+    /// Fail unless at least this percentage of the worlds with a quorum began with five members or more.
     #[arg(long, value_name = "PERCENT", default_value_t = 0)]
     fives_least: u64,
+    /// Fail unless each rare path was taken at least this many times: a purge, a full queue, an abandoned grant, and so on.
+    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    paths_least: u64,
     /// Fail unless nodes began at least this many further files of their logs, removed as many after a purge, and
     /// installed as many snapshots of others.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
@@ -37,9 +40,6 @@ pub(crate) struct RunMinimums {
     /// Fail unless keys were used at least this many times in each way.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     keys_least: u64,
-    /// Fail unless leaders of priority clusters met and merged at least this many times.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
-    merges_least: u64,
     /// Fail unless nodes of two releases ran together for at least this many simulated minutes, also in a run that is stopped.
     #[arg(long, value_name = "MINUTES", default_value_t = 0)]
     mixed_minutes_least: u64,
@@ -52,17 +52,17 @@ impl RunMinimums {
         Self {
             faults_least: share(self.faults_least),
             hours_least: self.hours_least * ran as f64 / planned as f64,
+            paths_least: share(self.paths_least),
             log_steps_least: share(self.log_steps_least),
             kinds_least: share(self.kinds_least),
             keys_least: share(self.keys_least),
-            merges_least: share(self.merges_least),
             ..self.clone()
         }
     }
 
     /// The minimums that the run didn't reach.
     pub(crate) fn lacks(&self, counts: &WorldCounts) -> Vec<String> {
-        let seconds = counts.time.as_secs();
+        let seconds = counts.busy_time().as_secs();
         let mut lacks = Vec::new();
         let mut want = |is_enough: bool, what: String| {
             if !is_enough {
@@ -84,17 +84,10 @@ impl RunMinimums {
             counts.seeds_of_five * 100 >= self.fives_least * (counts.seeds - counts.seeds_by_priority),
             format!("{} % of the seeds with five members", self.fives_least),
         );
-        for (step, count) in [
-            ("log files begun behind another", counts.log_files_begun),
-            ("log files purged", counts.log_files_purged),
-            ("snapshots installed", counts.snapshots_installed),
-        ] {
-            want(count >= self.log_steps_least, format!("{} {step}, found {count}", self.log_steps_least));
+        for path in RarePath::ALL {
+            let (least, count) = (self.of_path(path), counts.path_count(path));
+            want(count >= least, format!("{least} of {path:?}, found {count}"));
         }
-        want(
-            counts.merges >= self.merges_least,
-            format!("{} merges, found {}", self.merges_least, counts.merges),
-        );
         want(
             counts.mixed_releases.as_secs() / 60 >= self.mixed_minutes_least,
             format!("{} simulated minutes with two releases", self.mixed_minutes_least),
@@ -110,14 +103,17 @@ impl RunMinimums {
             let count = counts.key_use_count(used);
             want(count >= self.keys_least, format!("{} of {used:?}, found {count}", self.keys_least));
         }
-        for kind in faults::ALL {
-            let count = counts.faults.get(kind.name).copied().unwrap_or(0);
-            want(
-                count >= self.faults_least,
-                format!("{} of {}, found {count}", self.faults_least, kind.name),
-            );
+        for name in faults::names() {
+            let count = counts.faults.get(name).copied().unwrap_or(0);
+            want(count >= self.faults_least, format!("{} of {name}, found {count}", self.faults_least));
         }
         lacks
+    }
+
+    fn of_path(&self, path: RarePath) -> u64 {
+        let is_log_step =
+            matches!(path, RarePath::LogFileBegun | RarePath::LogFilePurged | RarePath::SnapshotInstalled);
+        self.paths_least.max(if is_log_step { self.log_steps_least } else { 0 })
     }
 }
 
@@ -139,26 +135,25 @@ mod tests {
             hours_least: 1.0,
             operations_least: 10,
             fives_least: 50,
+            paths_least: 2,
             log_steps_least: 3,
             kinds_least: 4,
             keys_least: 5,
-            merges_least: 6,
             mixed_minutes_least: 7,
         };
         let mut counts =
             WorldCounts { seeds: 2, seeds_of_five: 1, operations: 36_000, ..WorldCounts::default() };
         counts.time = std::time::Duration::from_secs(3_600);
-        (counts.log_files_begun, counts.log_files_purged, counts.snapshots_installed) = (3, 3, 3);
-        counts.faults = faults::ALL.iter().map(|kind| (kind.name, 2)).collect();
+        counts.paths = RarePath::ALL.map(|path| (path, 3)).into();
+        counts.faults = faults::names().map(|name| (name, 2)).collect();
         counts.kinds = all_uses().map(|used| (used, 4)).collect();
         counts.key_uses = KeyUse::ALL.map(|used| (used, 5)).into();
         counts.key_uses.insert(KeyUse::LockService, 4);
         assert_eq!(
             least.lacks(&counts),
-            ["6 merges, found 0", "7 simulated minutes with two releases", "5 of LockService, found 4"]
+            ["7 simulated minutes with two releases", "5 of LockService, found 4"]
         );
         counts.mixed_releases = std::time::Duration::from_secs(7 * 60);
-        counts.merges = 6;
         counts.key_uses.insert(KeyUse::LockService, 5);
         counts.kinds.insert((SentOver::Native, KindUse::Transfer), 3);
         assert_eq!(least.lacks(&counts), ["4 of Transfer over Native, found 3"]);
@@ -166,13 +161,16 @@ mod tests {
         assert_eq!(least.lacks(&counts), Vec::<String>::new());
         counts.faults.insert("kill", 1);
         assert_eq!(least.lacks(&counts), ["2 of kill, found 1"]);
-        counts.log_files_purged = 2;
-        assert_eq!(least.lacks(&counts), ["3 log files purged, found 2", "2 of kill, found 1"]);
+        counts.paths.extend([(RarePath::LogFilePurged, 2), (RarePath::FullQueue, 1)]);
+        assert_eq!(
+            least.lacks(&counts),
+            ["3 of LogFilePurged, found 2", "2 of FullQueue, found 1", "2 of kill, found 1"]
+        );
         counts.faults.clear();
         counts.operations = 0;
         counts.seeds_of_five = 0;
         counts.time -= std::time::Duration::from_secs(1);
-        assert_eq!(least.lacks(&counts).len(), 5 + faults::ALL.len());
+        assert_eq!(least.lacks(&counts).len(), 6 + faults::names().count());
         assert_eq!(RunMinimums::default().lacks(&WorldCounts::default()), Vec::<String>::new());
     }
 

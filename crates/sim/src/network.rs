@@ -119,7 +119,34 @@ impl Network {
         self.shared.with(|state| state.mend(from, to));
     }
 
-    /// Ends every cut, and gives every route its usual quality. What a slow connection has in flight stays late, and
+    /// Makes a host refuse the new connections of another, though it listens.
+    pub fn refuse(&self, from: &str, to: &str) {
+        self.shared.with(|state| {
+            let way = (state.host(from), state.host(to));
+            state.refused.insert(way);
+        });
+    }
+
+    /// Ends a refusal.
+    pub fn admit(&self, from: &str, to: &str) {
+        self.shared.with(|state| {
+            let way = (state.host(from), state.host(to));
+            state.refused.remove(&way);
+        });
+    }
+
+    /// How many connections a host has refused though it listened.
+    pub fn refusals(&self, host: &str) -> u64 {
+        self.shared
+            .with(|state| state.hosts.iter().find(|one| one.name == host).map_or(0, |host| host.refusals))
+    }
+
+    /// Breaks every open connection that one host has made to another.
+    pub fn break_all(&self, from: &str, to: &str, random: &mut Seeded) {
+        self.shared.with(|state| state.break_all(from, to, random));
+    }
+
+    /// Ends every cut and refusal, and gives every route its usual quality. What a slow connection has in flight stays late, and
     /// holds up what is sent behind it until [`Self::last_arrival`].
     pub fn mend_all(&self) {
         self.shared.with(NetworkState::mend_all);

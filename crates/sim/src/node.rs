@@ -14,8 +14,6 @@ use kunci_replica::{
 };
 use kunci_server::Certificates;
 use kunci_server::doors::{DoorSettings, OpenDoors};
-use kunci_server::http::HttpLimits;
-use kunci_server::native::NativeLimits;
 use kunci_server::node::{Founding, NodeEnd, NodeInputs, StopSignals, live};
 use std::io;
 use std::net::SocketAddr;
@@ -168,14 +166,21 @@ impl Machine {
                 snapshot_every_bytes: plan.snapshot_every_bytes,
                 entries_kept: plan.entries_kept,
                 entries_purged_min: plan.entries_purged_min,
-                log: LogOptions { file_records_max: plan.log_file_records_max, ..LogOptions::default() },
+                queued_commands_max: plan.constants.queued_commands_max,
+                batch: plan.constants.batch,
+                digest_every: plan.constants.digest_every,
+                log: LogOptions {
+                    file_records_max: plan.log_file_records_max,
+                    file_bytes_max: plan.constants.log_file_bytes_max,
+                    cache_bytes_max: plan.constants.log_cache_bytes_max,
+                },
                 ..ReplicaConfig::new("/data", Member { version: self.version.clone(), ..member(&self.name) })
             },
             // The audit log needs a thread and real files, which a world doesn't have.
             audit: None,
             doors: DoorSettings::of(OpenDoors::ALL),
-            http_limits: HttpLimits::default(),
-            native_limits: NativeLimits::default(),
+            http_limits: plan.constants.http.clone(),
+            native_limits: plan.constants.native.clone(),
             founding,
         })
     }

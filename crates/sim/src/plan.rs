@@ -2,6 +2,10 @@
 //!
 //! Owns: the draws that a world begins with. Never: a draw while it runs.
 
+mod constants;
+
+pub use constants::Constants;
+
 use crate::network::RouteQuality;
 use crate::randomness::Seeded;
 use std::time::Duration;
@@ -15,6 +19,12 @@ const KEYS_ONE_OF: u64 = 8;
 const UPGRADES_ONE_OF: u64 = 3;
 /// One of this many worlds has a priority cluster.
 const PRIORITY_ONE_OF: u64 = 8;
+/// One of this many worlds is long, unless it has keys or requires access. It shares no divisor with the numbers above.
+const LONG_ONE_OF: u64 = 17;
+/// One of this many worlds has a large table. That makes it about eight times dearer.
+const LARGE_ONE_OF: u64 = 101;
+/// One of this many worlds has little room for its state, unless it has keys or requires access.
+const SMALL_STATE_ONE_OF: u64 = 13;
 
 /// The parameters of a world.
 #[derive(Clone, Debug)]
@@ -39,6 +49,12 @@ pub struct Plan {
     pub quality: RouteQuality,
     /// How long faults occur.
     pub storm: Duration,
+    /// How long the faults and most clients rest in the middle of that time; zero but in a long world.
+    pub lull: Duration,
+    /// How many locks one more program holds; 0 but in a world with a large table.
+    pub table_leases: u64,
+    /// The bounds and timeouts of the nodes, and the first policy.
+    pub constants: Constants,
     /// The average time from one fault to the next.
     pub fault_every: Duration,
     /// Whether the cluster requires access. Then callers with changing rights work there too.
@@ -89,7 +105,27 @@ impl Plan {
     /// Draws the parameters from a seed.
     pub fn drawn(seed: u64) -> Self {
         let plan = Self::of_quorum(seed);
-        if seed % PRIORITY_ONE_OF == 2 { plan.by_priority() } else { plan }
+        let plan = if seed % PRIORITY_ONE_OF == 2 { plan.by_priority() } else { plan };
+        let mut random = Seeded::of(seed, "size");
+        let is_plain = !plan.has_keys && !plan.requires_access;
+        if seed % LONG_ONE_OF == 7 && is_plain {
+            // Longer than the product's retry window, and sometimes than it keeps an idle connection.
+            let lull = Duration::from_secs(random.between(130, 660));
+            // Heartbeats are most of what a lull costs.
+            let heartbeat = Duration::from_millis(200);
+            Self { lull, heartbeat, election: heartbeat * 4, ..plan }
+        } else if seed % LARGE_ONE_OF == 8 {
+            // One entry ends at most 4,096 leases.
+            let table_leases = random.between(2_000, 6_000);
+            Self { table_leases, constants: plan.constants.clone().with_usual_queues(), ..plan }
+        } else if seed % SMALL_STATE_ONE_OF == 9 && is_plain {
+            Self {
+                constants: plan.constants.clone().with_small_state(random.between(8 << 10, 32 << 10)),
+                ..plan
+            }
+        } else {
+            plan
+        }
     }
 
     /// The same world with a priority cluster.
@@ -115,10 +151,13 @@ impl Plan {
     /// Draws the parameters of a world with a quorum from any seed.
     pub fn of_quorum(seed: u64) -> Self {
         let mut random = Seeded::of(seed, "plan");
-        let nodes = match random.below(20) {
-            0..7 => 3,
-            7..9 => 4,
-            _ => 5,
+        let nodes = match random.below(40) {
+            0 | 1 => 1,
+            2 => 2,
+            3..14 => 3,
+            14..17 => 4,
+            17..39 => 5,
+            _ => 7,
         };
         // A quarter of the worlds has the product's heartbeat. The others have fewer messages, and so simulate more
         // hours in the same time.
@@ -161,7 +200,10 @@ impl Plan {
                 loss_ppm,
             },
             storm: Duration::from_millis(random.between(20_000, 30_000)),
-            fault_every: Duration::from_millis(random.between(270, 680)),
+            lull: Duration::ZERO,
+            table_leases: 0,
+            constants: Constants::drawn(seed),
+            fault_every: Duration::from_millis(random.between(240, 600)),
             // It has its own random sequence, so that it changes no other draw.
             requires_access: Seeded::of(seed, "access").below(ACCESS_ONE_OF) == 0,
             // Every range of seeds has its share, also that of `--meta`.

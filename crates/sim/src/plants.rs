@@ -22,7 +22,7 @@ mod replica;
 mod state;
 
 use crate::disk::Loss;
-use crate::plan::Plan;
+use crate::plan::{Constants, Plan};
 use crate::report::BrokenProperty;
 use crate::trace::TraceLines;
 use crate::world::{self, Death, World};
@@ -103,6 +103,11 @@ pub(crate) fn node_rate_ppm() -> i32 {
     if is("cluster_clock_too_fast") { 200_000 } else { 0 }
 }
 
+/// The retry window that the policy gets.
+pub(crate) fn retry_window_ms(planned_ms: u64) -> u64 {
+    if is("retry_window_too_short") { planned_ms / 2 } else { planned_ms }
+}
+
 /// The plant of this name.
 pub fn named(name: &str) -> Option<&'static Plant> {
     all().find(|plant| plant.name == name)
@@ -135,6 +140,7 @@ impl Plant {
         plan.plant = self.name;
         plan.storm = Duration::from_secs(25);
         plan.nodes = 3;
+        plan.constants = Constants::default();
         // Most bugs show soonest where all clients contend for a few exclusive locks.
         plan.mixed_percent = 0;
         plan.has_keys = false;
@@ -187,6 +193,13 @@ static SEAMS: &[Plant] = &[
         what: "what a lock protects takes a holder's second write for an old one",
         breaks: &["s9_fence"],
         aim: as_drawn,
+        begin: nothing,
+    },
+    Plant {
+        name: "retry_window_too_short",
+        what: "the cluster forgets requests after half of the retry window that its clients count on",
+        breaks: &["retry_window"],
+        aim: |plan| plan.constants.retry_window_ms = 20_000,
         begin: nothing,
     },
     Plant {

@@ -98,6 +98,62 @@ impl KeyUse {
     ];
 }
 
+/// Something that the product seldom does with its own constants, or in a short world.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RarePath {
+    /// A file of the log was begun behind another one.
+    LogFileBegun,
+    /// A file of the log was removed after a purge.
+    LogFilePurged,
+    /// A node took over the snapshot of another one.
+    SnapshotInstalled,
+    /// A leader of a priority cluster took in the holders of another.
+    Merge,
+    /// A command was refused because too many waited to be proposed.
+    FullQueue,
+    /// The consensus library put an entry off, and it was tried again.
+    PutOffWrite,
+    /// An entry had left the log's cache, and was read from its file.
+    EntryFromDisk,
+    /// A node compared the digest of its state with another member's.
+    DigestCompared,
+    /// A request began again after its retry window.
+    WindowOver,
+    /// An HTTP call was refused by a limit of the policy.
+    LimitReached,
+    /// An HTTP call waited for as long as a node holds one open, and was answered 202.
+    HoldOver,
+    /// A grant was taken back because its answer never went out.
+    AbandonedGrant,
+    /// A lease was granted to the program that makes the table large.
+    LeaseOfLargeTable,
+    /// A program was seen to believe in a lock that another one held, because all its clocks had stood still.
+    BeliefAfterFreeze,
+    /// The protected store refused a write.
+    FencedWrite,
+}
+
+impl RarePath {
+    /// All of them.
+    pub const ALL: [Self; 15] = [
+        Self::LogFileBegun,
+        Self::LogFilePurged,
+        Self::SnapshotInstalled,
+        Self::Merge,
+        Self::FullQueue,
+        Self::PutOffWrite,
+        Self::EntryFromDisk,
+        Self::DigestCompared,
+        Self::WindowOver,
+        Self::LimitReached,
+        Self::HoldOver,
+        Self::AbandonedGrant,
+        Self::LeaseOfLargeTable,
+        Self::BeliefAfterFreeze,
+        Self::FencedWrite,
+    ];
+}
+
 /// The protocol of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SentOver {
@@ -112,16 +168,16 @@ pub enum SentOver {
 pub struct WorldCounts {
     /// Worlds.
     pub seeds: u64,
-    /// Those with a quorum that began with five members.
+    /// Those with a quorum that began with five members or more.
     pub seeds_of_five: u64,
     /// Those with a priority cluster.
     pub seeds_by_priority: u64,
-    /// How often a leader of those took in the holders of another.
-    pub merges: u64,
     /// For how long programs there believed in locks that don't go together.
     pub overlap: Duration,
     /// Simulated time.
     pub time: Duration,
+    /// The part of it in the lulls of long worlds.
+    pub lulls: Duration,
     /// The part of it in which nodes of two releases ran.
     pub mixed_releases: Duration,
     /// Operations of clients whose answers were checked.
@@ -140,12 +196,8 @@ pub struct WorldCounts {
     pub key_uses: BTreeMap<KeyUse, u64>,
     /// Comparisons of two nodes' states at the same index.
     pub digests_compared: u64,
-    /// Files of the log that were begun behind another one.
-    pub log_files_begun: u64,
-    /// Files of the log that were removed after a purge.
-    pub log_files_purged: u64,
-    /// Snapshots that a node took over from another one.
-    pub snapshots_installed: u64,
+    /// How often each rare path was taken.
+    pub paths: BTreeMap<RarePath, u64>,
 }
 
 impl WorldCounts {
@@ -174,10 +226,25 @@ impl WorldCounts {
         *self.key_uses.entry(used).or_default() += 1;
     }
 
+    /// How often a rare path was taken.
+    pub fn path_count(&self, path: RarePath) -> u64 {
+        self.paths.get(&path).copied().unwrap_or(0)
+    }
+
+    /// Counts a rare path `times` more.
+    pub(crate) fn add_path(&mut self, path: RarePath, times: u64) {
+        *self.paths.entry(path).or_default() += times;
+    }
+
+    /// The simulated time in which all clients worked.
+    pub fn busy_time(&self) -> Duration {
+        self.time.saturating_sub(self.lulls)
+    }
+
     /// Adds what was done with the log on a disk.
     pub(crate) fn add_disk(&mut self, disk: disk::DiskCounts) {
-        self.log_files_begun += disk.log_files_begun;
-        self.log_files_purged += disk.log_files_purged;
+        self.add_path(RarePath::LogFileBegun, disk.log_files_begun);
+        self.add_path(RarePath::LogFilePurged, disk.log_files_purged);
     }
 
     /// Adds those of another world.
@@ -185,7 +252,7 @@ impl WorldCounts {
         self.seeds += other.seeds;
         self.seeds_of_five += other.seeds_of_five;
         self.seeds_by_priority += other.seeds_by_priority;
-        self.merges += other.merges;
+        self.lulls += other.lulls;
         self.overlap += other.overlap;
         self.time += other.time;
         self.mixed_releases += other.mixed_releases;
@@ -194,9 +261,9 @@ impl WorldCounts {
         self.grants += other.grants;
         self.expiries += other.expiries;
         self.digests_compared += other.digests_compared;
-        self.log_files_begun += other.log_files_begun;
-        self.log_files_purged += other.log_files_purged;
-        self.snapshots_installed += other.snapshots_installed;
+        for (path, count) in &other.paths {
+            self.add_path(*path, *count);
+        }
         for (kind, count) in &other.kinds {
             *self.kinds.entry(*kind).or_default() += count;
         }
@@ -215,13 +282,18 @@ impl fmt::Display for WorldCounts {
         let seeds = self.seeds.max(1);
         writeln!(
             f,
-            "simulated hours  {:.3} in {} seeds, {} of five members",
+            "simulated hours  {:.3} in {} seeds, {} of five members or more; {:.3} in lulls",
             seconds / 3_600.0,
             self.seeds,
-            self.seeds_of_five
+            self.seeds_of_five,
+            self.lulls.as_secs_f64() / 3_600.0
         )?;
-        let a_second = self.operations as f64 / seconds.max(1.0);
-        writeln!(f, "operations       {}, {a_second:.1} a simulated second", self.operations)?;
+        let a_second = self.operations as f64 / self.busy_time().as_secs_f64().max(1.0);
+        writeln!(
+            f,
+            "operations       {}, {a_second:.1} a simulated second outside of lulls",
+            self.operations
+        )?;
         writeln!(
             f,
             "faults           {}, {:.1} a seed",
@@ -241,18 +313,12 @@ impl fmt::Display for WorldCounts {
         }
         let uses = KeyUse::ALL.map(|used| format!("{used:?} {}", self.key_use_count(used)));
         writeln!(f, "keys             {}", uses.join(", "))?;
-        let (worlds, merges, overlap) = (self.seeds_by_priority, self.merges, self.overlap.as_secs_f64());
-        writeln!(
-            f,
-            "by priority      {worlds} seeds, {merges} merges; a lock had two believers for {overlap:.1} s"
-        )?;
+        let (worlds, overlap) = (self.seeds_by_priority, self.overlap.as_secs_f64());
+        writeln!(f, "by priority      {worlds} seeds; a lock had two believers for {overlap:.1} s")?;
         writeln!(f, "two releases     {} simulated minutes", self.mixed_releases.as_secs() / 60)?;
         writeln!(f, "states compared  {}", self.digests_compared)?;
-        write!(
-            f,
-            "log files        {} begun behind another, {} purged; {} snapshots installed",
-            self.log_files_begun, self.log_files_purged, self.snapshots_installed
-        )
+        let paths = RarePath::ALL.map(|path| format!("{path:?} {}", self.path_count(path)));
+        write!(f, "rare paths       {}", paths.join(", "))
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) async fn run(world: &World) {
     }
     let count = tokio::spawn(count_mixed_time(world.clone()));
     // Until then the faults restart nodes, with either release.
-    sleep(world.plan().storm * 2 / 3).await;
+    sleep(world.plan().storm * 2 / 3 + world.plan().lull).await;
     for name in world.names() {
         world.with_machine(&name, |machine| machine.may_go_back = false);
     }

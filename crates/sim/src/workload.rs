@@ -13,6 +13,8 @@ mod holders;
 mod jobs;
 mod keys;
 mod kinds;
+mod large_table;
+mod latecomer;
 mod policy;
 mod recording_client;
 mod service_probe;
@@ -23,6 +25,8 @@ pub(crate) use beliefs::{Belief, Beliefs};
 pub(crate) use keys::{
     KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, RangePick, SeenKey, Sighting, WatchRecord,
 };
+#[cfg(kunci_plants)]
+pub(crate) use large_table::PREFIX as LARGE_TABLE;
 pub(crate) use store::Write;
 
 use crate::invariants::{self, LoadRecord};
@@ -67,6 +71,10 @@ pub(crate) async fn run(world: World) {
     for number in 1..=HOLDERS {
         clients.spawn(holders::live(shared.clone(), number));
     }
+    clients.spawn(latecomer::work(world.clone(), CALLERS + 1, history.clone(), shared.finish.clone()));
+    if world.plan().table_leases > 0 {
+        clients.spawn(large_table::live(shared.clone()));
+    }
     keys::begin(&shared, &mut clients);
     let looking = tokio::spawn(look(shared.clone()));
     tokio::spawn(crate::plants::provoke(world.clone()));
@@ -85,7 +93,8 @@ pub(crate) async fn run(world: World) {
     let well = shared.finish.well_us(&world);
     let (calls, writes, access) = (history.calls(), shared.store.journal(), access.record());
     let keys = shared.keys.lock().clone();
-    let gathered = LoadRecord { calls, writes, access, keys, well };
+    let retry_window_ms = world.plan().constants.retry_window_ms;
+    let gathered = LoadRecord { calls, writes, access, keys, well, retry_window_ms };
     invariants::judge(&world, &gathered);
 }
 
@@ -154,7 +163,7 @@ fn check_beliefs(shared: &HolderContext) -> bool {
     let overlaps = invariants::beliefs::check(&shared.world, &beliefs);
     if shared.world.plan().has_keys {
         let now_us = recording_client::now_us(&shared.world);
-        let believed = beliefs.into_iter().filter(|belief| belief.believes);
+        let believed = beliefs.into_iter().filter(|belief| belief.is_promised);
         shared.keys.lock().beliefs.extend(believed.map(|belief| (now_us, belief)));
     }
     overlaps

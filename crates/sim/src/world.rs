@@ -24,13 +24,14 @@ use crate::workload;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 pub use observations::Observations;
 pub use processes::{ClaimedMachine, Death};
 
-/// How long a whole world may take. After this time, some fault didn't undo itself.
+/// How long a whole world may take, without its lull. After this time, some fault didn't undo itself.
 const ENDS_WITHIN: Duration = Duration::from_secs(15 * 60);
 /// How long the load may take to end after the last fault.
 const WELL_WITHIN: Duration = Duration::from_secs(150);
@@ -52,6 +53,8 @@ struct WorldState {
     broken: Mutex<Vec<BrokenProperty>>,
     observed: Mutex<Observations>,
     watched: Mutex<ApplyRecord>,
+    /// Whether the lull of a long world lasts.
+    is_lull: watch::Sender<bool>,
     /// Cancelled when no more faults begin.
     storm_over: CancellationToken,
     /// Cancelled when all faults are over.
@@ -91,6 +94,7 @@ impl World {
                 broken: Mutex::default(),
                 observed: Mutex::default(),
                 watched: Mutex::default(),
+                is_lull: watch::Sender::new(false),
                 storm_over: CancellationToken::new(),
                 calm: CancellationToken::new(),
                 changing: tokio::sync::Mutex::default(),
@@ -99,8 +103,9 @@ impl World {
         #[cfg(kunci_plants)]
         let _looking = crate::invariants::apply_record::WatcherGuard::at(&world);
         tokio::spawn(world.network().clone().run());
-        if timeout(ENDS_WITHIN, world.run()).await.is_err() {
-            world.broken("simulator", || format!("the world didn't come to its end within {ENDS_WITHIN:?}"));
+        let within = ENDS_WITHIN + world.plan().lull;
+        if timeout(within, world.run()).await.is_err() {
+            world.broken("simulator", || format!("the world didn't come to its end within {within:?}"));
         }
         Ok(world.report())
     }
@@ -142,12 +147,12 @@ impl World {
     fn report(&self) -> WorldReport {
         let mut counts = self.counts().clone();
         counts.seeds = 1;
-        counts.seeds_of_five = u64::from(self.plan().nodes == 5 && self.plan().priority.is_none());
+        counts.seeds_of_five = u64::from(self.plan().nodes >= 5 && self.plan().priority.is_none());
         counts.seeds_by_priority = u64::from(self.plan().priority.is_some());
-        counts.merges = self.observed().merges();
+        counts.lulls = self.plan().lull;
         counts.time = self.began().elapsed();
         self.machines().values().for_each(|machine| counts.add_disk(machine.disk.counts()));
-        counts.snapshots_installed = self.observed().snapshots_installed();
+        self.observed().add_paths(&mut counts);
         let mut broken = std::mem::take(&mut *lock(&self.inner.broken));
         broken.extend(log::panics().into_iter().map(|what| BrokenProperty { property: "no_panic", what }));
         WorldReport {
@@ -187,6 +192,21 @@ impl World {
     /// Cancelled when all faults are over.
     pub fn calm(&self) -> &CancellationToken {
         &self.inner.calm
+    }
+
+    /// Lets most clients rest for the lull of the plan.
+    pub(crate) async fn lull(&self) {
+        self.tell(|| "the lull begins".to_owned());
+        self.inner.is_lull.send_replace(true);
+        sleep(self.plan().lull).await;
+        self.inner.is_lull.send_replace(false);
+        self.tell(|| "the lull is over".to_owned());
+    }
+
+    /// Waits while the lull lasts.
+    pub(crate) async fn rest(&self) {
+        // The sender lives as long as this handle.
+        drop(self.inner.is_lull.subscribe().wait_for(|is_lull| !is_lull).await);
     }
 
     /// Begins no more faults, and ends the current ones.

@@ -193,3 +193,19 @@ async fn what_a_client_said_is_kept_once_its_connection_is_over() {
     assert_eq!(&network.recorded(&mut Seeded::new(1)).unwrap()[..], b"A job 30 0\n");
     assert_eq!(network.connection_count(), 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_host_that_refuses_keeps_its_open_connections_until_they_are_broken() {
+    let mut pair = Pair::connected(PEER).await;
+    let address = format!("b:{PEER}");
+    pair.network.refuse("a", "b");
+
+    assert_eq!(pair.caller.connect(&address).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+    assert_eq!(pair.network.refusals("b"), 1);
+    assert_eq!(pair.carried(b"on").await.unwrap(), b"on");
+
+    pair.network.break_all("a", "b", &mut Seeded::new(1));
+    assert_eq!(pair.near.read(&mut [0]).await.unwrap_err().kind(), ErrorKind::ConnectionReset);
+    pair.network.admit("a", "b");
+    pair.caller.connect(&address).await.unwrap();
+}

@@ -225,6 +225,52 @@ async fn a_flipped_bit_is_found_wherever_it_is() {
     }
 }
 
+/// A disk with a vote and nine entries of equal length, each in a write of its own, whose node is dead.
+async fn with_nine_entries(seed: u64) -> Disk {
+    let disk = Disk::new(Seeded::new(seed));
+    let (_data, mut stores) = open(&disk).await.unwrap();
+    stores.log.save_vote(&vote(1)).await.unwrap();
+    for index in 1..=9 {
+        append(&mut stores.log, [entry(index, "text")]).await.unwrap();
+    }
+    disk.cut();
+    disk
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_misdirected_write_is_found_once_another_write_follows() {
+    let mut misdirected = 0;
+    for seed in 0..100 {
+        let disk = with_nine_entries(seed).await;
+        let (data, mut stores) = open(&disk).await.unwrap();
+        let Some(write) = disk.misdirect_write() else { continue };
+        misdirected += 1;
+        assert!(!disk.has_damage(DataPart::Log), "so far the log has only lost its end");
+        append(&mut stores.log, [entry(10, "text")]).await.unwrap();
+        disk.cut();
+        drop((data, stores));
+
+        assert!(disk.has_damage(DataPart::Log), "{write}");
+        assert!(open(&disk).await.is_err(), "{write}");
+    }
+    assert!(misdirected >= 50, "{misdirected}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_read_keeps_a_folder_from_opening_and_costs_no_entry() {
+    for seed in 0..100 {
+        let disk = with_nine_entries(seed).await;
+        disk.set_failing_reads(300_000);
+        let is_open = open(&disk).await.is_ok();
+        assert_eq!(is_open, disk.counts().failed_reads == 0, "seed {seed}");
+
+        disk.set_failing_reads(0);
+
+        let (_data, mut stores) = open(&disk).await.unwrap();
+        assert_eq!(texts(&mut stores.log).await.len(), 9, "seed {seed}");
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn after_a_failed_sync_or_write_the_log_takes_nothing_more() {
     for fault in [Disk::set_failing, |disk: &Disk, _: bool| disk.set_room(Some(10))] {

@@ -29,6 +29,7 @@ mod run;
 mod sdk;
 mod sim;
 mod site;
+mod soak;
 mod step;
 mod test;
 mod tidy;
@@ -107,7 +108,7 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Run the simulator on seeds that nobody ran before, for so many simulated hours.
+    /// Run the simulator on seeds that nobody ran before, for so many simulated hours, and add the run to docs/testing.md.
     Soak {
         /// How many, all worlds together.
         hours: f64,
@@ -244,7 +245,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Test { here: false, arguments } => test::run(&repo, arguments, || ()),
         Task::Fuzz { seconds } => fuzz::run(&repo, *seconds),
         Task::Sim { arguments } => sim::run(&repo, arguments),
-        Task::Soak { hours } => sim::run(&repo, &["--hours".to_owned(), hours.to_string()]),
+        Task::Soak { hours } => soak::run(&repo, *hours),
         Task::Zombie { without_fence: false, only } => zombie::run(&repo, only.as_deref()),
         Task::Zombie { without_fence: true, only } => zombie::run_without_fence(&repo, only.as_deref()),
         Task::Upgrade { from } => upgrade::run(&repo, from),

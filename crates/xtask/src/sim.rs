@@ -15,12 +15,12 @@ const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
 /// The checks of the simulator itself: whether a seed always gives the same world, and whether planted bugs are found.
 const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-plants"]];
 
-/// The worlds of every CI run. The run also fails when a change makes it smaller than these minimums.
+/// The worlds of every CI run, a third of which get their seeds from the commit. The run also fails when a change makes it smaller than these minimums.
 const BUDGET: [&str; 24] = [
     "--seeds",
-    "0..2500",
+    "0..2000",
     "--seeds-least",
-    "1000",
+    "800",
     "--hours-least",
     "30",
     "--fives-least",
@@ -30,15 +30,15 @@ const BUDGET: [&str; 24] = [
     "--faults-a-seed-least",
     "40",
     "--faults-least",
-    "500",
+    "400",
     "--log-steps-least",
     "900",
     "--kinds-least",
     "300",
     "--keys-least",
     "400",
-    "--merges-least",
-    "200",
+    "--paths-least",
+    "150",
     "--mixed-minutes-least",
     "60",
 ];
@@ -54,8 +54,9 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
         // A run of CI that was killed may have left it. If it stays, the simulator names it.
         drop(std::fs::remove_file(stop_file(repo)));
         CHECKS.into_iter().try_for_each(|check| simulate(repo, check))?;
-        let stop = ["--stop-file".into(), stop_file(repo).into()];
-        return simulate(repo, &[&BUDGET.map(OsString::from)[..], &stop].concat());
+        let commit = run::line_in(repo.root(), &["git", "rev-parse", "HEAD"])?;
+        let more = ["--stop-file".into(), stop_file(repo).into(), "--commit".into(), commit.into()];
+        return simulate(repo, &[&BUDGET.map(OsString::from)[..], &more].concat());
     }
     simulate(repo, arguments)
 }

@@ -4,6 +4,7 @@
 
 use super::Loss;
 use crate::randomness::Seeded;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The size that a disk writes completely or not at all.
@@ -28,6 +29,13 @@ pub(super) struct Content {
     is_torn: bool,
     /// Counts changes and removals of existing bytes.
     rewrites: u64,
+    /// The places of the writes whose bytes are all still there.
+    writes: Vec<Range<usize>>,
+    /// The first byte that was damaged.
+    damaged_at: Option<usize>,
+    /// Its rewrites and its length when the record of durable entries had all of it.
+    #[cfg(kunci_plants)]
+    pub(super) noted: Option<(u64, usize)>,
 }
 
 pub(super) fn lock(file: &Arc<Mutex<Content>>) -> MutexGuard<'_, Content> {
@@ -59,6 +67,7 @@ impl Content {
     pub(super) fn append(&mut self, bytes: &[u8]) {
         self.last_write = self.bytes.len();
         self.bytes.extend_from_slice(bytes);
+        self.writes.push(self.last_write..self.bytes.len());
     }
 
     /// Overwrites the first bytes. They lie in one sector, so the disk has all of them or none.
@@ -84,6 +93,8 @@ impl Content {
         self.synced = self.synced.min(length);
         self.last_write = self.last_write.min(length);
         self.is_torn = false;
+        self.damaged_at = self.damaged_at.filter(|at| *at < length);
+        self.forget_writes();
     }
 
     /// The first `length` bytes have reached the disk, and so has every cut.
@@ -97,11 +108,18 @@ impl Content {
         self.rewrites += 1;
         self.bytes.truncate(self.synced);
         self.last_write = self.last_write.min(self.synced);
+        self.forget_writes();
+    }
+
+    /// Forgets the writes that aren't on the disk.
+    fn forget_writes(&mut self) {
+        self.writes.truncate(self.writes.partition_point(|write| write.end <= self.synced));
     }
 
     /// Crashes the machine. Returns a description of the remaining data.
     pub(super) fn crash(&mut self, loss: Loss, random: &mut Seeded) -> String {
         self.rewrites += 1;
+        self.forget_writes();
         if let Some(before) = self.before_cut.take()
             && (loss == Loss::All || loss != Loss::Nothing && random.hits_ppm(500_000))
         {
@@ -169,11 +187,40 @@ impl Content {
 
     /// Flips one bit on the disk. Returns its position.
     pub(super) fn flip(&mut self, random: &mut Seeded) -> usize {
-        self.rewrites += 1;
         let bit = random.index(self.synced * 8);
-        if let Some(byte) = self.bytes.get_mut(bit / 8) {
-            *byte ^= 1 << (bit % 8);
+        if let Some(byte) = self.bytes.get(bit / 8) {
+            self.overwrite(bit / 8, &[byte ^ (1 << (bit % 8))]);
         }
         bit
+    }
+
+    /// Damages bytes on the disk. That counts as no rewrite: the old bytes were there when they were synced.
+    pub(super) fn overwrite(&mut self, at: usize, bytes: &[u8]) {
+        let old = &mut self.bytes[at..at + bytes.len()];
+        let first = old.iter().zip(bytes).position(|(old, new)| old != new).map(|first| at + first);
+        self.damaged_at = self.damaged_at.into_iter().chain(first).min();
+        old.copy_from_slice(bytes);
+    }
+
+    pub(super) fn is_damaged(&self) -> bool {
+        self.damaged_at.is_some()
+    }
+
+    pub(super) fn ends_in_zeros(&self) -> bool {
+        self.bytes.ends_with(&[0; ZEROS_MIN])
+    }
+
+    /// The place of the last write that is on the disk as a whole.
+    pub(super) fn last_synced_write(&self) -> Option<Range<usize>> {
+        self.writes.iter().rev().find(|write| write.end <= self.synced && !write.is_empty()).cloned()
+    }
+
+    /// A place before `end` for a misdirected write: a sector, or an earlier write as long as it, whose records it replaces by
+    /// whole records.
+    pub(super) fn place_for(&self, length: usize, end: usize, random: &mut Seeded) -> Option<usize> {
+        let alike: Vec<_> =
+            self.writes.iter().filter(|write| write.len() == length && write.end <= end).collect();
+        let of_write = random.pick(&alike).map(|write| write.start).filter(|_| random.below(4) > 0);
+        (end > 0).then(|| of_write.unwrap_or_else(|| random.index(end) / SECTOR_BYTES * SECTOR_BYTES))
     }
 }

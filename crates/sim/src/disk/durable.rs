@@ -39,7 +39,11 @@ impl Durable {
     /// Records the entries that are on the disk now.
     pub(super) fn note(&mut self, names: &FolderTree) {
         for (path, file) in names.files() {
-            let content = content::lock(file);
+            let mut content = content::lock(file);
+            let now = Some((content.rewrites(), content.bytes().len()));
+            if content.noted == now {
+                continue;
+            }
             let read = match self.files.get_mut(path.as_os_str()) {
                 Some(read) if Arc::ptr_eq(&read.file, file) && read.rewrites == content.rewrites() => read,
                 None if DataPart::of(path) != DataPart::Log => continue,
@@ -59,15 +63,15 @@ impl Durable {
                     }
                 }
             }
-            if read.written.is_empty() || !names.is_on_disk(path, file) {
-                continue;
-            }
+            let is_on_disk = !read.written.is_empty() && names.is_on_disk(path, file);
             while let Some((end, term, index)) = read.written.front().copied()
+                && is_on_disk
                 && end <= content.synced()
             {
                 self.entries.entry(index).or_default().insert(term);
                 read.written.pop_front();
             }
+            content.noted = now.filter(|_| read.written.is_empty());
         }
     }
 

@@ -86,6 +86,17 @@ impl Mount {
         Ok(())
     }
 
+    /// Fails as often as the disk's reads do.
+    fn begin_read(&self, part: DataPart) -> io::Result<()> {
+        let state = &mut *self.state()?;
+        if state.failing_reads_ppm > 0 && state.random.hits_ppm(state.failing_reads_ppm) {
+            state.counts.failed_reads += 1;
+            state.counts.failed_log_reads += u64::from(part == DataPart::Log);
+            return Err(io::Error::from_raw_os_error(libc::EIO));
+        }
+        Ok(())
+    }
+
     fn opened(&self, path: &Path, content: Arc<Mutex<Content>>) -> Arc<dyn OpenFile> {
         Arc::new(MountedFile { mount: self.clone(), part: DataPart::of(path), content })
     }
@@ -126,6 +137,7 @@ impl Files for Mount {
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         let file = self.state()?.names.file(path)?;
+        self.begin_read(DataPart::of(path))?;
         Ok(content::lock(&file).bytes().to_vec())
     }
 
@@ -215,7 +227,7 @@ impl OpenFile for MountedFile {
     }
 
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize> {
-        drop(self.mount.state()?);
+        self.mount.begin_read(self.part)?;
         let content = content::lock(&self.content);
         let from = usize::try_from(offset).unwrap_or(usize::MAX).min(content.bytes().len());
         let rest = &content.bytes()[from..];

@@ -29,13 +29,12 @@ fn set(world: &World, name: &str, rate_ppm: i32) {
 }
 
 /// How much chrony changes a clock's rate to correct it, in millionths.
-const CATCHES_UP_PPM: u64 = 83_333;
+pub(crate) const CATCHES_UP_PPM: i32 = 83_333;
 
 /// A machine's time daemon slews the clock forwards or back. This must not affect leases.
 pub(super) async fn slew(world: World, mut random: Seeded) -> bool {
     let Some(claimed) = world.claim(&mut random) else { return false };
-    let most = i32::try_from(CATCHES_UP_PPM).unwrap_or(0);
-    let slew_ppm = if random.below(2) == 0 { most } else { -most };
+    let slew_ppm = if random.below(2) == 0 { CATCHES_UP_PPM } else { -CATCHES_UP_PPM };
     set_slew(&world, &claimed.name, slew_ppm);
     last(&world, &mut random, 1_000, 20_000).await;
     set_slew(&world, &claimed.name, 0);
@@ -52,19 +51,21 @@ fn set_slew(world: &World, name: &str, slew_ppm: i32) {
     });
 }
 
-/// The wall clock of all machines jumps by up to a year. This must not affect anything.
+/// The wall clock of one machine, or of all, jumps by up to a year. This must not affect anything.
 pub(super) async fn wall_step(world: World, mut random: Seeded) -> bool {
     const YEAR: u64 = 365 * 86_400;
     let most = if random.below(2) == 0 { 10 } else { YEAR };
     let seconds = i64::try_from(random.below(2 * most)).unwrap_or(0) - i64::try_from(most).unwrap_or(0);
-    world.tell(|| format!("the wall clock jumps by {seconds} s"));
-    step_wall_clock(seconds);
-    for name in world.names() {
-        world.with_machine(&name, |machine| {
-            if let Some(node) = &machine.process {
-                node.process.step_wall(seconds * 1_000);
-            }
-        });
+    let mut nodes = world.running();
+    if random.below(2) == 0 {
+        // Libraries read this one.
+        step_wall_clock(seconds);
+    } else {
+        nodes = random.pick(&nodes).cloned().into_iter().collect();
     }
-    true
+    for (name, node) in &nodes {
+        world.trace().tell(name, || format!("its wall clock jumps by {seconds} s"));
+        node.process.step_wall(seconds * 1_000);
+    }
+    !nodes.is_empty()
 }

@@ -9,6 +9,8 @@ use super::{one_leader, s4_quorum};
 #[cfg(kunci_plants)]
 use crate::disk::Disk;
 #[cfg(kunci_plants)]
+use crate::workload::LARGE_TABLE;
+#[cfg(kunci_plants)]
 use crate::world::World;
 #[cfg(kunci_plants)]
 use kunci_replica::planted::{self, EntryToApply, Watching};
@@ -163,7 +165,8 @@ impl ApplyRecord {
             self.take_overs = table.take_overs();
             self.take_overs_ms.push(now_ms);
         }
-        for resource in table.held() {
+        // Nobody waits for the locks of a large table.
+        for resource in table.held().into_iter().filter(|name| !name.as_str().starts_with(LARGE_TABLE)) {
             for grant in table.leases(&resource) {
                 self.ends_ms.insert(grant.token.get(), now_ms + grant.remaining_ms);
             }

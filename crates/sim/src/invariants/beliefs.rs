@@ -2,24 +2,30 @@
 //! exclusive lock. A client that has lost its lease never believes in it again.
 //!
 //! The contract's section 4: a client stops first, then the server hands over. This holds while all clocks keep to the
-//! stated rate error, as they do in a world.
+//! stated rate error, as they do in a world, whatever a time daemon does to them. A program whose machine was frozen can't know for how
+//! long. It may believe for that much too long, and no longer; meanwhile only the fence protects (`s9_fence`).
 
+use crate::report::RarePath;
 use crate::workload::Belief;
 use crate::world::World;
 
 /// Compares the beliefs of all holders at one moment. Returns whether some don't go together, which only a priority cluster allows.
 pub(crate) fn check(world: &World, seen: &[Belief]) -> bool {
+    for one in seen.iter().filter(|one| one.believes && one.had_lost) {
+        world.broken("one_believes", || {
+            format!("{} had lost {} with token {}, and believes again", one.who, one.resource, one.token)
+        });
+    }
     let mut overlaps = false;
-    for (place, one) in seen.iter().enumerate().filter(|(_, one)| one.believes) {
-        if one.had_lost {
-            world.broken("one_believes", || {
-                format!("{} had lost {} with token {}, and believes again", one.who, one.resource, one.token)
-            });
-        }
+    for (place, one) in seen.iter().enumerate().filter(|(_, one)| one.is_promised) {
+        let is_too_late = |other: &&Belief| {
+            other.believes && !other.is_promised && other.resource == one.resource && other.token < one.token
+        };
+        world.counts().add_path(RarePath::BeliefAfterFreeze, seen.iter().filter(is_too_late).count() as u64);
         let others: Vec<&Belief> = seen
             .iter()
             .skip(place + 1)
-            .filter(|other| other.believes && other.resource == one.resource)
+            .filter(|other| other.is_promised && other.resource == one.resource)
             .collect();
         if !one.mode.fits(others.iter().map(|other| other.mode))
             || others.iter().any(|other| other.token != one.token)

@@ -31,6 +31,8 @@ pub(super) struct CommittedHistory {
     /// The cluster time of each revision, in ms.
     times_ms: BTreeMap<u64, u64>,
     policy_changes: Vec<u64>,
+    /// The first missing revision of each gap, and the one after the last event, in order.
+    gaps: Vec<u64>,
     /// The closures that began, with their scope, or ended, by revision.
     pub(super) closures: BTreeMap<u64, (ClosureId, Option<AskedScope>)>,
     /// The largest revision that any node has at the end.
@@ -39,7 +41,7 @@ pub(super) struct CommittedHistory {
 
 impl CommittedHistory {
     pub(super) fn of(world: &World) -> Self {
-        let (by_revision, policy_changes) = world.committed(|events| {
+        let (by_revision, policy_changes): (BTreeMap<u64, _>, _) = world.committed(|events| {
             let changes = events.iter().filter(|(_, event)| event.kind == EventKind::PolicyChanged);
             let changes = changes.map(|(revision, _)| *revision).collect();
             (events.iter().map(|(revision, event)| (*revision, happened(event))).collect(), changes)
@@ -52,7 +54,12 @@ impl CommittedHistory {
         let nodes = world.running();
         let replicas = nodes.iter().filter_map(|(_, node)| node.replica());
         let last = replicas.map(|replica| replica.local_view(|_| ()).revision.get()).max();
-        Self { by_revision, times_ms, policy_changes, closures, last: last.unwrap_or(0) }
+        let gaps = by_revision
+            .keys()
+            .map(|revision| revision + 1)
+            .filter(|next| !by_revision.contains_key(next))
+            .collect();
+        Self { by_revision, times_ms, policy_changes, gaps, closures, last: last.unwrap_or(0) }
     }
 
     /// The event of a revision. The outer `None` is a gap; the inner one an event that isn't about a resource.
@@ -122,7 +129,8 @@ impl CommittedHistory {
     /// Whether no revision is missing between two. There were no clients before the first observed one.
     pub(super) fn is_whole(&self, from: u64, to: u64) -> bool {
         let Some(from) = self.by_revision.keys().next().map(|first| from.max(*first)) else { return false };
-        from <= to && self.by_revision.range(from..=to).count() as u64 == (to - from).saturating_add(1)
+        let next_gap = self.gaps.get(self.gaps.partition_point(|gap| *gap < from));
+        from <= to && self.by_revision.contains_key(&from) && next_gap.is_some_and(|gap| *gap > to)
     }
 }
 

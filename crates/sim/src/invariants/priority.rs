@@ -104,6 +104,7 @@ pub(super) fn one_life(case: &Evidence<'_>) -> Vec<Violation> {
         *end_us = call.ended_us.max(*end_us);
         ends_us
     });
+    let judged = super::retry_window::within_window(case.calls(), case.gathered.retry_window_ms);
     let mut found = Vec::new();
     for (life, end_us) in ends_us.into_iter().filter(|(life, _)| life.is_some()) {
         let mut leases = BTreeSet::new();
@@ -117,7 +118,7 @@ pub(super) fn one_life(case: &Evidence<'_>) -> Vec<Violation> {
             RecordedCall { outcome: RecordedOutcome::Unknown(String::new()), op: call.op.clone(), ..*call }
         };
         let calls: Vec<_> =
-            case.calls().iter().filter(|call| call.began_us <= end_us).map(seen_from_life).collect();
+            judged.iter().filter(|call| call.began_us <= end_us).map(seen_from_life).collect();
         let breaches =
             judge_in_order(&calls).1.into_iter().filter(|breach| RULES_OF_ONE_LIFE.contains(&breach.rule));
         found.extend(breaches.map(|breach| Violation {

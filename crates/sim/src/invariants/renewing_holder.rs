@@ -3,7 +3,7 @@
 //!
 //! This is checked during faults, too: a program that holds a lock for long also reads its status from all nodes, on
 //! other connections. If these reads succeed for longer than any election takes, the client must have renewed
-//! meanwhile.
+//! meanwhile. A program whose machine was frozen has its deadline too late, so the server may end its lease before.
 
 use crate::world::World;
 use kunci_client::{Ending, Loss};
@@ -21,6 +21,8 @@ pub(crate) struct LostLock<'a> {
     pub(crate) loss: Loss,
     /// Its holder has run, and nothing has been at fault, from its grant on.
     pub(crate) was_well: bool,
+    /// Its machine was frozen since it asked for the lock.
+    pub(crate) was_frozen: bool,
     /// How long the cluster had served the holder without a gap before the loss.
     pub(crate) served_for: Duration,
 }
@@ -30,8 +32,12 @@ pub(crate) fn check(world: &World, lost: &LostLock<'_>) {
     if world.plan().priority.is_some() {
         return;
     }
-    let LostLock { who, resource, token, loss, was_well, served_for } = lost;
+    let LostLock { who, resource, token, loss, was_well, was_frozen, served_for } = lost;
     let why = if matches!(loss, Loss::Ended(Ending::Expired | Ending::Abandoned | Ending::Unknown)) {
+        // A lease that its holder was told of is never abandoned.
+        if *was_frozen && *loss != Loss::Ended(Ending::Abandoned) {
+            return;
+        }
         "before its own deadline".to_owned()
     } else if *loss == Loss::HoldLimit {
         // A policy of this world limited the hold.

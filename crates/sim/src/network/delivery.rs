@@ -43,6 +43,10 @@ impl NetworkState {
         let Some(host) = self.hosts.get_mut(to) else { return };
         let incarnation = host.incarnation;
         match host.listeners.get_mut(&port) {
+            Some(_) if self.refused.contains(&(from, to)) => {
+                host.refusals += 1;
+                self.schedule(answer_due, NetworkEvent::ConnectRefused(key));
+            }
             Some(listener) if listener.backlog.len() < BACKLOG_MAX => {
                 listener.backlog.push_back(key);
                 self.woken.extend(listener.waiting.take());

@@ -41,6 +41,7 @@ impl NetworkState {
 
     pub(super) fn mend_all(&mut self) {
         self.routes.usual_again();
+        self.refused.clear();
         let cuts: Vec<Route> = self.routes.cuts().copied().collect();
         cuts.into_iter().for_each(|way| self.mend_way(way));
         self.connections.values_mut().for_each(|connection| connection.slow_by = Duration::ZERO);
@@ -139,6 +140,20 @@ impl NetworkState {
     pub(super) fn break_one(&mut self, host: &str, random: &mut Seeded) -> Option<String> {
         let key = *random.pick(&self.open_of(host))?;
         let words = self.words(key);
+        self.reset(key, random);
+        words
+    }
+
+    pub(super) fn break_all(&mut self, from: &str, to: &str, random: &mut Seeded) {
+        let way = (self.host(from), self.host(to));
+        for key in self.open_of(to) {
+            if self.connections.get(&key).is_some_and(|open| (open.caller.host, open.called.host) == way) {
+                self.reset(key, random);
+            }
+        }
+    }
+
+    fn reset(&mut self, key: Key, random: &mut Seeded) {
         for side in [Side::Caller, Side::Called] {
             let Some(end) = self.connections.get_mut(&key).map(|connection| connection.end_mut(side)) else {
                 continue;
@@ -159,7 +174,6 @@ impl NetworkState {
                 *due = last.max(*due) + READ_WITHIN;
             }
         }
-        words
     }
 
     pub(super) fn slow_one(&mut self, host: &str, by: Duration, random: &mut Seeded) -> Option<String> {

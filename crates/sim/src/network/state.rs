@@ -6,12 +6,12 @@
 use super::HostEnd;
 use super::connection::{ConnectionEnd, ConnectionPhase, Segment, Side, SimConnection, WINDOW_BYTES};
 use super::replay::Recordings;
-use super::route::{Host, RouteQuality, Routes};
+use super::route::{Host, Route, RouteQuality, Routes};
 use crate::randomness::Seeded;
 use crate::trace::Trace;
 use bytes::BytesMut;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 use std::io::{self, ErrorKind};
 use std::task::Waker;
 use std::time::Duration;
@@ -44,6 +44,8 @@ pub(super) struct HostState {
     /// Whether the machine answers at all, even with a refusal.
     pub(super) is_up: bool,
     pub(super) listeners: BTreeMap<u16, ListenerState>,
+    /// How many connections it has refused though it listened.
+    pub(super) refusals: u64,
 }
 
 /// The connections that wait at a port.
@@ -57,6 +59,8 @@ pub(super) struct ListenerState {
 pub(super) struct NetworkState {
     pub(super) random: Seeded,
     pub(super) routes: Routes,
+    /// The routes on which new connections are refused.
+    pub(super) refused: BTreeSet<Route>,
     pub(super) hosts: Vec<HostState>,
     pub(super) connections: BTreeMap<Key, SimConnection>,
     pub(super) recordings: Recordings,
@@ -73,6 +77,7 @@ impl NetworkState {
         Self {
             random,
             routes: Routes::new(quality),
+            refused: BTreeSet::new(),
             hosts: Vec::new(),
             connections: BTreeMap::new(),
             recordings: Recordings::default(),

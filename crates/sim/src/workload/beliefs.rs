@@ -2,10 +2,11 @@
 //!
 //! Owns: the list of all `HeldLock`s, and reading their states. Never: keeps one alive.
 
+use super::holders::ProgramProcess;
 use kunci_client::{HeldLock, State};
 use kunci_oracle::AskedMode;
-use kunci_process::Process;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 /// All holders that were given a lock. A clone is another handle to the same.
 #[derive(Clone, Default)]
@@ -24,19 +25,28 @@ pub(crate) struct Belief {
     pub(crate) token: u64,
     /// Whether the client says that it holds the lock.
     pub(crate) believes: bool,
+    /// Whether it would say so too if its clocks had gone on while its machine was frozen. Only such a belief is promised to be true.
+    pub(crate) is_promised: bool,
     /// Whether the client has said before that the lock is lost.
     pub(crate) had_lost: bool,
 }
 
 struct Believer {
     seen: Belief,
-    process: Process,
+    process: ProgramProcess,
+    ttl: Duration,
     lock: Weak<HeldLock>,
 }
 
 impl Beliefs {
     /// Adds a lock. Its state is read in its own process, by that process's clock, until the lock is dropped.
-    pub(super) fn add(&self, process: &Process, who: &str, mode: AskedMode, lock: &Arc<HeldLock>) {
+    pub(super) fn add(
+        &self,
+        process: &ProgramProcess,
+        who: &str,
+        (mode, ttl): (AskedMode, Duration),
+        lock: &Arc<HeldLock>,
+    ) {
         for resource in lock.resources() {
             let seen = Belief {
                 resource: resource.to_string(),
@@ -44,22 +54,26 @@ impl Beliefs {
                 who: who.to_owned(),
                 token: lock.token().get(),
                 believes: true,
+                is_promised: true,
                 had_lost: false,
             };
-            self.lock().push(Believer { seen, process: process.clone(), lock: Arc::downgrade(lock) });
+            self.lock().push(Believer { seen, process: process.clone(), ttl, lock: Arc::downgrade(lock) });
         }
     }
 
     /// Reads the beliefs of all holders.
     pub(super) fn ask(&self) -> Vec<Belief> {
         let mut all = self.lock();
-        all.retain(|believer| !believer.process.is_killed() && believer.lock.strong_count() > 0);
+        all.retain(|believer| !believer.process.process.is_killed() && believer.lock.strong_count() > 0);
         let seen = all.iter_mut().filter_map(|believer| {
             let lock = believer.lock.upgrade()?;
-            let state = believer.process.enter(|| lock.state());
+            let (state, remaining) = believer.process.process.enter(|| (lock.state(), lock.remaining()));
+            // The client counts from a request that it sent less than a TTL ago, so earlier freezes don't matter.
+            let frozen_for = believer.process.frozen_within(believer.ttl);
             let seen = &mut believer.seen;
             seen.had_lost |= !seen.believes;
             seen.believes = state != State::Lost;
+            seen.is_promised = seen.believes && (frozen_for.is_zero() || remaining > frozen_for);
             Some(seen.clone())
         });
         seen.collect()

@@ -1,7 +1,11 @@
 //! Programs that use the product's own client. They hold locks of all kinds, pass them on to each other, are paused
 //! for longer than their leases last, die, cancel requests, and write to the protected store.
 //!
-//! Owns: the work of such a program, and its faults. Never: looks at a node.
+//! Owns: the work of such a program. Never: looks at a node. Next: `holders/fate.rs` has its faults.
+
+mod fate;
+
+pub(super) use fate::ProgramProcess;
 
 use super::access;
 use super::beliefs::Beliefs;
@@ -12,13 +16,13 @@ use super::recording_client::now_us;
 use super::service_probe::ServiceProbe;
 use super::store::{SentWrite, Store};
 use crate::invariants::renewing_holder::{self, LostLock};
-use crate::network::{HostEnd, HostNetwork};
+use crate::network::HostNetwork;
 use crate::randomness::Seeded;
-use crate::report::{KindUse, SentOver};
+use crate::report::{KindUse, RarePath, SentOver};
 use crate::world::World;
 use kunci_client::{Client, ErrorKind, HeldLock, InDoubt, State, Transferred};
 use kunci_oracle::AskedMode;
-use kunci_process::Process;
+use kunci_process::Moment;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -56,6 +60,7 @@ impl HolderContext {
             sleep(Duration::from_millis(after_ms)).await;
             let is_in = shared.store.write(&write, now_us(&shared.world));
             shared.world.counts().operations += 1;
+            shared.world.counts().add_path(RarePath::FencedWrite, u64::from(!is_in));
             let (what, SentWrite { resource, token, who, .. }) =
                 (if is_in { "lets in" } else { "refuses" }, write);
             shared.world.trace().tell("store", || format!("{what} token {token} of {who} for {resource}"));
@@ -83,9 +88,10 @@ pub(super) async fn live(shared: HolderContext, number: u64) {
         let rate = i32::try_from(random.below(2 * RATE_PPM + 1)).unwrap_or(0) - 500;
         process.set_rate(rate + crate::plants::program_rate_ppm());
         world.trace().tell(&name, || format!("life {life} begins, its clock off by {rate} ppm"));
-        let one = Holder::new(shared.clone(), &name, life, (process.clone(), host));
+        let program = ProgramProcess::new(process.clone());
+        let one = Holder::new(shared.clone(), &name, life, (program.clone(), host));
         let running = process.spawn(one.work());
-        befall(&shared, &name, &process, &mut random).await;
+        program.befall(world, &name, &mut random).await;
         if !process.is_killed() {
             // There are no more faults, so the program ends by itself.
             if running.await.is_err() {
@@ -100,54 +106,42 @@ pub(super) async fn live(shared: HolderContext, number: u64) {
     }
 }
 
-/// Pauses and kills the program until the world is calm.
-async fn befall(shared: &HolderContext, name: &str, process: &Process, random: &mut Seeded) {
-    let world = &shared.world;
-    loop {
-        let quiet = Duration::from_millis(random.between(1_000, 12_000));
-        let calm = tokio::time::timeout(quiet, world.calm().cancelled()).await;
-        if calm.is_ok() {
-            return;
+/// Connects a client of the product; `None` if the load finishes first.
+pub(super) async fn connect(shared: &HolderContext, name: &str) -> Option<Client> {
+    while !shared.finish.is_finished() {
+        let builder = Client::builder().owner(name);
+        let builder = builder.best_effort(shared.world.plan().priority.is_some());
+        let builder = match access::token(&shared.world) {
+            Some(token) => builder.access_token(token),
+            None => builder,
+        };
+        match builder.connect(shared.world.addresses()).await {
+            Ok(client) => return Some(client),
+            Err(_) => kunci_process::sleep(Duration::from_millis(100)).await,
         }
-        if process.is_killed() {
-            world.broken("simulator", || format!("{name} died by itself"));
-            return;
-        }
-        if random.below(5) == 0 {
-            world
-                .network()
-                .detach_host(name, if random.below(2) == 0 { HostEnd::Process } else { HostEnd::Machine });
-            process.kill();
-            world.trace().tell(name, || "dies".to_owned());
-            return;
-        }
-        let ms = random.between(20, 6_000);
-        let is_suspended = random.below(3) == 0;
-        world.trace().tell(name, || format!("stands still for {ms} ms"));
-        if crate::plants::is("client_clock_stops_in_suspend") {
-            process.freeze();
-        } else if is_suspended {
-            process.suspend();
-        } else {
-            process.pause();
-        }
-        sleep(Duration::from_millis(ms)).await;
-        process.resume();
     }
+    None
 }
 
 struct Holder {
     shared: HolderContext,
     name: String,
-    process: Process,
+    process: ProgramProcess,
     host: HostNetwork,
+    /// When it began to ask for its current lock, by its own clock.
+    asked_at: Moment,
     random: Seeded,
 }
 
 impl Holder {
-    fn new(shared: HolderContext, name: &str, life: u64, (process, host): (Process, HostNetwork)) -> Self {
+    fn new(
+        shared: HolderContext,
+        name: &str,
+        life: u64,
+        (process, host): (ProgramProcess, HostNetwork),
+    ) -> Self {
         let random = shared.world.random(&format!("{name}.{life}"));
-        Self { shared, name: name.to_owned(), process, host, random }
+        Self { shared, name: name.to_owned(), asked_at: process.process.boot_now(), process, host, random }
     }
 
     fn tell(&self, what: impl FnOnce() -> String) {
@@ -168,22 +162,10 @@ impl Holder {
     }
 
     async fn work(mut self) {
-        let client = loop {
-            if self.shared.finish.is_finished() {
-                return;
-            }
-            let builder = Client::builder().owner(&self.name);
-            let builder = builder.best_effort(self.shared.world.plan().priority.is_some());
-            let builder = match access::token(&self.shared.world) {
-                Some(token) => builder.access_token(token),
-                None => builder,
-            };
-            match builder.connect(self.shared.world.addresses()).await {
-                Ok(client) => break client,
-                Err(_) => self.pause(50, 200).await,
-            }
-        };
+        let Some(client) = connect(&self.shared, &self.name).await else { return };
         while !self.shared.finish.is_finished() {
+            self.shared.world.rest().await;
+            self.asked_at = self.process.process.boot_now();
             let offered = self.transferred().pop();
             match offered {
                 Some((lease, mode)) => self.adopt(&client, lease, mode).await,
@@ -263,7 +245,7 @@ impl Holder {
         let (resource, token) = (lock.resource().to_string(), lock.grant_token().get());
         let was_well = self.shared.finish.is_well() && ttl >= SURVIVES;
         self.tell(|| format!("holds {resource} with token {token}"));
-        self.shared.beliefs.add(&self.process, &self.name, terms.mode, &lock);
+        self.shared.beliefs.add(&self.process, &self.name, (terms.mode, ttl), &lock);
         super::check_beliefs(&self.shared);
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
         let witness = (ttl >= SURVIVES).then(|| ServiceProbe::begin(&self.shared.world, &self.host, &lock));
@@ -282,7 +264,16 @@ impl Holder {
         if let Err(InDoubt::Lost(loss)) = lock.check() {
             self.tell(|| format!("lost {resource} with token {token}: {loss}"));
             let served_for = witness.as_ref().map(ServiceProbe::served_for).unwrap_or_default();
-            let lost = LostLock { who: &self.name, resource: &resource, token, loss, was_well, served_for };
+            let was_frozen = !self.process.frozen_since(self.asked_at).is_zero();
+            let lost = LostLock {
+                who: &self.name,
+                resource: &resource,
+                token,
+                loss,
+                was_well,
+                was_frozen,
+                served_for,
+            };
             renewing_holder::check(&self.shared.world, &lost);
         }
         self.shared.world.counts().operations += 1;

@@ -130,6 +130,7 @@ impl Worker {
 
     /// One job, and the time until the next.
     pub(super) async fn job(&mut self) {
+        self.world.rest().await;
         if self.percent(25) {
             self.caller.turn();
         }
@@ -296,10 +297,12 @@ impl Worker {
         let (wanted, wait_ms) = (self.hot(), self.random.between(500, most_ms));
         let op = self.acquire(&wanted, wait_ms);
         let Operation::Acquire { resource, owner, request, ttl_ms, .. } = &op else { return };
-        let within = Duration::from_millis(self.random.between(1, 1_500));
+        // A client that hangs up at once may be granted the lock, and never learn of it.
+        let is_hasty = self.percent(25);
+        let within = Duration::from_millis(self.random.between(1, if is_hasty { 6 } else { 1_500 }));
         drop(self.caller.once_within(&op, within).await);
         self.caller.turn();
-        if self.percent(40) {
+        if self.percent(if is_hasty { 80 } else { 40 }) {
             // The client leaves without a cancel.
             return;
         }

@@ -7,6 +7,7 @@ use super::access;
 use super::connection::{HttpConnection, HttpRequest};
 use crate::http::CallFrom;
 use crate::network::HostNetwork;
+use crate::report::RarePath;
 use crate::world::World;
 use kunci_oracle::{History, Operation, ParsedAnswer, RecordedAnswer, RecordedCall, RecordedOutcome};
 use serde_json::{Value, json};
@@ -45,7 +46,13 @@ impl OpenCall {
     }
 
     fn write(&self, call: RecordedCall) {
-        self.world.counts().operations += 1;
+        let mut counts = self.world.counts();
+        counts.operations += 1;
+        if let Some(answer) = call.answer() {
+            counts.add_path(RarePath::LimitReached, u64::from(answer.code() == Some("over_limit")));
+            counts.add_path(RarePath::HoldOver, u64::from(answer.status == 202));
+        }
+        drop(counts);
         self.history.add(RecordedCall { ended_us: now_us(&self.world), ..call });
     }
 }

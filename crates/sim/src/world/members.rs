@@ -63,10 +63,13 @@ impl World {
         self.with_machine(name, |machine| machine.process.clone()).flatten()?.replica()
     }
 
-    /// Whether a node's data may be lost now. A node of a priority cluster that has lost its data learns the blocks of tokens from
+    /// Whether a node's data may be lost now. A quorum of one or two can't do without a member. A node of a priority cluster that has lost its data learns the blocks of tokens from
     /// one other node, and P1 doesn't hold if that one has missed an earlier loss.
     pub fn may_lose_data(&self) -> bool {
-        self.plan().priority.is_none() || self.machines().values().all(|machine| machine.disk.wipes() == 0)
+        match self.plan().priority {
+            Some(_) => self.machines().values().all(|machine| machine.disk.wipes() == 0),
+            None => self.machines().len() >= 3,
+        }
     }
 
     /// Takes a new node in, in place of `instead` if that is given, and waits until it votes. Tries again and again.

@@ -4,6 +4,7 @@
 //! a node.
 
 use super::World;
+use crate::report::{RarePath, WorldCounts};
 use kunci_core::event::{Event, EventKind, ResourceChange};
 use kunci_replica::{Lead, Replica, Watch};
 use kunci_types::{LogIndex, Revision};
@@ -25,20 +26,27 @@ pub struct Observations {
     states: BTreeMap<LogIndex, (u128, String)>,
     /// All events, by revision.
     events: BTreeMap<u64, Event>,
-    /// The number of snapshots of other nodes that each process has installed.
-    installed: BTreeMap<(String, u64), u64>,
-    /// The same for its merges.
-    merged: BTreeMap<(String, u64), u64>,
+    /// How often each process has taken the rare paths that it counts itself, by its machine and number.
+    paths: BTreeMap<(String, u64), Vec<(RarePath, u64)>>,
 }
 
 impl Observations {
-    pub(super) fn snapshots_installed(&self) -> u64 {
-        self.installed.values().sum()
+    pub(super) fn add_paths(&self, counts: &mut WorldCounts) {
+        self.paths.values().flatten().for_each(|(path, count)| counts.add_path(*path, *count));
     }
+}
 
-    pub(super) fn merges(&self) -> u64 {
-        self.merged.values().sum()
-    }
+fn paths_of(replica: &Replica) -> Vec<(RarePath, u64)> {
+    let measures = replica.measures();
+    let counters = [
+        (RarePath::SnapshotInstalled, &measures.snapshots_received),
+        (RarePath::Merge, &measures.merges),
+        (RarePath::FullQueue, &measures.batcher_full),
+        (RarePath::PutOffWrite, &measures.entries_put_off),
+        (RarePath::EntryFromDisk, &*measures.entries_read),
+        (RarePath::DigestCompared, &measures.digests_compared),
+    ];
+    counters.map(|(path, counter)| (path, counter.get())).into()
 }
 
 impl World {
@@ -114,6 +122,7 @@ impl World {
             match change {
                 ResourceChange::Granted { .. } => self.counts().grants += 1,
                 ResourceChange::Expired { .. } => self.counts().expiries += 1,
+                ResourceChange::Abandoned { .. } => self.counts().add_path(RarePath::AbandonedGrant, 1),
                 _ => {}
             }
             let at = event.at;
@@ -139,11 +148,12 @@ impl World {
                     self.ended_by_panic(&name, node.number);
                 } else if let Some(replica) = node.replica() {
                     self.look_at(&name, &replica);
-                    let installed = replica.measures().snapshots_received.get();
-                    self.observed()
-                        .merged
-                        .insert((name.clone(), node.number), replica.measures().merges.get());
-                    self.observed().installed.insert((name, node.number), installed);
+                    if replica.measures().digests_differed.get() > 0 {
+                        self.broken("s1_one_state", || {
+                            format!("{name} says that its digest differs from another's")
+                        });
+                    }
+                    self.observed().paths.insert((name, node.number), paths_of(&replica));
                 }
             }
         }

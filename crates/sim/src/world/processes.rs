@@ -181,6 +181,7 @@ impl World {
         for name in self.names() {
             self.with_machine(&name, |machine| {
                 machine.disk.set_failing(false);
+                machine.disk.set_failing_reads(0);
                 machine.disk.set_hanging(false);
                 machine.disk.set_room(None);
                 machine.disk.set_sync_time(None);

@@ -23,8 +23,11 @@ const GIVE_UP_AFTER: u32 = 4;
 /// How long the old leader stays down, so that the others serve for a while.
 const DEAD_FOR: Duration = Duration::from_millis(1_500);
 
-/// Kills the leader, checks the time without service, and starts it again.
+/// Kills the leader, checks the time without service, and starts it again. A quorum of one or two isn't promised to serve then.
 pub(super) async fn kill_the_leader(world: &World) {
+    if world.plan().priority.is_none() && world.names().len() < 3 {
+        return;
+    }
     let Some((leader, ..)) = world.leader() else { return };
     let Some(claimed) = world.claim_named(&leader) else { return };
     world.trace().tell(&leader, || "leads, and is killed to see who serves then".to_owned());

@@ -1,0 +1,44 @@
+//! A program that holds thousands of locks, and dies with them.
+//!
+//! Owns: the size of the table: the nodes write, send and restore large snapshots, renew in large batches, and in the end have more
+//! leases to end at once than one entry ends. Never: contends with another client; the committed history judges its locks.
+
+use super::holders::{self, HolderContext};
+use crate::network::HostEnd;
+use crate::randomness::seeded_host;
+use crate::report::RarePath;
+use futures::StreamExt as _;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The prefix of its resources.
+pub(crate) const PREFIX: &str = "table/";
+const NAME: &str = "t1";
+/// It is within every policy that the other clients set, but for the lowest ones.
+const TTL: Duration = Duration::from_secs(12);
+/// The most acquires that are under way at a time.
+const ASKED_AT_ONCE: usize = 1_024;
+
+/// Fills the table, and kills the program in the second half of the faults.
+pub(super) async fn live(shared: HolderContext) {
+    let (world, plan) = (shared.world.clone(), shared.world.plan().clone());
+    let host = world.network().attach_host(NAME);
+    let process = seeded_host(plan.seed, NAME).with_network(host).start(NAME);
+    process.spawn(async move {
+        let Some(client) = holders::connect(&shared, NAME).await else { return };
+        let asked = (0..plan.table_leases).map(|number| {
+            let client = client.clone();
+            async move { client.lock(format!("{PREFIX}{number}")).ttl(TTL).try_acquire().await.ok() }
+        });
+        let locks: Vec<_> = futures::stream::iter(asked).buffer_unordered(ASKED_AT_ONCE).collect().await;
+        let held = locks.iter().flatten().count();
+        shared.world.trace().tell(NAME, || format!("holds {held} locks"));
+        shared.world.counts().add_path(RarePath::LeaseOfLargeTable, held as u64);
+        std::future::pending::<()>().await;
+    });
+    let storm_ms = u64::try_from(plan.storm.as_millis()).unwrap_or(u64::MAX);
+    sleep(Duration::from_millis(world.random("large table").between(storm_ms / 2, storm_ms))).await;
+    world.network().detach_host(NAME, HostEnd::Process);
+    process.kill();
+    world.trace().tell(NAME, || "dies".to_owned());
+}

@@ -1,0 +1,91 @@
+//! An HTTP client that sets the world's first policy, and then repeats its requests around the end of the retry window.
+//!
+//! Owns: when a request is repeated. Never: contends with another client, or checks an answer; `invariants/retry_window.rs` does.
+
+use super::finish::Finish;
+use super::recording_client::RecordingClient;
+use crate::plan::Constants;
+use crate::randomness::Seeded;
+use crate::world::World;
+use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// How often a call is repeated before its outcome stays unknown.
+const TRIES: u32 = 3;
+/// The most requests that wait to be repeated.
+const WAITING_MAX: usize = 4;
+
+/// Works until the load finishes, unless the world is too short for its retry window.
+pub(super) async fn work(world: World, number: u64, history: History, finish: Finish) {
+    let host = world.network().attach_host(&format!("c{number}"));
+    let mut caller = RecordingClient::new(&world, number, host, &history);
+    let (plan, mut random) = (world.plan(), world.random("latecomer"));
+    while !finish.is_finished() && !set_policy(&mut caller, &plan.constants).await {
+        sleep(Duration::from_millis(100)).await;
+    }
+    let window_ms = plan.constants.retry_window_ms;
+    if Duration::from_millis(window_ms) > plan.storm + plan.lull {
+        return;
+    }
+    let mut waiting: BTreeMap<Instant, Vec<Operation>> = BTreeMap::new();
+    while !finish.is_finished() {
+        world.rest().await;
+        caller.turn();
+        if let Some(due) = waiting.first_entry().filter(|first| *first.key() <= Instant::now()) {
+            for op in &due.remove() {
+                ask(&mut caller, op).await;
+            }
+        } else if waiting.len() < WAITING_MAX {
+            let acquire = acquire(&mut random);
+            let release = ask(&mut caller, &acquire).await;
+            // Cluster time stands still without a leader, so the window lasts longer by the world's clock.
+            let after = Duration::from_millis(random.between(window_ms * 3 / 4, window_ms * 3 / 2));
+            waiting.insert(Instant::now() + after, [acquire].into_iter().chain(release).collect());
+        }
+        drop(timeout(Duration::from_millis(random.between(500, 2_000)), finish.finished()).await);
+    }
+}
+
+/// Returns whether the policy has the world's constants.
+async fn set_policy(caller: &mut RecordingClient, constants: &Constants) -> bool {
+    let Some((ParsedAnswer::Policy { since, limits }, _)) = caller.settle(&Operation::Policy, TRIES).await
+    else {
+        return false;
+    };
+    let policy = json!({
+        "retryWindowMs": crate::plants::retry_window_ms(constants.retry_window_ms),
+        "failoverGraceMs": constants.failover_grace_ms,
+        "waiterGraceMs": constants.waiter_grace_ms,
+        "stateBytesMax": constants.state_bytes_max,
+    });
+    if policy.as_object().into_iter().flatten().all(|(name, value)| limits[name] == *value) {
+        return true;
+    }
+    let changed = caller.settle(&Operation::ChangePolicy { replaces: since, policy }, 1).await;
+    matches!(changed, Some((ParsedAnswer::Policy { .. }, _)))
+}
+
+fn acquire(random: &mut Seeded) -> Operation {
+    let request = format!("{:016x}{:016x}", random.bits(), random.bits());
+    Operation::Acquire {
+        resource: format!("late/{}", random.below(3)),
+        also: Vec::new(),
+        mode: AskedMode::Exclusive,
+        owner: "latecomer".to_owned(),
+        request,
+        ttl_ms: 2_000,
+        wait_ms: 0,
+        delay_ms: 0,
+    }
+}
+
+/// Sends a request, and releases what it is granted. Returns that release.
+async fn ask(caller: &mut RecordingClient, op: &Operation) -> Option<Operation> {
+    let (ParsedAnswer::Granted { lease, .. }, _) = caller.settle(op, TRIES).await? else { return None };
+    let release = Operation::Release { resource: op.resource()?.to_owned(), lease, close_ms: 0 };
+    drop(caller.settle(&release, TRIES).await);
+    Some(release)
+}
