@@ -46,7 +46,7 @@ impl Seeds {
     /// Those that are left after this many worlds.
     pub(crate) fn after(&self, count: u64) -> SeedRanges {
         let (from, to) = (self.next_after(count), self.next_after(self.count()));
-        SeedRanges([from.0..to.0].into_iter().chain(from.1.zip(to.1).map(|(from, to)| from..to)).collect())
+        SeedRanges(std::iter::once(from.0..to.0).chain(from.1.zip(to.1).map(|(from, to)| from..to)).collect())
     }
 
     /// The next seed of those that were asked for, and that of the commit.

@@ -12,7 +12,8 @@ pub(super) static ALL: &[Plant] = &[
     Plant {
         name: "grant_before_quorum",
         what: "a leader answers an acquire with what its own table would say, before anybody else has it",
-        breaks: &["s4_quorum", "s1_one_holder", "s2_tokens"],
+        // The server asserts that no token is newer than its answer, so it stops before a client is told.
+        breaks: &["s4_quorum", "s1_one_holder", "s2_tokens", "no_panic"],
         aim: as_drawn,
         begin: || plant(Rc::new(GrantBeforeQuorum)),
     },
