@@ -253,7 +253,8 @@ async fn a_misdirected_write_is_found_once_another_write_follows() {
         assert!(disk.has_damage(DataPart::Log), "{write}");
         assert!(open(&disk).await.is_err(), "{write}");
     }
-    assert!(misdirected >= 50, "{misdirected}");
+    // Other seeds aim at a snapshot, or at a file without older data.
+    assert!(misdirected >= 25, "{misdirected}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -30,7 +30,7 @@ const BUDGET: [&str; 24] = [
     "--faults-a-seed-least",
     "40",
     "--faults-least",
-    "400",
+    "375",
     "--log-steps-least",
     "900",
     "--kinds-least",

@@ -16,8 +16,8 @@ use tokio::time::sleep;
 /// How long a node that starts may take to find the damage and end.
 const SEES_WITHIN: Duration = Duration::from_secs(3);
 
-/// A node whose disk is to be damaged.
-struct Target {
+/// A node whose disk this fault damages.
+struct DamagedNode {
     claimed: ClaimedMachine,
     id: NodeId,
     disk: Disk,
@@ -26,7 +26,7 @@ struct Target {
 /// A bit flips on the disk of a node that is down.
 pub(super) async fn flip(world: World, mut random: Seeded) -> bool {
     let Some(_changing) = world.try_changing().filter(|_| world.may_lose_data()) else { return false };
-    let Some(target) = Target::claim(&world, &mut random) else { return false };
+    let Some(target) = DamagedNode::claim(&world, &mut random) else { return false };
     world.kill(&target.claimed.name, Death::Process);
     if !target.damage(&world, flip_any(&target.disk, &mut random)) {
         world.start(&target.claimed.name, Founding::WhenAsked);
@@ -65,7 +65,8 @@ async fn while_running(
     damage: fn(&Disk, &mut Seeded) -> Option<String>,
 ) -> bool {
     let Some(_changing) = world.try_changing().filter(|_| world.may_lose_data()) else { return false };
-    let mut targets: Vec<Target> = (0..count).filter_map(|_| Target::claim(&world, &mut random)).collect();
+    let mut targets: Vec<DamagedNode> =
+        (0..count).filter_map(|_| DamagedNode::claim(&world, &mut random)).collect();
     if targets.len() < count {
         return false;
     }
@@ -78,7 +79,7 @@ async fn while_running(
 }
 
 /// Starts the nodes again, and replaces those that refuse their data, one after another.
-async fn repair(world: &World, targets: &[Target]) {
+async fn repair(world: &World, targets: &[DamagedNode]) {
     let lives = join_all(targets.iter().map(|target| target.lives_after_restart(world))).await;
     for (target, lives) in targets.iter().zip(lives) {
         if !lives {
@@ -87,7 +88,7 @@ async fn repair(world: &World, targets: &[Target]) {
     }
 }
 
-impl Target {
+impl DamagedNode {
     fn claim(world: &World, random: &mut Seeded) -> Option<Self> {
         let claimed = world.claim(random)?;
         let id = world.replica(&claimed.name)?.node_id();
