@@ -14,7 +14,6 @@ use crate::serving::ignore_terminal_output_stop;
 use kunci_server::config::{ConfigError, Layers, Settings};
 use kunci_server::node::{self, NodeEnd, make_files_private};
 use kunci_server::stderr;
-use std::num::NonZeroU64;
 
 /// What `kunci server --help` says after its options.
 const AFTER_HELP: &str = "\
@@ -32,9 +31,6 @@ Exit codes:
   70  ended by itself: the log says why; start it again
  128 + signal: ended at once, by a second signal";
 
-/// How much later than asked the system may end a sleep of this process, in ns.
-const TIMER_SLACK_NS: u64 = 1_000;
-
 /// Runs a node until it is stopped.
 pub(crate) fn run(args: ServerArgs) -> Result<Exit, Failure> {
     let read = move || Layers::read(args.given.clone(), args.file.clone(), |name| std::env::var_os(name));
@@ -45,9 +41,6 @@ pub(crate) fn run(args: ServerArgs) -> Result<Exit, Failure> {
     stderr::start().map_err(|error| {
         Failure::new(Exit::Refused, format!("start the thread that writes log lines: {error}"))
     })?;
-    // By default the system ends a sleep up to 50 us late, and the log's writer sleeps for 5 us before each sync.
-    // Threads that are started from here inherit the setting. If it fails, everything is only a little slower.
-    let _ = rustix::thread::set_current_timer_slack(NonZeroU64::new(TIMER_SLACK_NS));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

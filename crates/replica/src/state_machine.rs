@@ -254,7 +254,7 @@ impl Machine {
 #[derive(Clone)]
 pub struct StateMachine {
     machine: Arc<Machine>,
-    snapshots: SnapshotStore,
+    pub(crate) snapshots: SnapshotStore,
 }
 
 impl StateMachine {
@@ -267,9 +267,6 @@ impl StateMachine {
     }
 
     /// As [`StateMachine::open`], under any agreement, as any release, and with an observer.
-    ///
-    /// # Errors
-    /// As [`StateMachine::open`].
     pub(crate) fn observed(
         snapshots: SnapshotStore,
         agreement: AgreementName,
@@ -328,10 +325,6 @@ impl StateMachine {
         let snapshots = self.snapshots.clone();
         let kept = async move { restore(&snapshots.keep(snapshot).await?, AgreementName::Quorum) };
         self.machine.install(work(self.snapshots.files(), kept).await?)
-    }
-
-    pub(crate) fn newest_snapshot(&self) -> Option<SnapshotFile> {
-        self.snapshots.newest()
     }
 
     /// Freezes the state as it is now, for a snapshot.

@@ -38,7 +38,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        Ok(self.newest_snapshot().map(|file| Snapshot { meta: file.meta().clone(), snapshot: file }))
+        Ok(self.snapshots.newest().map(|file| Snapshot { meta: file.meta().clone(), snapshot: file }))
     }
 }
 
