@@ -35,11 +35,14 @@ impl SimDiskState {
     }
 
     pub(super) fn has_damage(&self, part: DataPart) -> bool {
-        let files =
-            || self.names.files().filter(|(path, _)| DataPart::of(path) == part).map(|(_, file)| file);
-        let has_lost_end =
-            part == DataPart::Log && files().last().is_some_and(|file| content::lock(file).ends_in_zeros());
-        !has_lost_end && files().any(|file| content::lock(file).is_damaged())
+        let mut files = self.names.files().filter(|(path, _)| DataPart::of(path) == part);
+        let has_lost_end = part == DataPart::Log && self.has_lost_end();
+        !has_lost_end && files.any(|(_, file)| content::lock(file).is_damaged())
+    }
+
+    pub(super) fn has_lost_end(&self) -> bool {
+        let files = self.names.files().filter(|(path, _)| DataPart::of(path) == DataPart::Log);
+        files.last().is_some_and(|(_, file)| content::lock(file).ends_in_zeros())
     }
 
     /// The files of a part that can be damaged, by name.

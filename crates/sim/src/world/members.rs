@@ -53,7 +53,13 @@ impl World {
 
     /// Waits until a node of a priority cluster has a state on its disk. It joins by itself.
     pub async fn has_state(&self, name: &str) {
-        while self.replica(name).is_none_or(|replica| replica.readings().snapshot_bytes == 0) {
+        // In the node's process: a leader reads its clock for this, and the world's would stop its cluster time.
+        let snapshot_bytes = || {
+            let node = self.with_machine(name, |machine| machine.process.clone()).flatten()?;
+            let replica = node.replica()?;
+            Some(node.process.enter(|| replica.readings()).snapshot_bytes)
+        };
+        while snapshot_bytes().unwrap_or(0) == 0 {
             sleep(AGAIN_AFTER).await;
         }
     }
