@@ -19,7 +19,7 @@ mod synced_mark;
 mod watch;
 mod writer;
 
-use crate::data_folder::{FolderError, Started};
+use crate::data_folder::{FolderError, Started, doing};
 use crate::disk::Syncs;
 use crate::measures::Counter;
 use crate::raft_types::{Entry, LogId, Vote};
@@ -31,6 +31,7 @@ pub use scan::UnfinishedEnd;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
+use synced_mark::SyncedEnd;
 use tokio::sync::oneshot;
 pub(crate) use watch::LogWatch;
 use writer::OnSynced;
@@ -65,7 +66,7 @@ pub struct LogStore {
     started: Option<Arc<Started>>,
     syncs: Syncs,
     read_from_files: Arc<Counter>,
-    has_lost_end: bool,
+    lost_end: Option<SyncedEnd>,
 }
 
 impl LogStore {
@@ -80,16 +81,26 @@ impl LogStore {
         scan.cut_unfinished(&**files, folder).await?;
         scan::settle(&**files, folder).await?;
         scan.tell();
-        let log = Log::open(files, folder, options).await?;
+        let lost_end = scan.lost_end();
+        let log = Log::open(files, folder, options, lost_end).await?;
         let store = Self {
             failure: log.writer.failure.clone(),
             log: Arc::new(Mutex::new(log)),
             started: None,
             syncs: Syncs::default(),
             read_from_files: Arc::default(),
-            has_lost_end: scan.has_lost_end(),
+            lost_end,
         };
+        store.restore_vote().await.map_err(doing("restore the vote of log", folder))?;
         Ok((store, scan.unfinished))
+    }
+
+    /// Writes a vote again that was in the lost end. A log without any vote has lost more than an end, and stays as it is.
+    async fn restore_vote(&self) -> io::Result<()> {
+        match self.lost_end.and_then(|lost| lost.vote).zip(self.vote()?) {
+            Some((lost, kept)) if lost > kept => self.write_vote(lost).await,
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Notes in the folder's identity that a vote was given, once the first one is on disk.
@@ -111,7 +122,13 @@ impl LogStore {
 
     /// Whether the log was shorter at its start than the disk had confirmed.
     pub(crate) fn has_lost_end(&self) -> bool {
-        self.has_lost_end
+        self.lost_end.is_some()
+    }
+
+    /// The last entry of the lost end, while the log hasn't reached it again.
+    pub fn lost_entry(&self) -> io::Result<Option<LogId>> {
+        let last = self.last()?;
+        Ok(self.lost_end.and_then(|lost| lost.last).filter(|lost| Some(*lost) > last))
     }
 
     /// A watch on the log that doesn't keep it open.

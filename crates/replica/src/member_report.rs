@@ -2,6 +2,7 @@
 //!
 //! Owns: the form of these reports. Never: a lock, or anything that a decision about a lock depends on.
 
+use crate::raft_types::LogId;
 use kunci_transport::Member;
 use kunci_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,8 @@ pub(crate) struct MemberReport {
     pub(crate) disk_stuck: bool,
     /// Of its latest state that members compare; `None` in a priority cluster, and before the first.
     pub(crate) digest: Option<StateDigest>,
+    /// The last entry of its log; `None` in a priority cluster.
+    pub(crate) last_entry: Option<LogId>,
 }
 
 /// The digest of a member's state after one entry.

@@ -24,7 +24,7 @@ use crate::lead::Lead;
 use crate::member_report::StateDigest;
 use crate::membership::Membership;
 use crate::open::FOUNDER;
-use crate::raft_types::TypeConfig;
+use crate::raft_types::{LogId, TypeConfig};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{MachineState, StateMachine};
 use abstention::Abstention;
@@ -60,15 +60,16 @@ impl Quorum {
     /// Starts the library and the duties.
     pub(crate) async fn start(inputs: AgreementInputs<'_>) -> Result<Arc<Self>, String> {
         let AgreementInputs { parts, config, log, state_machine, incoming, .. } = inputs;
-        let (node_id, has_lost_end) = (parts.me.node_id, log.has_lost_end());
-        let settings = Arc::new(settings::settings(config, parts.me)?);
+        let node_id = parts.me.node_id;
+        let abstention = Abstention::until(log.lost_entry().map_err(|error| error.to_string())?);
+        let settings = settings::settings(config, parts.me)?;
+        let settings = Arc::new(openraft::Config { enable_elect: !abstention.is_on(), ..settings });
         let peer_requests = PeerRequests::new(parts.dialer.clone());
         let networks = PeerNetworks::new(parts.dialer.clone(), peer_requests.clone());
         // Many kilobytes, once: on the heap, so that they aren't part of every future that opens a replica.
         let raft = Box::pin(Raft::new(node_id, settings, networks, log, state_machine)).await;
         let raft = raft.map_err(|error| error.to_string())?;
         begin(&raft, &parts).await?;
-        let abstention = if has_lost_end { Abstention::of(&raft, node_id) } else { Abstention::default() };
         let (member_health, lead) = (Arc::clone(&parts.member_health), parts.leadership.lead_changes());
         let on_report =
             Arc::new(move |from, report| reports::answer(&member_health, &lead, node_id, from, report));
@@ -76,7 +77,7 @@ impl Quorum {
             raft.clone(),
             parts.snapshots.clone(),
             parts.dialer.clone(),
-            abstention,
+            abstention.clone(),
             on_report,
         );
 
@@ -99,11 +100,20 @@ impl Quorum {
             "computing digests",
             digests::compute_regularly(Arc::clone(&quorum), config.digest_every),
         );
+        let (abstaining, stopped) = (Arc::clone(&quorum), parts.duties.stopped.clone());
+        kunci_process::spawn(async move {
+            stopped.run_until_cancelled(abstention::abstain(&abstaining, &abstention)).await
+        });
         Ok(quorum)
     }
 
     pub(crate) fn metrics(&self) -> RaftMetrics<TypeConfig> {
         self.raft.metrics().borrow_watched().clone()
+    }
+
+    /// The last entry of this node's log.
+    fn last_entry(&self) -> Option<LogId> {
+        self.raft.data_metrics().borrow_watched().last_log
     }
 
     pub(crate) fn membership(&self) -> Membership {

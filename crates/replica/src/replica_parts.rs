@@ -47,6 +47,7 @@ impl ReplicaParts {
             storage_low: self.disk.is_low(),
             disk_stuck: self.disk.is_stuck(),
             digest: None,
+            last_entry: None,
         }
     }
 

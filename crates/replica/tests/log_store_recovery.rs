@@ -85,6 +85,27 @@ async fn a_log_that_goes_on_in_zeros_from_any_byte_of_its_last_three_records_sta
     }
 }
 
+/// Defends S4: a node that forgot its vote could follow a leader of an earlier term, and one that forgot its last entry could
+/// elect a leader without it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_that_lost_its_synced_end_keeps_its_vote_and_knows_the_lost_entry_until_it_is_back() {
+    let folder = tempfile::tempdir().unwrap();
+    let open = async || LogStore::open(folder.path(), &LogOptions::default()).await.unwrap().0;
+    let kept = five_entries(folder.path()).await[2];
+    open().await.save_vote(&vote(2)).await.unwrap();
+    let file = fs::File::options().write(true).open(&log_files(folder.path())[0]).unwrap();
+    file.set_len(kept as u64).unwrap();
+
+    for index in [4, 5] {
+        let mut log = open().await;
+        assert_eq!(log.vote().unwrap(), Some(vote(2)));
+        assert_eq!(log.lost_entry().unwrap(), Some(entry(5, "").log_id));
+        append(&mut log, [entry(index, &"longer than the lost bytes".repeat(20))]).await.unwrap();
+    }
+
+    assert_eq!(open().await.lost_entry().unwrap(), None);
+}
+
 /// A log of five entries, and what its file had when it was written to once more: ten entries in one write, over several
 /// pages. Its mark says whether that write was synced.
 async fn with_a_long_write(is_synced: bool) -> (tempfile::TempDir, usize, Vec<u8>) {

@@ -6,6 +6,7 @@
 
 mod cluster_support;
 mod cluster_words;
+mod lost_end;
 mod replica_support;
 mod upgrade;
 
@@ -14,9 +15,6 @@ use cluster_words::{acquire, grant, held};
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Proof, Release, SetPolicy};
 use kunci_core::reply::{Reply, SetPolicyReply};
-use kunci_process::files::at_once;
-use kunci_replica::data_folder::{DataFolder, Expected};
-use kunci_replica::log_store::LogOptions;
 use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_types::{LeaseId, NodeId, Policy, ResourceName, Revision};
 use std::collections::BTreeSet;
@@ -112,79 +110,6 @@ async fn a_snapshot_brings_the_membership_along() {
 
     cluster.cuts.heal();
     assert_eq!(held(&cluster.led().await.replica).await, Ok(200));
-}
-
-/// Takes a node out of the cluster, stops it, and cuts the end off its log, although the disk had confirmed it.
-async fn stop_and_lose_end(cluster: &mut Cluster, node_id: NodeId) -> Node {
-    let index = cluster.nodes.iter().position(|node| node.replica.node_id() == node_id).unwrap();
-    let stopped = cluster.nodes.remove(index);
-    stopped.replica.stop().await;
-    until_closed(&stopped.data).await;
-    let files = std::fs::read_dir(stopped.data.join("log")).unwrap().map(|file| file.unwrap().path());
-    let newest = files.filter(|file| !file.ends_with("synced")).max().unwrap();
-    let newest = std::fs::File::options().write(true).open(newest).unwrap();
-    newest.set_len(newest.metadata().unwrap().len() - 1_000).unwrap();
-    stopped
-}
-
-/// Waits until the tasks of a stopped replica have closed its log.
-async fn until_closed(data: &Path) {
-    for _ in 0..100 {
-        if let Ok(folder) = at_once(DataFolder::open(data, Expected::default()))
-            && folder.open_stores(&LogOptions::default()).await.is_ok()
-        {
-            return;
-        }
-        sleep(Duration::from_millis(50)).await;
-    }
-    panic!("the log of a stopped replica is still open after 5 s");
-}
-
-/// Case C103: a node whose disk lost the end of its log starts with all complete records, and the leader sends the
-/// others again.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_whose_disk_lost_the_end_of_its_log_gets_it_again() {
-    let mut cluster = Cluster::of(3).await;
-    let leader = cluster.led().await.replica.clone();
-    write(&leader, 0, 30).await;
-    let away = follower(&cluster).replica.node_id();
-    until_same_state(&leader, &cluster.node(away).replica).await;
-    let stopped = stop_and_lose_end(&mut cluster, away).await;
-
-    let again = cluster.start_again(&stopped, &stopped.member.peer).await;
-
-    write(&leader, 30, 1).await;
-    until_same_state(&leader, &again.replica).await;
-    assert_eq!(held(&leader).await, Ok(31));
-}
-
-/// Defends S4, case C103: of three nodes one missed the last entries, and one lost them. They elect no leader, and when
-/// the third node is back, everything is there.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_whose_disk_lost_the_end_of_its_log_elects_nobody_without_it() {
-    let mut cluster = Cluster::of(3).await;
-    let leading = cluster.led().await.replica.node_id();
-    let missed = follower(&cluster).replica.node_id();
-    let lost = [1, 2, 3].map(NodeId::new).into_iter().find(|id| ![leading, missed].contains(id)).unwrap();
-    cut_off(&cluster, cluster.node(missed));
-    write(&cluster.node(leading).replica, 0, 30).await;
-    let loser = stop_and_lose_end(&mut cluster, lost).await;
-    let index = cluster.nodes.iter().position(|node| node.replica.node_id() == leading).unwrap();
-    let leader = cluster.nodes.remove(index);
-    leader.replica.stop().await;
-    cluster.cuts.heal();
-
-    let again = cluster.start_again(&loser, &loser.member.peer).await;
-    cluster.nodes.push(again);
-    sleep(Duration::from_secs(3)).await;
-    assert!(
-        cluster.nodes.iter().all(|node| node.replica.lead() != Lead::Here),
-        "elected without the last entries"
-    );
-
-    let again = cluster.start_again(&leader, &leader.member.peer).await;
-    cluster.nodes.push(again);
-    assert_eq!(held(&cluster.led().await.replica).await, Ok(30));
 }
 
 /// Case C42: a member whose log was cut behind a snapshot restarts, follows, and then leads, with everything.

@@ -224,11 +224,6 @@ impl Disk {
         self.state().has_damage(part)
     }
 
-    /// Whether the log ends in zeros.
-    pub fn has_lost_end(&self) -> bool {
-        self.state().has_lost_end()
-    }
-
     /// Waits until the part has a write that isn't synced yet.
     pub async fn written(&self, part: DataPart) {
         let mut written = self.shared.written.subscribe();

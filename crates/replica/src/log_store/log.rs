@@ -8,6 +8,7 @@ use super::content::LogContent;
 use super::record::{LogEnds, Record};
 use super::scan::{LogFile, damage, log_files};
 use super::stored::StoredEntries;
+use super::synced_mark::SyncedEnd;
 use super::writer::{LogWriter, OnSynced, WriterCommand};
 use crate::data_folder::{FolderError, doing};
 use crate::raft_types::{Entry, LogId};
@@ -26,6 +27,8 @@ pub(super) struct Log {
     /// The files before the current one, oldest first.
     full: VecDeque<FullFile>,
     current: CurrentFile,
+    /// The end that the disk had confirmed and lost, until the log has reached it again.
+    lost: Option<SyncedEnd>,
     pub(super) writer: LogWriter,
 }
 
@@ -47,11 +50,12 @@ struct CurrentFile {
 }
 
 impl Log {
-    /// Opens the log in `folder`, all of which is whole and on disk.
+    /// Opens the log in `folder`, all of which is whole and on disk. `lost` is an end that it lacks.
     pub(super) async fn open(
         disk: &Arc<dyn Files>,
         folder: &Path,
         options: &LogOptions,
+        lost: Option<SyncedEnd>,
     ) -> Result<Self, FolderError> {
         let (mut content, mut full, mut current) =
             (LogContent::default(), VecDeque::new(), CurrentFile::default());
@@ -74,9 +78,10 @@ impl Log {
         if let Some(first) = files.first().filter(|_| removed > content.ends.purged) {
             return Err(damage(first, 0, "the file before it is missing, and wasn't purged".to_owned()));
         }
-        let writer = LogWriter::start(disk, folder, files.last(), current.end).await?;
+        let end = SyncedEnd::at(current.end, content.ends, lost);
+        let writer = LogWriter::start(disk, folder, files.last(), end).await?;
         let (disk, folder, options) = (Arc::clone(disk), folder.to_owned(), options.clone());
-        let mut log = Self { disk, folder, options, content, full, current, writer };
+        let mut log = Self { disk, folder, options, content, full, current, lost, writer };
         if files.is_empty() {
             log.add(Record::Checkpoint(LogEnds::default())).map_err(doing("begin log", &log.folder))?;
         }
@@ -152,7 +157,9 @@ impl Log {
     }
 
     fn hand_over(&mut self, then: Option<OnSynced>) -> io::Result<()> {
-        self.writer.send(WriterCommand::Write(std::mem::take(&mut self.current.pending), then))
+        let end = SyncedEnd::at(self.current.end, self.content.ends, self.lost);
+        self.lost = end.lost_at(self.current.end);
+        self.writer.send(WriterCommand::Write(std::mem::take(&mut self.current.pending), end, then))
     }
 
     /// The entries from `from` until before `until`, up to the one that makes it `bytes_max`: first those that are only in

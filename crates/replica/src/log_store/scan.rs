@@ -14,11 +14,11 @@
 //!   (`log_store/synced_mark.rs`). It may have been acknowledged, so cutting it could lose what a client was promised. The log
 //!   refuses to open.
 //!
-//! A log that just ends early is opened even if the mark says that there was more (case C103). An error is logged, and a
-//! member stays out of elections until a leader has sent the lost entries again (`abstention`).
+//! A log that just ends early is opened even if the mark says that there was more (case C103). An error is logged, and
+//! the node keeps what it has promised: its vote, and that it elects no leader without the lost entries (`abstention`).
 
 use super::record::{Record, is_short_entry, may_be_record};
-use super::synced_mark::SyncedMark;
+use super::synced_mark::{SyncedEnd, SyncedMark};
 use crate::data_folder::{FolderError, doing, sync_folder};
 use kunci_process::files::{Access, Files};
 use std::io;
@@ -44,7 +44,7 @@ pub(crate) struct LogScan {
     /// Where the log ends, once the unfinished ends are cut.
     pub(crate) end: u64,
     /// How far the log was on disk for certain.
-    synced: Option<u64>,
+    synced: Option<SyncedEnd>,
 }
 
 /// The end of a log that isn't whole, as a crash in the middle of a write leaves it.
@@ -102,7 +102,7 @@ impl LogScan {
         let mut expected_end = None;
         // Backwards, because only the end may be unfinished, and what the end is depends on the files after.
         while let Some(file) = files.pop() {
-            let found = scan_file(disk, &file, synced)?;
+            let found = scan_file(disk, &file, synced.map(|synced| synced.position))?;
             let is_end = expected_end.is_none();
             match found.end {
                 FileEnd::Damaged(what) => return Err(damage(&file, found.whole_bytes, what)),
@@ -143,9 +143,9 @@ impl LogScan {
         Ok(scan)
     }
 
-    /// Whether the log ends before a place that the disk had confirmed.
-    pub(crate) fn has_lost_end(&self) -> bool {
-        self.synced.is_some_and(|synced| synced > self.end)
+    /// The end that the disk had confirmed, if the log lacks it: since the last start, or since an earlier one.
+    pub(super) fn lost_end(&self) -> Option<SyncedEnd> {
+        self.synced?.lost_at(self.end)
     }
 
     /// Logs what was cut, or is lost.
@@ -154,9 +154,9 @@ impl LogScan {
             tracing::warn!(file = %end.file.display(), whole_bytes = end.whole_bytes, cut_bytes = end.cut_bytes,
                 "cut an unfinished write at the end of the log, which no acknowledgement covers");
         }
-        if let Some(synced) = self.synced.filter(|synced| *synced > self.end) {
+        if let Some(lost) = self.lost_end() {
             tracing::error!(
-                missing_bytes = synced - self.end,
+                last_index = lost.last.map(|last| last.index),
                 "the end of the log is gone though the disk had confirmed it: check the disk; what was acknowledged last may \
                  be missing on this node"
             );

@@ -1,24 +1,68 @@
 //! The end of the part of the log that is certainly on disk.
 //!
-//! Owns: the file `DATA/log/synced`, which holds a position in the log that grows with each sync. Never: the content of
-//! the log.
+//! Owns: the file `DATA/log/synced`, which holds a position in the log that grows with each sync, and the vote and the last
+//! entry's id at that position. Never: the content of an entry.
 //!
 //! After a power cut the synced part of the log is there, and any part of the rest. So the position tells why a record
 //! is incomplete: after it, an unacknowledged write was lost; before it, the disk lost data that may have been
-//! acknowledged.
+//! acknowledged. Vote and id then say what the node has promised (decision 42).
 //!
-//! The position is written after the waiters of a sync were notified. It isn't synced itself, since that would double
+//! The mark is written after the waiters of a sync were notified. It isn't synced itself, since that would double
 //! the cost of every commit. So it may be one write old after the end of a process, and some seconds old after a power
-//! cut, but it is never too large.
+//! cut, but it never says too much.
 
+use super::record::LogEnds;
 use crate::data_folder::{FolderError, doing, sync_folder};
+use crate::raft_types::{LogId, Vote};
 use kunci_process::files::{Access, Files, OpenFile};
+use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The place, and a checksum of it.
-const BYTES: usize = 8 + 4;
+/// A checksum, then the end, then zeros: the length of the file never changes.
+const BYTES: usize = 64;
+const CHECKSUM_BYTES: usize = 4;
+
+/// What the disk has confirmed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct SyncedEnd {
+    /// Everything before this byte of the log is on disk.
+    pub(super) position: u64,
+    pub(super) vote: Option<Vote>,
+    /// The last entry.
+    pub(super) last: Option<LogId>,
+    /// Whether the vote or the last entry is from a lost end, and the log hasn't reached it again.
+    is_lost: bool,
+}
+
+impl SyncedEnd {
+    /// The end of a log at `position`. It keeps what the log still lacks of an end that was `lost`.
+    pub(super) fn at(position: u64, LogEnds { vote, last, .. }: LogEnds, lost: Option<Self>) -> Self {
+        let lost_vote = lost.and_then(|lost| lost.vote).filter(|lost| Some(*lost) > vote);
+        let lost_last = lost.and_then(|lost| lost.last).filter(|lost| Some(*lost) > last);
+        let is_lost = lost_vote.is_some() || lost_last.is_some();
+        Self { position, vote: lost_vote.or(vote), last: lost_last.or(last), is_lost }
+    }
+
+    /// This end, if a log that ends at `position` lacks a part of it.
+    pub(super) fn lost_at(self, position: u64) -> Option<Self> {
+        (self.is_lost || self.position > position).then_some(self)
+    }
+
+    fn encode(&self) -> io::Result<[u8; BYTES]> {
+        let mut bytes = [0; BYTES];
+        postcard::to_slice(self, &mut bytes[CHECKSUM_BYTES..]).map_err(io::Error::other)?;
+        let checksum = crc32fast::hash(&bytes[CHECKSUM_BYTES..]);
+        bytes[..CHECKSUM_BYTES].copy_from_slice(&checksum.to_be_bytes());
+        Ok(bytes)
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let end: Self = postcard::from_bytes(bytes.get(CHECKSUM_BYTES..)?).ok()?;
+        (end.encode().ok()? == bytes).then_some(end)
+    }
+}
 
 /// Notes how far the log is on disk.
 #[derive(Debug)]
@@ -27,38 +71,40 @@ pub(super) struct SyncedMark {
 }
 
 impl SyncedMark {
-    /// The place that was noted last; `None` when none can be read, as in a folder that never had one.
-    pub(super) fn read(disk: &dyn Files, folder: &Path) -> Result<Option<u64>, FolderError> {
+    /// The end that was noted last; `None` when none can be read, as in a folder that never had one.
+    pub(super) fn read(disk: &dyn Files, folder: &Path) -> Result<Option<SyncedEnd>, FolderError> {
         let path = path(folder);
-        let bytes = match disk.read(&path) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(doing("read log mark", &path)(error)),
-        };
-        let place = bytes.first_chunk::<8>().map(|place| u64::from_be_bytes(*place));
-        Ok(place.filter(|place| bytes == encoded(*place)))
+        match disk.read(&path) {
+            Ok(bytes) => Ok(SyncedEnd::decode(&bytes)),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(doing("read log mark", &path)(error)),
+        }
     }
 
-    /// Begins to note, in a log of which everything up to `synced` is on disk.
-    pub(super) async fn begin(disk: &dyn Files, folder: &Path, synced: u64) -> Result<Self, FolderError> {
+    /// Begins to note, in a log that is on disk up to `end`.
+    pub(super) async fn begin(disk: &dyn Files, folder: &Path, end: SyncedEnd) -> Result<Self, FolderError> {
         let before = Self::read(disk, folder)?;
         let path = path(folder);
-        let file = disk.open(&path, Access::Over).map_err(doing("open log mark", &path))?;
-        if before != Some(synced) {
-            file.write_at_start(&encoded(synced)).map_err(doing("write log mark", &path))?;
-            file.sync_all().await.map_err(doing("sync log mark", &path))?;
+        let mark = Self { file: disk.open(&path, Access::Over).map_err(doing("open log mark", &path))? };
+        if before != Some(end) {
+            mark.write(end).map_err(doing("write log mark", &path))?;
+            mark.file.sync_all().await.map_err(doing("sync log mark", &path))?;
         }
         if before.is_none() {
             sync_folder(disk, folder).await?;
         }
-        Ok(Self { file })
+        Ok(mark)
     }
 
-    /// Everything before this place is on disk. A failure is no loss: an older place is right too.
-    pub(super) fn note(&self, synced: u64) {
-        if let Err(error) = self.file.write_at_start(&encoded(synced)) {
+    /// Everything up to `end` is on disk. A failure is no loss: an older end is right too.
+    pub(super) fn note(&self, end: SyncedEnd) {
+        if let Err(error) = self.write(end) {
             tracing::debug!(%error, "could not note how far the log is on disk");
         }
+    }
+
+    fn write(&self, end: SyncedEnd) -> io::Result<()> {
+        self.file.write_at_start(&end.encode()?)
     }
 }
 
@@ -66,10 +112,23 @@ fn path(folder: &Path) -> PathBuf {
     folder.join("synced")
 }
 
-fn encoded(place: u64) -> [u8; BYTES] {
-    let mut bytes = [0; BYTES];
-    bytes[..8].copy_from_slice(&place.to_be_bytes());
-    let checksum = crc32fast::hash(&bytes[..8]);
-    bytes[8..].copy_from_slice(&checksum.to_be_bytes());
-    bytes
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kunci_types::NodeId;
+
+    #[test]
+    fn the_largest_end_fits_the_file_and_no_flipped_bit_is_read() {
+        let vote = Some(Vote::new_committed(u64::MAX, NodeId::new(u64::MAX)));
+        let last = Some(LogId::new_term_index(u64::MAX, u64::MAX));
+        let end = SyncedEnd::at(u64::MAX, LogEnds { vote, last, ..LogEnds::default() }, None);
+        let bytes = end.encode().unwrap();
+
+        assert_eq!(SyncedEnd::decode(&bytes), Some(end));
+        for bit in 0..BYTES * 8 {
+            let mut flipped = bytes;
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!(SyncedEnd::decode(&flipped), None, "bit {bit}");
+        }
+    }
 }

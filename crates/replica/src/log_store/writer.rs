@@ -5,7 +5,7 @@
 //! system may report a failed sync only once, and drop the bytes.
 
 use super::scan::LogFile;
-use super::synced_mark::SyncedMark;
+use super::synced_mark::{SyncedEnd, SyncedMark};
 use crate::data_folder::{FolderError, doing, sync_folder};
 use kunci_process::files::{Access, Files, OpenFile, at_once};
 use std::io;
@@ -18,8 +18,8 @@ use tokio::sync::watch;
 
 /// A command to the writer.
 pub(super) enum WriterCommand {
-    /// Append these bytes, and sync.
-    Write(Vec<u8>, Option<OnSynced>),
+    /// Append these bytes, and sync. The log has this end then.
+    Write(Vec<u8>, SyncedEnd, Option<OnSynced>),
     /// Make this file, and write to it from now on.
     Begin(PathBuf),
     Remove(PathBuf),
@@ -77,7 +77,7 @@ impl LogWriter {
         disk: &Arc<dyn Files>,
         folder: &Path,
         last: Option<&LogFile>,
-        end: u64,
+        end: SyncedEnd,
     ) -> Result<Self, FolderError> {
         let mark = SyncedMark::begin(&**disk, folder, end).await?;
         let path = last.map_or_else(|| LogFile::at(folder, 0).path, |last| last.path.clone());
@@ -86,7 +86,8 @@ impl LogWriter {
             None => make_file(&**disk, folder, &path).await?,
         };
         let ((sender, commands), (failed, failure)) = (unbounded_channel(), watch::channel(None));
-        let (written, disk, blocks) = (Arc::new(AtomicU64::new(end)), Arc::clone(disk), disk.blocks());
+        let (written, disk, blocks) =
+            (Arc::new(AtomicU64::new(end.position)), Arc::clone(disk), disk.blocks());
         let mut writer = Writing {
             disk,
             folder: folder.to_owned(),
@@ -160,17 +161,18 @@ impl Writing {
         let mut next = Some(first);
         while let Some(command) = next.take() {
             match command {
-                WriterCommand::Write(mut bytes, waiter) => {
+                WriterCommand::Write(mut bytes, mut end, waiter) => {
                     waiters.extend(waiter);
                     next = self.commands.try_recv().ok();
-                    while let Some(WriterCommand::Write(more, waiter)) =
+                    while let Some(WriterCommand::Write(more, later, waiter)) =
                         next.take_if(|next| matches!(next, WriterCommand::Write(..)))
                     {
                         bytes.extend(more);
+                        end = later;
                         waiters.extend(waiter);
                         next = self.commands.try_recv().ok();
                     }
-                    let end = self.write(&bytes).await?;
+                    self.write(&bytes, end.position).await?;
                     waiters.drain(..).for_each(|waiter| waiter.tell(Ok(())));
                     self.mark.note(end);
                 }
@@ -188,15 +190,15 @@ impl Writing {
         Ok(())
     }
 
-    /// Writes and syncs, and returns the end of the log. Without bytes everything is on disk already.
-    async fn write(&self, bytes: &[u8]) -> Result<u64, FolderError> {
-        let end = self.written.load(Ordering::Relaxed) + bytes.len() as u64;
+    /// Writes and syncs the bytes that bring the log to `end`. Without bytes everything is on disk already.
+    async fn write(&self, bytes: &[u8], end: u64) -> Result<(), FolderError> {
+        debug_assert_eq!(self.written.load(Ordering::Relaxed) + bytes.len() as u64, end);
         if !bytes.is_empty() {
             self.file.append(bytes).map_err(doing("write log file", &self.path))?;
             self.written.store(end, Ordering::Release);
             self.file.sync_data().await.map_err(doing("sync log file", &self.path))?;
         }
-        Ok(end)
+        Ok(())
     }
 }
 

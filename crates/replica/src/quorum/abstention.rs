@@ -1,71 +1,77 @@
-//! A member whose disk lost the end of its log stays out of elections for a while.
+//! A member whose disk lost the end of its log elects no leader that lacks this end.
 //!
-//! Owns: how long. The lost entries may have been acknowledged, and with this member's vote a node without them could
-//! become the leader. So the member waits until a leader has sent them again. Never: waits for more than some seconds,
-//! because a cluster whose disks all lost their ends would never have a leader again.
+//! Owns: which candidates such a member refuses, itself among them, and until when. The lost entries may have been
+//! acknowledged, so the member votes as if it still had them: the log remembers the id of the last one, over any number of
+//! restarts. Never: ends by time (decision 42).
 
-use super::Raft;
-use crate::raft_types::TypeConfig;
-use kunci_process::timeout;
+use super::Quorum;
+use crate::member_report::MemberReport;
+use crate::raft_types::LogId;
 use kunci_types::NodeId;
-use openraft::RaftMetrics;
-use openraft::async_runtime::WatchReceiver;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How long a member stays out of elections when no leader fills its log again.
-const ABSTAINS_MAX: Duration = Duration::from_secs(10);
+/// From one look at the logs to the next.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// Whether this node stays out of elections. A clone is another handle to the same.
+/// The entry that a candidate's log must reach, while this node's own log doesn't. A clone is another handle to the same.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Abstention(Arc<AtomicBool>);
+pub(crate) struct Abstention(Arc<Mutex<Option<LogId>>>);
 
 impl Abstention {
-    /// Keeps `node_id`, whose log lost its end, out of elections until a leader has filled the log again. An only voter
-    /// has no other leader, so it doesn't abstain.
-    pub(crate) fn of(raft: &Raft, node_id: NodeId) -> Self {
-        let abstention = Self::default();
-        if !raft.voter_ids().eq([node_id]) {
-            abstention.begin(raft.clone(), node_id);
-        }
-        abstention
+    /// Of a node whose log lacks the entries up to `lost`.
+    pub(super) fn until(lost: Option<LogId>) -> Self {
+        Self(Arc::new(Mutex::new(lost)))
     }
 
-    fn begin(&self, raft: Raft, node_id: NodeId) {
-        self.0.store(true, Ordering::Relaxed);
-        raft.runtime_config().elect(false);
-        let abstention = self.clone();
-        kunci_process::spawn(async move {
-            let mut metrics = raft.metrics();
-            let filled = async {
-                while !is_filled(&metrics.borrow_watched(), node_id) {
-                    metrics.changed().await?;
-                }
-                Ok::<_, openraft::async_runtime::watch::RecvError>(())
-            };
-            match timeout(ABSTAINS_MAX, filled).await {
-                Ok(Ok(())) => tracing::info!("the leader has sent the lost end of the log again"),
-                // The replica has ended.
-                Ok(Err(_)) => return,
-                Err(_) => tracing::error!(
-                    "no leader has sent the lost end of the log again: this node votes without it, and what was \
-                     acknowledged last may be lost"
-                ),
-            }
-            abstention.0.store(false, Ordering::Relaxed);
-            raft.runtime_config().elect(true);
-        });
-    }
-
+    /// Whether this node refuses some candidates, and is none itself.
     pub(crate) fn is_on(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+        self.needed().is_some()
+    }
+
+    /// Whether this node refuses a candidate whose log ends with `last`.
+    pub(crate) fn refuses(&self, last: Option<LogId>) -> bool {
+        last < *self.needed()
+    }
+
+    fn needed(&self) -> MutexGuard<'_, Option<LogId>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Whether the node follows a leader, and has applied everything that is committed.
-fn is_filled(metrics: &RaftMetrics<TypeConfig>, node_id: NodeId) -> bool {
-    metrics.current_leader.is_some_and(|leader| leader != node_id)
-        && metrics.cluster_committed.is_some()
-        && metrics.last_applied >= metrics.cluster_committed
+/// Returns when this node's log has all that it lost and that any voter still has. It may stand for election from then on.
+pub(super) async fn abstain(quorum: &Quorum, abstention: &Abstention) {
+    let Some(mut needed) = *abstention.needed() else { return };
+    while quorum.last_entry() < Some(needed) {
+        let longest = longest_log(&quorum.raft.voter_ids().collect(), &quorum.reports_with_own());
+        if let Some(longest) = longest.filter(|longest| *longest < needed) {
+            tracing::error!(
+                lost_index = needed.index,
+                kept_index = longest.index,
+                "no voter has the lost end of the log: the cluster goes on with the longest log that is left, and what was \
+                 acknowledged last may be lost"
+            );
+            needed = longest;
+            *abstention.needed() = Some(needed);
+        } else {
+            kunci_process::sleep(LOOK_EVERY).await;
+        }
+    }
+    tracing::info!("the log has all of its lost end that is left: this node stands for election again");
+    *abstention.needed() = None;
+    quorum.raft.runtime_config().elect(true);
+}
+
+impl Quorum {
+    fn reports_with_own(&self) -> BTreeMap<NodeId, MemberReport> {
+        let mut reports = self.parts.member_health.all_lately();
+        reports.insert(self.parts.me.node_id, self.report());
+        reports
+    }
+}
+
+/// The last entry of the longest log, if every voter has reported. A silent one may have a longer log.
+fn longest_log(voters: &BTreeSet<NodeId>, reports: &BTreeMap<NodeId, MemberReport>) -> Option<LogId> {
+    voters.iter().try_fold(None, |longest, voter| Some(reports.get(voter)?.last_entry.max(longest)))?
 }

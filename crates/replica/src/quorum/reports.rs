@@ -48,7 +48,7 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
         }
         parts.disk.look();
         parts.clocks.look();
-        let report = MemberReport { digest: *quorum.digest.borrow(), ..parts.report() };
+        let report = quorum.report();
         parts.member_health.note(parts.me.node_id, report.clone());
         let lead = parts.leadership.lead();
         match lead {
@@ -69,6 +69,11 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
 }
 
 impl Quorum {
+    /// How this node is.
+    pub(super) fn report(&self) -> MemberReport {
+        MemberReport { digest: *self.digest.borrow(), last_entry: self.last_entry(), ..self.parts.report() }
+    }
+
     async fn tell(&self, node_id: NodeId, report: &MemberReport) {
         let Some(member) = self.parts.roster.member(node_id) else { return };
         // A member that can't be reached shows in its silence.

@@ -40,7 +40,7 @@ impl SimDiskState {
         !has_lost_end && files.any(|(_, file)| content::lock(file).is_damaged())
     }
 
-    pub(super) fn has_lost_end(&self) -> bool {
+    fn has_lost_end(&self) -> bool {
         let files = self.names.files().filter(|(path, _)| DataPart::of(path) == DataPart::Log);
         files.last().is_some_and(|(_, file)| content::lock(file).ends_in_zeros())
     }

@@ -109,13 +109,8 @@ impl DamagedNode {
         world.kill(name, Death::Process);
         // A damaged file may have been purged meanwhile. A damaged snapshot is set aside while the log still covers it.
         let must_end = self.disk.has_damage(DataPart::Log) || self.disk.has_damage(DataPart::Identity);
-        let abstains = self.disk.has_lost_end() && world.plan().priority.is_none();
         world.start(name, Founding::WhenAsked);
         sleep(SEES_WITHIN).await;
-        // Such a member votes again after 10 s without a leader, and S4 isn't promised then. So the operator replaces it before.
-        if abstains {
-            world.kill(name, Death::Process);
-        }
         let lives = world.with_machine(name, |machine| machine.process.is_some()) == Some(true);
         if lives && must_end {
             world.broken("damage_is_found", || format!("{name} lives on damaged data"));

@@ -84,6 +84,7 @@ pub(crate) fn report() -> MemberReport {
         storage_low: true,
         disk_stuck: false,
         digest,
+        last_entry: Some(id(301)),
     }
 }
 

@@ -65,9 +65,8 @@ async fn answer(host: &RaftServer, from: NodeId, frame: Frame) -> Result<AnswerF
             if let Err(what) = check_speaker(from, &request.vote) {
                 return refused(tag, what);
             }
-            if host.abstention.is_on() {
-                let text =
-                    "this node's disk lost the end of its log, and it doesn't vote before it has that again";
+            if host.abstention.refuses(request.last_log_id) {
+                let text = "this node's disk lost the end of its log, and the candidate lacks that end too";
                 return holding(REFUSED, tag, &text);
             }
             let answered = if kind == VOTE { raft.vote(request).await } else { raft.pre_vote(request).await };
