@@ -29,7 +29,7 @@ use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{MachineState, StateMachine};
 use abstention::Abstention;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
-use network::{PeerNetworks, PeerRequests, RaftServer, serve_raft};
+use network::{Confirmations, PeerNetworks, PeerRequests, RaftServer, serve_raft};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftMetrics, ServerState};
 use std::collections::BTreeMap;
@@ -50,6 +50,7 @@ pub(crate) struct Quorum {
     parts: Arc<ReplicaParts>,
     pub(crate) raft: Raft,
     peer_requests: PeerRequests,
+    confirmations: Confirmations,
     /// Held while a change of the members is under way: there is one at a time.
     changing: Mutex<()>,
     /// The latest digest of this node's state.
@@ -66,6 +67,7 @@ impl Quorum {
         let settings = Arc::new(openraft::Config { enable_elect: !abstention.is_on(), ..settings });
         let peer_requests = PeerRequests::new(parts.dialer.clone());
         let networks = PeerNetworks::new(parts.dialer.clone(), peer_requests.clone());
+        let confirmations = networks.confirmations.clone();
         // Many kilobytes, once: on the heap, so that they aren't part of every future that opens a replica.
         let raft = Box::pin(Raft::new(node_id, settings, networks, log, state_machine)).await;
         let raft = raft.map_err(|error| error.to_string())?;
@@ -85,6 +87,7 @@ impl Quorum {
             parts,
             raft,
             peer_requests,
+            confirmations,
             changing: Mutex::default(),
             digest: watch::Sender::new(None),
         });

@@ -259,6 +259,11 @@ impl Replica {
         self.resources.calls.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
+    /// Notes that a member has passed on a call. It is then told of each commit at once, since its clients may wait for that.
+    pub fn note_call_from(&self, node_id: NodeId) {
+        self.parts.roster.note_call_from(node_id);
+    }
+
     /// Takes in the new node whose peer address is `peer`, a `host:port`. It is a learner until it has caught up, and
     /// becomes a voter by itself then.
     ///

@@ -6,6 +6,7 @@
 mod cluster_support;
 mod cluster_words;
 mod digests;
+mod late_answers;
 mod order;
 mod replica_support;
 

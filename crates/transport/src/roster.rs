@@ -12,6 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// A member counts as having clients for this long after it passed on a call.
+const CLIENTS_STAY: Duration = Duration::from_secs(1);
+
 /// Which node of which cluster this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocalNode {
@@ -47,6 +50,8 @@ struct KnownMembers {
     /// gives its id back too.
     ids_used: NodeId,
     heard: BTreeMap<NodeId, Instant>,
+    /// When each last passed on a client's call.
+    called: BTreeMap<NodeId, Instant>,
     /// Another member said that this node was removed.
     is_removed: bool,
 }
@@ -81,6 +86,7 @@ impl Roster {
     pub fn update(&self, members: BTreeMap<NodeId, Member>) {
         let mut known = self.known();
         known.heard.retain(|id, _| members.contains_key(id));
+        known.called.retain(|id, _| members.contains_key(id));
         known.members = members;
     }
 
@@ -118,6 +124,19 @@ impl Roster {
     pub fn silent_for(&self, node_id: NodeId) -> Option<Duration> {
         let heard = self.known().heard.get(&node_id).copied()?;
         Some(kunci_process::now().saturating_duration_since(heard))
+    }
+
+    /// Notes that a member has passed on the call of a client.
+    pub fn note_call_from(&self, node_id: NodeId) {
+        let mut known = self.known();
+        if known.members.contains_key(&node_id) {
+            known.called.insert(node_id, kunci_process::now());
+        }
+    }
+
+    /// Whether a member has passed on a call lately. Its clients may be waiting for what it applies.
+    pub fn has_clients(&self, node_id: NodeId) -> bool {
+        self.known().called.get(&node_id).is_some_and(|at| kunci_process::since(*at) < CLIENTS_STAY)
     }
 
     /// Notes that another member refused this node as removed.

@@ -3,6 +3,7 @@
 //! Owns: the frames of the purposes append, ask and snapshot, and both their ends. Never: the handshake, TLS, or who is let in.
 
 mod client;
+mod confirmations;
 mod frames;
 #[cfg(fuzzing)]
 pub(crate) mod fuzz;
@@ -14,4 +15,5 @@ mod snapshot_link;
 mod tests;
 
 pub(super) use client::{PeerNetworks, PeerRequests};
+pub(super) use confirmations::Confirmations;
 pub(super) use server::{RaftServer, serve as serve_raft};

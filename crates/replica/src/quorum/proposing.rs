@@ -11,11 +11,13 @@ use crate::term::InFlight;
 use futures::future::BoxFuture;
 use kunci_process::timeout;
 use kunci_types::{LogIndex, RaftTerm};
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason, LinearizableReadError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::linearizable_read::LinearizerOption;
 use openraft::raft::{ClientWriteResult, ReadPolicy};
 use openraft::vote::leader_id_std::CommittedLeaderId;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
@@ -80,25 +82,33 @@ impl Quorum {
 
     /// Waits until a quorum has confirmed that this node leads, and all that was committed by then is applied.
     pub(crate) async fn prove_lead(&self) -> Result<(), Refusal> {
-        let (raft, term) = (&self.raft, &self.parts.leadership.term);
+        let term = &self.parts.leadership.term;
         term.check_served()?;
+        tokio::select! {
+            biased;
+            proved = timeout(READ_WITHIN, self.confirm_lead()) => proved.unwrap_or(Err(Refusal::NoQuorum)),
+            () = term.over() => Err(term.refusal()),
+        }
+    }
+
+    /// The library sends the heartbeats and waits for the apply. Its word that they were answered isn't enough (`confirmations`).
+    async fn confirm_lead(&self) -> Result<(), Refusal> {
+        let metrics = self.raft.metrics();
+        let proof = self.confirmations.begin(RaftTerm::new(metrics.borrow_watched().current_term));
         // Read-index only: a lease read isn't safe in this version of the library (trap 4 of the design). The library's
         // default wait is shorter than the time after which this node gives up its term, so a slow disk could end a read.
         let patient = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_WITHIN);
-        let proved = tokio::select! {
-            biased;
-            proved = timeout(READ_WITHIN, raft.ensure_linearizable(patient)) => proved,
-            () = term.over() => return Err(term.refusal()),
-        };
-        match proved {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(_)) | RaftError::Fatal(_))) => {
-                Err(Refusal::NoLeader)
+        self.raft.ensure_linearizable(patient).await.map_err(|error| match error {
+            RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => Refusal::NoQuorum,
+            RaftError::APIError(LinearizableReadError::ForwardToLeader(_)) | RaftError::Fatal(_) => {
+                Refusal::NoLeader
             }
-            Ok(Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)))) | Err(_) => {
-                Err(Refusal::NoQuorum)
-            }
-        }
+        })?;
+        let members = Arc::clone(&metrics.borrow_watched().membership_config);
+        self.confirmations
+            .confirmed(proof, self.parts.me.node_id, members.membership().get_joint_config())
+            .await;
+        Ok(())
     }
 }
 

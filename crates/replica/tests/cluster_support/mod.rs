@@ -7,33 +7,52 @@ use kunci_replica::{
     Lead, Member, NodeVersion, OpenError, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig,
 };
 use kunci_types::NodeId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Which ways are cut: from the node that listens at the first address to the one at the second.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Cuts(Arc<Mutex<BTreeSet<(String, String)>>>);
+pub(crate) struct Cuts(Arc<Mutex<Ways>>);
+
+#[derive(Debug, Default)]
+struct Ways {
+    cut: BTreeSet<(String, String)>,
+    /// Ways whose answers come late, cut or not: with those who wait for them, until they are let through.
+    delayed: BTreeMap<(String, String), Option<Vec<Waker>>>,
+}
 
 impl Cuts {
+    /// Holds up what `to` answers on the connections that `from` has made.
+    #[allow(dead_code, reason = "each test binary uses its part")]
+    pub(crate) fn delay_answers(&self, from: &str, to: &str) {
+        self.0.lock().unwrap().delayed.insert((from.to_owned(), to.to_owned()), Some(Vec::new()));
+    }
+
+    #[allow(dead_code, reason = "each test binary uses its part")]
+    pub(crate) fn let_answers_through(&self, from: &str, to: &str) {
+        let waiting = self.0.lock().unwrap().delayed.insert((from.to_owned(), to.to_owned()), None);
+        waiting.flatten().into_iter().flatten().for_each(Waker::wake);
+    }
+
     pub(crate) fn cut_both_ways(&self, one: &str, other: &str) {
-        let mut cuts = self.0.lock().unwrap();
+        let cuts = &mut self.0.lock().unwrap().cut;
         cuts.insert((one.to_owned(), other.to_owned()));
         cuts.insert((other.to_owned(), one.to_owned()));
     }
 
     pub(crate) fn heal(&self) {
-        self.0.lock().unwrap().clear();
+        self.0.lock().unwrap().cut.clear();
     }
 
     fn is_cut(&self, from: &str, to: &str) -> bool {
-        self.0.lock().unwrap().contains(&(from.to_owned(), to.to_owned()))
+        self.0.lock().unwrap().cut.contains(&(from.to_owned(), to.to_owned()))
     }
 }
 
@@ -77,8 +96,16 @@ impl AsyncRead for CutStream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        let way = (self.from.clone(), self.to.clone());
+        let is_late = match self.cuts.0.lock().unwrap().delayed.get_mut(&way) {
+            Some(Some(waiting)) => {
+                waiting.push(cx.waker().clone());
+                return Poll::Pending;
+            }
+            delayed => delayed.is_some(),
+        };
         let read = Pin::new(&mut self.inner).poll_read(cx, buffer);
-        if read.is_ready() && self.cuts.is_cut(&self.to, &self.from) {
+        if read.is_ready() && !is_late && self.cuts.is_cut(&self.to, &self.from) {
             buffer.clear();
             return Poll::Pending;
         }

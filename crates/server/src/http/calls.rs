@@ -18,7 +18,6 @@ use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use kunci_api::Code;
-use kunci_process::BoxedStream;
 use kunci_replica::CallsFrom;
 use kunci_types::{ClientAddress, RequestId};
 use std::convert::Infallible;
@@ -69,10 +68,10 @@ pub(super) async fn run(shared: HttpConnections, routes: Router, cut: Cancellati
                 Some(CallsFrom { node_id, .. }) if links.len() >= LINKS_MAX => {
                     tracing::warn!(node_id = node_id.get(), "too many links for calls: this one is closed");
                 }
-                Some(CallsFrom { node_id, stream }) => {
+                Some(calls @ CallsFrom { node_id, .. }) => {
                     let (shared, routes) = (shared.clone(), routes.clone());
                     kunci_process::spawn_into(&mut links, async move {
-                        serve(stream, shared, routes).await;
+                        serve(calls, shared, routes).await;
                         tracing::debug!(node_id = node_id.get(), "a link for calls ended");
                     });
                 }
@@ -88,10 +87,16 @@ pub(super) async fn run(shared: HttpConnections, routes: Router, cut: Cancellati
 }
 
 /// Serves one link to its end.
-pub(super) async fn serve(stream: BoxedStream, shared: HttpConnections, routes: Router) {
+pub(super) async fn serve(calls: CallsFrom, shared: HttpConnections, routes: Router) {
+    let CallsFrom { node_id, stream } = calls;
     let ended = CancellationToken::new();
     let _guard = ended.clone().drop_guard();
-    let service = service_fn(|request| answer(request, shared.clone(), routes.clone()));
+    let service = service_fn(|request| {
+        if let Some(service) = shared.service.get() {
+            service.note_call_from(node_id);
+        }
+        answer(request, shared.clone(), routes.clone())
+    });
     let limits = &shared.limits;
     let calls_max = limits.connections_max;
     let head_bytes_max = limits.head_bytes_max.saturating_add(HEAD_BYTES_MORE);

@@ -47,6 +47,11 @@ impl Service {
         self.replica.take_calls()
     }
 
+    /// Notes that a member has passed on a call.
+    pub(crate) fn note_call_from(&self, node_id: NodeId) {
+        self.replica.note_call_from(node_id);
+    }
+
     /// Why a call is refused while nobody leads.
     pub fn without_leader(why: NoLead) -> Problem {
         let (code, detail) = match why {

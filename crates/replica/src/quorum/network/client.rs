@@ -6,12 +6,15 @@
 
 mod append_link;
 mod append_stream;
+mod commit_notices;
 mod requests;
 
+use super::confirmations::Confirmations;
 use super::snapshot_link;
 use crate::raft_types::{Snapshot, TypeConfig, Vote};
 use crate::snapshot_store::SnapshotFile;
 use append_link::{AppendLink, Broken};
+use commit_notices::with_fewer_notices;
 use futures::Stream;
 use kunci_transport::{Dialer, Member};
 use kunci_types::NodeId;
@@ -41,15 +44,17 @@ const SNAPSHOT_RETRY_LAST: Duration = Duration::from_secs(5);
 pub(crate) struct PeerNetworks {
     dialer: Dialer,
     peer_requests: PeerRequests,
+    /// What the members answer to these clients.
+    pub(crate) confirmations: Confirmations,
 }
 
 impl PeerNetworks {
     pub(crate) fn new(dialer: Dialer, peer_requests: PeerRequests) -> Self {
-        Self { dialer, peer_requests }
+        Self { dialer, peer_requests, confirmations: Confirmations::default() }
     }
 
     fn client(&self, to: NodeId, member: &Member, retry_last: Duration) -> PeerClient {
-        let link = AppendLink::new(self.dialer.clone(), to, member.peer.clone());
+        let link = AppendLink::new(self.dialer.clone(), to, member.peer.clone(), self.confirmations.clone());
         PeerClient {
             to,
             address: member.peer.clone(),
@@ -127,6 +132,8 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
         let link = self.appends.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let (roster, to) = (self.dialer.roster().clone(), self.to);
+        let input = Box::pin(with_fewer_notices(input, move || roster.has_clients(to)));
         let answers = append_stream::run(link, input, option.soft_ttl());
         Box::pin(async move { Ok(answers) })
     }

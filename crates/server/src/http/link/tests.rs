@@ -68,7 +68,8 @@ impl Leader {
         self.made.fetch_add(1, Ordering::Relaxed);
         let (here, there) = duplex(64 << 10);
         let there = Box::new(Wire { stream: there, is_cut: Arc::clone(&self.is_cut) });
-        tokio::spawn(serve(there, self.shared.clone(), self.routes.clone()));
+        let calls = kunci_replica::CallsFrom { node_id: NodeId::new(2), stream: there };
+        tokio::spawn(serve(calls, self.shared.clone(), self.routes.clone()));
         Ok(Box::new(Wire { stream: here, is_cut: Arc::clone(&self.is_cut) }))
     }
 

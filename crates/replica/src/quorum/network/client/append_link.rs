@@ -9,6 +9,7 @@
 //! the answer to one must never count for a later one, since to the library it proves that this node led when the
 //! later one was sent.
 
+use super::super::confirmations::{Confirmations, ProofRound};
 use super::super::frames::{
     ANSWER_BYTES_MAX, APPEND, FrameStream, IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX, REFUSED, frames,
 };
@@ -18,8 +19,8 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use kunci_process::{timeout, timeout_at};
 use kunci_transport::{DialError, Dialer, Frame, FrameWriter, Frames, PeerConnection, Purpose};
-use kunci_types::NodeId;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use kunci_types::{NodeId, RaftTerm};
+use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
 use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
@@ -37,6 +38,7 @@ pub(super) struct AppendLink {
     dialer: Dialer,
     to: NodeId,
     address: String,
+    confirmations: Confirmations,
     state: LinkState,
 }
 
@@ -63,6 +65,7 @@ struct OpenLink {
 struct PendingAnswer {
     number: u64,
     bytes: usize,
+    round: ProofRound,
 }
 
 /// Why a request has no answer.
@@ -82,8 +85,8 @@ pub(super) enum Broken {
 }
 
 impl AppendLink {
-    pub(super) fn new(dialer: Dialer, to: NodeId, address: String) -> Self {
-        Self { dialer, to, address, state: LinkState::Down }
+    pub(super) fn new(dialer: Dialer, to: NodeId, address: String, confirmations: Confirmations) -> Self {
+        Self { dialer, to, address, confirmations, state: LinkState::Down }
     }
 
     pub(super) fn dialer(&self) -> &Dialer {
@@ -133,8 +136,9 @@ impl AppendLink {
     /// # Errors
     /// The connection is dropped then.
     pub(super) async fn send(&mut self, request: &Request, patience: Duration) -> Result<(), Broken> {
+        let round = self.confirmations.round(RaftTerm::new(request.vote.leader_id.term));
         let up = self.connected().await?;
-        let sent = up.send(request, patience).await;
+        let sent = up.send(request, round, patience).await;
         if sent.is_err() {
             self.drop_connection();
         }
@@ -177,7 +181,12 @@ impl AppendLink {
     /// The connection is dropped then.
     pub(super) async fn answer(&mut self) -> Result<StreamAppendResult<TypeConfig>, Broken> {
         let LinkState::Up(up) = &mut self.state else { return Err(Broken::Closed) };
-        let answer = up.answer().await;
+        let answer = up.answer().await.map(|(answer, round)| {
+            if !matches!(answer, Err(StreamAppendError::HigherVote(_))) {
+                self.confirmations.note(self.to, round);
+            }
+            answer
+        });
         // After a conflict or a higher vote the other end takes nothing more on this connection.
         if !matches!(answer, Ok(Ok(_))) {
             self.drop_connection();
@@ -201,7 +210,7 @@ impl OpenLink {
     }
 
     /// Answers aren't read meanwhile. The other end has room for as many as may be owed, so it doesn't wait for that.
-    async fn send(&mut self, request: &Request, patience: Duration) -> Result<(), Broken> {
+    async fn send(&mut self, request: &Request, round: ProofRound, patience: Duration) -> Result<(), Broken> {
         let number = self.next_number;
         let frame = Frame::holding(APPEND, &(number, request))?;
         let bytes = frame.body.len();
@@ -213,12 +222,13 @@ impl OpenLink {
             self.progress = kunci_process::now();
         }
         self.next_number += 1;
-        self.owed.push_back(PendingAnswer { number, bytes });
+        self.owed.push_back(PendingAnswer { number, bytes, round });
         self.owed_bytes += bytes;
         Ok(())
     }
 
-    async fn answer(&mut self) -> Result<StreamAppendResult<TypeConfig>, Broken> {
+    /// The next answer, with the round of its request.
+    async fn answer(&mut self) -> Result<(StreamAppendResult<TypeConfig>, ProofRound), Broken> {
         let frame = match self.deadline() {
             Some(deadline) => {
                 let silent = || Broken::Silent(deadline.saturating_duration_since(self.progress));
@@ -239,7 +249,7 @@ impl OpenLink {
             expected.ok_or_else(|| malformed(format!("the answer to request {number} is out of turn")))?;
         self.owed_bytes -= expected.bytes;
         self.progress = kunci_process::now();
-        Ok(answer)
+        Ok((answer, expected.round))
     }
 
     /// Until when the next answer must be here, if one is to come.
