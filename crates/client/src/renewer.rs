@@ -82,6 +82,10 @@ pub(crate) struct Renewer {
     leases: BTreeMap<Key, Lease>,
     /// The leases by the time of their next renewal.
     renewals: BTreeSet<(Moment, Key)>,
+    /// The leases whose renewal has come due and waits for room, by their deadline. These aren't in `renewals`.
+    ready: BTreeSet<(Moment, Key)>,
+    /// When [`Self::due`] was last asked.
+    asked_at: Moment,
     /// The leases by the time at which they become uncertain or lost.
     turns: BTreeSet<(Moment, Key)>,
     on_their_way: usize,
@@ -113,9 +117,10 @@ impl Renewer {
 
     /// When to ask [`Self::due`] again; `None` while there is nothing to wait for.
     pub(crate) fn wake_at(&self) -> Option<Moment> {
-        let renewal = self.renewals.first().filter(|_| self.on_their_way < ON_THEIR_WAY_MAX);
-        let turn = self.turns.first();
-        renewal.into_iter().chain(turn).map(|(at, _)| *at).min()
+        let first = |leases: &BTreeSet<(Moment, Key)>| leases.first().map(|(at, _)| *at);
+        let renewal = if self.ready.is_empty() { first(&self.renewals) } else { Some(self.asked_at) };
+        let renewal = renewal.filter(|_| self.on_their_way < ON_THEIR_WAY_MAX);
+        renewal.into_iter().chain(first(&self.turns)).min()
     }
 
     /// The renewals and changes that are due at `now`. Each is returned once.
@@ -126,16 +131,20 @@ impl Renewer {
         {
             self.change(key, &mut due.changed, |lease| lease.time_passed(now));
         }
-        let mut ready: Vec<(Moment, Key)> =
-            self.near(now).filter_map(|key| Some((self.leases.get(&key)?.facts.deadline, key))).collect();
-        // Nearest deadline first: the lease that would be lost next is renewed next.
-        ready.sort_unstable();
-        ready.truncate(ON_THEIR_WAY_MAX.saturating_sub(self.on_their_way));
-        for (_, key) in &ready {
-            self.change(*key, &mut due.changed, Lease::sent);
-            self.on_their_way += 1;
+        self.asked_at = now;
+        // Each answer is followed by this call, so a lease that has to wait is looked at only once.
+        for (at, key) in self.near(now).collect::<Vec<_>>() {
+            self.renewals.remove(&(at, key));
+            self.ready.extend(self.leases.get(&key).map(|lease| (lease.facts.deadline, key)));
         }
-        due.renew = ready.into_iter().map(|(_, key)| key).collect();
+        // Nearest deadline first: the lease that would be lost next is renewed next.
+        while self.on_their_way < ON_THEIR_WAY_MAX
+            && let Some((_, key)) = self.ready.first().copied()
+        {
+            self.change(key, &mut due.changed, Lease::sent);
+            self.on_their_way += 1;
+            due.renew.push(key);
+        }
         debug_assert!(
             self.wake_at().is_none_or(|at| at > now),
             "something stays due: the keeper would never sleep"
@@ -147,7 +156,7 @@ impl Renewer {
         );
         debug_assert!(
             self.on_their_way <= ON_THEIR_WAY_MAX
-                && self.renewals.len() + self.on_their_way <= self.leases.len(),
+                && self.renewals.len() + self.ready.len() + self.on_their_way <= self.leases.len(),
             "more renewals are counted than there can be"
         );
         due
@@ -181,7 +190,7 @@ impl Renewer {
     }
 
     /// The leases whose renewal is due now or soon, so that one write carries them all.
-    fn near(&self, now: Moment) -> impl Iterator<Item = Key> {
+    fn near(&self, now: Moment) -> impl Iterator<Item = (Moment, Key)> {
         let is_due = self.renewals.first().is_some_and(|(at, _)| *at <= now);
         let until = now.plus(TOGETHER_MAX);
         self.renewals
@@ -191,7 +200,7 @@ impl Renewer {
                 let together = |lease: &Lease| TOGETHER_MAX.min(lease.timing.renew_every / 20);
                 self.leases.get(key).is_some_and(|lease| at.since(now) <= together(lease))
             })
-            .map(|(_, key)| *key)
+            .copied()
     }
 
     fn change(&mut self, key: Key, changed: &mut Vec<(Key, LeaseFacts)>, change: impl FnOnce(&mut Lease)) {
@@ -216,7 +225,8 @@ impl Renewer {
     fn take(&mut self, key: Key) -> Option<Lease> {
         let lease = self.leases.remove(&key)?;
         if let Some(at) = lease.renew_at() {
-            let was_planned = self.renewals.remove(&(at, key));
+            let was_planned =
+                self.renewals.remove(&(at, key)) || self.ready.remove(&(lease.facts.deadline, key));
             debug_assert!(was_planned, "lease {key} would never have been renewed");
         }
         let was_watched = self.turns.remove(&(lease.turns_at(), key));

@@ -34,6 +34,30 @@ fn the_times_of_a_lease_follow_from_its_options() {
     }
 }
 
+/// When all leases that were due were sorted again after each answer, 6,000 of them took seconds.
+#[test]
+fn leases_that_wait_for_room_are_looked_at_once_and_go_by_their_deadline() {
+    let (ttl, keys) = (Duration::from_secs(30), 0..ON_THEIR_WAY_MAX as Key + 100);
+    let timing = Timing::new(ttl, None, None).unwrap();
+    let time = |sent_at| LeaseTime { sent_at, remaining: ttl, is_final: false, queue_length: 0 };
+    let mut renewer = Renewer::default();
+    for key in keys.clone() {
+        let sent_at = Moment::at(Duration::from_millis(keys.end - key));
+        renewer.keep(key, &Granted { timing, time: time(sent_at), jitter: 0 });
+    }
+    let now = Moment::at(Duration::from_secs(12));
+
+    let mut sent = renewer.due(now).renew;
+    assert_eq!(renewer.near(now).count(), 0, "the next call would look at these again");
+    for answered in 0..100 {
+        renewer.told(sent[answered], Renewal::Renewed(time(now)), now);
+        assert!(renewer.wake_at().is_some_and(|at| at <= now));
+        sent.extend(renewer.due(now).renew);
+    }
+
+    assert_eq!(sent, keys.rev().collect::<Vec<_>>());
+}
+
 /// A renewer, its clock, and its last report about each lease.
 #[derive(Default)]
 struct Stage {
