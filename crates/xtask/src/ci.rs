@@ -10,29 +10,26 @@ use crate::step::CiStep;
 use crate::{foreign, fuzz, sim, test};
 use anyhow::{Context, ensure};
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// These take seconds, and their failure ends the run. A later one doesn't, so that one hour shows all that is wrong.
 const FIRST: [CiStep; 3] = [CiStep::Fmt, CiStep::Tidy, CiStep::Layers];
-const BESIDE_TESTS: [CiStep; 3] = [CiStep::Sim, CiStep::Clippy, CiStep::Docs];
-const CLIENTS: [CiStep; 7] = [
-    CiStep::Examples,
-    CiStep::Site,
-    CiStep::Openapi,
-    CiStep::Recipes,
-    CiStep::Packages,
-    CiStep::Sdk,
-    CiStep::Conformance,
-];
-/// Not earlier: with the preparations they write gigabytes, and tests of faults time their disks.
-const BESIDE_CLIENTS: [CiStep; 2] = [CiStep::Growth, CiStep::Deny];
-/// These are timed, so nothing runs beside them.
-const ALONE: [CiStep; 3] = [CiStep::Fuzz, CiStep::Ui, CiStep::Foreign];
+/// These need only the unoptimised `kunci`, so the optimised one is built beside them.
+const BEFORE_TESTS: [CiStep; 6] =
+    [CiStep::Examples, CiStep::Site, CiStep::Openapi, CiStep::Recipes, CiStep::Packages, CiStep::Sdk];
+/// They end before the tests: with the preparations they write gigabytes, and tests of faults time their disks.
+const BESIDE_BUILDS: [CiStep; 2] = [CiStep::Growth, CiStep::Deny];
+/// Not earlier: they hold a lock of cargo's that the steps before the tests need.
+const BESIDE_TESTS: [CiStep; 2] = [CiStep::Clippy, CiStep::Docs];
+/// The worlds go on beside these.
+const AFTER_TESTS: [CiStep; 4] = [CiStep::Zombie, CiStep::Conformance, CiStep::Foreign, CiStep::Fuzz];
+/// Chromium starts a session of its own. Linux shares the processors among sessions first, so the worlds wouldn't give way to it.
+const ALONE: CiStep = CiStep::Ui;
 
-/// CI waits for the worlds until so long after its start. A machine of half the usual speed needs ten minutes for the steps
-/// that follow, and a run is to take less than 70.
-const WORLDS_WITHIN: Duration = Duration::from_secs(59 * 60);
+/// CI waits for the worlds until so long after its start, so that a machine of half the usual speed ends it within 70 minutes.
+const WORLDS_WITHIN: Duration = Duration::from_secs(63 * 60);
 /// The unit of the times in `/proc`, on every architecture that Linux has today.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -51,50 +48,60 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let run_step = |step: CiStep| Part::run(step.command(), || step.run(repo));
     let have_passed = |parts: &[Part]| parts.iter().all(|part| part.result.is_ok());
     let mut parts = Vec::from(FIRST.map(run_step));
-    if have_passed(&parts) {
-        parts.push(Part::run("the builds for cargo xtask test", || test::build(repo)));
-    }
     if !have_passed(&parts) {
         return close(&parts);
     }
 
-    // Not before the tests run: they would wait for cargo's locks.
-    let mut beside = None;
-    let start = || beside = Some(start_beside(repo, &BESIDE_TESTS));
-    parts.push(Part::run(CiStep::Test.command(), || test::run(repo, &[], start)));
-    let Some(mut beside) = beside.transpose()? else { return close(&parts) };
-    parts.push(run_step(CiStep::Zombie));
-    beside.extend(start_beside(repo, &BESIDE_CLIENTS)?);
-    let preparations = [
-        Background::start(&fuzz::building(repo)?, repo.target().join("ci-fuzz.log"))?,
-        Background::start(&foreign::installation(repo), repo.target().join("ci-foreign.log"))?,
-    ];
-    parts.extend(CLIENTS.map(run_step));
-
-    for (step, work) in beside {
-        parts.push(Part::run(step.command(), || match step {
-            CiStep::Sim => finish_worlds(repo, work, worlds_until),
-            _ => work.finish(),
-        }));
+    let optimised = Background::start(&sim::building(repo, &["kunci", "kunci-sim"]), log(repo, "builds"))?;
+    parts.push(Part::run("the builds for cargo xtask test", || test::build(repo)));
+    if !have_passed(&parts) {
+        return close(&parts);
     }
+    parts.extend(BEFORE_TESTS.map(run_step));
+
+    // These come second, and fill the processor that the end of the optimised builds leaves.
+    let beside = start_all(repo, &BESIDE_BUILDS)?;
+    let preparations = [
+        Background::start(&fuzz::building(repo)?, log(repo, "fuzz"))?,
+        Background::start(&foreign::installation(repo), log(repo, "foreign"))?,
+    ];
+    parts.push(Part::run("the optimised builds", || optimised.finish()));
+    let worlds = start(repo, CiStep::Sim)?;
+    parts.extend(beside.into_iter().map(finish));
     parts.push(Part::run("the preparations for fuzz and foreign", || {
         // What failed here is done again by its own step, which then says why.
         preparations.into_iter().for_each(|preparation| drop(preparation.finish()));
         Ok(())
     }));
-    parts.extend(ALONE.map(run_step));
+
+    let mut beside = Ok(Vec::new());
+    let once_running = || beside = start_all(repo, &BESIDE_TESTS);
+    parts.push(Part::run(CiStep::Test.command(), || test::run(repo, &[], once_running)));
+    parts.extend(beside?.into_iter().map(finish));
+    parts.extend(AFTER_TESTS.map(run_step));
+    parts.push(Part::run(CiStep::Sim.command(), || finish_worlds(repo, worlds, worlds_until)));
+    parts.push(run_step(ALONE));
     close(&parts)
 }
 
-/// Starts this program once more for each step.
-fn start_beside(repo: &Repo, steps: &[CiStep]) -> anyhow::Result<Vec<(CiStep, Background)>> {
-    let start = |step: &CiStep| {
-        let words: Vec<_> = step.command().split(' ').skip(2).collect();
-        let mut command = Command::new(std::env::current_exe().context("find this program")?);
-        command.args(&words).current_dir(repo.root());
-        Ok((*step, Background::start(&command, repo.target().join(format!("ci-{}.log", words[0])))?))
-    };
-    steps.iter().map(start).collect()
+/// Starts this program once more for a step.
+fn start(repo: &Repo, step: CiStep) -> anyhow::Result<Background> {
+    let words: Vec<_> = step.command().split(' ').skip(2).collect();
+    let mut command = Command::new(std::env::current_exe().context("find this program")?);
+    command.args(&words).current_dir(repo.root());
+    Background::start(&command, log(repo, words[0]))
+}
+
+fn start_all(repo: &Repo, steps: &[CiStep]) -> anyhow::Result<Vec<(CiStep, Background)>> {
+    steps.iter().map(|step| Ok((*step, start(repo, *step)?))).collect()
+}
+
+fn finish((step, work): (CiStep, Background)) -> Part {
+    Part::run(step.command(), || work.finish())
+}
+
+fn log(repo: &Repo, name: &str) -> PathBuf {
+    repo.target().join(format!("ci-{name}.log"))
 }
 
 /// Waits for the simulator, which begins no more worlds after `until`.
@@ -162,8 +169,8 @@ mod tests {
 
     #[test]
     fn every_step_runs_once_and_can_be_run_alone_by_the_command_it_names() {
-        let tests = [CiStep::Test, CiStep::Zombie];
-        let all = [&FIRST[..], &tests, &BESIDE_TESTS, &CLIENTS, &BESIDE_CLIENTS, &ALONE].concat();
+        let single = [CiStep::Sim, CiStep::Test, ALONE];
+        let all = [&FIRST[..], &BEFORE_TESTS, &BESIDE_BUILDS, &BESIDE_TESTS, &AFTER_TESTS, &single].concat();
         for step in CiStep::value_variants() {
             assert_eq!(all.iter().filter(|listed| *listed == step).count(), 1, "{step:?}");
             let words = step.command().split(' ').skip(1);

@@ -69,8 +69,15 @@ fn simulate(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> 
 
 /// Builds `kunci-sim` or `kunci`, optimised and with every assertion, and returns its path.
 pub(crate) fn build(repo: &Repo, program: &str) -> anyhow::Result<PathBuf> {
+    run::shown(building(repo, &[program]))?;
+    Ok(repo.target().join("sim").join(program))
+}
+
+/// The command that builds these programs so.
+pub(crate) fn building(repo: &Repo, programs: &[&str]) -> Command {
     let mut command = run::cargo_command(repo);
-    command.args(["build", "--locked", "--profile", "sim", "--bin", program]);
+    command.args(["build", "--locked", "--profile", "sim"]);
+    command.args(programs.iter().flat_map(|program| ["--bin", program]));
     // With both packages named, both programs get the same features, and share what is compiled.
     command.args(["--package", "kunci-sim", "--package", "kunci-cli"]);
     let mut flags = std::env::var_os("RUSTFLAGS").unwrap_or_default();
@@ -79,6 +86,5 @@ pub(crate) fn build(repo: &Repo, program: &str) -> anyhow::Result<PathBuf> {
     }
     flags.push(FLAG);
     command.env("RUSTFLAGS", flags);
-    run::shown(command)?;
-    Ok(repo.target().join("sim").join(program))
+    command
 }

@@ -99,10 +99,11 @@ fn with_default_signals(command: &Command) -> Command {
     env
 }
 
-/// Builds all that the whole suite needs.
+/// Builds the whole suite and installs what it starts, but for the optimised `kunci` of the tests under faults.
 pub(crate) fn build(repo: &Repo) -> anyhow::Result<()> {
-    run::cargo(repo, &["test", "--locked", "--workspace", "--no-run"])?;
-    sim::build(repo, "kunci").map(drop)
+    programs::require_root()?;
+    programs::provide_for_tests()?;
+    run::cargo(repo, &["test", "--locked", "--workspace", "--no-run"])
 }
 
 /// Runs the whole suite, or what `arguments` choose, and closes with one line that adds it up. Installs the programs that
