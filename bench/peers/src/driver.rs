@@ -25,6 +25,11 @@ pub(crate) trait System: Send + Sync {
     async fn leader(&self) -> anyhow::Result<usize> {
         bail!("it has no leader")
     }
+
+    /// The commands and the entries that its log has taken so far, where it counts them.
+    fn commands_and_entries(&self) -> anyhow::Result<Option<[f64; 2]>> {
+        Ok(None)
+    }
 }
 
 /// One caller. It holds any number of locks, by their names.

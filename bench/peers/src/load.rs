@@ -8,8 +8,11 @@ mod hand_off;
 mod leader_killed;
 mod leader_stopped;
 mod mix;
+pub(crate) mod steady;
 
 use crate::driver::System;
+use crate::usage::Used;
+use crate::zones::RelayFigures;
 use anyhow::Context;
 use hdrhistogram::Histogram;
 use std::fmt;
@@ -78,6 +81,16 @@ impl Workload {
         }
     }
 
+    /// The requests in what is counted: in a cycle, a hand-off, or a turn of the mix.
+    pub(crate) fn operations_each(&self) -> f64 {
+        if matches!(self, Self::Mix { .. }) { 3.0 } else { 2.0 }
+    }
+
+    /// Whether its time is that of one commit after another, and so compares with a sync of the disk.
+    pub(crate) fn is_serial(&self) -> bool {
+        matches!(self, Self::Cycles { callers: 1 } | Self::HandOff { .. })
+    }
+
     /// Puts the load on a system that has just been started.
     pub(crate) async fn run(&self, system: &mut dyn System, lasts: Duration) -> anyhow::Result<Measured> {
         match self {
@@ -99,10 +112,14 @@ pub(crate) struct Measured {
     pub(crate) p50_ms: f64,
     /// 99 of 100 are as fast, in milliseconds.
     pub(crate) p99_ms: Option<f64>,
-    /// CPU milliseconds of all servers for each operation counted.
-    pub(crate) cpu_ms: Option<f64>,
-    /// Resident memory of the largest server, in MiB.
-    pub(crate) memory_mib: Option<f64>,
+    /// What the servers used meanwhile.
+    pub(crate) used: Option<Used>,
+    /// Commands in one entry of the log, on average.
+    pub(crate) commands_an_entry: Option<f64>,
+    /// What a sync took just before, in milliseconds.
+    pub(crate) sync_ms: Option<f64>,
+    /// What the network between zones did meanwhile.
+    pub(crate) relay: Option<RelayFigures>,
 }
 
 /// What a caller counted, and its latencies; the run fails with it.
@@ -115,32 +132,40 @@ async fn measured(
     begin: Instant,
     lasts: Duration,
 ) -> anyhow::Result<Measured> {
+    let log_before = system.commands_and_entries()?;
     sleep_until(begin).await;
-    let cpu_before = system.servers().cpu()?;
+    let before = system.servers().usage()?;
     sleep_until(begin + lasts).await;
-    let cpu = system.servers().cpu()?.saturating_sub(cpu_before);
-    let memory = system.servers().memory_max()?;
+    let used = system.servers().usage()?.since(&before);
     let (mut count, mut all) = (0, latencies()?);
     while let Some(ended) = callers.join_next().await {
         let (more, some) = ended.context("a caller")??;
         count += more;
         all.add(some)?;
     }
-    Ok(Measured::of(count, lasts, cpu, memory, &all))
+    // With the warm-up, so that the nodes aren't asked while they are measured.
+    let log =
+        log_before.zip(system.commands_and_entries()?).map(|(old, new)| [new[0] - old[0], new[1] - old[1]]);
+    let commands_an_entry =
+        log.filter(|[_, entries]| *entries > 0.0).map(|[commands, entries]| commands / entries);
+    Ok(Measured { commands_an_entry, ..Measured::of(count, lasts, used, &all) })
 }
 
 impl Measured {
-    /// Of `operations` in `seconds`, whose latencies in microseconds are in `latencies`.
-    fn of(operations: u64, lasted: Duration, cpu: Duration, memory: u64, latencies: &Histogram<u64>) -> Self {
-        #[expect(clippy::cast_precision_loss, reason = "figures for people, far below 2^52")]
-        let (count, bytes) = (operations as f64, memory as f64);
+    /// Of `count` in the time `lasted`, whose latencies in microseconds are in `latencies`.
+    fn of(count: u64, lasted: Duration, used: Used, latencies: &Histogram<u64>) -> Self {
         Self {
-            per_second: Some(count / lasted.as_secs_f64()),
+            per_second: Some(count as f64 / lasted.as_secs_f64()),
             p50_ms: ms(latencies.value_at_quantile(0.5)),
             p99_ms: Some(ms(latencies.value_at_quantile(0.99))),
-            cpu_ms: (operations > 0).then(|| cpu.as_secs_f64() * 1_000.0 / count),
-            memory_mib: Some(bytes / f64::from(1 << 20)),
+            used: Some(used),
+            ..Self::default()
         }
+    }
+
+    /// What the servers used of something for each one that was counted.
+    pub(crate) fn each(&self, in_a_second: fn(&Used) -> f64) -> Option<f64> {
+        Some(in_a_second(self.used.as_ref()?) / self.per_second.filter(|rate| *rate > 0.0)?)
     }
 }
 
@@ -150,8 +175,10 @@ impl fmt::Display for Measured {
             write!(f, "{per_second:.0}/s, ")?;
         }
         write!(f, "p50 {:.2} ms", self.p50_ms)?;
-        if let (Some(p99), Some(cpu), Some(memory)) = (self.p99_ms, self.cpu_ms, self.memory_mib) {
-            write!(f, ", p99 {p99:.2} ms, {cpu:.3} CPU-ms each, {memory:.0} MiB")?;
+        if let (Some(p99), Some(cpu), Some(used)) =
+            (self.p99_ms, self.each(|used| used.processors), &self.used)
+        {
+            write!(f, ", p99 {p99:.2} ms, {:.3} CPU-ms each, {:.0?} MiB", cpu * 1_000.0, used.memory_mib)?;
         }
         Ok(())
     }

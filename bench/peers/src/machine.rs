@@ -26,6 +26,12 @@ pub(crate) fn sync_time(folder: &Path) -> anyhow::Result<Duration> {
     Ok(times[SYNCS / 2])
 }
 
+/// The numbers of the cores that this thread may use.
+pub(crate) fn usable_cores() -> anyhow::Result<Vec<usize>> {
+    let set = rustix::thread::sched_getaffinity(None).context("ask for the cores")?;
+    Ok((0..rustix::thread::CpuSet::MAX_CPU).filter(|core| set.is_set(*core)).collect())
+}
+
 /// How many cores there are.
 pub(crate) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)

@@ -4,22 +4,32 @@
 //! is started fresh for each round, on a disk, with a sync before an answer.
 //!
 //! Owns: which rounds are run in which order. Never: a figure of a run that failed.
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 mod driver;
 mod load;
 mod machine;
+mod model;
 mod peers;
 mod servers;
 mod table;
+mod usage;
+mod zones;
 
 use anyhow::{Context, ensure};
 use clap::Parser;
-use load::Workload;
+use driver::System;
+use load::{Measured, Workload};
 use peers::Peer;
+use servers::Site;
 use std::path::PathBuf;
 use std::time::Duration;
-use table::Results;
+use table::{Case, Results};
+use tokio::signal::unix::{SignalKind, signal};
+use zones::Zones;
+
+/// How much longer than its measured time a run may take, with the start of its servers.
+const OVERTIME_MAX: Duration = Duration::from_secs(180);
 
 /// Measures kunci beside its peers and writes one table.
 ///
@@ -45,12 +55,44 @@ struct Args {
     /// etcd's program, where it isn't on the PATH.
     #[arg(long, default_value = "etcd", env = "ETCD", value_name = "FILE")]
     etcd: PathBuf,
+    /// Redis' program, where it isn't on the PATH.
+    #[arg(long, default_value = "redis-server", env = "REDIS_SERVER", value_name = "FILE")]
+    redis: PathBuf,
+    /// After loopback, run the nodes in three network namespaces with each of these round trips between them, and compare kunci
+    /// with its model. Needs root.
+    #[arg(long, value_delimiter = ',', value_name = "MS", value_parser = between::<200, 100_000>)]
+    zones: Vec<f64>,
+    /// The part of a core that each node in a zone gets. The default is a whole one, but a quarter of all cores at most.
+    #[arg(long, value_name = "PART", value_parser = between::<100, 1_000>, requires = "zones")]
+    share: Option<f64>,
+    /// Instead of rounds: 512 callers acquire and release without pause, for so many times `--seconds`, with a row for each.
+    #[arg(long, value_name = "PARTS", conflicts_with_all = ["zones", "workloads", "rounds"])]
+    steady: Option<u32>,
     /// Where data folders are made: a disk, not memory.
     #[arg(long, default_value = ".", value_name = "DIR")]
     disk: PathBuf,
     /// Where the table goes, besides standard output.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+}
+
+impl Args {
+    /// Where the nodes run, one after the other: on loopback, which has no round trip, and in zones.
+    fn round_trips_ms(&self) -> Vec<Option<f64>> {
+        std::iter::once(None).chain(self.zones.iter().copied().map(Some)).collect()
+    }
+
+    fn share(&self) -> f64 {
+        self.share.unwrap_or_else(|| (machine::cores() as f64 / 4.0).min(1.0))
+    }
+}
+
+/// Reads a number between these thousandths.
+fn between<const LEAST: u32, const MOST: u32>(text: &str) -> anyhow::Result<f64> {
+    let [least, most] = [LEAST, MOST].map(|thousandths| f64::from(thousandths) / 1_000.0);
+    let number = text.parse()?;
+    ensure!((least..=most).contains(&number), "expected {least} to {most}");
+    Ok(number)
 }
 
 /// For the clients of all systems alike.
@@ -60,63 +102,120 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let args = Args::parse();
-    let workloads: Vec<Workload> = Workload::all()
-        .into_iter()
-        .filter(|workload| args.workloads.is_empty() || args.workloads.contains(&workload.name()))
-        .collect();
-    let names: Vec<String> = Workload::all().iter().map(Workload::name).collect();
-    ensure!(
-        !workloads.is_empty(),
-        "found no workload named {:?}, expected some of {names:?}",
-        args.workloads
-    );
+    if !args.zones.is_empty() {
+        zones::leave_the_machines_network()?;
+    }
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    // Servers, folders and cgroups are removed when the run is dropped.
+    let report = tokio::select! {
+        report = run(&args) => report?,
+        _ = interrupt.recv() => anyhow::bail!("interrupted"),
+        _ = terminate.recv() => anyhow::bail!("terminated"),
+    };
+    print!("{report}");
+    if let Some(out) = &args.out {
+        std::fs::write(out, report).with_context(|| format!("write {}", out.display()))?;
+    }
+    Ok(())
+}
 
+/// Measures what was asked for, and returns the report.
+async fn run(args: &Args) -> anyhow::Result<String> {
     let (mut found, mut missing) = (Vec::new(), Vec::new());
-    for peer in Peer::ALL {
-        if !args.only.is_empty() && !args.only.contains(&peer) {
-            continue;
-        }
-        match peer.version(&args) {
+    for peer in Peer::ALL.into_iter().filter(|peer| args.only.is_empty() || args.only.contains(peer)) {
+        match peer.version(args) {
             Ok(version) => found.push((peer, version)),
             Err(error) => missing.push(format!("{}: {error:#}", peer.name())),
         }
     }
     ensure!(!found.is_empty(), "none of the systems is installed: {}", missing.join("; "));
+    if let Some(parts) = args.steady {
+        return steady(args, &found, parts).await;
+    }
 
+    let workloads = chosen_workloads(args)?;
     let sync = machine::sync_time(&args.disk).context("measure the disk")?;
-    let mut results = Results::new(&found, &missing, sync, &args);
-    for round in 0..args.rounds {
-        let mut order: Vec<Peer> = found.iter().map(|(peer, _)| *peer).collect();
-        if round % 2 == 1 {
-            order.reverse();
-        }
-        for peer in order {
-            for workload in workloads.iter().filter(|workload| peer.can(workload)) {
-                eprintln!("round {} of {}: {}, {}", round + 1, args.rounds, peer.name(), workload.name());
-                let measured = measure(&args, peer, workload)
-                    .await
-                    .with_context(|| format!("{}, {}", peer.name(), workload.name()))?;
-                eprintln!("    {measured}");
-                results.add(peer, workload, measured);
+    let mut results = Results::new(&found, &missing, sync, args);
+    let mut order: Vec<Peer> = found.iter().map(|(peer, _)| *peer).collect();
+    for round in 1..=args.rounds {
+        for round_trip_ms in args.round_trips_ms() {
+            let zones = round_trip_ms
+                .map(|ms| Zones::make(ms, args.share()))
+                .transpose()
+                .context("make the zones")?;
+            let site = round_trip_ms.map(|ms| format!(", zones of {ms} ms")).unwrap_or_default();
+            for peer in order.iter().copied().filter(|peer| zones.is_none() || peer.runs_in_zones()) {
+                for workload in workloads.iter().copied().filter(|workload| peer.can(workload)) {
+                    let name = format!("{}, {}{site}", peer.name(), workload.name());
+                    eprintln!("round {round} of {}: {name}", args.rounds);
+                    let measured = measure(args, peer, workload, zones.as_ref()).await.context(name)?;
+                    eprintln!("    {measured}");
+                    results.add(Case { peer, workload, round_trip_ms }, measured);
+                }
             }
         }
+        order.reverse();
     }
-    let table = results.to_string();
-    print!("{table}");
-    if let Some(out) = &args.out {
-        std::fs::write(out, table).with_context(|| format!("write {}", out.display()))?;
+    let model = if args.zones.is_empty() { String::new() } else { model::report(&results, args.share()) };
+    Ok(format!("{results}{model}"))
+}
+
+fn chosen_workloads(args: &Args) -> anyhow::Result<Vec<Workload>> {
+    let names: Vec<String> = Workload::all().iter().map(Workload::name).collect();
+    if let Some(unknown) = args.workloads.iter().find(|name| !names.contains(name)) {
+        anyhow::bail!("found no workload named {unknown:?}, expected some of {names:?}");
     }
-    Ok(())
+    let is_chosen =
+        |workload: &Workload| args.workloads.is_empty() || args.workloads.contains(&workload.name());
+    Ok(Workload::all().into_iter().filter(is_chosen).collect())
+}
+
+/// The steady load on each system in turn.
+async fn steady(args: &Args, found: &[(Peer, String)], parts: u32) -> anyhow::Result<String> {
+    let (part, mut report) = (Duration::from_secs(args.seconds), String::new());
+    for (peer, version) in found {
+        let load = async |system: &mut dyn System| load::steady::run(system, parts, part).await;
+        let table = with_system(args, *peer, None, part * parts, load).await.context(peer.name())?;
+        report += &format!("**{}** ({version})\n\n{table}\n", peer.name());
+    }
+    Ok(report)
 }
 
 /// One workload on one system that was started for it.
-async fn measure(args: &Args, peer: Peer, workload: &Workload) -> anyhow::Result<load::Measured> {
+async fn measure(
+    args: &Args,
+    peer: Peer,
+    workload: Workload,
+    zones: Option<&Zones>,
+) -> anyhow::Result<Measured> {
+    let lasts = Duration::from_secs(args.seconds);
+    let sync = workload.is_serial().then(|| machine::sync_time(&args.disk)).transpose()?;
+    let load = async |system: &mut dyn System| {
+        let watch = zones.map(Zones::watch).transpose()?;
+        let measured = workload.run(system, lasts).await?;
+        let relay = watch.map(zones::Watch::end).transpose()?;
+        Ok(Measured { sync_ms: sync.map(|sync| sync.as_secs_f64() * 1_000.0), relay, ..measured })
+    };
+    with_system(args, peer, zones, lasts, load).await
+}
+
+/// Starts a system, puts a load on it that `lasts` so long, and ends it.
+async fn with_system<T>(
+    args: &Args,
+    peer: Peer,
+    zones: Option<&Zones>,
+    lasts: Duration,
+    load: impl AsyncFnOnce(&mut dyn System) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
     let folder = tempfile::Builder::new()
         .prefix("bench-peers-")
         .tempdir_in(&args.disk)
         .with_context(|| format!("make a data folder in {}", args.disk.display()))?;
-    let mut system = peer.start(args, folder.path()).await.context("start it")?;
-    let measured = workload.run(&mut *system, Duration::from_secs(args.seconds)).await;
-    system.servers().stop();
-    measured
+    let run = async {
+        let mut system = peer.start(args, Site { folder: folder.path(), zones }).await.context("start it")?;
+        load(&mut *system).await
+    };
+    let ended =
+        tokio::time::timeout(lasts + OVERTIME_MAX, run).await.context("the run doesn't end").flatten();
+    ended.inspect_err(|_| servers::show_last_words(folder.path()))
 }

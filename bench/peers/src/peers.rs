@@ -11,10 +11,10 @@ mod zookeeper;
 use crate::Args;
 use crate::driver::System;
 use crate::load::Workload;
+use crate::servers::Site;
 use anyhow::{Context, ensure};
 use clap::ValueEnum;
 use kunci::Agreement;
-use std::path::Path;
 use std::process::Command;
 
 /// A system.
@@ -104,6 +104,11 @@ impl Peer {
         }
     }
 
+    /// Whether its nodes can be started in zones.
+    pub(crate) fn runs_in_zones(self) -> bool {
+        !matches!(self, Self::Redis | Self::ZooKeeper)
+    }
+
     /// What is installed.
     pub(crate) fn version(self, args: &Args) -> anyhow::Result<String> {
         match self {
@@ -112,20 +117,20 @@ impl Peer {
             }
             Self::Etcd => first_line(Command::new(&args.etcd).arg("--version")),
             Self::ZooKeeper => zookeeper::version(),
-            Self::Redis => first_line(Command::new("redis-server").arg("--version")),
+            Self::Redis => first_line(Command::new(&args.redis).arg("--version")),
         }
     }
 
-    /// Starts it with its data in `folder`, and returns when it serves.
-    pub(crate) async fn start(self, args: &Args, folder: &Path) -> anyhow::Result<Box<dyn System>> {
+    /// Starts it at `site`, and returns when it serves.
+    pub(crate) async fn start(self, args: &Args, site: Site<'_>) -> anyhow::Result<Box<dyn System>> {
         Ok(match self {
-            Self::Kunci => Box::new(kunci::Kunci::start(&args.kunci, folder, Agreement::Quorum).await?),
-            Self::Priority => Box::new(kunci::Kunci::start(&args.kunci, folder, Agreement::Priority).await?),
-            Self::RedisDoor => Box::new(door::Door::start(&args.kunci, folder, door::Protocol::Redis).await?),
-            Self::EtcdDoor => Box::new(door::Door::start(&args.kunci, folder, door::Protocol::Etcd).await?),
-            Self::Etcd => Box::new(etcd::Etcd::start(&args.etcd, folder).await?),
-            Self::ZooKeeper => Box::new(zookeeper::ZooKeeper::start(folder).await?),
-            Self::Redis => Box::new(redis::Redis::start(folder).await?),
+            Self::Kunci => Box::new(kunci::Kunci::start(&args.kunci, site, Agreement::Quorum).await?),
+            Self::Priority => Box::new(kunci::Kunci::start(&args.kunci, site, Agreement::Priority).await?),
+            Self::RedisDoor => Box::new(door::Door::start(&args.kunci, site, door::Protocol::Redis).await?),
+            Self::EtcdDoor => Box::new(door::Door::start(&args.kunci, site, door::Protocol::Etcd).await?),
+            Self::Etcd => Box::new(etcd::Etcd::start(&args.etcd, site).await?),
+            Self::ZooKeeper => Box::new(zookeeper::ZooKeeper::start(site.folder).await?),
+            Self::Redis => Box::new(redis::Redis::start(&args.redis, site.folder).await?),
         })
     }
 }

@@ -2,13 +2,38 @@
 //!
 //! Owns: only processes that it started; they end with it. Never: a port that somebody else uses.
 
+use crate::usage::Usage;
+use crate::zones::Zones;
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+
+/// Where three nodes run.
+#[derive(Clone, Copy)]
+pub(crate) struct Site<'a> {
+    /// For their data and logs.
+    pub(crate) folder: &'a Path,
+    /// Without zones they run on loopback, and on any processor.
+    pub(crate) zones: Option<&'a Zones>,
+}
+
+impl Site<'_> {
+    /// Where each node listens for clients, and where for the other nodes.
+    pub(crate) fn addresses(self) -> anyhow::Result<[[SocketAddr; 3]; 2]> {
+        let [a, b, c, d, e, f] = free_ports()?;
+        let host = |node| self.zones.map_or(Ipv4Addr::LOCALHOST, |_| Zones::address(node));
+        Ok([[a, b, c], [d, e, f]].map(|ports| std::array::from_fn(|node| (host(node), ports[node]).into())))
+    }
+
+    /// The command that runs a node's program.
+    pub(crate) fn command(self, node: usize, program: &Path) -> Command {
+        self.zones.map_or_else(|| Command::new(program), |zones| zones.command(node, program))
+    }
+}
 
 /// Some processes, and what they used.
 #[derive(Debug, Default)]
@@ -30,17 +55,9 @@ impl Servers {
         Ok(())
     }
 
-    /// CPU time of all so far.
-    pub(crate) fn cpu(&self) -> anyhow::Result<Duration> {
-        self.children.iter().map(|child| cpu_of(child.id())).sum()
-    }
-
-    /// Resident memory of the largest, in bytes.
-    pub(crate) fn memory_max(&self) -> anyhow::Result<u64> {
-        self.children
-            .iter()
-            .map(|child| memory_of(child.id()))
-            .try_fold(0, |most, memory| Ok(memory?.max(most)))
+    /// What they have used so far.
+    pub(crate) fn usage(&self) -> anyhow::Result<Usage> {
+        Usage::of(self.children.iter().map(Child::id))
     }
 
     /// Kills one, as a machine that loses its power would.
@@ -58,7 +75,7 @@ impl Servers {
     }
 
     /// Ends all that still run.
-    pub(crate) fn stop(&mut self) {
+    fn stop(&mut self) {
         for mut child in self.children.drain(..) {
             // One that has ended by itself is what is wanted.
             let _ = child.kill();
@@ -70,6 +87,17 @@ impl Servers {
 impl Drop for Servers {
     fn drop(&mut self) {
         self.stop();
+    }
+}
+
+/// Shows the end of each log in a folder that is about to be removed.
+pub(crate) fn show_last_words(folder: &Path) {
+    let files = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|file| file.path());
+    for log in files.filter(|file| file.extension().is_some_and(|extension| extension == "log")) {
+        let said = std::fs::read_to_string(&log).unwrap_or_default();
+        for line in said.lines().skip(said.lines().count().saturating_sub(5)) {
+            eprintln!("{}: {line}", log.file_name().unwrap_or_default().display());
+        }
     }
 }
 
@@ -101,31 +129,4 @@ where
             Ok(Err(_)) | Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
         }
     }
-}
-
-/// User and system time, from the kernel's own count.
-fn cpu_of(pid: u32) -> anyhow::Result<Duration> {
-    let stat = read(pid, "stat")?;
-    // The name in parentheses may hold spaces; utime and stime are the 12th and 13th field after it.
-    let fields = stat.rsplit_once(')').context("find the name's end in stat")?.1;
-    let ticks: u64 = fields
-        .split_whitespace()
-        .skip(11)
-        .take(2)
-        .map(|field| field.parse::<u64>().context("read a CPU time"))
-        .sum::<anyhow::Result<u64>>()?;
-    let per_second = rustix::param::clock_ticks_per_second();
-    Ok(Duration::from_secs(ticks) / u32::try_from(per_second).context("clock ticks per second")?)
-}
-
-fn memory_of(pid: u32) -> anyhow::Result<u64> {
-    let pages = read(pid, "statm")?;
-    let pages: u64 =
-        pages.split_whitespace().nth(1).context("find the pages")?.parse().context("read them")?;
-    Ok(pages * rustix::param::page_size() as u64)
-}
-
-fn read(pid: u32, what: &str) -> anyhow::Result<String> {
-    let path = format!("/proc/{pid}/{what}");
-    std::fs::read_to_string(&path).with_context(|| format!("read {path}: the process has ended"))
 }

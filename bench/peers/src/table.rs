@@ -9,6 +9,15 @@ use crate::peers::Peer;
 use std::fmt;
 use std::time::Duration;
 
+/// One workload on one system.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Case {
+    pub(crate) peer: Peer,
+    pub(crate) workload: Workload,
+    /// The round trip between zones that was asked for, in milliseconds; none on loopback.
+    pub(crate) round_trip_ms: Option<f64>,
+}
+
 /// All that was measured.
 pub(crate) struct Results {
     found: Vec<(Peer, String)>,
@@ -16,18 +25,48 @@ pub(crate) struct Results {
     sync: Duration,
     rounds: u32,
     seconds: u64,
-    runs: Vec<(Peer, Workload, Measured)>,
+    /// The round trips of the cases.
+    round_trips_ms: Vec<Option<f64>>,
+    runs: Vec<(Case, Measured)>,
 }
 
-/// A column: its head, and its figure in a run.
-type Column = (&'static str, fn(&Measured) -> Option<f64>);
+/// A figure of a run.
+pub(crate) type Figure = fn(&Measured, &Workload) -> Option<f64>;
 
-const COLUMNS: [Column; 5] = [
-    ("per second", |run| run.per_second),
-    ("p50 ms", |run| Some(run.p50_ms)),
-    ("p99 ms", |run| run.p99_ms),
-    ("CPU-ms of all servers each", |run| run.cpu_ms),
-    ("MiB of the largest server", |run| run.memory_mib),
+/// A column: its head, its figure, and whether it is compared with kunci's.
+type Column = (&'static str, Figure, bool);
+
+const COLUMNS: [Column; 14] = [
+    ("per second", |run, _| run.per_second, true),
+    ("p50 ms", |run, _| Some(run.p50_ms), true),
+    ("p99 ms", |run, _| run.p99_ms, true),
+    ("fdatasync ms", |run, _| run.sync_ms, false),
+    ("p50 in fdatasyncs", |run, _| Some(run.p50_ms / run.sync_ms?), false),
+    (
+        "CPU-µs of all servers an operation",
+        |run, load| Some(run.each(|used| used.processors)? * 1e6 / load.operations_each()),
+        true,
+    ),
+    (
+        "thread switches an operation",
+        |run, load| Some(run.each(|used| used.switches)? / load.operations_each()),
+        true,
+    ),
+    (
+        "of them involuntary",
+        |run, load| Some(run.each(|used| used.involuntary_switches)? / load.operations_each()),
+        false,
+    ),
+    ("processors of the busiest server", |run, _| Some(run.used.as_ref()?.processors_of_busiest), false),
+    ("commands an entry", |run, _| run.commands_an_entry, false),
+    (
+        "MiB of the largest server",
+        |run, _| run.used.as_ref()?.memory_mib.iter().copied().reduce(f64::max),
+        true,
+    ),
+    ("round trip p50 ms", |run, _| Some(run.relay?.round_trip_p50_ms), false),
+    ("round trip p99 ms", |run, _| Some(run.relay?.round_trip_p99_ms), false),
+    ("processors of the relay", |run, _| Some(run.relay?.processors), false),
 ];
 
 impl Results {
@@ -38,22 +77,55 @@ impl Results {
             sync,
             rounds: args.rounds,
             seconds: args.seconds,
+            round_trips_ms: args.round_trips_ms(),
             runs: Vec::new(),
         }
     }
 
-    pub(crate) fn add(&mut self, peer: Peer, workload: &Workload, measured: Measured) {
-        self.runs.push((peer, *workload, measured));
+    pub(crate) fn add(&mut self, case: Case, measured: Measured) {
+        self.runs.push((case, measured));
     }
 
-    fn figures(
-        &self,
-        peer: Peer,
-        workload: &Workload,
-        figure: fn(&Measured) -> Option<f64>,
-    ) -> Option<Spread> {
-        let of_both = self.runs.iter().filter(|(whose, what, _)| *whose == peer && what == workload);
-        Spread::of(of_both.filter_map(|(_, _, measured)| figure(measured)).collect())
+    /// The median of a figure over the runs of a case.
+    pub(crate) fn median(&self, case: Case, figure: Figure) -> Option<f64> {
+        self.figures(case, figure).map(|figures| figures.median)
+    }
+
+    fn figures(&self, case: Case, figure: Figure) -> Option<Spread> {
+        let runs = self.runs.iter().filter(|(of, _)| *of == case);
+        Spread::of(runs.filter_map(|(_, measured)| figure(measured, &case.workload)).collect())
+    }
+
+    /// The cases of a workload that were run, in the order of the rows.
+    pub(crate) fn cases(&self, workload: Workload) -> Vec<Case> {
+        let at = |round_trip_ms| {
+            self.found.iter().map(move |(peer, _)| Case { peer: *peer, workload, round_trip_ms })
+        };
+        let all = self.round_trips_ms.iter().copied().flat_map(at);
+        all.filter(|case| self.runs.iter().any(|(of, _)| of == case)).collect()
+    }
+
+    fn write_table(&self, f: &mut fmt::Formatter<'_>, cases: &[Case]) -> fmt::Result {
+        let of_any = |figure| cases.iter().any(|case| self.figures(*case, figure).is_some());
+        let columns: Vec<Column> = COLUMNS.into_iter().filter(|(_, figure, _)| of_any(*figure)).collect();
+        let heads: Vec<&str> = columns.iter().map(|(head, ..)| *head).collect();
+        writeln!(f, "| | {} |\n| --- |{}", heads.join(" | "), " ---: |".repeat(heads.len()))?;
+        for case in cases {
+            let zones = case.round_trip_ms.map(|ms| format!(", zones of {ms} ms")).unwrap_or_default();
+            write!(f, "| {}{zones} |", case.peer.name())?;
+            for (_, figure, is_compared) in &columns {
+                let ours = self.median(Case { peer: Peer::Kunci, ..*case }, *figure);
+                match (self.figures(*case, *figure), ours) {
+                    (Some(theirs), Some(ours)) if *is_compared && case.peer != Peer::Kunci => {
+                        write!(f, " {theirs} [{}×] |", short(theirs.median / ours))?;
+                    }
+                    (Some(figures), _) => write!(f, " {figures} |")?,
+                    (None, _) => write!(f, " |")?,
+                }
+            }
+            writeln!(f)?;
+        }
+        writeln!(f)
     }
 }
 
@@ -82,12 +154,15 @@ impl Spread {
 impl fmt::Display for Spread {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { median, least, most } = *self;
+        if least == most {
+            return f.write_str(&short(median));
+        }
         write!(f, "{} ({}–{})", short(median), short(least), short(most))
     }
 }
 
 /// Three digits that mean something.
-fn short(figure: f64) -> String {
+pub(crate) fn short(figure: f64) -> String {
     match figure {
         figure if figure >= 100.0 => format!("{figure:.0}"),
         figure if figure >= 10.0 => format!("{figure:.1}"),
@@ -102,42 +177,19 @@ impl fmt::Display for Results {
             f,
             "Measured on {} cores with the load on the same machine; the disk syncs an appended record in {:.2} ms (median). \
              Each figure is the median of {} runs of {} s after 2 s of warm-up, with the least and the most; in \
-             brackets after it, how many times kunci's it is.\n",
+             brackets after it, how many times kunci's it is. An operation is one request: a cycle and a hand-off \
+             have two, a turn of the mix three.\n",
             machine::cores(),
             self.sync.as_secs_f64() * 1_000.0,
             self.rounds,
             self.seconds
         )?;
         for workload in Workload::all() {
-            if !self.runs.iter().any(|(_, what, _)| *what == workload) {
-                continue;
+            let cases = self.cases(workload);
+            if !cases.is_empty() {
+                writeln!(f, "**{}** (`{}`)\n", workload.title(), workload.name())?;
+                self.write_table(f, &cases)?;
             }
-            writeln!(f, "**{}** (`{}`)\n", workload.title(), workload.name())?;
-            let of_any =
-                |figure| self.found.iter().any(|(peer, _)| self.figures(*peer, &workload, figure).is_some());
-            let columns: Vec<Column> = COLUMNS.into_iter().filter(|(_, figure)| of_any(*figure)).collect();
-            let heads: Vec<&str> = columns.iter().map(|(head, _)| *head).collect();
-            writeln!(f, "| | {} |\n| --- |{}", heads.join(" | "), " ---: |".repeat(heads.len()))?;
-            for (peer, _) in &self.found {
-                if !peer.can(&workload) {
-                    continue;
-                }
-                write!(f, "| {} |", peer.name())?;
-                for (_, figure) in &columns {
-                    match (
-                        self.figures(*peer, &workload, *figure),
-                        self.figures(Peer::Kunci, &workload, *figure),
-                    ) {
-                        (Some(theirs), Some(ours)) if *peer != Peer::Kunci => {
-                            write!(f, " {theirs} [{}×] |", short(theirs.median / ours.median))?;
-                        }
-                        (Some(figures), _) => write!(f, " {figures} |")?,
-                        (None, _) => write!(f, " |")?,
-                    }
-                }
-                writeln!(f)?;
-            }
-            writeln!(f)?;
         }
         writeln!(f, "What an answer means in the mode that was measured:\n")?;
         for (peer, version) in &self.found {

@@ -47,6 +47,7 @@ pub(crate) async fn run(
             let mut next = each;
             while due.max(Instant::now()) < end {
                 sleep_until(due).await;
+                let began = Instant::now();
                 caller.acquire(&format!("mix/{number}/{next}")).await.context("acquire")?;
                 let acquired = due.elapsed();
                 mine.push_back(next);
@@ -55,7 +56,8 @@ pub(crate) async fn run(
                     caller.renew(&format!("mix/{number}/{oldest}")).await.context("renew")?;
                     caller.release(&format!("mix/{number}/{oldest}")).await.context("release")?;
                 }
-                if due >= begin {
+                // Not by `due`: a system that is seconds behind would have no turn counted.
+                if began >= begin {
                     turns += 1;
                     note(&mut acquires, acquired);
                 }

@@ -3,7 +3,7 @@
 use super::kunci::{Agreement, Kunci};
 use super::{etcd, redis};
 use crate::driver::{Caller, System};
-use crate::servers::Servers;
+use crate::servers::{Servers, Site};
 use async_trait::async_trait;
 use std::path::Path;
 
@@ -21,8 +21,8 @@ pub(crate) struct Door {
 }
 
 impl Door {
-    pub(crate) async fn start(program: &Path, folder: &Path, protocol: Protocol) -> anyhow::Result<Self> {
-        Ok(Self { kunci: Kunci::start(program, folder, Agreement::Quorum).await?, protocol })
+    pub(crate) async fn start(program: &Path, site: Site<'_>, protocol: Protocol) -> anyhow::Result<Self> {
+        Ok(Self { kunci: Kunci::start(program, site, Agreement::Quorum).await?, protocol })
     }
 }
 
@@ -33,14 +33,14 @@ impl System for Door {
     }
 
     async fn callers(&self, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
-        let mut ports = self.kunci.ports();
+        let mut addresses = self.kunci.addresses();
         match self.protocol {
             Protocol::Redis => {
                 // A single caller meets a follower, as two of three would behind a load balancer.
-                ports.rotate_left(self.leader().await? + 1);
-                redis::callers(&ports, count).await
+                addresses.rotate_left(self.leader().await? + 1);
+                redis::callers(&addresses, count).await
             }
-            Protocol::Etcd => etcd::callers(ports, count).await,
+            Protocol::Etcd => etcd::callers(addresses, count).await,
         }
     }
 

@@ -1,13 +1,13 @@
 //! etcd: three nodes, the lock service of its own API, `etcd-client`.
 
 use crate::driver::{CONNECTIONS, Caller, System, TTL};
-use crate::servers::{Servers, free_ports, until};
+use crate::servers::{Servers, Site, until};
 use anyhow::{Context, bail, ensure};
 use async_trait::async_trait;
 use etcd_client::{Client, LeaseKeepAliveStream, LeaseKeeper, LockOptions};
 use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 /// A caller's session outlives any run, as one that is kept alive does.
@@ -16,20 +16,18 @@ const SESSION: Duration = Duration::from_secs(3_600);
 /// Three nodes.
 pub(crate) struct Etcd {
     servers: Servers,
-    clients: [u16; 3],
+    clients: [SocketAddr; 3],
 }
 
 impl Etcd {
-    pub(crate) async fn start(program: &Path, folder: &Path) -> anyhow::Result<Self> {
-        let [a, b, c, d, e, f] = free_ports()?;
-        let (clients, peers) = ([a, b, c], [d, e, f]);
-        let members: Vec<String> =
-            (0..3).map(|node| format!("n{node}=http://127.0.0.1:{}", peers[node])).collect();
+    pub(crate) async fn start(program: &Path, site: Site<'_>) -> anyhow::Result<Self> {
+        let ([clients, peers], folder) = (site.addresses()?, site.folder);
+        let members: Vec<String> = (0..3).map(|node| format!("n{node}=http://{}", peers[node])).collect();
         let mut servers = Servers::default();
         for node in 0..3 {
-            let client = format!("http://127.0.0.1:{}", clients[node]);
-            let peer = format!("http://127.0.0.1:{}", peers[node]);
-            let mut command = Command::new(program);
+            let client = format!("http://{}", clients[node]);
+            let peer = format!("http://{}", peers[node]);
+            let mut command = site.command(node, program);
             command.args(["--name", &format!("n{node}"), "--logger", "zap", "--log-level", "error"]);
             command.arg("--data-dir").arg(folder.join(format!("node-{node}")));
             command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
@@ -46,15 +44,18 @@ impl Etcd {
     }
 }
 
-async fn connect(ports: [u16; 3]) -> anyhow::Result<Client> {
-    Ok(Client::connect(ports.map(|port| format!("http://127.0.0.1:{port}")), None).await?)
+async fn connect(addresses: [SocketAddr; 3]) -> anyhow::Result<Client> {
+    Ok(Client::connect(addresses.map(|address| format!("http://{address}")), None).await?)
 }
 
-/// Callers whose clients know all three ports.
-pub(crate) async fn callers(ports: [u16; 3], count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
+/// Callers whose clients know all three addresses.
+pub(crate) async fn callers(
+    addresses: [SocketAddr; 3],
+    count: usize,
+) -> anyhow::Result<Vec<Box<dyn Caller>>> {
     let mut clients = Vec::new();
     for _ in 0..count.min(CONNECTIONS) {
-        clients.push(connect(ports).await?);
+        clients.push(connect(addresses).await?);
     }
     let mut callers: Vec<Box<dyn Caller>> = Vec::new();
     for caller in 0..count {
@@ -76,8 +77,8 @@ impl System for Etcd {
     }
 
     async fn leader(&self) -> anyhow::Result<usize> {
-        for (place, port) in self.clients.iter().enumerate() {
-            let Ok(mut client) = Client::connect([format!("http://127.0.0.1:{port}")], None).await else {
+        for (place, address) in self.clients.iter().enumerate() {
+            let Ok(mut client) = Client::connect([format!("http://{address}")], None).await else {
                 continue;
             };
             let status = client.status().await?;

@@ -1,7 +1,7 @@
 //! kunci: three nodes, `kunci-client`.
 
 use crate::driver::{CONNECTIONS, Caller, System, TTL};
-use crate::servers::{Servers, free_ports, until};
+use crate::servers::{Servers, Site, until};
 use anyhow::{Context, bail, ensure};
 use async_trait::async_trait;
 use kunci_client::unstable::Calls;
@@ -9,6 +9,7 @@ use kunci_client::unstable::api::{Proof, Renewed};
 use kunci_client::{Client, HeldLock, ResourceName};
 use serde_json::{Value, json};
 use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -26,44 +27,44 @@ pub(crate) enum Agreement {
 pub(crate) struct Kunci {
     servers: Servers,
     program: PathBuf,
-    listen: [u16; 3],
+    listen: [SocketAddr; 3],
 }
 
 impl Kunci {
-    pub(crate) async fn start(program: &Path, folder: &Path, agreement: Agreement) -> anyhow::Result<Self> {
-        let [a, b, c, d, e, f] = free_ports()?;
-        let (listen, peer) = ([a, b, c], [d, e, f]);
+    pub(crate) async fn start(program: &Path, site: Site<'_>, agreement: Agreement) -> anyhow::Result<Self> {
+        let ([listen, peer], folder) = (site.addresses()?, site.folder);
         let mut servers = Servers::default();
         for node in 0..3 {
-            let mut command = Command::new(program);
+            let mut command = site.command(node, program);
             command.args(["server", "--wait-for-cluster", "--log-level", "warn"]);
+            // A zone's address isn't one of loopback, but only this program reaches it.
+            command.args(["--without-tls", "--without-access"]);
             command.args(["--doors", "http,native,redis,etcd"]);
             if agreement == Agreement::Priority {
-                let peers = peer.map(|port| format!("127.0.0.1:{port}")).join(",");
+                let peers = peer.map(|address| address.to_string()).join(",");
                 command.args(["--agreement", "priority", "--peers", &peers]);
             }
             command.arg("--data").arg(folder.join(format!("node-{node}")));
-            for (setting, port) in [("--listen", listen[node]), ("--peer", peer[node])] {
-                command.arg(setting).arg(format!("127.0.0.1:{port}"));
+            for (setting, address) in [("--listen", listen[node]), ("--peer", peer[node])] {
+                command.arg(setting).arg(address.to_string());
             }
             servers.start(&mut command, &folder.join(format!("node-{node}.log")))?;
         }
         let kunci = Self { servers, program: program.to_owned(), listen };
         kunci.retried("form a cluster", &["cluster", "init", "--open"]).await?;
-        for port in peer[1..].iter().filter(|_| agreement == Agreement::Quorum) {
-            let address = format!("127.0.0.1:{port}");
-            kunci.retried("add a member", &["cluster", "add", &address]).await?;
+        for address in peer[1..].iter().filter(|_| agreement == Agreement::Quorum) {
+            kunci.retried("add a member", &["cluster", "add", &address.to_string()]).await?;
         }
         // The nodes of a priority cluster join by themselves.
-        for port in listen {
-            until("see a node serve", || async { kunci.told(&["ready"], port) }).await?;
+        for address in listen {
+            until("see a node serve", || async { kunci.told(&["ready"], address) }).await?;
         }
         kunci.let_many_wait()?;
         Ok(kunci)
     }
 
     /// Where each node serves clients, in the order of its servers.
-    pub(crate) fn ports(&self) -> [u16; 3] {
+    pub(crate) fn addresses(&self) -> [SocketAddr; 3] {
         self.listen
     }
 
@@ -71,11 +72,11 @@ impl Kunci {
         until(what, || async { self.told(arguments, self.listen[0]) }).await
     }
 
-    /// What the command line says to the node at `port`.
-    fn told(&self, arguments: &[&str], port: u16) -> anyhow::Result<String> {
+    /// What the command line says to the node at `address`.
+    fn told(&self, arguments: &[&str], address: SocketAddr) -> anyhow::Result<String> {
         let output = Command::new(&self.program)
             .args(arguments)
-            .args(["--endpoints", &format!("127.0.0.1:{port}")])
+            .args(["--endpoints", &address.to_string()])
             .output()
             .context("run kunci")?;
         ensure!(
@@ -89,7 +90,7 @@ impl Kunci {
 
     /// By default at most 1,024 wait for one resource; in one load more do.
     fn let_many_wait(&self) -> anyhow::Result<()> {
-        let url = format!("http://127.0.0.1:{}/policy", self.listen[0]);
+        let url = format!("http://{}/policy", self.listen[0]);
         let mut answer: Value = ureq::get(&url).call()?.body_mut().read_json().context("read the policy")?;
         let mut policy = answer["policy"].take();
         policy["waitersPerResourceMax"] = WAITERS_MAX.into();
@@ -106,7 +107,7 @@ impl System for Kunci {
     }
 
     async fn callers(&self, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
-        let addresses = self.listen.map(|port| format!("127.0.0.1:{port}"));
+        let addresses = self.listen.map(|address| address.to_string());
         let mut clients = Vec::new();
         // Each client keeps a connection to each node and asks the leader.
         for _ in 0..count.min(CONNECTIONS) {
@@ -123,17 +124,33 @@ impl System for Kunci {
     }
 
     async fn leader(&self) -> anyhow::Result<usize> {
-        for port in self.listen {
-            let Ok(told) = self.told(&["cluster", "status", "--json"], port) else { continue };
+        for asked in self.listen {
+            let Ok(told) = self.told(&["cluster", "status", "--json"], asked) else { continue };
             let status: Value = serde_json::from_str(&told).context("read the cluster's status")?;
             let leads = |node: &&Value| node["id"].is_u64() && node["id"] == status["leader"];
             let leader = status["nodes"].as_array().into_iter().flatten().find(leads);
             let address = leader.and_then(|node| node["address"].as_str()).unwrap_or_default();
-            if let Some(place) = self.listen.iter().position(|port| address.ends_with(&format!(":{port}"))) {
+            if let Some(place) = self.listen.iter().position(|own| address.ends_with(&own.to_string())) {
                 return Ok(place);
             }
         }
         bail!("no node says who leads")
+    }
+
+    fn commands_and_entries(&self) -> anyhow::Result<Option<[f64; 2]>> {
+        let mut sums = [0.0; 2];
+        for address in self.listen {
+            let metrics =
+                ureq::get(format!("http://{address}/metrics")).call()?.body_mut().read_to_string()?;
+            for (sum, name) in
+                sums.iter_mut().zip(["kunci_batch_commands_sum ", "kunci_batch_commands_count "])
+            {
+                // A node that has never led may not have them.
+                let figure = metrics.lines().find_map(|line| line.strip_prefix(name)).unwrap_or("0");
+                *sum += figure.parse::<f64>().with_context(|| format!("read {name}"))?;
+            }
+        }
+        Ok(Some(sums))
     }
 }
 

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, ExistenceCheck, Script, SetExpiry, SetOptions};
 use std::collections::HashMap;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ const AGAIN_AFTER: Duration = Duration::from_millis(10);
 /// One server.
 pub(crate) struct Redis {
     servers: Servers,
-    port: u16,
+    address: SocketAddr,
 }
 
 struct Scripts {
@@ -32,18 +33,19 @@ struct Scripts {
 }
 
 impl Redis {
-    pub(crate) async fn start(folder: &Path) -> anyhow::Result<Self> {
+    pub(crate) async fn start(program: &Path, folder: &Path) -> anyhow::Result<Self> {
         let [port] = free_ports()?;
+        let address = (Ipv4Addr::LOCALHOST, port).into();
         let mut servers = Servers::default();
-        let mut command = Command::new("redis-server");
+        let mut command = Command::new(program);
         command.args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--save", ""]);
         command.args(["--appendonly", "yes", "--appendfsync", "always"]).arg("--dir").arg(folder);
         servers.start(&mut command, &folder.join("redis.log"))?;
         until("wait for Redis", || async {
-            redis::cmd("PING").query_async::<String>(&mut connect(port).await?).await.context("ping")
+            redis::cmd("PING").query_async::<String>(&mut connect(address).await?).await.context("ping")
         })
         .await?;
-        Ok(Self { servers, port })
+        Ok(Self { servers, address })
     }
 }
 
@@ -54,23 +56,23 @@ impl System for Redis {
     }
 
     async fn callers(&self, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
-        callers(&[self.port], count).await
+        callers(&[self.address], count).await
     }
 }
 
-async fn connect(port: u16) -> anyhow::Result<MultiplexedConnection> {
-    let client = redis::Client::open(format!("redis://127.0.0.1:{port}"))?;
+async fn connect(address: SocketAddr) -> anyhow::Result<MultiplexedConnection> {
+    let client = redis::Client::open(format!("redis://{address}"))?;
     // By default the client gives up after half a second; a slow answer is to be measured.
     let patient = AsyncConnectionConfig::new().set_response_timeout(Some(TTL));
     Ok(client.get_multiplexed_async_connection_with_config(&patient).await?)
 }
 
-/// Callers whose connections go to these ports in turn.
-pub(crate) async fn callers(ports: &[u16], count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
+/// Callers whose connections go to these addresses in turn.
+pub(crate) async fn callers(addresses: &[SocketAddr], count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>> {
     let scripts = Arc::new(Scripts { release: Script::new(RELEASE), renew: Script::new(RENEW) });
     let mut connections = Vec::new();
-    for port in ports.iter().cycle().take(count.min(CONNECTIONS)) {
-        connections.push(connect(*port).await?);
+    for address in addresses.iter().cycle().take(count.min(CONNECTIONS)) {
+        connections.push(connect(*address).await?);
     }
     Ok((0..count)
         .map(|caller| {

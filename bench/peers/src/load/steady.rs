@@ -1,0 +1,72 @@
+//! Closed loops of acquire and release for a long time: whether the last part is as good as the first.
+
+use super::{Measured, WARM_UP, latencies, note};
+use crate::driver::System;
+use crate::table::short;
+use anyhow::Context;
+use hdrhistogram::Histogram;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+
+const CALLERS: usize = 512;
+const HEAD: &str = "| until s | cycles a second | acquire p50 ms | p99 ms | slowest ms | CPU-µs of all servers an operation | \
+                    MiB of each server | the most so far |\n| ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n";
+
+/// Returns a table with a row for each part, and shows each row when it is known. A cycle counts in the part in which it ends.
+pub(crate) async fn run(system: &mut dyn System, parts: u32, part: Duration) -> anyhow::Result<String> {
+    let mut running = JoinSet::<anyhow::Result<()>>::new();
+    let mut noted = Vec::new();
+    for (number, mut caller) in
+        system.callers(CALLERS).await.context("connect the callers")?.into_iter().enumerate()
+    {
+        let acquires = Arc::new(Mutex::new(latencies()?));
+        noted.push(Arc::clone(&acquires));
+        running.spawn(async move {
+            let resource = format!("cycles/{number}");
+            loop {
+                let start = Instant::now();
+                caller.acquire(&resource).await.context("acquire")?;
+                let acquired = start.elapsed();
+                caller.release(&resource).await.context("release")?;
+                note(&mut acquires.lock().unwrap_or_else(PoisonError::into_inner), acquired);
+            }
+        });
+    }
+    let begin = Instant::now() + WARM_UP;
+    sleep_until(begin).await;
+    take(&noted)?;
+    let (mut before, mut table) = (system.servers().usage()?, HEAD.to_owned());
+    eprint!("{table}");
+    for until in (1..=parts).map(|number| part * number) {
+        tokio::select! {
+            () = sleep_until(begin + until) => {}
+            Some(ended) = running.join_next() => ended.context("a caller")??,
+        }
+        let (acquires, usage) = (take(&noted)?, system.servers().usage()?);
+        let used = usage.since(&before);
+        let memory = [&used.memory_mib, &used.memory_peak_mib]
+            .map(|servers| servers.iter().map(|mib| format!("{mib:.0}")).collect::<Vec<_>>().join(", "));
+        let run = Measured::of(acquires.len(), part, used, &acquires);
+        let cpu_us = run.each(|used| used.processors).map(|cycle| cycle * 1e6 / 2.0);
+        let figures = [run.per_second, Some(run.p50_ms), run.p99_ms, Some(super::ms(acquires.max())), cpu_us];
+        let figures = figures.map(|figure| figure.map(short).unwrap_or_default());
+        let row = format!("| {} | {} | {} |\n", until.as_secs(), figures.join(" | "), memory.join(" | "));
+        eprint!("{row}");
+        table += &row;
+        before = usage;
+    }
+    Ok(table)
+}
+
+/// Adds up what the callers have noted, and lets them begin anew.
+fn take(noted: &[Arc<Mutex<Histogram<u64>>>]) -> anyhow::Result<Histogram<u64>> {
+    let mut all = latencies()?;
+    for acquires in noted {
+        let mut acquires = acquires.lock().unwrap_or_else(PoisonError::into_inner);
+        all.add(&*acquires)?;
+        acquires.reset();
+    }
+    Ok(all)
+}
