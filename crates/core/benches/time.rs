@@ -2,23 +2,20 @@
 //!
 //! Owns: a table whose size stays the same while it is measured: outside of the measured time, acquired resources are
 //! released and ended requests forgotten. A clone of a full table would measure something else: it shares its
-//! structure, and copies what is changed.
-#![expect(clippy::unwrap_used, reason = "a tool for measuring")]
+//! structure, and copies what is changed. The tables take turns, so that a busy machine slows all of them.
+#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a tool for measuring")]
 
+mod clock;
 mod filled;
 
-use criterion::measurement::{Measurement as _, WallTime};
-use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
+use clock::{median, timed};
 use filled::{AT_ONCE, Filled, SHORT, at, first, name, release, renew, second};
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Entry};
 use kunci_types::{Policy, Wait};
 use std::hint::black_box;
+use std::process::ExitCode;
 use std::time::Duration;
-
-/// The allocator of the program. Where records lie in memory decides much of the time on a large table.
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Resources that are held while something is measured.
 const SIZES: [u64; 3] = [100, 100_000, 1_000_000];
@@ -31,29 +28,18 @@ const CHUNK: u64 = 1_000;
 /// Leases that end together.
 const TOGETHER: u64 = 20_000;
 
-/// The steps of a lock's life that are measured.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
-    Acquire,
-    Retry,
-    TryOfAHeldOne,
-    Queue,
-    HandOff,
-    Release,
-    Renew,
-    Status,
-}
+/// The turns of each table. The figures are their medians.
+const ROUNDS: usize = 11;
+/// How many chunks of new locks are measured in one turn, after as many that aren't.
+const NEW_CHUNKS: u32 = 5;
+/// The same for the held locks. The caches take this long to follow a change of tables.
+const HELD_CHUNKS: u32 = 50;
+/// A command on the largest table may take this many hundredths of its time on the smallest.
+const RATIO_MAX: u128 = 300;
 
-const STEPS: [Step; 8] = [
-    Step::Acquire,
-    Step::Retry,
-    Step::TryOfAHeldOne,
-    Step::Queue,
-    Step::HandOff,
-    Step::Release,
-    Step::Renew,
-    Step::Status,
-];
+/// What is measured: the steps of [`Bench::life`], then those of [`Bench::on_held`]. All but the last are commands.
+const STEPS: [&str; 8] =
+    ["acquire", "repeated acquire", "join a queue", "hand-off", "release", "refused try", "renew", "status"];
 
 /// A table, its clock, and numbers that were never used on it.
 struct Bench {
@@ -92,63 +78,49 @@ impl Bench {
     /// Applies entries until nothing is due: what one entry leaves would count for the next command.
     fn catch_up(&mut self) -> Duration {
         let (table, tick) = (&mut self.filled.table, [at(self.now_ms, Vec::new())]);
-        let mut time = timed(table, &tick);
+        let mut time = applied(table, &tick);
         while table.is_behind() {
-            time += timed(table, &tick);
+            time += applied(table, &tick);
         }
         time
     }
 
-    /// The whole life of `count` locks, of which one step is timed.
-    fn life(&mut self, step: Step, count: u64) -> Duration {
-        let new = self.filled.unseen(self.lane, count);
+    /// The whole life of a chunk of locks, and the time of each step.
+    fn life(&mut self) -> [Duration; 5] {
+        let new = self.filled.unseen(self.lane, CHUNK);
         self.lane += 1;
-        let wait = Wait::UpToMs(20_000);
-        let mut time = Duration::ZERO;
         let steps = [
-            (Step::Acquire, self.entries(&new, |number| first(number, Wait::Try))),
-            (Step::Retry, self.entries(&new, |number| first(number, Wait::Try))),
-            (Step::Queue, self.entries(&new, |number| second(number, wait))),
-            (Step::HandOff, self.entries(&new, |number| release(number, 0))),
-            (Step::Release, self.entries(&new, |number| release(number, 1))),
+            self.entries(&new, |number| first(number, Wait::Try)),
+            self.entries(&new, |number| first(number, Wait::Try)),
+            self.entries(&new, |number| second(number, Wait::UpToMs(20_000))),
+            self.entries(&new, |number| release(number, 0)),
+            self.entries(&new, |number| release(number, 1)),
         ];
-        for (of, entries) in &steps {
-            let took = timed(&mut self.filled.table, entries);
-            time += if *of == step { took } else { Duration::ZERO };
-        }
+        let times = steps.each_ref().map(|entries| applied(&mut self.filled.table, entries));
         self.forget();
-        time
+        times
     }
 
-    /// Steps without a lasting effect, on the held resources.
-    fn on_held(&mut self, step: Step, count: u64) -> Duration {
-        let held = self.filled.held(count);
-        if step == Step::Status {
-            let names: Vec<_> = held.iter().map(|number| name(*number)).collect();
-            let began = WallTime.start();
-            for name in &names {
-                black_box(self.filled.table.view().status(name));
-            }
-            return WallTime.end(began);
-        }
-        let entries = match step {
-            Step::Renew => self.entries(&held, renew),
-            _ => self.entries(&held, |number| second(number, Wait::Try)),
-        };
-        timed(&mut self.filled.table, &entries)
+    /// A command without a lasting effect, on a chunk of the held resources.
+    fn on_held(&mut self, command: impl Fn(u64) -> Command) -> [Duration; 1] {
+        let entries = self.entries(&self.filled.held(CHUNK), command);
+        [applied(&mut self.filled.table, &entries)]
     }
 
-    fn measure(&mut self, step: Step, mut count: u64) -> Duration {
-        let mut time = Duration::ZERO;
-        while count > 0 {
-            let now = count.min(CHUNK);
-            time += match step {
-                Step::TryOfAHeldOne | Step::Renew | Step::Status => self.on_held(step, now),
-                _ => self.life(step, now),
-            };
-            count -= now;
-        }
-        time
+    fn status(&self) -> [Duration; 1] {
+        let names: Vec<_> = self.filled.held(CHUNK).into_iter().map(name).collect();
+        [timed(|| names.iter().for_each(|name| drop(black_box(self.filled.table.view().status(name)))))]
+    }
+
+    /// The time of each of the [`STEPS`] for one lock.
+    fn round(&mut self) -> Vec<Duration> {
+        [
+            mean(NEW_CHUNKS, || self.life()),
+            mean(HELD_CHUNKS, || self.on_held(|number| second(number, Wait::Try))),
+            mean(HELD_CHUNKS, || self.on_held(renew)),
+            mean(HELD_CHUNKS, || self.status()),
+        ]
+        .concat()
     }
 
     /// The entries that end 20,000 leases.
@@ -166,48 +138,48 @@ impl Bench {
     }
 }
 
-fn timed(table: &mut LockTable, entries: &[Entry]) -> Duration {
-    let began = WallTime.start();
-    for entry in entries {
-        black_box(table.apply(entry));
-    }
-    WallTime.end(began)
+fn applied(table: &mut LockTable, entries: &[Entry]) -> Duration {
+    timed(|| entries.iter().for_each(|entry| drop(black_box(table.apply(entry)))))
 }
 
-fn of_size(criterion: &mut Criterion, held: u64) {
-    let mut bench = Bench::with(held);
-    let mut group = criterion.benchmark_group("core");
-    group.sample_size(10).warm_up_time(Duration::from_millis(300)).measurement_time(Duration::from_secs(1));
-    for step in STEPS {
-        let id = BenchmarkId::new(format!("{step:?}"), held);
-        group.bench_function(id, |bencher| bencher.iter_custom(|count| bench.measure(step, count)));
-    }
-    group.bench_function(BenchmarkId::new("ExpiryOf20000", held), |bencher| {
-        bencher.iter_custom(|count| (0..count).map(|_| bench.expire()).sum());
-    });
-    group.bench_function(BenchmarkId::new("SnapshotTaken", held), |bencher| {
-        bencher.iter(|| black_box(bench.filled.table.snapshot()));
-    });
-    group.bench_function(BenchmarkId::new("SnapshotInBytes", held), |bencher| {
-        let snapshot = bench.filled.table.snapshot();
-        bencher.iter(|| snapshot.chunks().map(|chunk| chunk.len()).sum::<usize>());
-    });
-    group.finish();
+/// The mean times for one lock of a chunk.
+fn mean<const N: usize>(count: u32, mut chunk: impl FnMut() -> [Duration; N]) -> Vec<Duration> {
+    let chunks =
+        (0..2 * count).map(|_| chunk()).collect::<Vec<_>>().split_off(usize::try_from(count).unwrap());
+    let locks = count * u32::try_from(CHUNK).unwrap();
+    (0..N).map(|step| chunks.iter().map(|times| times[step]).sum::<Duration>() / locks).collect()
 }
 
-fn codec(criterion: &mut Criterion) {
-    let commands: Vec<Command> = (0..100).map(|number| first(number, Wait::Try)).collect();
-    let entry = at(0, commands);
+/// Prints the times of the tables, and returns the last one in hundredths of the first.
+fn print_row(what: &str, times: [Duration; 3]) -> u128 {
+    let [small, middle, large] = times;
+    let ratio = 100 * large.as_nanos() / small.as_nanos().max(1);
+    println!("{what:<24}{small:>12.2?}{middle:>12.2?}{large:>12.2?}{:>9}.{:02}", ratio / 100, ratio % 100);
+    ratio
+}
+
+fn print_codec() {
+    let entry = at(0, (0..100).map(|number| first(number, Wait::Try)).collect());
     let bytes = entry.encode();
-    let mut group = criterion.benchmark_group("entry of 100 acquires");
-    group.bench_function("encode", |bencher| bencher.iter(|| black_box(&entry).encode()));
-    group.bench_function("decode", |bencher| bencher.iter(|| Entry::decode(black_box(&bytes)).unwrap()));
-    group.finish();
+    let encode = median((0..1_000).map(|_| timed(|| black_box(&entry).encode())));
+    let decode = median((0..1_000).map(|_| timed(|| Entry::decode(black_box(&bytes)).unwrap())));
+    println!("an entry of 100 acquires: encode {encode:.2?}, decode {decode:.2?}");
 }
 
-fn core(criterion: &mut Criterion) {
-    SIZES.into_iter().for_each(|held| of_size(criterion, held));
+fn main() -> ExitCode {
+    let mut benches = SIZES.map(Bench::with);
+    let rounds: Vec<_> = (0..ROUNDS).map(|_| benches.each_mut().map(Bench::round)).collect();
+    let [small, middle, large] = SIZES;
+    println!("{:<24}{small:>12}{middle:>12}{large:>12}{:>12}", "held", "ratio");
+    let mut is_met = true;
+    for (step, what) in STEPS.into_iter().enumerate() {
+        let times = [0, 1, 2].map(|size| median(rounds.iter().map(|round| round[size][step])));
+        is_met &= print_row(what, times) <= RATIO_MAX || what == "status";
+    }
+    print_row("end of 20,000 leases", benches.each_mut().map(|bench| median((0..3).map(|_| bench.expire()))));
+    let tables = benches.each_ref().map(|bench| &bench.filled.table);
+    print_row("snapshot taken", tables.map(|table| median((0..1_000).map(|_| timed(|| table.snapshot())))));
+    print_row("snapshot as bytes", tables.map(|table| timed(|| table.snapshot().chunks().count())));
+    print_codec();
+    if is_met { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
-
-criterion_group!(benches, codec, core);
-criterion_main!(benches);

@@ -22,10 +22,11 @@ mod transfer;
 
 use crate::command::{Command, Entry};
 use crate::effects::Effects;
+use crate::maps::READ_AHEAD;
 use crate::reply::{AppliedEntry, Placed, Reply};
 use crate::table::LockTable;
 use alloc::vec::Vec;
-use kunci_types::Origin;
+use kunci_types::{Caller, Origin, RequestId};
 
 impl LockTable {
     /// Applies one entry whole.
@@ -36,27 +37,31 @@ impl LockTable {
     pub fn apply(&mut self, entry: &Entry) -> AppliedEntry {
         self.head.now = self.head.now.max(entry.now);
         let mut effects = Effects::of(entry.commands.len(), self.due_max);
-        let mut replies: Vec<Option<Placed<Reply>>> = Vec::new();
-        replies.resize_with(entry.commands.len(), || None);
-        for ((at, command), reply) in entry.commands.iter().enumerate().zip(&mut replies) {
-            if comes_before_time(command) {
-                *reply = Some(self.step(&mut effects, command, entry.provenance.origin(at)));
-            }
-        }
+        let commands = entry.commands.iter().enumerate();
+        let early = commands.clone().filter(|(_, command)| comes_before_time(command));
+        let early: Vec<_> = early
+            .map(|(at, command)| self.step(&mut effects, command, entry.provenance.origin(at)))
+            .collect();
         self.apply_due(&mut effects);
         let is_behind = self.is_behind();
-        for ((at, command), reply) in entry.commands.iter().enumerate().zip(&mut replies) {
-            if reply.is_none() {
-                #[cfg(kunci_plants)]
-                self.overlook_keys(command);
-                if is_behind {
-                    self.catch_up_for(&mut effects, command);
-                }
-                *reply = Some(self.step(&mut effects, command, entry.provenance.origin(at)));
+        let (mut early, mut replies) = (early.into_iter(), Vec::with_capacity(entry.commands.len()));
+        for (at, command) in commands {
+            if at.is_multiple_of(READ_AHEAD) {
+                self.books.read_ahead(entry.commands[at..].iter().take(READ_AHEAD).filter_map(request_of));
             }
+            if comes_before_time(command) {
+                replies.extend(early.next());
+                continue;
+            }
+            #[cfg(kunci_plants)]
+            self.overlook_keys(command);
+            if is_behind {
+                self.catch_up_for(&mut effects, command);
+            }
+            replies.push(self.step(&mut effects, command, entry.provenance.origin(at)));
         }
         AppliedEntry {
-            replies: replies.into_iter().flatten().collect(),
+            replies,
             answers: effects.answers,
             events: effects.events,
             steps: effects.steps,
@@ -92,6 +97,12 @@ impl LockTable {
             Command::Merge(merge) => Reply::Merge(self.merge(effects, merge)),
         }
     }
+}
+
+/// The request of an acquire.
+fn request_of(command: &Command) -> Option<(&Caller, &RequestId)> {
+    let Command::Acquire(acquire) = command else { return None };
+    Some((&acquire.caller, &acquire.request_id))
 }
 
 fn comes_before_time(command: &Command) -> bool {

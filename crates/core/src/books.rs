@@ -7,30 +7,37 @@
 mod index;
 mod key_index;
 mod outcome_index;
+mod slots;
 pub(crate) mod usage;
 
 use crate::broken::broken;
 use crate::holding::{Holding, Holdings, Occupants};
 use crate::key::record::{KeyRecord, SessionRecord};
-use crate::maps::{HashTrie, NameTrie};
+use crate::maps::{NameTrie, SharedVec};
 use crate::outcome::{OutcomeQueue, OutcomeRecord};
 use crate::request::{RequestRecord, Waiter};
 use crate::request_key::RequestKey;
 use alloc::collections::btree_set;
+use alloc::vec::Vec;
 use immutable_chunkmap::map::MapS;
 use index::Index;
-use kunci_types::{FencingToken, LeaseId, LockSet, ResourceName, Revision, SessionId};
+use kunci_types::{Caller, FencingToken, LeaseId, LockSet, RequestId, ResourceName, Revision, SessionId};
 use outcome_index::OutcomeIndex;
+use slots::{NearName, Slots};
 use triomphe::Arc;
 use usage::Delta;
 
 pub(crate) use index::Queue;
 pub(crate) use outcome_index::OutcomeKey;
 
+/// The index of so many outcomes stays in the caches.
+const OUTCOMES_CACHED_MAX: usize = 8_192;
+
 /// Records and indexes. Other modules can only read them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Books {
     records: BookRecords,
+    slots: Slots,
     index: Index,
     outcome_index: OutcomeIndex,
 }
@@ -38,9 +45,11 @@ pub(crate) struct Books {
 /// The part of the books that is in a snapshot. A clone shares all parts that aren't changed later.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BookRecords {
-    pub(crate) holdings: NameTrie<ResourceName, Occupants>,
+    resources: SharedVec<(NearName, Occupants)>,
+    /// The slots of `resources` in order of name, for lists and snapshots.
+    names: NameTrie<ResourceName, u32>,
     pub(crate) sessions: MapS<SessionId, SessionRecord>,
-    pub(crate) requests: HashTrie<RequestKey, RequestRecord>,
+    pub(crate) requests: SharedVec<RequestRecord>,
     pub(crate) outcomes: OutcomeQueue,
 }
 
@@ -59,15 +68,15 @@ impl Books {
     pub(crate) fn set_holding(&mut self, locks: &LockSet, token: FencingToken, new: Option<&Holding>) {
         let mut old = None;
         for resource in locks.resources() {
-            let holdings = &mut self.records.holdings;
-            let set = |occupants: &mut Occupants| match occupants {
-                Occupants::Leases(holdings) => holdings.set(token, new, &mut old),
-                Occupants::Key(_) => broken("I1: a lease is set where a key is"),
-            };
-            if !holdings.update(resource.as_str(), set)
-                && let Some(new) = new
-            {
-                holdings.insert(resource.clone(), Occupants::Leases(Holdings::of(new.clone())));
+            if let Some(slot) = self.slot_of_resource(resource) {
+                let (_, Occupants::Leases(holdings)) = self.records.resources.at_mut(slot) else {
+                    broken("I1: a lease is set where a key is")
+                };
+                if !holdings.set(token, new, &mut old) {
+                    self.remove_resource(slot);
+                }
+            } else if let Some(new) = new {
+                self.add_resource(resource, Occupants::Leases(Holdings::of(new.clone())));
             }
             #[cfg(kunci_plants)]
             if crate::planted::is(crate::planted::Bug::SeveralInPart) {
@@ -79,18 +88,20 @@ impl Books {
 
     /// Adds, replaces or removes the key with this name.
     pub(crate) fn set_key(&mut self, name: &ResourceName, new: Option<&Arc<KeyRecord>>) {
-        let (holdings, index) = (&mut self.records.holdings, &mut self.index);
-        let replace = |occupants: &mut Occupants| {
-            let Occupants::Key(old) = occupants else { broken("I1: a key is set where a lease is") };
-            index.key(old, Delta::Out);
-            new.map(|new| old.clone_from(new)).is_some()
-        };
-        let was_there = holdings.update(name.as_str(), replace);
-        if let Some(new) = new {
-            index.key(new, Delta::In);
-            if !was_there {
-                holdings.insert(name.clone(), Occupants::Key(new.clone()));
+        if let Some(slot) = self.slot_of_resource(name) {
+            let (_, Occupants::Key(old)) = self.records.resources.at_mut(slot) else {
+                broken("I1: a key is set where a lease is")
+            };
+            self.index.key(old, Delta::Out);
+            match new {
+                Some(new) => old.clone_from(new),
+                None => self.remove_resource(slot),
             }
+        } else if let Some(new) = new {
+            self.add_resource(name, Occupants::Key(new.clone()));
+        }
+        if let Some(new) = new {
+            self.index.key(new, Delta::In);
         }
     }
 
@@ -114,24 +125,29 @@ impl Books {
 
     /// Sets what is remembered of a request that hasn't ended before.
     pub(crate) fn set_request(&mut self, request: &RequestKey, state: RequestState) {
-        let old = match &state {
-            RequestState::Current(record) => self.records.requests.insert(request, record.clone()),
-            RequestState::Ended(_) | RequestState::Forgotten => self.records.requests.remove(request),
+        let (old, slot) = match state {
+            RequestState::Current(record) => {
+                let (slot, old) = self.put_request(request, record);
+                (old, Some(slot))
+            }
+            RequestState::Ended(outcome) => {
+                self.push_outcome(outcome);
+                (self.remove_request(request), None)
+            }
+            RequestState::Forgotten => (self.remove_request(request), None),
         };
         if let Some(old) = old {
             self.index.request(&old, Delta::Out);
         }
-        match state {
-            RequestState::Current(record) => self.index.request(&record, Delta::In),
-            RequestState::Ended(outcome) => self.push_outcome(outcome),
-            RequestState::Forgotten => {}
+        if let Some(slot) = slot {
+            self.index.request(self.records.requests.at(slot), Delta::In);
         }
     }
 
     /// Adds the newest outcome; for a restore or a merge, where no record of the request ends with it.
     pub(crate) fn push_outcome(&mut self, outcome: OutcomeRecord) {
         let number = self.records.outcomes.push(outcome);
-        self.outcome_index.outcome(&outcome, number, Delta::In);
+        self.outcome_index.add_newest(&outcome, number);
         self.index.usage.outcome(&outcome, Delta::In);
     }
 
@@ -147,7 +163,7 @@ impl Books {
     /// Forgets the oldest outcome.
     pub(crate) fn pop_outcome(&mut self) {
         if let Some((number, outcome)) = self.records.outcomes.pop() {
-            self.outcome_index.outcome(&outcome, number, Delta::Out);
+            self.outcome_index.remove_oldest(&outcome, number, &self.records.outcomes);
             self.index.usage.outcome(&outcome, Delta::Out);
         }
     }
@@ -157,12 +173,15 @@ impl Books {
     /// The books of frozen records, without their outcomes.
     pub(crate) fn without_outcomes(records: &BookRecords) -> Self {
         let records = BookRecords { outcomes: OutcomeQueue::default(), ..records.clone() };
-        Self { index: records.derive_index(), records, outcome_index: OutcomeIndex::default() }
+        let (slots, index) = (Slots::of(&records), records.derive_index());
+        Self { records, slots, index, outcome_index: OutcomeIndex::default() }
     }
 
     /// Whether the indexes are those that the records derive; O(n log n).
     pub(crate) fn is_consistent(&self) -> bool {
-        self.index == self.records.derive_index() && self.outcome_index.is_of(&self.records.outcomes)
+        self.are_slots_consistent()
+            && self.index == self.records.derive_index()
+            && self.outcome_index.is_of(&self.records.outcomes)
     }
 
     pub(crate) fn records(&self) -> &BookRecords {
@@ -174,7 +193,7 @@ impl Books {
     }
 
     pub(crate) fn occupants(&self, resource: &ResourceName) -> Option<&Occupants> {
-        self.records.holdings.get(resource.as_str())
+        Some(&self.records.resources.at(self.slot_of_resource(resource)?).1)
     }
 
     pub(crate) fn key(&self, name: &ResourceName) -> Option<&Arc<KeyRecord>> {
@@ -223,18 +242,26 @@ impl Books {
     }
 
     pub(crate) fn request(&self, request: &RequestKey) -> Option<&RequestRecord> {
-        self.records.requests.get(request)
+        Some(self.records.requests.at(self.slot_of_request(request)?))
     }
 
     pub(crate) fn waiter(&self, request: &RequestKey) -> Option<&Waiter> {
         self.request(request)?.waiter()
     }
 
-    pub(crate) fn outcome(&self, request: &RequestKey) -> Option<&OutcomeRecord> {
-        self.outcomes(OutcomeKey::Request(request.digest())).max_by_key(|outcome| outcome.recency())
+    pub(crate) fn outcome(&self, request: &RequestKey) -> Option<OutcomeRecord> {
+        self.outcomes(OutcomeKey::Request(request.digest())).max_by_key(OutcomeRecord::recency)
     }
 
-    pub(crate) fn outcomes(&self, key: OutcomeKey) -> impl Iterator<Item = &OutcomeRecord> {
+    /// Reads the memory in which [`Books::outcome`] will search for up to [`READ_AHEAD`](crate::maps::READ_AHEAD) requests, so
+    /// that the processor waits for all of it at once. It changes no answer.
+    pub(crate) fn read_ahead<'a>(&self, requests: impl Iterator<Item = (&'a Caller, &'a RequestId)>) {
+        if self.records.outcomes.len() > OUTCOMES_CACHED_MAX {
+            self.outcome_index.touch_requests(requests.map(|(caller, id)| RequestKey::tag_of(caller, id)));
+        }
+    }
+
+    pub(crate) fn outcomes(&self, key: OutcomeKey) -> impl Iterator<Item = OutcomeRecord> {
         self.outcome_index.find(&self.records.outcomes, key)
     }
 
@@ -248,6 +275,21 @@ impl Books {
 }
 
 impl BookRecords {
+    /// The resources whose names are `from` or later, in order, with what occupies them.
+    pub(crate) fn occupied_from(
+        &self,
+        from: &str,
+    ) -> impl Iterator<Item = (&ResourceName, &Occupants)> + use<'_> {
+        self.names.iter_from(from).map(|(name, slot)| (name, &self.resources.at(*slot).1))
+    }
+
+    /// Every waiter, in the order of their requests.
+    pub(crate) fn all_waiters(&self) -> Vec<&Waiter> {
+        let mut waiters: Vec<_> = self.requests.iter().filter_map(|(_, record)| record.waiter()).collect();
+        waiters.sort_by_cached_key(|waiter| waiter.terms.request.clone());
+        waiters
+    }
+
     /// Every holding once, in order of its first resource and its token.
     pub(crate) fn all_holdings(&self) -> impl Iterator<Item = &Holding> {
         self.leased().flat_map(|(resource, holdings)| {
@@ -257,14 +299,12 @@ impl BookRecords {
 
     /// Every resource that has a lease or a delay, in order of name.
     pub(crate) fn leased(&self) -> impl Iterator<Item = (&ResourceName, &Holdings)> {
-        self.holdings
-            .iter_from("")
-            .filter_map(|(resource, occupants)| Some((resource, occupants.holdings()?)))
+        self.occupied_from("").filter_map(|(resource, occupants)| Some((resource, occupants.holdings()?)))
     }
 
     /// Every key, in order of name.
     pub(crate) fn all_keys(&self) -> impl Iterator<Item = &KeyRecord> {
-        self.holdings.iter_from("").filter_map(|(_, occupants)| occupants.key().map(|key| &**key))
+        self.occupied_from("").filter_map(|(_, occupants)| occupants.key().map(|key| &**key))
     }
 
     fn derive_index(&self) -> Index {
@@ -273,7 +313,7 @@ impl BookRecords {
         self.all_keys().for_each(|key| index.key(key, Delta::In));
         self.sessions.into_iter().for_each(|(_, session)| index.session(session, Delta::In));
         self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));
-        self.outcomes.iter().for_each(|outcome| index.usage.outcome(outcome, Delta::In));
+        self.outcomes.iter().for_each(|outcome| index.usage.outcome(&outcome, Delta::In));
         index
     }
 }

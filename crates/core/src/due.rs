@@ -50,7 +50,7 @@ impl LockTable {
     }
 
     fn next_forgetting(&self) -> Option<ClusterTime> {
-        Some(self.books.records().outcomes.oldest()?.at.plus_ms(self.head.policy.retry_window_ms))
+        Some(self.books.records().outcomes.oldest_end()?.plus_ms(self.head.policy.retry_window_ms))
     }
 
     pub(crate) fn apply_due(&mut self, effects: &mut Effects) {

@@ -4,9 +4,10 @@ use crate::broken::broken;
 use crate::key::record::KeyRecord;
 use crate::reply::{Grant, HeldBy, Repeated};
 use crate::request::LeaseTerms;
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use core::mem;
-use kunci_types::{Attempt, ClusterTime, FencingToken, LockMode, Permits, Ttl};
+use kunci_types::{Attempt, ClusterTime, FencingToken, LockMode, Owner, Permits, Ttl};
 use triomphe::Arc;
 
 /// What has a name in the table. So no name can have a key and a lease (S1).
@@ -131,19 +132,29 @@ impl Holding {
 #[derive(Clone, Debug)]
 pub(crate) struct Holdings {
     oldest: Holding,
-    others: BTreeMap<FencingToken, Holding>,
-    lease_count: u64,
+    /// Those of `oldest`, so that a refused try doesn't have to read its terms.
+    owner: Owner,
+    mode: LockMode,
+    #[expect(clippy::box_collection, reason = "most resources have no others, and save 16 bytes")]
+    others: Option<Box<BTreeMap<FencingToken, Holding>>>,
+    lease_count: u32,
     permits_used: u64,
 }
 
 impl Holdings {
     pub(crate) fn of(oldest: Holding) -> Self {
         let (lease_count, permits_used) = (oldest.lease().is_some().into(), oldest.permit_count());
-        Self { oldest, others: BTreeMap::new(), lease_count, permits_used }
+        let (owner, mode) = (oldest.terms.owner.clone(), oldest.terms.locks.mode());
+        Self { oldest, owner, mode, others: None, lease_count, permits_used }
     }
 
     pub(crate) fn oldest(&self) -> &Holding {
         &self.oldest
+    }
+
+    fn others(&self) -> &BTreeMap<FencingToken, Holding> {
+        static NONE: BTreeMap<FencingToken, Holding> = BTreeMap::new();
+        self.others.as_deref().unwrap_or(&NONE)
     }
 
     pub(crate) fn oldest_lease(&self) -> Option<&Holding> {
@@ -152,20 +163,20 @@ impl Holdings {
 
     /// The newest, if there is more than one.
     pub(crate) fn newest_other(&self) -> Option<&Holding> {
-        self.others.values().next_back()
+        self.others().values().next_back()
     }
 
     /// The oldest first.
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &Holding> {
-        core::iter::once(&self.oldest).chain(self.others.values())
+        core::iter::once(&self.oldest).chain(self.others().values())
     }
 
     pub(crate) fn get(&self, token: FencingToken) -> Option<&Holding> {
-        if token == self.oldest.token { Some(&self.oldest) } else { self.others.get(&token) }
+        if token == self.oldest.token { Some(&self.oldest) } else { self.others().get(&token) }
     }
 
     pub(crate) fn lease_count(&self) -> u64 {
-        self.lease_count
+        self.lease_count.into()
     }
 
     pub(crate) fn permits_used(&self) -> u64 {
@@ -174,13 +185,13 @@ impl Holdings {
 
     /// The mode of the oldest; those of the others go with it.
     pub(crate) fn mode(&self) -> LockMode {
-        self.oldest.terms.locks.mode()
+        self.mode
     }
 
     /// Whether there is room for one more lease in `mode`.
     pub(crate) fn fits(&self, mode: LockMode, holders_max: u64) -> bool {
         mode.goes_with(self.mode())
-            && (self.others.len() as u64) + 1 < holders_max
+            && (self.others().len() as u64) + 1 < holders_max
             && mode.permits().is_none_or(|permits| self.permits_used + permits.count() <= permits.total())
     }
 
@@ -191,21 +202,33 @@ impl Holdings {
 
     /// When the last of them ends.
     pub(crate) fn last_end(&self) -> ClusterTime {
-        self.others.values().fold(self.oldest.until, |last, holding| last.max(holding.until))
+        self.others().values().fold(self.oldest.until, |last, holding| last.max(holding.until))
     }
 
     /// Its oldest lease, as told to those who are refused.
     pub(crate) fn held_by(&self, now: ClusterTime, queue_length: u64) -> Option<HeldBy> {
         let oldest = self.oldest_lease()?;
         assert!(oldest.until > now, "I4: the lease with token {} is held past its end", oldest.token);
+        let (owner, mode) = if oldest.token == self.oldest.token {
+            (&self.owner, self.mode)
+        } else {
+            (&oldest.terms.owner, oldest.terms.locks.mode())
+        };
         Some(HeldBy {
-            holder: oldest.terms.owner.clone(),
+            holder: owner.clone(),
             token: oldest.token,
-            mode: oldest.terms.locks.mode(),
+            mode,
             remaining_ms: oldest.until.ms_since(now),
-            holder_count: self.lease_count,
+            holder_count: self.lease_count(),
             queue_length,
         })
+    }
+
+    fn replace_oldest(&mut self, new: Holding) -> Holding {
+        if !Arc::ptr_eq(&new.terms, &self.oldest.terms) {
+            (self.owner, self.mode) = (new.terms.owner.clone(), new.terms.locks.mode());
+        }
+        mem::replace(&mut self.oldest, new)
     }
 
     /// Adds, replaces or removes the holding with `token`, and gives what was there to `replaced`. Returns whether any
@@ -218,18 +241,18 @@ impl Holdings {
     ) -> bool {
         assert!(token >= self.oldest.token, "I2: token {token} comes after a larger one");
         *replaced = match (new.cloned(), token == self.oldest.token) {
-            (Some(new), false) => self.others.insert(token, new),
-            (None, false) => self.others.remove(&token),
-            (Some(new), true) => Some(mem::replace(&mut self.oldest, new)),
-            (None, true) => match self.others.pop_first() {
-                Some((_, next)) => Some(mem::replace(&mut self.oldest, next)),
+            (Some(new), false) => self.others.get_or_insert_default().insert(token, new),
+            (None, false) => self.others.as_mut().and_then(|others| others.remove(&token)),
+            (Some(new), true) => Some(self.replace_oldest(new)),
+            (None, true) => match self.others.as_mut().and_then(|others| others.pop_first()) {
+                Some((_, next)) => Some(self.replace_oldest(next)),
                 None => {
                     *replaced = Some(self.oldest.clone());
                     return false;
                 }
             },
         };
-        let leases = |holding: Option<&Holding>| u64::from(holding.and_then(Holding::lease).is_some());
+        let leases = |holding: Option<&Holding>| u32::from(holding.and_then(Holding::lease).is_some());
         let permits = |holding: Option<&Holding>| holding.map_or(0, Holding::permit_count);
         self.lease_count = self.lease_count + leases(new) - leases(replaced.as_ref());
         #[cfg(kunci_plants)]

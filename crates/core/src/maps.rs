@@ -1,9 +1,9 @@
-//! Maps for millions of keys, each for one kind of key. They know nothing of locks.
+//! Containers for millions of records. They know nothing of locks.
 
-mod hash_trie;
 mod name_trie;
+mod shared_vec;
 mod tag_index;
 
-pub(crate) use hash_trie::{HashOrdered, HashTrie};
 pub(crate) use name_trie::NameTrie;
-pub(crate) use tag_index::TagIndex;
+pub(crate) use shared_vec::SharedVec;
+pub(crate) use tag_index::{READ_AHEAD, TagIndex, Tagged};

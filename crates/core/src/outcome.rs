@@ -1,4 +1,4 @@
-//! What is remembered of a request after its end: just enough to answer its retries, in 64 bytes.
+//! What is remembered of a request after its end: just enough to answer its retries, in 48 bytes.
 //!
 //! An outcome can only ever refuse, so hashes do for its texts. Outcomes never change, and are forgotten in the order in
 //! which they were made, so they are kept in a queue.
@@ -9,12 +9,12 @@ use crate::request::LeaseTerms;
 use crate::request_key::{RequestDigest, RequestKey};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use kunci_types::{ClientNetwork, ClusterTime, FencingToken, LeaseEnd, LeaseId, ResourceName};
+use kunci_types::{ClientNetwork, ClusterTime, FencingToken, LeaseEnd, LeaseId, ResourceName, Revision};
 use triomphe::Arc;
 use twox_hash::XxHash3_64;
 
-/// The outcomes in one allocation: 64 KiB.
-const CHUNK: usize = 1_024;
+/// The outcomes in one allocation: 192 KiB.
+const CHUNK: usize = 4_096;
 
 /// A request that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,8 +29,6 @@ pub(crate) struct OutcomeRecord {
     pub(crate) at: ClusterTime,
     pub(crate) end: RequestEnd,
 }
-
-const _: () = assert!(size_of::<OutcomeRecord>() <= 64);
 
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,11 +115,85 @@ impl OutcomeRecord {
     }
 }
 
+/// An [`OutcomeRecord`] in its chunk.
+#[derive(Clone, Copy, Debug)]
+struct PackedOutcome {
+    request: RequestDigest,
+    arguments: Option<RetryFingerprint>,
+    resource: Option<RetryFingerprint>,
+    namespace: NamespaceBucket,
+    source: Option<ClientNetwork>,
+    /// The token and the hash of the lease, if one has ended.
+    lease: (FencingToken, u64),
+    /// The number of its end, times [`CHUNK`], plus the place of its time in the chunk.
+    end_and_time: u16,
+}
+
+/// The numbers of ends. A lower one is a place in [`LeaseEnd::ALL`].
+const TIMED_OUT: usize = LeaseEnd::ALL.len();
+const CANCELLED: usize = TIMED_OUT + 1;
+
+const _: () = assert!(size_of::<PackedOutcome>() <= 48 && (CANCELLED + 1) * CHUNK <= 1 << u16::BITS);
+
+/// Up to [`CHUNK`] outcomes. Those of one entry have the same time, which is kept once.
+#[derive(Clone, Debug, Default)]
+struct OutcomeChunk {
+    outcomes: Vec<PackedOutcome>,
+    times: Vec<ClusterTime>,
+}
+
+impl OutcomeChunk {
+    fn push(
+        &mut self,
+        OutcomeRecord { request, arguments, resource, namespace, source, at, end }: OutcomeRecord,
+    ) {
+        let no_lease = (Revision::ZERO.token(), 0);
+        let (end, lease) = match end {
+            RequestEnd::Lease { how, token, lease } => (how as usize, (token, lease)),
+            RequestEnd::TimedOut => (TIMED_OUT, no_lease),
+            RequestEnd::Cancelled => (CANCELLED, no_lease),
+        };
+        if self.times.last() != Some(&at) {
+            self.times.push(at);
+        }
+        let end_and_time = (end * CHUNK + self.times.len() - 1) as u16;
+        self.outcomes.push(PackedOutcome {
+            request,
+            arguments,
+            resource,
+            namespace,
+            source,
+            lease,
+            end_and_time,
+        });
+    }
+
+    #[inline]
+    fn get(&self, at: usize) -> Option<OutcomeRecord> {
+        let PackedOutcome {
+            request,
+            arguments,
+            resource,
+            namespace,
+            source,
+            lease: (token, lease),
+            end_and_time,
+        } = *self.outcomes.get(at)?;
+        let end = match usize::from(end_and_time) / CHUNK {
+            TIMED_OUT => RequestEnd::TimedOut,
+            CANCELLED => RequestEnd::Cancelled,
+            how => RequestEnd::Lease { how: LeaseEnd::ALL[how], token, lease },
+        };
+        let at = self.times[usize::from(end_and_time) % CHUNK];
+        Some(OutcomeRecord { request, arguments, resource, namespace, source, at, end })
+    }
+}
+
 /// All outcomes, the oldest first. Each has a number, which wraps around and isn't in snapshots. A clone shares them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OutcomeQueue {
     /// All but the last are full.
-    chunks: Arc<VecDeque<Arc<Vec<OutcomeRecord>>>>,
+    chunks: Arc<VecDeque<Arc<OutcomeChunk>>>,
     /// How many at the beginning of the first chunk are forgotten.
     forgotten: usize,
     length: usize,
@@ -133,25 +205,30 @@ impl OutcomeQueue {
         self.length
     }
 
-    pub(crate) fn get(&self, number: u32) -> Option<&OutcomeRecord> {
+    #[inline]
+    pub(crate) fn get(&self, number: u32) -> Option<OutcomeRecord> {
         let at = self.forgotten + number.wrapping_sub(self.oldest_number) as usize;
         self.chunks.get(at / CHUNK)?.get(at % CHUNK)
     }
 
-    pub(crate) fn oldest(&self) -> Option<&OutcomeRecord> {
-        self.get(self.oldest_number)
+    /// When the request of the oldest outcome has ended.
+    pub(crate) fn oldest_end(&self) -> Option<ClusterTime> {
+        Some(self.get(self.oldest_number)?.at)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &OutcomeRecord> {
-        self.chunks.iter().flat_map(|chunk| chunk.iter()).skip(self.forgotten)
+    pub(crate) fn iter(&self) -> impl Iterator<Item = OutcomeRecord> {
+        self.chunks.iter().flat_map(|chunk| (0..CHUNK).map_while(|at| chunk.get(at))).skip(self.forgotten)
     }
 
     /// Adds the newest outcome, and returns its number.
     pub(crate) fn push(&mut self, outcome: OutcomeRecord) -> u32 {
         let chunks = Arc::make_mut(&mut self.chunks);
-        match chunks.back_mut().filter(|chunk| chunk.len() < CHUNK) {
-            Some(chunk) => Arc::make_mut(chunk).push(outcome),
-            None => chunks.push_back(Arc::new([outcome].into())),
+        if let Some(chunk) = chunks.back_mut().filter(|chunk| chunk.outcomes.len() < CHUNK) {
+            Arc::make_mut(chunk).push(outcome);
+        } else {
+            let mut chunk = OutcomeChunk::default();
+            chunk.push(outcome);
+            chunks.push_back(Arc::new(chunk));
         }
         let number = self.oldest_number.wrapping_add(self.length as u32);
         self.length += 1;
@@ -160,7 +237,7 @@ impl OutcomeQueue {
 
     /// Removes the oldest outcome, and returns it with its number.
     pub(crate) fn pop(&mut self) -> Option<(u32, OutcomeRecord)> {
-        let oldest = (self.oldest_number, *self.oldest()?);
+        let oldest = (self.oldest_number, self.get(self.oldest_number)?);
         self.oldest_number = self.oldest_number.wrapping_add(1);
         self.length -= 1;
         self.forgotten += 1;
@@ -180,18 +257,22 @@ mod tests {
     #[test]
     fn outcomes_are_found_across_chunks_and_when_their_numbers_wrap_around() {
         let (request, resource) = (RequestKey::from_log("oa\n1"), ResourceName::from_log("r"));
-        let mut queue = OutcomeQueue { oldest_number: u32::MAX - 2_000, ..OutcomeQueue::default() };
+        let mut queue = OutcomeQueue { oldest_number: u32::MAX - 8_000, ..OutcomeQueue::default() };
         let mut kept = VecDeque::new();
-        for ms in 0..5_000 {
-            let outcome = OutcomeRecord::of_cancel(&request, &resource, None, ClusterTime::from_ms(ms));
+        let ends = LeaseEnd::ALL.map(|how| RequestEnd::Lease { how, token: Revision::MAX.token(), lease: 7 });
+        let ends = ends.into_iter().chain([RequestEnd::TimedOut, RequestEnd::Cancelled]);
+        for (step, end) in (0..20_000).zip(ends.cycle()) {
+            // At first each has a time of its own.
+            let at = ClusterTime::from_ms(if step < 10_000 { step } else { step / 3 });
+            let outcome = OutcomeRecord { end, ..OutcomeRecord::of_cancel(&request, &resource, None, at) };
             let number = queue.push(outcome);
             kept.push_back((number, outcome));
-            if kept.len() > 1_500 {
+            if kept.len() > 6_000 {
                 assert_eq!(queue.pop(), kept.pop_front());
             }
-            assert_eq!(queue.get(number), Some(&outcome));
+            assert_eq!(queue.get(number), Some(outcome));
         }
-        assert!(queue.iter().eq(kept.iter().map(|(_, outcome)| outcome)));
+        assert!(queue.iter().eq(kept.iter().map(|(_, outcome)| *outcome)));
         assert!(core::iter::from_fn(|| queue.pop()).eq(kept));
         assert!(queue.chunks.is_empty());
     }

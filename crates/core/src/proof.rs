@@ -3,7 +3,7 @@
 use crate::books::OutcomeKey;
 use crate::command::Proof;
 use crate::holding::Holding;
-use crate::outcome::{RequestEnd, hash_of_lease};
+use crate::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
 use crate::reply::NotHolder;
 use crate::table::LockTable;
 use kunci_types::{FencingToken, ResourceName};
@@ -39,7 +39,7 @@ impl LockTable {
         };
         let outcomes = self.books.outcomes(key).filter(|outcome| outcome.is_for(resource));
         let own = outcomes.filter(|outcome| caller.is_none_or(|caller| outcome.request.is_of(caller)));
-        match own.max_by_key(|outcome| outcome.recency()).map(|outcome| outcome.end) {
+        match own.max_by_key(OutcomeRecord::recency).map(|outcome| outcome.end) {
             Some(RequestEnd::Lease { how, .. }) => NotHolder::Ended(how),
             Some(RequestEnd::TimedOut | RequestEnd::Cancelled) | None => NotHolder::UnknownLease,
         }

@@ -1,8 +1,7 @@
 //! The identity of a request: what makes a retry the same request.
 
 use crate::broken::broken;
-use crate::maps::HashOrdered;
-use alloc::string::String;
+use crate::maps::Tagged;
 use core::fmt;
 use kunci_types::{Caller, LeaseId, RequestId};
 use triomphe::ThinArc;
@@ -10,8 +9,7 @@ use twox_hash::XxHash3_64;
 
 /// The identity of a request: its caller and its request id.
 ///
-/// Its order has no meaning and is the same everywhere: it compares a hash of the text first, so that a look-up among
-/// millions compares adjacent numbers instead of following a pointer at every step.
+/// Its order has no meaning and is the same everywhere: it compares a hash of the text first.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestKey {
     hash: u64,
@@ -22,19 +20,18 @@ pub struct RequestKey {
 const UNPROVEN: u8 = b'o';
 const PROVEN: u8 = b'c';
 const SEPARATOR: char = '\n';
+/// A text of up to this many bytes is put together without an allocation.
+const SHORT_BYTES_MAX: usize = 128;
 
 impl RequestKey {
     /// The identity of `request_id` when `caller` uses it.
     pub fn new(caller: &Caller, request_id: &RequestId) -> Self {
-        let name = caller.name();
-        #[cfg(kunci_plants)]
-        let name = crate::planted::name_in_requests(name);
-        let mut text = String::with_capacity(2 + name.len() + request_id.as_str().len());
-        text.push(kind_of(caller).into());
-        text.push_str(name);
-        text.push(SEPARATOR);
-        text.push_str(request_id.as_str());
-        Self::from_log(&text)
+        with_text(caller, request_id, Self::of_text)
+    }
+
+    /// The [tag](Tagged::tag) that [`RequestKey::new`] would have.
+    pub(crate) fn tag_of(caller: &Caller, request_id: &RequestId) -> u32 {
+        with_text(caller, request_id, XxHash3_64::oneshot) as u32
     }
 
     /// The identity of a transfer. It belongs to the recipient, but another caller chooses it. With the old lease's id in
@@ -45,7 +42,10 @@ impl RequestKey {
     }
 
     pub(crate) fn from_log(text: &str) -> Self {
-        let bytes = text.as_bytes();
+        Self::of_text(text.as_bytes())
+    }
+
+    fn of_text(bytes: &[u8]) -> Self {
         Self { hash: XxHash3_64::oneshot(bytes), text: ThinArc::from_header_and_slice((), bytes) }
     }
 
@@ -83,9 +83,9 @@ impl RequestKey {
     }
 }
 
-impl HashOrdered for RequestKey {
-    fn order_bits(&self) -> u64 {
-        self.hash
+impl Tagged for RequestKey {
+    fn tag(&self) -> u32 {
+        self.hash as u32
     }
 }
 
@@ -113,6 +113,21 @@ impl RequestDigest {
     pub(crate) fn bits(self) -> u128 {
         u128::from(self.caller) << 96 | u128::from(self.more) << 64 | u128::from(self.hash)
     }
+}
+
+/// Calls `with` with the text of a key.
+fn with_text<T>(caller: &Caller, request_id: &RequestId, with: impl FnOnce(&[u8]) -> T) -> T {
+    let name = caller.name();
+    #[cfg(kunci_plants)]
+    let name = crate::planted::name_in_requests(name);
+    let parts = [&[kind_of(caller)], name.as_bytes(), &[SEPARATOR as u8], request_id.as_str().as_bytes()];
+    let (mut text, mut length) = ([0; SHORT_BYTES_MAX], 0);
+    for part in parts {
+        let Some(room) = text.get_mut(length..length + part.len()) else { return with(&parts.concat()) };
+        room.copy_from_slice(part);
+        length += part.len();
+    }
+    with(&text[..length])
 }
 
 fn kind_of(caller: &Caller) -> u8 {

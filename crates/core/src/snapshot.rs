@@ -87,7 +87,7 @@ impl Snapshot {
         let mut access = Box::new(changes_of(&self.access));
         let mut holdings = self.records.all_holdings();
         // The record of a granted request follows from its lease.
-        let mut waiters = self.records.requests.iter().filter_map(|(_, record)| record.waiter());
+        let mut waiters = once(&self.records).flat_map(BookRecords::all_waiters);
         let mut outcomes = self.records.outcomes.iter();
         let mut sessions = Box::new(self.records.sessions.into_iter().map(|(_, session)| session));
         let mut keys = self.records.all_keys();
@@ -95,7 +95,9 @@ impl Snapshot {
             .chain(from_fn(move || fill(ACCESS, &mut access, |writer, change| write_change(writer, &change))))
             .chain(from_fn(move || fill(HOLDINGS, &mut holdings, write_holding)))
             .chain(from_fn(move || fill(WAITERS, &mut waiters, write_waiter)))
-            .chain(from_fn(move || fill(OUTCOMES, &mut outcomes, write_outcome)))
+            .chain(from_fn(move || {
+                fill(OUTCOMES, &mut outcomes, |writer, outcome| write_outcome(writer, &outcome))
+            }))
             .chain(from_fn(move || fill(SESSIONS, &mut sessions, write_session)))
             .chain(from_fn(move || fill(KEYS, &mut keys, write_key)))
             .chain(once([END].to_vec()))

@@ -150,7 +150,7 @@ impl<'a> View<'a> {
     pub fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Vec<ListedResource> {
         // A bound by text: the next name after `after` may not exist, so it is compared, not looked up.
         let from = after.filter(|after| *after >= prefix).unwrap_or(prefix);
-        let held = self.books.records().holdings.iter_from(from);
+        let held = self.books.records().occupied_from(from);
         let queues = self.books.index().queues.range(ResourceName::from_log(from)..);
         merge(held.peekable(), queues.map(|(name, queue)| (name, queue.all.len() as u64)).peekable())
             .skip_while(|(name, ..)| after == Some(name.as_str()))

@@ -33,7 +33,7 @@ impl LockTable {
             }
             Some(RequestRecord::Granted { .. }) => AcquireReply::Granted(self.grant_again(&request)),
             None => match self.books.outcome(&request) {
-                Some(outcome) => AcquireReply::Refused(refuse_again(outcome, acquire)),
+                Some(outcome) => AcquireReply::Refused(refuse_again(&outcome, acquire)),
                 None => self
                     .acquire_first(effects, request, acquire, address)
                     .unwrap_or_else(AcquireReply::Refused),

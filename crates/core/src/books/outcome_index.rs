@@ -1,9 +1,11 @@
 //! The indexes of outcomes: by request for a retry, by lease id and by token for a late renewal or release.
+//!
+//! Their cells are rarely in a cache. So outcomes enter and leave in batches, whose cells are read together first.
 
-use super::usage::Delta;
-use crate::maps::TagIndex;
+use crate::maps::{READ_AHEAD, TagIndex, Tagged as _};
 use crate::outcome::{OutcomeQueue, OutcomeRecord, RequestEnd};
 use crate::request_key::RequestDigest;
+use alloc::vec::Vec;
 use kunci_types::FencingToken;
 
 /// What an outcome is looked up by.
@@ -17,7 +19,15 @@ pub(crate) enum OutcomeKey {
 
 /// One index for each kind of [`OutcomeKey`].
 #[derive(Clone, Debug, Default)]
-pub(super) struct OutcomeIndex([TagIndex; 3]);
+pub(super) struct OutcomeIndex([KindIndex; 3]);
+
+#[derive(Clone, Debug, Default)]
+struct KindIndex {
+    /// The segments stay below 16 KiB, from where the allocator adds a page to each.
+    older: TagIndex<u128, 640, 6>,
+    /// The keys and numbers of the next batch, the oldest first.
+    newest: Vec<(u128, u32)>,
+}
 
 impl OutcomeKey {
     fn all_of(outcome: &OutcomeRecord) -> impl Iterator<Item = Self> + use<> {
@@ -33,35 +43,75 @@ impl OutcomeKey {
         match self {
             Self::Request(digest) => (0, digest.bits()),
             Self::Lease(hash) => (1, hash.into()),
-            Self::Token(token) => (2, token.get().into()),
+            Self::Token(token) => (2, spread(token).into()),
         }
     }
 }
 
+/// The key of a token. Those that follow each other have the same low bits, so that they are in the same few pages of memory.
+fn spread(token: FencingToken) -> u64 {
+    let hash = |number: u64| number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48;
+    token.get() << 32 | hash(token.get()) << 16 | u64::from((hash(token.get() >> 5) as u16).reverse_bits())
+}
+
 impl OutcomeIndex {
-    pub(super) fn outcome(&mut self, outcome: &OutcomeRecord, number: u32, delta: Delta) {
-        OutcomeKey::all_of(outcome).map(OutcomeKey::place).for_each(|(index, bits)| match delta {
-            Delta::In => self.0[index].insert(bits, number),
-            Delta::Out => self.0[index].remove(bits, number),
+    pub(super) fn add_newest(&mut self, outcome: &OutcomeRecord, number: u32) {
+        OutcomeKey::all_of(outcome).map(OutcomeKey::place).for_each(|(kind, bits)| {
+            let KindIndex { older, newest } = &mut self.0[kind];
+            newest.push((bits, number));
+            if newest.len() == READ_AHEAD {
+                older.touch(newest.iter().map(|(bits, _)| bits.tag()));
+                newest.drain(..).for_each(|(bits, number)| older.insert(&bits, number));
+            }
         });
+    }
+
+    /// Takes out the outcome that was before those of `rest`.
+    pub(super) fn remove_oldest(&mut self, outcome: &OutcomeRecord, number: u32, rest: &OutcomeQueue) {
+        if (number as usize).is_multiple_of(READ_AHEAD) {
+            let next = (1..=READ_AHEAD as u32).filter_map(|later| rest.get(number.wrapping_add(later)));
+            let mut tags = [[None; READ_AHEAD]; 3];
+            for (at, outcome) in next.enumerate() {
+                OutcomeKey::all_of(&outcome)
+                    .map(OutcomeKey::place)
+                    .for_each(|(kind, bits)| tags[kind][at] = Some(bits.tag()));
+            }
+            self.0.iter().zip(tags).for_each(|(index, tags)| index.older.touch(tags.into_iter().flatten()));
+        }
+        OutcomeKey::all_of(outcome).map(OutcomeKey::place).for_each(|(kind, bits)| {
+            let KindIndex { older, newest } = &mut self.0[kind];
+            if newest.first() == Some(&(bits, number)) {
+                newest.remove(0);
+            } else {
+                older.remove(&bits, number);
+            }
+        });
+    }
+
+    /// Reads the cells of the requests whose keys have these tags. Their digests have the same.
+    pub(super) fn touch_requests(&self, tags: impl Iterator<Item = u32>) {
+        self.0[0].older.touch(tags);
     }
 
     pub(super) fn find<'a>(
         &'a self,
         outcomes: &'a OutcomeQueue,
         key: OutcomeKey,
-    ) -> impl Iterator<Item = &'a OutcomeRecord> {
-        let (index, bits) = key.place();
-        let candidates = self.0[index].candidates(bits).filter_map(|number| outcomes.get(number));
+    ) -> impl Iterator<Item = OutcomeRecord> {
+        let (kind, bits) = key.place();
+        let KindIndex { older, newest } = &self.0[kind];
+        let newest = newest.iter().filter(move |(own, _)| *own == bits).map(|(_, number)| *number);
+        let candidates = older.candidates(&bits).chain(newest).filter_map(|number| outcomes.get(number));
         candidates.filter(move |outcome| OutcomeKey::all_of(outcome).any(|own| own == key))
     }
 
     /// Whether it finds each of these outcomes by each of its keys, and has nothing else.
     pub(super) fn is_of(&self, outcomes: &OutcomeQueue) -> bool {
         let is_found = |outcome| {
-            OutcomeKey::all_of(outcome).all(|key| self.find(outcomes, key).any(|found| found == outcome))
+            OutcomeKey::all_of(&outcome).all(|key| self.find(outcomes, key).any(|found| found == outcome))
         };
-        let key_count = outcomes.iter().flat_map(OutcomeKey::all_of).count();
-        outcomes.iter().all(is_found) && key_count == self.0.iter().map(TagIndex::len).sum::<usize>()
+        let key_count = outcomes.iter().flat_map(|outcome| OutcomeKey::all_of(&outcome)).count();
+        outcomes.iter().all(is_found)
+            && key_count == self.0.iter().map(|index| index.older.len() + index.newest.len()).sum::<usize>()
     }
 }

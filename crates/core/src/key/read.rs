@@ -105,7 +105,7 @@ impl<'a> View<'a> {
                 Box::new(keys.map(|(name, token)| (name, Some(*token))))
             }
             KeySelection::WithoutSession(prefix) => {
-                let names = books.records().holdings.iter_from(prefix);
+                let names = books.records().occupied_from(prefix);
                 let names = names.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
                 Box::new(names.map(|(name, occupants)| {
                     (name, occupants.key().filter(|key| key.session().is_none()).map(|key| key.token))

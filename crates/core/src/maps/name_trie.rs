@@ -9,7 +9,7 @@ use core::borrow::Borrow;
 use core::{mem, slice};
 use triomphe::Arc;
 
-/// A map by names. Its shape follows from its keys alone, and a clone shares all parts that aren't changed later.
+/// A map from names to small values. Its shape follows from its keys alone, and a clone shares all parts that aren't changed later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NameTrie<K, V>(NameNode<K, V>);
 
@@ -18,7 +18,7 @@ enum NameNode<K, V> {
     /// The root of an empty map, or what a node leaves behind when it moves.
     #[default]
     Empty,
-    Leaf(Arc<(K, V)>),
+    Leaf((K, V)),
     Branch(NameBranch<K, V>),
 }
 
@@ -59,7 +59,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameTrie<K, V> {
     /// Keeps `value` under `key`, in place of what was there.
     pub(crate) fn insert(&mut self, key: K, value: V) {
         let (at, other_bit) = self.parting_of(key.borrow()).unwrap_or((usize::MAX, 0));
-        self.0.insert(Arc::new((key, value)), at, other_bit);
+        self.0.insert((key, value), at, other_bit);
     }
 
     /// The entries whose names are `from` or later, in order.
@@ -122,7 +122,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameNode<K, V> {
     fn update(&mut self, name: &str, change: impl FnOnce(&mut V) -> bool) -> bool {
         match self {
             Self::Leaf(leaf) if leaf.0.borrow() == name => {
-                if !change(&mut Arc::make_mut(leaf).1) {
+                if !change(&mut leaf.1) {
                     *self = Self::Empty;
                 }
                 true
@@ -144,7 +144,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameNode<K, V> {
     }
 
     /// Adds a leaf whose name parts at `at` from the others, which have `other_bit` there.
-    fn insert(&mut self, leaf: Arc<(K, V)>, at: usize, other_bit: u32) {
+    fn insert(&mut self, leaf: (K, V), at: usize, other_bit: u32) {
         let name: &str = leaf.0.borrow();
         let bit = bit_of(name, at);
         match self {

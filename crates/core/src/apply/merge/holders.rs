@@ -71,7 +71,7 @@ impl LockTable {
     /// Takes in a lease that isn't current here, or ends it.
     fn merge_lease(&mut self, effects: &mut Effects, theirs: &Holding) {
         let (Holding { terms, token, .. }, fence_epoch) = (theirs, theirs.current().fence_epoch);
-        let end = self.books.outcomes(OutcomeKey::Token(*token)).max_by_key(|outcome| outcome.recency());
+        let end = self.books.outcomes(OutcomeKey::Token(*token)).max_by_key(OutcomeRecord::recency);
         let end = end.map(|outcome| outcome.end);
         // Only an expiry here can be a mistake: the holder has gone on renewing at the other side. And a client that waits here
         // has never heard of its grant there.
