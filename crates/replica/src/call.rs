@@ -9,7 +9,7 @@ use crate::replica::Replica;
 use crate::term::LeaderPhase;
 use kunci_core::RequestKey;
 use kunci_core::command::{Abandon, Acquire, Command, Departure, Detach};
-use kunci_core::reply::{AcquireReply, DetachReply, Reply};
+use kunci_core::reply::{AcquireReply, DetachReply, Grant, Reply};
 use kunci_process::{sleep, timeout};
 use kunci_types::{Attempt, Origin, Wait};
 use std::time::Duration;
@@ -176,7 +176,7 @@ impl CallState {
         ) && let Ok(detached) = self.detach(Departure::Answered).await
             && let Reply::Detach(DetachReply::Granted(grant)) = detached.value.clone()
         {
-            return self.finish(Ok(detached.map(|_| AcquireReply::Granted(grant))));
+            return self.finish_granted(detached.map(|_| grant));
         }
         self.finish(Err(Refusal::OutcomeUnknown))
     }
@@ -190,10 +190,7 @@ impl CallState {
                 detached.map(|answered| CallOutcome::StillQueued(answered.map(|_| position)))
             }
             Ok(LogAnswer { value: Reply::Detach(DetachReply::Granted(grant)), .. }) => {
-                // The grant's own answer has its place in the log, which is before that of the detach.
-                let at_detach = detached.map(|answered| answered.map(|_| AcquireReply::Granted(grant)));
-                let at_grant = self.answer.try_recv().ok().filter(Result::is_ok);
-                self.finish(at_grant.unwrap_or(at_detach))
+                self.finish_granted(detached?.map(|_| grant))
             }
             // The request ended in another way before, and its answer is here or arrives soon.
             Ok(_) => {
@@ -206,6 +203,12 @@ impl CallState {
                 Err(Refusal::OutcomeUnknown)
             }
         }
+    }
+
+    /// The lock was granted before the detach. The grant's own answer has the right place in the log, if this node has it.
+    fn finish_granted(&mut self, at_detach: LogAnswer<Grant>) -> Result<CallOutcome, Refusal> {
+        let at_grant = self.answer.try_recv().ok().and_then(Result::ok);
+        self.finish(Ok(at_grant.unwrap_or_else(|| at_detach.map(AcquireReply::Granted))))
     }
 
     async fn detach(&self, departure: Departure) -> Result<LogAnswer<Reply>, Refusal> {

@@ -9,9 +9,12 @@ use kunci_process::files::{Files, work};
 use std::path::Path;
 use std::sync::Arc;
 
+/// The name of the mark.
+pub(super) const DIVERGED: &str = "diverged";
+
 /// Marks the folder, and returns the error that the node ends with. `what` says how the state differs.
 pub(crate) async fn mark_diverged(files: &Arc<dyn Files>, folder: &Path, what: String) -> FolderError {
-    let (of_work, path, text) = (Arc::clone(files), folder.join("diverged"), format!("{what}\n"));
+    let (of_work, path, text) = (Arc::clone(files), folder.join(DIVERGED), format!("{what}\n"));
     let write =
         async move { replace_file(&*of_work, &path, text.as_bytes()).await.map_err(std::io::Error::other) };
     if let Err(error) = work(files, write).await {
@@ -22,7 +25,7 @@ pub(crate) async fn mark_diverged(files: &Arc<dyn Files>, folder: &Path, what: S
 
 /// Refuses a folder that has the mark.
 pub(super) fn check_not_diverged(files: &dyn Files, folder: &Path) -> Result<(), FolderError> {
-    let path = folder.join("diverged");
+    let path = folder.join(DIVERGED);
     if !files.exists(&path) {
         return Ok(());
     }

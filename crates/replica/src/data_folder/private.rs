@@ -3,12 +3,13 @@
 //! Owns: taking the rights of other accounts away from a folder that an earlier version or a person left readable.
 //! Never: changes files that aren't the node's, or keeps a node from starting.
 
+use super::diverged::DIVERGED;
 use kunci_process::files::Files;
 use std::io;
 use std::path::Path;
 
 /// The node's own files and folders, in the order in which they are made private.
-const OWN: [&str; 5] = ["log", "snapshots", "identity", "identity.tmp", "lock"];
+const OWN: [&str; 6] = ["log", "snapshots", "identity", "identity.tmp", "lock", DIVERGED];
 /// Beginnings of other names that may be in a folder that belongs to the node alone.
 const BESIDE: [&str; 2] = ["audit", "lost+found"];
 
