@@ -15,12 +15,12 @@ async fn answers_to_entries_from_before_a_read_do_not_prove_the_lead_for_it() {
     let followers: Vec<&Node> = cluster.nodes.iter().filter(|node| node.member.peer != member.peer).collect();
     grant(leader, 0).await.unwrap();
     sleep(STEP).await;
-    let before = leader.status().last_index;
+    let before = leader.readings().last_index;
     followers.iter().for_each(|node| cluster.cuts.delay_answers(&member.peer, &node.member.peer));
 
     let read = async {
         until("both have the entry", || {
-            followers.iter().all(|node| node.replica.status().last_index > before)
+            followers.iter().all(|node| node.replica.readings().last_index > before)
         })
         .await;
         followers.iter().for_each(|node| cluster.cuts.cut_both_ways(&member.peer, &node.member.peer));
