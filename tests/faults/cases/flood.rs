@@ -18,6 +18,8 @@ use tokio_util::sync::CancellationToken;
 /// Connections of the flood, and what each asks for at once: more together than wait for a log entry.
 const CONNECTIONS: usize = 80;
 const REQUESTS: usize = 2_000;
+/// Each connection asks again until this time is over: a fast machine would end the flood before the quiet caller has felt it.
+const FLOODS_FOR: Duration = Duration::from_secs(3);
 /// A node without optimisation reads lines more slowly than it commits them, and would never fill the usual queue.
 const QUEUED_MAX: &str = "512";
 /// A sync of each follower takes so much longer: the cluster commits at most four entries meanwhile.
@@ -72,7 +74,7 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
     // One that isn't decided within two seconds is cancelled, which is decided as well.
     let decided = count("H") + count("T");
     assert!(refused > 0 && decided > 0, "{seen:?}");
-    assert_eq!(refused + decided, CONNECTIONS * REQUESTS, "{seen:?}");
+    assert_eq!(refused + decided, seen.asked, "{seen:?}");
     let (took, head) = seen.over_http.as_ref().unwrap_or_else(|| panic!("HTTP refuses nothing: {seen:?}"));
     assert!(head.contains("\r\nretry-after: 1\r\n"), "{head}");
     assert!(*took < REFUSED_WITHIN, "refused after {took:?}");
@@ -84,6 +86,8 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
 /// What the flood was answered with.
 #[derive(Debug, Default)]
 struct FloodAnswers {
+    /// How many tries were sent.
+    asked: usize,
     /// How often, by kind; of a refusal with its code and what belongs to it.
     answers: BTreeMap<String, usize>,
     /// The first refusal over HTTP: after what time, and its head.
@@ -99,17 +103,22 @@ async fn flood(address: SocketAddr) -> FloodAnswers {
     (0..REQUESTS).for_each(|number| writeln!(asks, "A flood/one 60 try #{number}").unwrap());
     // Before the flood: these calls prove no caller either, so they would share its queue and its refusals.
     let quiet = make_caller(address, "quiet", "{}").await;
-    let mut flood = JoinSet::new();
-    for _ in 0..CONNECTIONS {
+    let (mut flood, began) = (JoinSet::new(), Instant::now());
+    let ask = || {
         let asks = asks.clone();
-        flood.spawn(async move { ask_natively(address, &asks).await });
-    }
+        async move { ask_natively(address, &asks).await }
+    };
+    (0..CONNECTIONS).for_each(|_| drop(flood.spawn(ask())));
     let ended = CancellationToken::new();
     let quiet = tokio::spawn(ask_quietly(address, quiet, ended.clone()));
     let mut over_http = JoinSet::new();
     over_http.spawn(refused_over_http(address));
     let mut seen = FloodAnswers::default();
     while let Some(answers) = flood.join_next().await {
+        seen.asked += REQUESTS;
+        if began.elapsed() < FLOODS_FOR {
+            flood.spawn(ask());
+        }
         answers
             .unwrap()
             .into_iter()
