@@ -292,8 +292,12 @@ async fn a_log_cut_at_any_byte_of_any_file_keeps_all_whole_records_or_refuses_to
     let content = fs::read(last).unwrap();
     let mut votes = Vec::new();
     for cut in 0..=content.len() {
-        let (log, _) = LogStore::open(cut_copy(last, &content[..cut]).path(), &small_files()).await.unwrap();
-        votes.push(log.vote().unwrap());
+        let vote_of =
+            async |copy: &Path| LogStore::open(copy, &small_files()).await.unwrap().0.vote().unwrap();
+        let (marked, unmarked) = (cut_copy(last, &content[..cut]), cut_copy(last, &content[..cut]));
+        fs::remove_file(unmarked.path().join("synced")).unwrap();
+        assert_eq!(vote_of(marked.path()).await, Some(vote(2)), "the mark keeps the vote, byte {cut}");
+        votes.push(vote_of(unmarked.path()).await);
     }
     votes.dedup();
     assert_eq!(votes, [Some(vote(1)), Some(vote(2))], "the second vote is the last record");
