@@ -1,7 +1,7 @@
 //! The health of the members: their latest reports.
 //!
 //! Owns: keeping them while they are fresh. Never: decides who leads or votes; a
-//! report may be a second old.
+//! report may be a second old. Only `quorum/abstention` reads them for an election, to learn that no voter has an entry.
 
 use crate::member_report::{MemberReport, MemberReports};
 use kunci_types::NodeId;
