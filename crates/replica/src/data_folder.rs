@@ -36,6 +36,8 @@ pub struct Expected {
     pub node_id: Option<NodeId>,
     /// The cluster.
     pub cluster_id: Option<ClusterId>,
+    /// For a new folder: the earlier member whose certificate the node keeps.
+    pub certificate_of: Option<NodeId>,
     /// For a new cluster: every token will be larger than this.
     pub token_floor: Option<Revision>,
     /// For a new folder: the agreement of its cluster, a quorum unless this says otherwise.
@@ -152,9 +154,11 @@ async fn new_identity(files: &dyn Files, path: &Path, expected: Expected) -> Res
     if let Some(found) = existing_data(files, path)? {
         return Err(FolderError::IdentityMissing { folder: path.to_owned(), found });
     }
+    let node_id = expected.node_id.unwrap_or(NodeId::new(1));
     let identity = Identity {
         cluster_id: expected.cluster_id.map_or_else(|| draw_cluster_id(path), Ok)?,
-        node_id: expected.node_id.unwrap_or(NodeId::new(1)),
+        node_id,
+        id_in_certificate: expected.certificate_of.unwrap_or(node_id),
         agreement: expected.agreement.unwrap_or(AgreementName::Quorum),
         token_floor: expected.token_floor.unwrap_or(Revision::ZERO),
         has_started: false,

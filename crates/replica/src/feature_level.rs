@@ -59,7 +59,7 @@ impl ReplicaParts {
         if crate::planted::is(crate::planted::Bug::LevelRaisedUnasked) {
             return Ok(());
         }
-        let why = match self.dialer.who(&member.peer, node_id).await {
+        let why = match self.dialer.who(&member.peer, self.roster.id_in_certificate(node_id)).await {
             Ok(NodeAtAddress::Node { cluster_id, node_id: found, member })
                 if (cluster_id, found) == (self.me.cluster_id, node_id) =>
             {

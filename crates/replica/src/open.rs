@@ -38,7 +38,7 @@ impl Replica {
     pub async fn open(config: ReplicaConfig, endpoint: PeerEndpoint) -> Result<Self, OpenError> {
         let folder = DataFolder::open_existing(&config.data)?;
         check_fits(&config, folder.identity())?;
-        endpoint.check_is_for(folder.identity().node_id)?;
+        endpoint.check_is_for(folder.identity().id_in_certificate)?;
         start(config, endpoint, folder, Founded::Earlier).await
     }
 
@@ -54,7 +54,7 @@ impl Replica {
         let node_id = config.id_by_peers()?.unwrap_or(FOUNDER);
         endpoint.check_is_for(node_id)?;
         let agreement = Some(config.agreement.name());
-        let expected = Expected { node_id: Some(node_id), cluster_id: None, token_floor, agreement };
+        let expected = Expected { node_id: Some(node_id), token_floor, agreement, ..Expected::default() };
         let folder = new_folder(&config.data, expected).await?;
         start(config, endpoint, folder, Founded::Now).await
     }
@@ -68,10 +68,14 @@ impl Replica {
         endpoint: PeerEndpoint,
         invited: Invited,
     ) -> Result<Self, OpenError> {
-        endpoint.check_is_for(invited.node_id)?;
-        let (node_id, cluster_id) = (Some(invited.node_id), Some(invited.cluster_id));
-        let expected =
-            Expected { node_id, cluster_id, token_floor: None, agreement: Some(config.agreement.name()) };
+        endpoint.check_is_for(invited.certificate_of.unwrap_or(invited.node_id))?;
+        let expected = Expected {
+            node_id: Some(invited.node_id),
+            cluster_id: Some(invited.cluster_id),
+            certificate_of: invited.certificate_of,
+            token_floor: None,
+            agreement: Some(config.agreement.name()),
+        };
         let folder = new_folder(&config.data, expected).await?;
         let replica = start(config, endpoint, folder, Founded::Earlier).await?;
         invited.accept();

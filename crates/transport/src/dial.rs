@@ -160,7 +160,8 @@ impl Dialer {
         purpose: Purpose,
     ) -> Result<PeerConnection, DialError> {
         let call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
-        let (stream, welcome) = call.shake(to, &self.hello(Some(to), purpose)).await?;
+        let (stream, welcome) =
+            call.shake(self.roster.id_in_certificate(to), &self.hello(Some(to), purpose)).await?;
         let expected = NodeIdentity { cluster_id: self.me.cluster_id, node_id: to };
         match welcome.place {
             Some(place) if place == expected => Ok(PeerConnection::over(stream)),
@@ -170,7 +171,13 @@ impl Dialer {
     }
 
     fn hello(&self, to: Option<NodeId>, purpose: Purpose) -> Hello {
-        Hello { peers: self.roster.peers().cloned(), ..Hello::new(self.me, to, purpose) }
+        let certificate_of = self.security.id_in_certificate().filter(|named| *named != self.me.node_id);
+        Hello { peers: self.roster.peers().cloned(), certificate_of, ..Hello::new(self.me, to, purpose) }
+    }
+
+    /// Whether nodes prove by certificates who they are.
+    pub fn has_tls(&self) -> bool {
+        matches!(self.security, PeerSecurity::Tls(_))
     }
 
     /// Whether the system at `address` is there and says that no process listens. Not so while nothing is heard.
@@ -182,14 +189,13 @@ impl Dialer {
         }
     }
 
-    /// Who is at `address`? `next_id` is the id that a new node there would get: with TLS, its certificate must be
-    /// for that. Within 1 s.
+    /// Who is at `address`? With TLS, its certificate must name the id `named`. Within 1 s.
     ///
     /// # Errors
     /// When that can't be told.
-    pub async fn who(&self, address: &str, next_id: NodeId) -> Result<NodeAtAddress, DialError> {
+    pub async fn who(&self, address: &str, named: NodeId) -> Result<NodeAtAddress, DialError> {
         let call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
-        let (_, welcome) = call.shake(next_id, &self.hello(None, Purpose::Identify)).await?;
+        let (_, welcome) = call.shake(named, &self.hello(None, Purpose::Identify)).await?;
         match (welcome.place, welcome.member) {
             (None, Some(member)) => Ok(NodeAtAddress::New { member }),
             (Some(NodeIdentity { cluster_id, node_id }), Some(member)) => {
@@ -199,19 +205,26 @@ impl Dialer {
         }
     }
 
-    /// Gives a new node its place in this cluster; returns once it has written that down, within 11 s.
+    /// Gives a new node its place in this cluster; returns once it has written that down, within 11 s. With TLS it shows
+    /// the certificate of `certificate_of`, or else that of its new id.
     ///
     /// # Errors
     /// Unless it refused, it may have taken the place up: only asking again who it is tells.
-    pub async fn invite(&self, address: &str, node_id: NodeId) -> Result<(), DialError> {
+    pub async fn invite(
+        &self,
+        address: &str,
+        node_id: NodeId,
+        certificate_of: Option<NodeId>,
+    ) -> Result<(), DialError> {
         let mut call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
-        let (mut stream, welcome) = call.shake(node_id, &self.hello(None, Purpose::Identify)).await?;
+        let named = certificate_of.unwrap_or(node_id);
+        let (mut stream, welcome) = call.shake(named, &self.hello(None, Purpose::Identify)).await?;
         if let Some(place) = welcome.place {
             return Err(call.refused(RefusalCode::HasCluster, format!("it is {place} already")));
         }
         call.until = kunci_process::now() + ACCEPT_WITHIN;
         let place = NodeIdentity { cluster_id: self.me.cluster_id, node_id };
-        call.exchange(DialStep::Invite, &mut stream, &Invitation { place }).await?;
+        call.exchange(DialStep::Invite, &mut stream, &Invitation { place, certificate_of }).await?;
         Ok(())
     }
 }
@@ -224,15 +237,19 @@ struct DialAttempt<'a> {
 }
 
 impl DialAttempt<'_> {
-    /// Connects, with TLS to the node `to`, says `hello`, and waits for the welcome.
-    async fn shake(&self, to: NodeId, hello: &Hello) -> Result<(BoxedStream, HandshakeWelcome), DialError> {
+    /// Connects, says `hello`, and waits for the welcome. With TLS, the other's certificate must name the id `named`.
+    async fn shake(
+        &self,
+        named: NodeId,
+        hello: &Hello,
+    ) -> Result<(BoxedStream, HandshakeWelcome), DialError> {
         let connecting = streams::connect(&self.dialer.network, self.address);
         let plain = self.in_time(DialStep::Connect, connecting).await?;
         let plain = plain.map_err(|error| self.broken(DialStep::Connect, error))?;
         let mut stream = match &self.dialer.security {
             PeerSecurity::Plain => plain,
             PeerSecurity::Tls(tls) => {
-                let agreed = self.in_time(DialStep::AgreeOnTls, tls.connect(plain, to)).await?;
+                let agreed = self.in_time(DialStep::AgreeOnTls, tls.connect(plain, named)).await?;
                 agreed.map_err(|error| self.broken(DialStep::AgreeOnTls, error))?
             }
         };

@@ -57,6 +57,8 @@ pub struct Invited {
     pub cluster_id: ClusterId,
     /// The id that this node gets in it.
     pub node_id: NodeId,
+    /// The earlier member whose certificate this node keeps.
+    pub certificate_of: Option<NodeId>,
     accepted: oneshot::Sender<()>,
 }
 
@@ -99,7 +101,7 @@ impl PeerEndpoint {
         Dialer::new(self.network.clone(), self.security.clone(), me, roster)
     }
 
-    /// Checks that the certificate, if there is one, lets this node be `node_id`.
+    /// Checks that the certificate, if there is one, names `node_id`.
     ///
     /// # Errors
     /// When it is for another name.

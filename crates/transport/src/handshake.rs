@@ -180,6 +180,9 @@ pub(crate) struct Hello {
     /// The caller's `peers`; `None` in a quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) peers: Option<Peers>,
+    /// The earlier member whose certificate the caller shows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) certificate_of: Option<NodeId>,
 }
 
 impl Hello {
@@ -191,6 +194,7 @@ impl Hello {
             caller: me.into(),
             to,
             peers: None,
+            certificate_of: None,
         }
     }
 
@@ -248,6 +252,9 @@ impl HandshakeRefusal {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Invitation {
     pub(crate) place: NodeIdentity,
+    /// The earlier member whose certificate the node keeps.
+    #[serde(default)]
+    pub(crate) certificate_of: Option<NodeId>,
 }
 
 /// Why a message can't be read.

@@ -21,6 +21,9 @@ pub struct Member {
     /// The member whose place it takes once it has caught up.
     #[serde(default)]
     pub replaces: Option<NodeId>,
+    /// The earlier member whose certificate it has kept. `None` when its certificate names its own id.
+    #[serde(default)]
+    pub certificate_of: Option<NodeId>,
     /// Whether it speaks TLS with clients.
     #[serde(default)]
     pub tls: bool,

@@ -112,6 +112,29 @@ impl Roster {
         self.known().members.get(&node_id).cloned()
     }
 
+    /// The id that the certificate of a node names: its own, unless it is a member that has kept an earlier one's.
+    pub fn id_in_certificate(&self, node_id: NodeId) -> NodeId {
+        self.known().members.get(&node_id).and_then(|member| member.certificate_of).unwrap_or(node_id)
+    }
+
+    /// Whether `node_id` may show the certificate that names `named`.
+    ///
+    /// A certificate is good until its last holder is removed. So a node that isn't known yet may have any but those.
+    pub(crate) fn allows_certificate(&self, node_id: NodeId, named: NodeId) -> bool {
+        if named == node_id {
+            return true;
+        }
+        match self.standing(node_id) {
+            RosterStatus::Member => self.id_in_certificate(node_id) == named,
+            // It is refused for its removal, and must learn of that.
+            RosterStatus::Removed => true,
+            RosterStatus::Newer => {
+                self.standing(named) != RosterStatus::Removed
+                    || self.known().members.values().any(|member| member.certificate_of == Some(named))
+            }
+        }
+    }
+
     /// Notes a sign of life: bytes of a member that passed its handshake.
     pub fn heard_from(&self, node_id: NodeId) {
         let mut known = self.known();

@@ -34,7 +34,7 @@ pub enum PeerSecurity {
 }
 
 impl PeerSecurity {
-    /// Checks that this node can show itself as `node_id`.
+    /// Checks that this node's certificate names `node_id`, as each later one must.
     ///
     /// # Errors
     /// When its certificate is for another name.
@@ -42,6 +42,14 @@ impl PeerSecurity {
         match self {
             Self::Plain => Ok(()),
             Self::Tls(tls) => tls.check_is_for(node_id),
+        }
+    }
+
+    /// The id that this node's certificate names, once that was checked.
+    pub(crate) fn id_in_certificate(&self) -> Option<NodeId> {
+        match self {
+            Self::Plain => None,
+            Self::Tls(tls) => tls.shared.node_id.get().copied(),
         }
     }
 
@@ -75,7 +83,7 @@ pub struct PeerTls {
 
 struct PeerTlsState {
     current: RwLock<Arc<LoadedTls>>,
-    /// Which node this is, once that is known.
+    /// The id that the certificate must name, once that is known.
     node_id: OnceLock<NodeId>,
 }
 
@@ -215,7 +223,7 @@ pub(crate) struct ShownCertificate {
 }
 
 impl ShownCertificate {
-    /// Checks that the other node may say that it is `node_id`.
+    /// Checks that the certificate names `node_id`.
     ///
     /// # Errors
     /// Says which names its certificate has.

@@ -49,7 +49,7 @@ pub(crate) enum ClusterVerb {
     /// Let members that have lost their data come back under new ids. Meant to be run every few minutes.
     ///
     /// It replaces each voter at whose addresses a node with an empty data folder answers, one at a time, and only while the others
-    /// are a quorum. With TLS between members, that node needs the certificate of the next id first.
+    /// are a quorum. With TLS between members, that node keeps its certificate.
     #[command(after_help = CODES)]
     Mend(MendArgs),
     /// Form a cluster with the node at --endpoints, which belongs to none yet, as its only member.

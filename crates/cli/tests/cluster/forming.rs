@@ -1,25 +1,10 @@
 //! `kunci cluster form` and `mend`, and the probes: what a supervisor or a job runs without a person.
 
-use crate::node::Node;
-use crate::support::{Single, acquire, cluster, done, holder, kunci, refused, until, voters, words};
+use crate::support::{Single, acquire, done, endpoints, holder, kunci, refused, until, voters, words};
 use std::path::Path;
 
 fn three(folder: &Path) -> [Single; 3] {
     ["a", "b", "c"].map(|name| Single::start(folder, name, &[]))
-}
-
-fn endpoints(nodes: &[Single]) -> String {
-    let addresses: Vec<_> = nodes.iter().map(|node| node.http().to_string()).collect();
-    format!("--endpoints {}", addresses.join(","))
-}
-
-/// Kills a node, and starts it at the same addresses with another data folder.
-fn with_folder(old: Single, data: &Path) -> Single {
-    let (http, Single { node, peer }) = (old.http(), old);
-    node.kill();
-    let node = Node::spawn_at(data, http, &["--peer", &peer, "--wait-for-cluster"]);
-    until("the node answers again", || cluster(http));
-    Single { node, peer }
 }
 
 #[test]
@@ -80,23 +65,23 @@ fn mend_replaces_an_emptied_member_unless_its_data_comes_back_or_the_quorum_is_g
     let token = acquire(nodes[0].http(), "kept", "a")["fencingToken"].as_u64().unwrap();
     let [a, b, c] = nodes;
 
-    let a = with_folder(a, &data("unmounted"));
+    let a = a.with_folder(&data("unmounted"), &[]);
     let waiting = std::fs::File::create(data("mend.log")).unwrap();
     let mut mend = std::process::Command::new(env!("CARGO_BIN_EXE_kunci"));
     mend.args(format!("cluster mend --after 8s {all}").split(' ')).stderr(waiting.try_clone().unwrap());
     let mut mend = mend.stdout(waiting).spawn().unwrap();
     let said = || std::fs::read_to_string(data("mend.log")).unwrap();
     until("mend waits", || said().contains("without data: node 1").then_some(()));
-    let a = with_folder(a, &data("a"));
+    let a = a.with_folder(&data("a"), &[]);
     assert!(mend.wait().unwrap().success() && said().contains("no member that answers"), "{}", said());
 
-    let a = with_folder(a, &data("emptied"));
+    let a = a.with_folder(&data("emptied"), &[]);
     let mended = done(&format!("cluster mend --after 0s {all}"));
     assert_eq!(mended, "node 4 is a voter, in the place of node 1\n");
     until("the old member is gone", || (voters(&b.cluster()) == [2, 3, 4]).then_some(()));
     assert_eq!(until("a lock is read", || holder(a.http(), "kept")), ("a".to_owned(), token));
 
-    let _emptied = [with_folder(a, &data("lost-a")), with_folder(b, &data("lost-b"))];
+    let _emptied = [a.with_folder(&data("lost-a"), &[]), b.with_folder(&data("lost-b"), &[])];
     let said = refused(1, &format!("cluster mend --after 0s {all}"));
     assert!(said.contains("only 1 of 3 voters have their data"), "{said}");
     assert_eq!(voters(&c.cluster()), [2, 3, 4]);

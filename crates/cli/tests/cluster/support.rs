@@ -114,6 +114,21 @@ impl Single {
     pub(crate) fn cluster(&self) -> Value {
         until("the node answers", || cluster(self.http()))
     }
+
+    /// Kills it, and starts it at the same addresses with this data folder and these flags.
+    pub(crate) fn with_folder(self, data: &Path, flags: &[&str]) -> Self {
+        let (http, Self { node, peer }) = (self.http(), self);
+        node.kill();
+        let node = Node::spawn_at(data, http, &[&["--peer", &peer, "--wait-for-cluster"], flags].concat());
+        until("the node answers again", || cluster(http));
+        Self { node, peer }
+    }
+}
+
+/// The flag that names these nodes.
+pub(crate) fn endpoints(nodes: &[Single]) -> String {
+    let addresses: Vec<_> = nodes.iter().map(|node| node.http().to_string()).collect();
+    format!("--endpoints {}", addresses.join(","))
 }
 
 /// A block of ports that was free a moment ago, below the range that the system uses for outgoing connections.

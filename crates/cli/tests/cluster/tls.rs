@@ -1,7 +1,7 @@
 //! Members that prove to each other who they are.
 
 use crate::node::{Node, free_port};
-use crate::support::{Single, acquire, cluster, done, holder, kunci, refused, until, voters};
+use crate::support::{Single, acquire, cluster, done, endpoints, holder, kunci, refused, until, voters};
 use std::path::{Path, PathBuf};
 
 /// An authority made by `kunci cert` for one test.
@@ -18,7 +18,7 @@ impl Authority {
     /// Makes a certificate for this id, and returns the flags of a node that has it.
     fn flags(&self, node_id: u64) -> [String; 3] {
         let at = self.folder.display();
-        done(&format!("cert node {node_id} --folder {at}"));
+        done(&format!("cert node {node_id} --replace --folder {at}"));
         [
             format!("--peer-ca={at}/ca.pem"),
             format!("--peer-cert={at}/node-{node_id}.pem"),
@@ -29,6 +29,11 @@ impl Authority {
     /// Starts a node with a certificate for this id.
     fn start(&self, name: &str, node_id: u64) -> Single {
         Single::start(&self.folder, name, &self.flags(node_id).each_ref().map(String::as_str))
+    }
+
+    /// Starts a node again, with the data folder `name` and a certificate for this id.
+    fn restart(&self, node: Single, name: &str, node_id: u64) -> Single {
+        node.with_folder(&self.folder.join(name), &self.flags(node_id).each_ref().map(String::as_str))
     }
 }
 
@@ -69,6 +74,35 @@ fn only_a_node_whose_certificate_names_its_id_joins() {
     let b = authority.start("b", 2);
     assert_eq!(done(&format!("cluster add {} --endpoints {}", b.peer, a.url())), "node 2 is a voter\n");
     acquire(b.http(), "r", "w");
+}
+
+#[test]
+fn an_emptied_node_comes_back_with_its_old_certificate_or_with_that_of_its_new_id() {
+    let folder = tempfile::tempdir().unwrap();
+    let authority = Authority::new(folder.path());
+    let nodes = [("a", 1), ("b", 2), ("c", 3)].map(|(name, node_id)| authority.start(name, node_id));
+    let all = endpoints(&nodes);
+    done(&format!("cluster form --open {all}"));
+    let token = acquire(nodes[0].http(), "kept", "w")["fencingToken"].as_u64().unwrap();
+    let [a, b, _c] = nodes;
+    let mend = |old: u64, new: u64| {
+        let mended = done(&format!("cluster mend --after 0s {all}"));
+        assert_eq!(mended, format!("node {new} is a voter, in the place of node {old}\n"));
+        until("the old member is gone", || (!voters(&a.cluster()).contains(&old)).then_some(()));
+    };
+
+    let b = authority.restart(b, "emptied", 2);
+    mend(2, 4);
+    let b = authority.restart(b, "emptied-again", 2);
+    mend(4, 5);
+
+    // After a restart it calls the others, and they call it.
+    let b = authority.restart(b, "emptied-again", 2);
+    until("it leads", || kunci(&format!("cluster transfer 5 {all}")).status.success().then_some(()));
+    assert_eq!(until("a lock is read", || holder(a.http(), "kept")), ("w".to_owned(), token));
+
+    let _b = authority.restart(b, "with-a-new-certificate", 6);
+    mend(5, 6);
 }
 
 #[test]

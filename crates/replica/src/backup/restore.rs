@@ -83,6 +83,7 @@ impl Backup {
         let identity = Identity {
             cluster_id,
             node_id: FOUNDER,
+            id_in_certificate: FOUNDER,
             agreement: options.agreement,
             token_floor: revision,
             has_started: true,

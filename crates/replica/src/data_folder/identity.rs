@@ -27,6 +27,8 @@ pub struct Identity {
     pub cluster_id: ClusterId,
     /// The node in it.
     pub node_id: NodeId,
+    /// The id that its certificate for peers must name: its own, or that of the earlier member whose certificate it has kept.
+    pub id_in_certificate: NodeId,
     /// How the nodes of the cluster agree.
     pub agreement: AgreementName,
     /// Every token of the cluster is larger than this. Set when the cluster was formed on this node.
@@ -37,11 +39,11 @@ pub struct Identity {
 
 impl Identity {
     fn to_text(self) -> String {
-        let Self { cluster_id, node_id, agreement, token_floor, has_started } = self;
+        let Self { cluster_id, node_id, id_in_certificate, agreement, token_floor, has_started } = self;
         let agreement = agreement.as_str();
         let body = format!(
             "{FIRST_LINE}\nformat {FOLDER_FORMAT}\ncluster {cluster_id}\nnode {node_id}\n\
-             agreement {agreement}\nfloor {token_floor}\nstarted {has_started}\n"
+             certificate {id_in_certificate}\nagreement {agreement}\nfloor {token_floor}\nstarted {has_started}\n"
         );
         let checksum = crc32fast::hash(body.as_bytes());
         format!("{body}checksum {checksum:08x}\n")
@@ -89,6 +91,10 @@ impl Identity {
                 .parse()
                 .map(NodeId::new)
                 .map_err(|_| damaged("its node isn't a number"))?,
+            id_in_certificate: field("certificate")?
+                .parse()
+                .map(NodeId::new)
+                .map_err(|_| damaged("its certificate isn't a number"))?,
             agreement: AgreementName::parse(&field("agreement")?)
                 .ok_or_else(|| damaged("its agreement isn't quorum or priority"))?,
             token_floor: field("floor")?

@@ -126,7 +126,7 @@ impl Priority {
             DialError::Refused { code: RefusalCode::NoCluster, .. } => {
                 self.sighted(node_id, Sighting::Ended);
                 let leads = self.standing.borrow().role == PriorityRole::Leader;
-                if leads && let Err(refused) = self.parts.dialer.invite(address, node_id).await {
+                if leads && let Err(refused) = self.parts.dialer.invite(address, node_id, None).await {
                     return refused.to_string();
                 }
                 return format!("{address} has an empty data folder, and the leader takes it in");

@@ -49,9 +49,13 @@ impl Quorum {
         // One whose invitation was lost is asked for by the id that it has already.
         let pending =
             known.filter(|id| !membership.voters.contains(id) && matched(&self.metrics(), *id).is_none());
-        // A certificate names its node, so one has to know whom to expect.
-        let expected = known.filter(|id| Some(*id) != replaces).unwrap_or(next_id);
-        let member = match self.who(peer, expected).await? {
+        // A certificate names an id, so one has to know which to expect.
+        let named_by = |id| membership.members[&id].certificate_of.unwrap_or(id);
+        let named = match known {
+            Some(id) if known != replaces || self.shows_certificate(peer, named_by(id)).await => named_by(id),
+            Some(_) | None => next_id,
+        };
+        let member = match self.who(peer, named).await? {
             NodeAtAddress::Node { cluster_id, .. } if cluster_id != self.parts.me.cluster_id => {
                 return Err(ChangeRefused::OtherCluster { address: peer.to_owned(), found: cluster_id });
             }
@@ -68,7 +72,7 @@ impl Quorum {
             NodeAtAddress::New { member } => member,
         };
         if let Some(node_id) = pending {
-            self.invite(peer, node_id).await?;
+            self.invite(peer, node_id, named).await?;
             return Ok(Added { node_id, repeated: Repeated::Yes });
         }
         if let Some(node_id) = known.filter(|id| Some(*id) != replaces) {
@@ -78,12 +82,12 @@ impl Quorum {
         check_knows(&member, self.parts.feature_level())?;
         if member.peer != peer {
             // The others will use the address that the node says it has.
-            self.who(&member.peer, next_id).await?;
+            self.who(&member.peer, named).await?;
         }
-        let member = Member { replaces, ..member };
+        let member = Member { replaces, certificate_of: (named != next_id).then_some(named), ..member };
         let nodes = BTreeMap::from([(next_id, member)]);
         self.change(ChangeMembers::AddNodes(nodes)).await?;
-        if let Err(refused) = self.invite(peer, next_id).await {
+        if let Err(refused) = self.invite(peer, next_id, named).await {
             // Its id is used up; that is cheaper than a member that may never come.
             drop(self.change(ChangeMembers::RemoveNodes(BTreeSet::from([next_id]))).await);
             return Err(refused);
@@ -168,14 +172,22 @@ impl Quorum {
         timeout(SETTLED_WITHIN, settled).await.map_err(half_done)?
     }
 
-    async fn who(&self, address: &str, next_id: NodeId) -> Result<NodeAtAddress, ChangeRefused> {
-        self.parts.dialer.who(address, next_id).await.map_err(|error| unreachable(address, &error))
+    /// A member that has lost only its data still has its certificate, and may keep it under its new id (decision 45).
+    async fn shows_certificate(&self, address: &str, named: NodeId) -> bool {
+        self.parts.dialer.has_tls() && self.who(address, named).await.is_ok()
     }
 
-    async fn invite(&self, address: &str, node_id: NodeId) -> Result<(), ChangeRefused> {
-        let Err(error) = self.parts.dialer.invite(address, node_id).await else { return Ok(()) };
+    async fn who(&self, address: &str, named: NodeId) -> Result<NodeAtAddress, ChangeRefused> {
+        self.parts.dialer.who(address, named).await.map_err(|error| unreachable(address, &error))
+    }
+
+    async fn invite(&self, address: &str, node_id: NodeId, named: NodeId) -> Result<(), ChangeRefused> {
+        let certificate_of = (named != node_id).then_some(named);
+        let Err(error) = self.parts.dialer.invite(address, node_id, certificate_of).await else {
+            return Ok(());
+        };
         // The answer may be what was lost.
-        match self.who(address, node_id).await {
+        match self.who(address, named).await {
             Ok(NodeAtAddress::Node { node_id: there, cluster_id, .. })
                 if there == node_id && cluster_id == self.parts.me.cluster_id =>
             {

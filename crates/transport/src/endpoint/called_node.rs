@@ -61,7 +61,7 @@ impl CalledNode {
     ) -> Result<(u16, Destination<'_>), HandshakeRefusal> {
         let (version, purpose) = understand(hello)?;
         if let Some(shown) = shown {
-            shown.check_is(hello.caller.node_id).map_err(|text| {
+            self.check_certificate(hello, shown).map_err(|text| {
                 HandshakeRefusal::new(RefusalCode::Certificate, format!("{}: {text}", hello.caller))
             })?;
         }
@@ -78,6 +78,19 @@ impl CalledNode {
             }
         };
         Ok((version, way))
+    }
+
+    /// Whether the caller shows the certificate that it says it has, and may have that one.
+    fn check_certificate(&self, hello: &Hello, shown: &ShownCertificate) -> Result<(), String> {
+        let node_id = hello.caller.node_id;
+        let named = hello.certificate_of.unwrap_or(node_id);
+        shown.check_is(named)?;
+        match self {
+            Self::Node(node) if !node.roster.allows_certificate(node_id, named) => {
+                Err(format!("it shows the certificate of node {named}, which the cluster didn't let it keep"))
+            }
+            Self::Node(_) | Self::New { .. } => Ok(()),
+        }
     }
 
     /// Whether the caller has this node's agreement, and gives no node another place in `peers`.
@@ -114,8 +127,9 @@ impl CalledNode {
     pub(super) fn invited(
         &self,
         inviter: NodeIdentity,
-        Invitation { place }: Invitation,
+        invitation: Invitation,
     ) -> Result<Admitted<'_>, HandshakeRefusal> {
+        let place = invitation.place;
         let (invitations, own_place) = match self {
             Self::New { member, peers, invitations } => {
                 (invitations, peers.as_ref().map(|peers| peers.id_of(&member.peer)))
@@ -135,7 +149,7 @@ impl CalledNode {
             return Err(HandshakeRefusal::new(RefusalCode::Other, text));
         }
         let busy = |_| HandshakeRefusal::new(RefusalCode::Busy, "the node is taking up another invitation");
-        Ok(Admitted::Invited(place, invitations.try_reserve().map_err(busy)?))
+        Ok(Admitted::Invited(invitation, invitations.try_reserve().map_err(busy)?))
     }
 }
 
@@ -225,7 +239,7 @@ pub(super) enum Admitted<'a> {
         place: ConnectionPermit,
         parts: mpsc::Permit<'a, Incoming>,
     },
-    Invited(NodeIdentity, mpsc::Permit<'a, Invited>),
+    Invited(Invitation, mpsc::Permit<'a, Invited>),
 }
 
 impl Admitted<'_> {
@@ -235,11 +249,14 @@ impl Admitted<'_> {
                 let stream = Box::new(LimitedStream::new(stream, &node.closed, place));
                 parts.send(Incoming { from, purpose, connection: PeerConnection::over(stream) });
             }
-            Self::Invited(NodeIdentity { cluster_id, node_id }, parts) => {
+            Self::Invited(
+                Invitation { place: NodeIdentity { cluster_id, node_id }, certificate_of },
+                parts,
+            ) => {
                 let (accepted, is_accepted) = oneshot::channel();
                 // It outlives the lobby, which is over with the invitation.
                 kunci_process::spawn(timeout(ACCEPT_WITHIN, tell_inviter(stream, is_accepted)));
-                parts.send(Invited { cluster_id, node_id, accepted });
+                parts.send(Invited { cluster_id, node_id, certificate_of, accepted });
             }
         }
     }

@@ -251,7 +251,7 @@ async fn who_is_there_is_answered_to_nodes_of_any_cluster() {
     };
     assert_eq!(who, expected);
 
-    let (code, text) = code_and_text(open.dialer(other).invite("one:7402", NodeId::new(10)).await);
+    let (code, text) = code_and_text(open.dialer(other).invite("one:7402", NodeId::new(10), None).await);
     assert_eq!((code, text), (RefusalCode::HasCluster, format!("it is node 1 of cluster {OURS} already")));
 }
 
@@ -274,8 +274,8 @@ async fn a_node_of_no_cluster_says_who_it_is_and_takes_one_invitation() {
         let (code, _) = code_and_text(dialer.connect(NodeId::new(4), "one:7402", Purpose::Append).await);
         assert_eq!(code, RefusalCode::NoCluster);
         let (first, second) = tokio::join!(
-            dialer.invite("one:7402", NodeId::new(4)),
-            dialer.invite("one:7402", NodeId::new(5))
+            dialer.invite("one:7402", NodeId::new(4), None),
+            dialer.invite("one:7402", NodeId::new(5), None)
         );
         first.unwrap();
         second.unwrap_err();
@@ -305,14 +305,14 @@ async fn an_inviter_waits_ten_seconds_and_learns_when_the_place_is_not_taken() {
     let dialer = Dialer::new(wire.network(), PeerSecurity::Plain, node(1), roster());
     let me = member("new:7402");
 
-    let (refused, ()) = tokio::join!(dialer.invite("one:7402", NodeId::new(4)), async {
+    let (refused, ()) = tokio::join!(dialer.invite("one:7402", NodeId::new(4), None), async {
         drop(endpoint.invitation(&me, None).await);
     });
     assert!(matches!(refused, Err(DialError::Broken { doing: DialStep::Invite, .. })), "{refused:?}");
 
     let began = Instant::now();
     let (slow, invited) =
-        tokio::join!(dialer.invite("one:7402", NodeId::new(4)), endpoint.invitation(&me, None));
+        tokio::join!(dialer.invite("one:7402", NodeId::new(4), None), endpoint.invitation(&me, None));
     assert_eq!(words(slow), "invite the node at one:7402: no answer in time");
     assert!(began.elapsed() < Duration::from_secs(12));
     invited.accept();
@@ -325,7 +325,7 @@ async fn an_invitation_to_a_place_that_cannot_be_is_refused() {
     let me = member("new:7402");
     tokio::select! {
         _ = endpoint.invitation(&me, None) => panic!("taken up"),
-        refused = dialer.invite("one:7402", NodeId::new(0)) => assert_eq!(code_and_text(refused).0, RefusalCode::Other),
+        refused = dialer.invite("one:7402", NodeId::new(0), None) => assert_eq!(code_and_text(refused).0, RefusalCode::Other),
     }
 }
 
@@ -499,6 +499,35 @@ async fn a_certificate_of_another_node_is_refused_on_both_sides() {
     );
 }
 
+/// Node 4 has taken the place of node 2 and kept its certificate. Node 3 was removed, and nobody has kept that one's.
+#[tokio::test(start_paused = true)]
+async fn a_certificate_is_good_until_its_last_holder_is_removed() {
+    let (ca, roster) = (Ca::new(), Roster::default());
+    let fourth = Member { certificate_of: Some(NodeId::new(2)), ..member("two:7402") };
+    roster.update(BTreeMap::from([(NodeId::new(1), member("one:7402")), (NodeId::new(4), fourth)]));
+    roster.note_ids_used(NodeId::new(4));
+    let ((wire, end), (to, _incoming)) = (wire(), mpsc::channel(16));
+    let _guard = PeerEndpoint::new(end, tls(&ca, 1)).open(node(1), roster, member("one:7402"), to);
+    let refusal = async |node_id, named| {
+        let security = tls(&ca, named);
+        security.check_is_for(NodeId::new(named)).unwrap();
+        let dialer = Dialer::new(wire.network(), security, node(node_id), Roster::default());
+        let connected = dialer.connect(NodeId::new(1), "one:7402", Purpose::Ask).await;
+        connected.is_err().then(|| code_and_text(connected).0)
+    };
+
+    assert_eq!(refusal(4, 2).await, None);
+    assert_eq!(refusal(4, 1).await, Some(RefusalCode::Certificate), "that of another member");
+    assert_eq!(refusal(4, 3).await, Some(RefusalCode::Certificate));
+    assert_eq!(refusal(2, 2).await, Some(RefusalCode::Removed));
+    assert_eq!(refusal(3, 2).await, Some(RefusalCode::Removed));
+    // Node 1 may be behind, and not know yet who has taken whose place.
+    for named in [1, 2, 5] {
+        assert_eq!(refusal(9, named).await, None, "{named}");
+    }
+    assert_eq!(refusal(9, 3).await, Some(RefusalCode::Certificate), "a removed node passes for a new one");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_new_node_with_tls_needs_the_certificate_of_its_future_id() {
     let ca = Ca::new();
@@ -512,7 +541,7 @@ async fn a_new_node_with_tls_needs_the_certificate_of_its_future_id() {
             dialer.who("one:7402", NodeId::new(4)).await.unwrap(),
             NodeAtAddress::New { member: member("new:7402") }
         );
-        dialer.invite("one:7402", NodeId::new(4)).await.unwrap();
+        dialer.invite("one:7402", NodeId::new(4), None).await.unwrap();
     };
     let taking = async { endpoint.invitation(&me, None).await.accept() };
     tokio::join!(inviting, taking);

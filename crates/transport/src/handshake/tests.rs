@@ -123,6 +123,7 @@ async fn the_welcome_and_the_invitation_of_every_release_are_understood() {
         zone: Some("two".to_owned()),
         priority: 7,
         replaces: Some(NodeId::new(1)),
+        certificate_of: Some(NodeId::new(1)),
         tls: true,
         must_prove: false,
         version: crate::NodeVersion { number: "0.1.0".to_owned(), feature_level: 1 },
@@ -133,11 +134,12 @@ async fn the_welcome_and_the_invitation_of_every_release_are_understood() {
     };
     let welcome =
         HandshakeAnswer::Welcome(HandshakeWelcome { version: 1, place: Some(place), member: Some(member) });
+    let invitation = Invitation { place, certificate_of: Some(NodeId::new(1)) };
     let releases = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/upgrade");
     if std::env::var_os("KEEP_RELEASE").is_some() {
         let mut bytes = Vec::new();
         write(&mut bytes, &welcome).await.unwrap();
-        write(&mut bytes, &Invitation { place }).await.unwrap();
+        write(&mut bytes, &invitation).await.unwrap();
         let folder = releases.join(env!("CARGO_PKG_VERSION")).join("frames");
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join("identify"), bytes).unwrap();
@@ -149,6 +151,6 @@ async fn the_welcome_and_the_invitation_of_every_release_are_understood() {
     for folder in folders {
         let kept = &mut &std::fs::read(folder.join("frames/identify")).unwrap()[..];
         assert_eq!(read::<HandshakeAnswer>(kept).await.unwrap(), welcome);
-        assert_eq!(read::<Invitation>(kept).await.unwrap(), Invitation { place });
+        assert_eq!(read::<Invitation>(kept).await.unwrap(), invitation);
     }
 }

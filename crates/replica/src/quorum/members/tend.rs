@@ -64,7 +64,7 @@ impl Quorum {
             } else {
                 self.parts.member_health.lately(*id)?.member
             };
-            let now = Member { replaces: member.replaces, ..said };
+            let now = Member { replaces: member.replaces, certificate_of: member.certificate_of, ..said };
             (now != *member).then_some((*id, now))
         };
         let (id, now) = membership.members.iter().find_map(moved)?;

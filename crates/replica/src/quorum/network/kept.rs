@@ -70,6 +70,7 @@ fn member() -> Member {
         zone: Some("two".to_owned()),
         priority: 7,
         replaces: Some(NodeId::new(1)),
+        certificate_of: Some(NodeId::new(1)),
         tls: true,
         must_prove: false,
         version: NodeVersion { number: "0.1.0".to_owned(), feature_level: 1 },
