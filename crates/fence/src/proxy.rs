@@ -8,10 +8,12 @@ mod connection;
 mod doubt;
 mod exchange;
 mod head;
+mod patience;
 mod rules;
 mod settings;
 mod table;
 mod traffic;
+mod upload;
 
 pub use settings::{LogFormat, ProxySettings, SettingsError};
 

@@ -209,6 +209,11 @@ fn outcome_of(error: &PassError, front: &ProxyParts) -> RequestOutcome {
     }
 }
 
+/// A refusal of a request that may have had an effect.
+pub(super) fn broken(status: StatusCode, code: &'static str, title: &'static str, detail: &str) -> Problem {
+    Problem::new(status, code, title, detail).unknown()
+}
+
 pub(super) fn too_large(body_bytes_max: u64) -> Problem {
     let detail = format!("the body is larger than {body_bytes_max} bytes, which is limits.body_bytes_max");
     Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", "the body is too large", detail)

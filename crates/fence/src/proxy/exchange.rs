@@ -8,10 +8,12 @@
 //! side) the upstream may still be working on it, so its pass is dropped without being settled.
 
 use super::body::{Cut, Pieces};
-use super::connection::{ProxyParts, refusal, too_large};
+use super::connection::{ProxyParts, broken, refusal};
 use super::head;
+use super::patience::{BodyPatience, Patiences};
 use super::settings::ProxyTimes;
 use super::traffic::RequestOutcome;
+use super::upload::{UploadFault, upload};
 use crate::claim::Problem;
 use crate::passage::Pass;
 use bytes::Bytes;
@@ -29,7 +31,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
 /// How long the next piece of a body may take once a newer request waits for this one to end.
 const STALL_WHEN_SUPERSEDED: Duration = Duration::from_secs(1);
@@ -125,113 +127,6 @@ pub(super) async fn run(
         let detail = "the request's task ended without an answer";
         refusal(&broken(StatusCode::BAD_GATEWAY, "upstream_failed", "no answer", detail))
     })
-}
-
-/// A refusal of a request that may have had an effect.
-fn broken(status: StatusCode, code: &'static str, title: &'static str, detail: &str) -> Problem {
-    Problem::new(status, code, title, detail).unknown()
-}
-
-/// How long one side may take for a body: for the next piece, and for all that is left once a newer request waits for
-/// this one to end. Without the second limit, a sender of occasional pieces could block the newer request for ever.
-struct BodyPatience {
-    superseded: Pin<Box<dyn Future<Output = ()> + Send>>,
-    stall: Duration,
-    stall_when_superseded: Duration,
-    in_all: Duration,
-    /// The deadline for the whole body; `None` before a newer request waits.
-    until: Option<Instant>,
-}
-
-impl BodyPatience {
-    /// Returns when the time is up. May be dropped and called again for the next piece.
-    async fn over(&mut self) {
-        let until = match self.until {
-            Some(until) => until,
-            None => {
-                if timeout(self.stall, self.superseded.as_mut()).await.is_err() {
-                    return;
-                }
-                *self.until.insert(Instant::now() + self.in_all)
-            }
-        };
-        sleep_until(until.min(Instant::now() + self.stall_when_superseded)).await;
-    }
-}
-
-/// The patience with the client and with the upstream.
-struct Patiences {
-    client: BodyPatience,
-    upstream: BodyPatience,
-}
-
-/// Why a request's body didn't get through.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum UploadFault {
-    ClientGone,
-    Stalled,
-    TooLarge,
-    UpstreamStalled,
-}
-
-/// Passes a request's body on, piece by piece.
-async fn upload(
-    mut body: Incoming,
-    mut pieces: Pieces,
-    limit: u64,
-    mut patiences: Patiences,
-) -> Result<(), UploadFault> {
-    let mut left = limit;
-    let fault = loop {
-        let frame = tokio::select! {
-            frame = body.frame() => frame,
-            () = patiences.client.over() => break UploadFault::Stalled,
-        };
-        let frame = match frame {
-            None => {
-                pieces.finish();
-                return Ok(());
-            }
-            Some(Err(_)) => break UploadFault::ClientGone,
-            Some(Ok(frame)) => frame,
-        };
-        let length = frame.data_ref().map_or(0, Bytes::len) as u64;
-        match left.checked_sub(length) {
-            Some(less) => left = less,
-            None => break UploadFault::TooLarge,
-        }
-        let is_taken = tokio::select! {
-            is_taken = pieces.send(frame) => is_taken,
-            () = patiences.upstream.over() => break UploadFault::UpstreamStalled,
-        };
-        if !is_taken {
-            // The upstream has answered before it read everything; or its connection broke, and the answer says so.
-            return Ok(());
-        }
-    };
-    pieces.cut("the request's body wasn't received whole");
-    Err(fault)
-}
-
-impl UploadFault {
-    fn problem(self, limit: u64) -> Problem {
-        let title = "the request wasn't received whole";
-        match self {
-            Self::TooLarge => too_large(limit).unknown(),
-            Self::UpstreamStalled => broken(
-                StatusCode::GATEWAY_TIMEOUT,
-                "upstream_timeout",
-                "the upstream takes too long",
-                "the upstream stopped reading the request's body",
-            ),
-            Self::ClientGone | Self::Stalled => broken(
-                StatusCode::REQUEST_TIMEOUT,
-                "too_slow",
-                title,
-                "the request's body didn't arrive in time",
-            ),
-        }
-    }
 }
 
 /// The sender for the answer, which is used once.

@@ -2,24 +2,26 @@
 //!
 //! Owns: when it is read, when it is written, and when and how it ends. Never: what a request means.
 
+mod requests;
+
 use super::accept::last_word;
 use super::batch::RequestBatch;
 use super::call::{Call, Ended};
-use super::calls::{BatchKind, Peer, RequestEnd, StartedRequest, WaitEnds, begin, own_name, unreadable};
+use super::calls::{Peer, RequestEnd, own_name};
 use super::connections::{NativeConnections, at};
 use super::ends::Ends;
-use super::lines::{LineBuffer, READ_BYTES, ReceivedLine};
+use super::lines::{LineBuffer, READ_BYTES};
 use super::measured::measured;
 use super::order::{AnswerOrder, AnswerSlot, DueAnswer};
 use super::output::Output;
 use super::proof::ProofWatch;
-use super::route::{RequestRoute, changed, route_of};
-use crate::service::{CallSource, Refused, Service};
+use super::route::changed;
+use crate::service::{CallSource, Refused};
 use crate::streams::ClientStream;
 use futures::FutureExt as _;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use kunci_api::native::{Answer, BadLine, Hello, Line, Op, Outcome, Request, Subject, Tag};
+use kunci_api::native::{Answer, Line, Op, Outcome, Subject, Tag};
 use kunci_api::{Code, Problem};
 use kunci_process::sleep_until;
 use kunci_replica::Lead;
@@ -32,10 +34,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Lines that are taken at a time; then it is others' turn.
-const LINES_AT_ONCE: usize = 128;
-/// While the peer hasn't read this many bytes, no further request of it is processed.
-const UNREAD_BYTES_MANY: usize = 64 << 10;
 /// How long a connection may still send requests when the node stops.
 const LINGER: Duration = Duration::from_millis(100);
 /// For when nothing else is due.
@@ -189,129 +187,6 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         }
     }
 
-    /// Starts requests while there are some and the limits allow it, but not so many at once that other connections
-    /// wait.
-    fn take_lines(&mut self) {
-        if let Some((line, until)) = self.held.take() {
-            self.take(line, Some(until));
-        }
-        self.is_drained = false;
-        for _ in 0..LINES_AT_ONCE {
-            if !self.has_room() {
-                break;
-            }
-            let Some(came) = self.lines.next() else {
-                self.is_drained = true;
-                break;
-            };
-            // The bytes after it belong to the next line.
-            self.line_began = None;
-            match came {
-                ReceivedLine::Line(line) => self.take(line, None),
-                ReceivedLine::Bad(bad) => self.refuse(bad),
-                ReceivedLine::MoreOfTheSame => self.count_bad_line(),
-            }
-        }
-        self.go();
-    }
-
-    /// Whether another request may be taken.
-    fn has_room(&self) -> bool {
-        self.held.is_none()
-            && self.order.len() < self.shared.limits.in_flight_max
-            && self.output.len() < UNREAD_BYTES_MANY
-    }
-
-    /// Begins a request; `waited` says until when that was put off before.
-    fn take(&mut self, line: Line, waited: Option<Instant>) {
-        let Line { request, tag } = line;
-        let subject = request.subject();
-        if let (ProofWatch::Unwelcomed, Request::Acquire(_)) = (&self.proof, &request) {
-            return self.refuse_unwelcomed(subject, tag);
-        }
-        if subject.key.is_some()
-            && let Some(service) = self.shared.service.get()
-        {
-            match route_of(service, &request, &self.peer, waited) {
-                RequestRoute::Here => {}
-                RequestRoute::Later(until) => {
-                    self.held = Some((Line { request, tag }, until));
-                    self.changes.get_or_insert_with(|| {
-                        let mut changes = service.lead_changes();
-                        // One that was just missed counts too.
-                        changes.mark_changed();
-                        changes
-                    });
-                    return;
-                }
-                RequestRoute::Elsewhere(answer) => return self.answer(subject, tag, RequestEnd::at(*answer)),
-            }
-        }
-        self.changes = None;
-        if let Request::Hello(Hello { token: Some(token), .. }) = &request {
-            // Requests that came before are carried out for whom the client was then.
-            self.go();
-            self.peer.source.credentials =
-                self.shared.limits.proof.credentials(Some(token.reveal()), self.stream.identities());
-            self.proof = ProofWatch::default();
-        }
-        self.proof.begin(self.shared, &self.peer.source);
-        let place = self.order.enter(subject, tag).since(self.read_at);
-        self.ends.of_request(self.shared, &request);
-        let ends = WaitEnds { left: self.left.clone(), stop: self.shared.stop.clone() };
-        match begin(self.shared, request, &self.peer, &ends) {
-            StartedRequest::Alone(end) => {
-                // Calls begin in the order of their lines.
-                self.go();
-                self.calls.push(Call::Alone(Some(place), end));
-            }
-            StartedRequest::Together(service, kind) => self.join(service, place, kind),
-        }
-    }
-
-    /// Lets a request go with those before it, if they are of its kind.
-    fn join(&mut self, service: Service, place: AnswerSlot, kind: BatchKind) {
-        let (place, kind) = match &mut self.batch {
-            Some(batch) => match batch.add(place, kind) {
-                Ok(()) => return,
-                Err(back) => back,
-            },
-            None => (place, kind),
-        };
-        self.go();
-        self.batch = Some(RequestBatch::new(service, self.peer.source.clone(), place, kind));
-    }
-
-    /// Begins what goes together.
-    fn go(&mut self) {
-        self.calls.extend(self.batch.take().map(|batch| Call::Together(batch.begin())));
-    }
-
-    /// Answers a line that can't be read.
-    fn refuse(&mut self, bad: BadLine) {
-        let BadLine { subject, tag, why } = bad;
-        let end = unreadable(self.shared, &why);
-        match subject {
-            Some(subject) => self.answer(subject, tag, end),
-            None => self.say(None, tag, end),
-        }
-        if why.ends_connection() {
-            self.stop_reading();
-        } else if why.breaks_grammar() {
-            self.count_bad_line();
-        }
-    }
-
-    fn count_bad_line(&mut self) {
-        self.bad_lines += 1;
-        if self.bad_lines == self.shared.limits.bad_lines_max {
-            self.shared.measures.bad_lines.count();
-        }
-        if self.bad_lines >= self.shared.limits.bad_lines_max {
-            self.stop_reading();
-        }
-    }
-
     /// Nothing more is taken. Waits end without an answer, what is decided goes out, and the connection ends.
     fn stop_reading(&mut self) {
         self.reading = Reading::Stopped;
@@ -395,18 +270,6 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         let Refused { problem, position } = *self.shared.refuse(Problem::new(Code::Unauthenticated, detail));
         self.say(None, None, RequestEnd::at((problem.into(), position)));
         self.stop_reading();
-    }
-
-    /// A client that wasn't told of best effort gets no lock. Once its access token is in force, a new connection tells it.
-    fn refuse_unwelcomed(&mut self, subject: Subject, tag: Option<Tag>) {
-        let proven =
-            self.shared.service.get().and_then(|service| service.proven_here(&self.peer.source.credentials));
-        if proven.is_some() {
-            return self.stop_reading();
-        }
-        let detail = "the hello of this connection was refused: expected an access token that is in force";
-        let Refused { problem, position } = *self.shared.refuse(Problem::new(Code::Unauthenticated, detail));
-        self.answer(subject, tag, RequestEnd::at((problem.into(), position)));
     }
 
     fn node_stops(&mut self) {
