@@ -98,8 +98,11 @@ fn an_emptied_node_comes_back_with_its_old_certificate_or_with_that_of_its_new_i
 
     // After a restart it calls the others, and they call it.
     let b = authority.restart(b, "emptied-again", 2);
-    until("it leads", || kunci(&format!("cluster transfer 5 {all}")).status.success().then_some(()));
-    assert_eq!(until("a lock is read", || holder(a.http(), "kept")), ("w".to_owned(), token));
+    for leader in [5, 1] {
+        let transfer = format!("cluster transfer {leader} {all}");
+        until("the lead has moved", || kunci(&transfer).status.success().then_some(()));
+        assert_eq!(until("a lock is read", || holder(b.http(), "kept")), ("w".to_owned(), token));
+    }
 
     let _b = authority.restart(b, "with-a-new-certificate", 6);
     mend(5, 6);
