@@ -4,7 +4,7 @@ use crate::client::Client;
 use crate::door::{DOORS, lone_node, soon};
 use crate::support::{Single, acquire, done, holder, until};
 use kunci_etcd::wire::{
-    CampaignResponse, EmptyMessage, HeaderResponse, LeaderRequest, LeaderResponse, LeaseName,
+    CampaignResponse, EmptyMessage, HeaderResponse, Kv, LeaderRequest, LeaderResponse, LeaseName,
     ProclaimRequest, QueueRequest, StatusResponse,
 };
 use serde_json::json;
@@ -148,7 +148,9 @@ async fn a_waiter_at_a_follower_keeps_its_place_when_the_leader_is_killed() {
     let queue = one.queue("q", 2).await;
 
     leader.node.kill();
-    assert_eq!(other.queue("q", 2).await, queue);
+    // The answer to the waiter's put may be lost with the leader. Its key is then put again, and keeps its place.
+    let places = |keys: &[Kv]| keys.iter().map(|kv| (kv.key.clone(), kv.create_revision)).collect::<Vec<_>>();
+    assert_eq!(places(&other.queue("q", 2).await), places(&queue));
     assert!(!waiter.is_finished());
     one.unlock(&held).await.unwrap();
     assert_eq!(waiter.await.unwrap().unwrap().key, queue[1].key);
