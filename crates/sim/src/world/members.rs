@@ -5,7 +5,7 @@
 
 use super::{Death, World};
 use crate::node::{NodeProcess, member};
-use kunci_replica::{ChangeRefused, Lead, MemberStatus, Removal, Replica};
+use kunci_replica::{ChangeRefused, Lead, MemberStatus, NodeRole, Removal, Replica};
 use kunci_server::node::Founding;
 use kunci_types::NodeId;
 use std::fmt;
@@ -82,11 +82,11 @@ impl World {
     pub async fn admit(&self, name: &str, instead: Option<NodeId>) {
         let peer = member(name).peer;
         loop {
-            let (peer_asked, instead_now) = (peer.clone(), instead.filter(|id| self.is_member(*id)));
+            let peer = peer.clone();
             let asked = self.ask_leader(move |replica| async move {
-                let added = match instead_now {
-                    Some(instead) => replica.replace_member(instead, &peer_asked).await,
-                    None => replica.add_member(&peer_asked).await,
+                let added = match instead {
+                    Some(instead) => replica.replace_member(instead, &peer).await,
+                    None => replica.add_member(&peer).await,
                 };
                 match added {
                     Ok(_) => Ok(Admission::TakenIn),
@@ -103,7 +103,7 @@ impl World {
                 None => 1,
             };
             for _ in 0..waits {
-                if self.votes(&peer, instead) {
+                if self.votes(name) {
                     return;
                 }
                 sleep(AGAIN_AFTER).await;
@@ -119,30 +119,19 @@ impl World {
         self.start(name, Founding::WhenAsked);
     }
 
-    /// Removes a member, and waits until it is gone. Repeats this until it succeeds.
+    /// Removes a member. Asks again until a leader says that it is done: a deposed leader's list may lack a member that it
+    /// never heard of (seeds 506273292387 and 601860437913).
     pub async fn expel(&self, id: NodeId) {
-        while self.is_member(id) {
-            self.ask_leader(move |replica| async move {
-                replica.remove_member(id, Removal::Safe).await.map(|_| ())
-            })
-            .await;
-            sleep(AGAIN_AFTER).await;
-        }
+        let remove = |replica: Replica| async move { replica.remove_member(id, Removal::Safe).await };
+        while self.ask_leader(remove).await.is_none() {}
     }
 
-    /// Whether the leader says that the node at this address votes, and isn't the one that it is to replace.
-    fn votes(&self, peer: &str, instead: Option<NodeId>) -> bool {
-        self.members().is_some_and(|members| {
-            members.iter().any(|member| {
-                member.peer == peer
-                    && member.role != kunci_replica::NodeRole::Learner
-                    && Some(member.id) != instead
-            })
-        })
-    }
-
-    fn is_member(&self, id: NodeId) -> bool {
-        self.members().is_none_or(|members| members.iter().any(|member| member.id == id))
+    /// Whether the leader says that this machine's node votes, and that the change is over. A new node can lead before that,
+    /// while the old voters are still needed (seed 949417847446).
+    fn votes(&self, name: &str) -> bool {
+        let Some(id) = self.replica(name).map(|replica| replica.node_id()) else { return false };
+        let votes = |member: &MemberStatus| member.role != NodeRole::Learner && member.pending.is_none();
+        self.members().is_some_and(|members| members.iter().any(|member| member.id == id && votes(member)))
     }
 
     /// The members, as the leader sees them; `None` without a leader.

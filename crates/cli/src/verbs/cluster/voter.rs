@@ -123,9 +123,12 @@ impl JoinProgress {
     fn of(cluster: &ClusterBody, node_id: u64) -> Self {
         let node = |id: u64| cluster.nodes.iter().find(|node| node.id == id);
         let applied = |id| node(id).map_or(0, |node| node.applied_index);
-        match node(node_id).map(|node| NodeRole::parse(&node.role)) {
+        match node(node_id) {
             None => Self::Nothing,
-            Some(Some(NodeRole::Learner)) => {
+            // A new member can be elected before the change is over, while the old voters are still needed.
+            Some(node)
+                if node.pending.is_some() || NodeRole::parse(&node.role) == Some(NodeRole::Learner) =>
+            {
                 Self::Learner { applied: applied(node_id), leader: cluster.leader.map_or(0, applied) }
             }
             Some(_) => Self::Voter,
@@ -146,5 +149,13 @@ mod tests {
         for role in ["follower", "candidate", "leader"] {
             assert_eq!(JoinProgress::of(&with(role), 4), JoinProgress::Voter, "{role}");
         }
+    }
+
+    #[test]
+    fn a_new_member_that_leads_is_no_voter_until_the_change_is_over() {
+        let mut elected = node(4, "leader", 90);
+        elected.pending = Some("becomes_voter".into());
+        let seen = JoinProgress::of(&cluster(vec![node(1, "follower", 90), elected]), 4);
+        assert!(matches!(seen, JoinProgress::Learner { .. }), "{seen:?}");
     }
 }
