@@ -79,6 +79,8 @@ struct Evidence<'a> {
     committed: &'a CommittedHistory,
     watched: &'a ApplyRecord,
     keys: &'a KeyStates,
+    /// Whether the network loses data even without a fault.
+    loses_data: bool,
 }
 
 /// A violation of a property.
@@ -171,8 +173,14 @@ pub(crate) fn judge(world: &World, gathered: &LoadRecord) {
     let watched = world.watched();
     let keys =
         if world.plan().has_keys && is_quorum { KeyStates::of(&committed) } else { KeyStates::default() };
-    let case =
-        Evidence { gathered, breaches: &breaches, committed: &committed, watched: &watched, keys: &keys };
+    let case = Evidence {
+        gathered,
+        breaches: &breaches,
+        committed: &committed,
+        watched: &watched,
+        keys: &keys,
+        loses_data: world.plan().quality.loss_ppm > 0,
+    };
     world.tell(|| format!("judged: {summary}; {} writes", gathered.writes.len()));
     for &(property, check) in if is_quorum { &ALL[..] } else { &OF_PRIORITY } {
         for found in check(&case).iter().take(TOLD_MAX) {

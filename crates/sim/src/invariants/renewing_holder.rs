@@ -1,7 +1,7 @@
 //! A holder that renews keeps its lock through stalls and elections. The server never ends a lease before the holder's
 //! own deadline, and a holder that the cluster serves renews in time.
 //!
-//! This is checked during faults, too: a program that holds a lock for long also reads its status from all nodes, on
+//! This is checked during faults, too: a program that holds a lock for long also reads its status from its endpoints, on
 //! other connections. If these reads succeed for longer than any election takes, the client must have renewed
 //! meanwhile. A program whose machine was frozen has its deadline too late, so the server may end its lease before.
 

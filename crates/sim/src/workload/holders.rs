@@ -106,8 +106,8 @@ pub(super) async fn live(shared: HolderContext, number: u64) {
     }
 }
 
-/// Connects a client of the product; `None` if the load finishes first.
-pub(super) async fn connect(shared: &HolderContext, name: &str) -> Option<Client> {
+/// Connects a client of the product, and returns it with its endpoints; `None` if the load finishes first.
+pub(super) async fn connect(shared: &HolderContext, name: &str) -> Option<(Client, Vec<String>)> {
     while !shared.finish.is_finished() {
         let builder = Client::builder().owner(name);
         let builder = builder.best_effort(shared.world.plan().priority.is_some());
@@ -115,8 +115,9 @@ pub(super) async fn connect(shared: &HolderContext, name: &str) -> Option<Client
             Some(token) => builder.access_token(token),
             None => builder,
         };
-        match builder.connect(shared.world.addresses()).await {
-            Ok(client) => return Some(client),
+        let endpoints = shared.world.addresses();
+        match builder.connect(endpoints.clone()).await {
+            Ok(client) => return Some((client, endpoints)),
             Err(_) => kunci_process::sleep(Duration::from_millis(100)).await,
         }
     }
@@ -128,6 +129,8 @@ struct Holder {
     name: String,
     process: ProgramProcess,
     host: HostNetwork,
+    /// The addresses that its client was given.
+    endpoints: Vec<String>,
     /// When it began to ask for its current lock, by its own clock.
     asked_at: Moment,
     random: Seeded,
@@ -141,7 +144,15 @@ impl Holder {
         (process, host): (ProgramProcess, HostNetwork),
     ) -> Self {
         let random = shared.world.random(&format!("{name}.{life}"));
-        Self { shared, name: name.to_owned(), asked_at: process.process.boot_now(), process, host, random }
+        Self {
+            shared,
+            name: name.to_owned(),
+            asked_at: process.process.boot_now(),
+            process,
+            host,
+            endpoints: Vec::new(),
+            random,
+        }
     }
 
     fn tell(&self, what: impl FnOnce() -> String) {
@@ -162,7 +173,8 @@ impl Holder {
     }
 
     async fn work(mut self) {
-        let Some(client) = connect(&self.shared, &self.name).await else { return };
+        let Some((client, endpoints)) = connect(&self.shared, &self.name).await else { return };
+        self.endpoints = endpoints;
         while !self.shared.finish.is_finished() {
             self.shared.world.rest().await;
             self.asked_at = self.process.process.boot_now();
@@ -248,7 +260,8 @@ impl Holder {
         self.shared.beliefs.add(&self.process, &self.name, (terms.mode, ttl), &lock);
         super::check_beliefs(&self.shared);
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
-        let witness = (ttl >= SURVIVES).then(|| ServiceProbe::begin(&self.shared.world, &self.host, &lock));
+        let witness = (ttl >= SURVIVES)
+            .then(|| ServiceProbe::begin(&self.shared.world, &self.host, &self.endpoints, &lock));
         let steps = match self.random.below(4) {
             0 | 1 if witness.is_some() => self.random.between(STEPS_OF_LONG.0, STEPS_OF_LONG.1),
             0 => self.random.between(4, 14),

@@ -1,11 +1,11 @@
 //! Probes whether the cluster serves a program while it holds a lock.
 //!
-//! Owns: reads of the lock's status from all nodes in turn. They run in the program's own process, so that they are
+//! Owns: reads of the lock's status from the program's endpoints in turn. They run in its own process, so that they are
 //! paused and cut off together with it. Never: renews a lease, or uses the product's client.
 
 use super::access;
 use crate::http::{self, CallFrom};
-use crate::network::{CLIENTS, HostNetwork};
+use crate::network::HostNetwork;
 use crate::world::World;
 use ::http::Method;
 use kunci_client::{HeldLock, State};
@@ -35,9 +35,19 @@ struct ServedTime {
 
 impl ServiceProbe {
     /// Begins the reads in the calling process. They end with the lock.
-    pub(super) fn begin(world: &World, host: &HostNetwork, lock: &Arc<HeldLock>) -> Self {
+    pub(super) fn begin(
+        world: &World,
+        host: &HostNetwork,
+        endpoints: &[String],
+        lock: &Arc<HeldLock>,
+    ) -> Self {
         let witness = Self::default();
-        kunci_process::spawn(witness.clone().ask(world.clone(), host.clone(), Arc::downgrade(lock)));
+        kunci_process::spawn(witness.clone().ask(
+            world.clone(),
+            host.clone(),
+            endpoints.to_vec(),
+            Arc::downgrade(lock),
+        ));
         witness
     }
 
@@ -46,18 +56,20 @@ impl ServiceProbe {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).at_loss.unwrap_or_default()
     }
 
-    async fn ask(self, world: World, host: HostNetwork, lock: Weak<HeldLock>) {
+    async fn ask(self, world: World, host: HostNetwork, mut endpoints: Vec<String>, lock: Weak<HeldLock>) {
         let token = access::token(&world);
         let from = CallFrom { host: &host, token: token.as_deref() };
         for turn in 0_usize.. {
-            let names = world.names();
-            let Some(name) = names.get(turn % names.len().max(1)) else { return };
+            // A program whose endpoints were all replaced by other machines isn't served (seed 676269493201).
+            let there = world.addresses();
+            endpoints.retain(|endpoint| there.contains(endpoint));
+            let Some(address) = endpoints.get(turn % endpoints.len().max(1)) else { return };
             let Some(path) = lock.upgrade().map(|lock| lock.resource().to_string().replace('/', "%2F"))
             else {
                 return;
             };
-            let (address, path) = (format!("{name}:{CLIENTS}"), format!("/locks/{path}"));
-            let call = http::call(from, &address, Method::GET, &path, None);
+            let path = format!("/locks/{path}");
+            let call = http::call(from, address, Method::GET, &path, None);
             let answer = kunci_process::timeout(ANSWER_WITHIN, call).await;
             self.note(matches!(answer, Ok(Ok(answer)) if answer.status == 200));
             match lock.upgrade().map(|lock| lock.state()) {
