@@ -130,11 +130,17 @@ pub trait OpenFile: fmt::Debug + Send + Sync {
     /// # Errors
     /// As the system's.
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize>;
-    /// Writes all of it behind what is there.
+    /// Writes all of it behind what is there, but over the zeros of [`Self::pad`].
     ///
     /// # Errors
     /// As the system's; a part of it may be there then.
     fn append(&self, bytes: &[u8]) -> io::Result<()>;
+    /// Makes it longer, with zeros that the next appends through this handle write over. Their syncs are then cheaper,
+    /// since the length stays the same.
+    ///
+    /// # Errors
+    /// As the system's.
+    fn pad(&self, bytes: u64) -> io::Result<()>;
     /// Writes over its first bytes, which are few: after a crash there are these or those before.
     ///
     /// # Errors

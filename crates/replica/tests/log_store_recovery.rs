@@ -27,7 +27,7 @@ async fn five_entries(folder: &Path) -> Vec<usize> {
     let mut ends = Vec::new();
     for index in 1..=5 {
         append(&mut log, [entry(index, &format!("entry {index}"))]).await.unwrap();
-        ends.push(fs::metadata(&log_files(folder)[0]).unwrap().len() as usize);
+        ends.push(log.bytes_on_disk().unwrap() as usize);
     }
     ends
 }

@@ -280,7 +280,10 @@ async fn after_a_failed_sync_or_write_the_log_takes_nothing_more() {
         stores.log.save_vote(&vote(1)).await.unwrap();
         append(&mut stores.log, [entry(1, "one")]).await.unwrap();
         fault(&disk, true);
-        let failure = append(&mut stores.log, [entry(2, "two")]).await.unwrap_err().to_string();
+        let failure = append(&mut stores.log, [entry(2, &"more than the padding".repeat(200))])
+            .await
+            .unwrap_err()
+            .to_string();
         assert!(failure.contains("os error"), "{failure}");
 
         disk.set_failing(false);

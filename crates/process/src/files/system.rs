@@ -7,7 +7,7 @@ use super::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError};
 use std::future::ready;
-use std::io::{self, Read, Write};
+use std::io::{self, Read, Seek as _, SeekFrom, Write};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -67,12 +67,17 @@ impl Files for SystemFiles {
         options.mode(FILE_MODE);
         let options = match access {
             Access::Read => options.read(true),
-            Access::Append => options.append(true),
+            Access::Append => options.write(true),
             Access::New => options.write(true).create_new(true),
             Access::Replace => options.write(true).create(true).truncate(true),
             Access::Over => options.write(true).create(true).truncate(false),
         };
-        Ok(Arc::new(SystemFile(options.open(path)?)))
+        let mut file = options.open(path)?;
+        // `O_APPEND` would write behind the padding.
+        if access == Access::Append {
+            file.seek(SeekFrom::End(0))?;
+        }
+        Ok(Arc::new(SystemFile(file)))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -169,12 +174,17 @@ impl OpenFile for SystemFile {
         (&self.0).write_all(bytes)
     }
 
+    fn pad(&self, bytes: u64) -> io::Result<()> {
+        self.0.set_len(bytes)
+    }
+
     fn write_at_start(&self, bytes: &[u8]) -> io::Result<()> {
         self.0.write_all_at(bytes, 0)
     }
 
     fn cut(&self, bytes: u64) -> io::Result<()> {
-        self.0.set_len(bytes)
+        self.0.set_len(bytes)?;
+        (&self.0).seek(SeekFrom::End(0)).map(drop)
     }
 
     fn sync_data(&self) -> Synced {
@@ -189,6 +199,18 @@ impl OpenFile for SystemFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn appends_go_over_the_padding_and_behind_a_cut() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("file");
+        fs::write(&path, "ab").unwrap();
+        let file = SystemFiles.open(&path, Access::Append).unwrap();
+        file.pad(5).and_then(|()| file.append(b"c")).unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"abc\0\0");
+        file.cut(1).and_then(|()| file.append(b"d")).unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"ad");
+    }
 
     #[test]
     fn a_locked_file_is_free_once_dropped_whoever_still_shares_it() {

@@ -141,7 +141,7 @@ impl Log {
         self.full.push_back(FullFile { start: self.current.start, last: self.content.ends.last });
         let start = self.current.end;
         self.current = CurrentFile { start, end: start, records: 0, pending: Vec::new() };
-        self.writer.send(WriterCommand::Begin(LogFile::at(&self.folder, start).path))?;
+        self.writer.send(WriterCommand::Begin(LogFile::at(&self.folder, start)))?;
         self.add(Record::Checkpoint(self.content.ends))
     }
 

@@ -99,7 +99,7 @@ impl Record {
     }
 
     /// Reads the record at the beginning of `bytes`, and says how long it is. The error's kind is `UnexpectedEof` when
-    /// the bytes end too early.
+    /// the bytes end too early, and could be the beginning of a record.
     pub(super) fn decode(bytes: &[u8]) -> io::Result<(Self, usize)> {
         let mut from = RecordReader(bytes);
         let record = match u32::from_be_bytes(from.array()?) {
@@ -112,10 +112,12 @@ impl Record {
             other => return Err(damaged(format!("record has the unknown type {other}"))),
         };
         let length = bytes.len() - from.0.len();
-        let (found, expected) = (from.u64()?, u64::from(crc32fast::hash(&bytes[..length])));
-        if found != expected {
-            return Err(damaged(format!("record has checksum {found:08x}, expected {expected:08x}")));
+        let expected = u64::from(crc32fast::hash(&bytes[..length]));
+        // As far as it is there: a damaged record that lacks its last byte is still damaged.
+        if from.0.iter().zip(expected.to_be_bytes()).any(|(found, expected)| *found != expected) {
+            return Err(damaged(format!("record doesn't have its checksum {expected:08x}")));
         }
+        from.u64()?;
         Ok((record, length + CHECKSUM_BYTES))
     }
 }

@@ -6,6 +6,7 @@
 //! The kind of error alone doesn't tell them apart: a damaged type or length can make an acknowledged entry run past the end
 //! of its file, and a crash can leave a record half written and half zero.
 //!
+//! - *padding*: zeros from the last record to the end of its block, as a writer leaves them that was killed. They are cut.
 //! - *unfinished*: the log ends in the middle of the record, in nothing or in zeros, or a sector of the record is zeros.
 //!   That is what a power cut leaves of a write that wasn't synced: a file's length reaches the disk before its bytes, and
 //!   those in any order, so whole records may follow. None of it was acknowledged, because that needs all of it on disk. It
@@ -24,6 +25,8 @@ use kunci_process::files::{Access, Files};
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// The writer pads the last file to a multiple of this: the block of most file systems.
+pub(super) const BLOCK_BYTES: u64 = 4096;
 /// The smallest piece that a disk writes whole or not at all.
 const SECTOR_BYTES: usize = 512;
 /// Where fewer bytes of a record are zeros, they may be what was written: it begins with its type, a small number.
@@ -41,6 +44,8 @@ pub(crate) struct LogScan {
     /// Unfinished ends, last file first. Usually none or one; a second one when a crash also left a newly
     /// begun file without its first record.
     pub(crate) unfinished: Vec<UnfinishedEnd>,
+    /// The last file and the bytes of its records, if padding follows them.
+    padded: Option<(PathBuf, u64)>,
     /// Where the log ends, once the unfinished ends are cut.
     pub(crate) end: u64,
     /// How far the log was on disk for certain.
@@ -89,6 +94,7 @@ pub(super) struct FileScan {
 /// How a file ends.
 pub(super) enum FileEnd {
     Whole,
+    Padded,
     Unfinished,
     Damaged(String),
 }
@@ -98,7 +104,8 @@ impl LogScan {
     pub(crate) fn of(disk: &dyn Files, folder: &Path) -> Result<Self, FolderError> {
         let mut files = log_files(disk, folder)?;
         let synced = SyncedMark::read(disk, folder)?;
-        let mut scan = Self { records: 0, files: files.len(), unfinished: Vec::new(), end: 0, synced };
+        let mut scan =
+            Self { records: 0, files: files.len(), unfinished: Vec::new(), padded: None, end: 0, synced };
         let mut expected_end = None;
         // Backwards, because only the end may be unfinished, and what the end is depends on the files after.
         while let Some(file) = files.pop() {
@@ -115,7 +122,8 @@ impl LogScan {
                         cut_bytes: found.file_bytes - found.whole_bytes,
                     });
                 }
-                FileEnd::Unfinished => {
+                FileEnd::Padded if is_end => scan.padded = Some((file.path.clone(), found.whole_bytes)),
+                FileEnd::Unfinished | FileEnd::Padded => {
                     return Err(damage(
                         &file,
                         found.whole_bytes,
@@ -163,16 +171,16 @@ impl LogScan {
         }
     }
 
-    /// Cuts the unfinished ends, and returns when the cut is on disk. Whole records stay.
+    /// Cuts the unfinished ends and the padding, and returns when the cut is on disk. Whole records stay.
     pub(crate) async fn cut_unfinished(&self, disk: &dyn Files, folder: &Path) -> Result<(), FolderError> {
-        for end in &self.unfinished {
-            let path = &end.file;
-            if end.whole_bytes == 0 {
+        let unfinished = self.unfinished.iter().map(|end| (&end.file, end.whole_bytes));
+        for (path, whole_bytes) in unfinished.chain(self.padded.iter().map(|(path, bytes)| (path, *bytes))) {
+            if whole_bytes == 0 {
                 disk.remove(path).map_err(doing("remove unfinished log file", path))?;
                 continue;
             }
             let file = disk.open(path, Access::Append).map_err(doing("open log file", path))?;
-            file.cut(end.whole_bytes).map_err(doing("cut log file", path))?;
+            file.cut(whole_bytes).map_err(doing("cut log file", path))?;
             file.sync_all().await.map_err(doing("sync log file", path))?;
         }
         if self.unfinished.is_empty() { Ok(()) } else { sync_folder(disk, folder).await }
@@ -227,7 +235,7 @@ pub(super) fn look_at(bytes: &[u8], synced: Option<usize>) -> FileScan {
         }
         match record_bytes(&bytes[at..]) {
             Ok(length) => (at, records) = (at + length, records + 1),
-            Err(error) => break judge(bytes, at, synced, &error),
+            Err(_) => break judge(bytes, at, synced),
         }
     };
     FileScan { records, whole_bytes: at as u64, file_bytes: bytes.len() as u64, end }
@@ -238,55 +246,67 @@ fn record_bytes(bytes: &[u8]) -> io::Result<usize> {
     Record::decode(bytes).map(|(_, length)| length)
 }
 
-fn judge(file: &[u8], at: usize, synced: Option<usize>, error: &io::Error) -> FileEnd {
+/// Why there is no whole record at byte `at` of a file.
+fn judge(file: &[u8], at: usize, synced: Option<usize>) -> FileEnd {
     let tail = &file[at..];
-    if tail.iter().all(|byte| *byte == 0) || is_short_entry(tail) {
+    if is_zeros(tail) {
+        let is_padding = at > 0 && (at as u64).next_multiple_of(BLOCK_BYTES) == file.len() as u64;
+        return if is_padding { FileEnd::Padded } else { FileEnd::Unfinished };
+    }
+    let written = without_unwritten_end(tail);
+    let Err(error) = record_bytes(written) else {
+        unreachable!("a record that isn't whole stays so when it is cut")
+    };
+    let runs_out =
+        error.kind() == io::ErrorKind::UnexpectedEof && !is_one_bit_from_whole(file, at, written.len());
+    if runs_out && is_short_entry(written) {
         return FileEnd::Unfinished;
     }
     let was_synced = synced.map(|synced| at < synced);
     if let Some(next) =
-        (1..tail.len()).find(|next| may_be_record(&tail[*next..]) && record_bytes(&tail[*next..]).is_ok())
+        (1..written.len()).find(|next| may_be_record(&tail[*next..]) && record_bytes(&tail[*next..]).is_ok())
     {
         if was_synced == Some(false) && lacks_sector(file, at, at + next) {
             return FileEnd::Unfinished;
         }
         return FileEnd::Damaged(format!("{error}; a whole record follows at byte {}", at + next));
     }
-    let runs_out = error.kind() == io::ErrorKind::UnexpectedEof;
-    if runs_out && !is_one_bit_from_whole(tail) || ends_in_zeros(tail) {
-        return FileEnd::Unfinished;
-    }
-    if was_synced != Some(true) && lacks_sector(file, at, file.len()) {
+    if runs_out || was_synced != Some(true) && lacks_sector(file, at, at + written.len()) {
         return FileEnd::Unfinished;
     }
     FileEnd::Damaged(format!("{error}; the record has its full length"))
 }
 
-/// A flipped bit in a record's type (or in a mark that something is there) can make a whole last record look
-/// short. Flip each bit back: what then is a whole record that ends with the file was whole all along.
-fn is_one_bit_from_whole(tail: &[u8]) -> bool {
-    if tail.len() > SHORT_RECORD_BYTES_MAX {
-        return false;
-    }
-    let mut bytes = tail.to_vec();
-    (0..bytes.len() * 8).any(|bit| {
+/// The bytes before the zeros at the end. Fewer than four zeros stay: they can be a sound checksum's last bytes, and a disk
+/// doesn't write pieces that small.
+fn without_unwritten_end(tail: &[u8]) -> &[u8] {
+    let zeros = tail.iter().rev().take_while(|byte| **byte == 0).count();
+    if zeros < ZEROS_MIN { tail } else { &tail[..tail.len() - zeros] }
+}
+
+/// A flipped bit can make a whole last record look short: in its type, in a mark that something is there, or in the last byte
+/// of its checksum, if that becomes zero. Flip each such bit back: what then is a record with all `written` bytes was whole
+/// all along.
+fn is_one_bit_from_whole(file: &[u8], at: usize, written: usize) -> bool {
+    let mut bytes = file[at..file.len().min(at + written + ZEROS_MIN)].to_vec();
+    let from = if written > SHORT_RECORD_BYTES_MAX { written } else { 0 };
+    // Zeros in a later sector may really be unwritten.
+    let until = bytes.len().min((at + written).next_multiple_of(SECTOR_BYTES) - at);
+    (from * 8..until * 8).any(|bit| {
         bytes[bit / 8] ^= 1 << (bit % 8);
-        let is_whole = record_bytes(&bytes).is_ok_and(|length| length == bytes.len());
+        let is_whole = record_bytes(&bytes).is_ok_and(|length| length >= written);
         bytes[bit / 8] ^= 1 << (bit % 8);
         is_whole
     })
 }
 
-/// Whether the record's end was never written. Four bytes, the whole checksum: fewer zeros can be a sound
-/// checksum's last bytes, and a disk doesn't write pieces that small.
-fn ends_in_zeros(tail: &[u8]) -> bool {
-    tail.last_chunk::<ZEROS_MIN>().is_some_and(|end| *end == [0; ZEROS_MIN])
+fn is_zeros(bytes: &[u8]) -> bool {
+    bytes.iter().all(|byte| *byte == 0)
 }
 
 /// Whether a sector between the beginning of a record and `end` was never written: one that holds nothing but zeros, also
 /// where the record begins in the middle of it, behind what was written before.
 fn lacks_sector(file: &[u8], at: usize, end: usize) -> bool {
-    let is_zeros = |bytes: &[u8]| bytes.iter().all(|byte| *byte == 0);
     let next_sector = at.next_multiple_of(SECTOR_BYTES).min(end);
     next_sector - at >= ZEROS_MIN && is_zeros(&file[at..next_sector])
         || (next_sector..end).step_by(SECTOR_BYTES).any(|sector| {

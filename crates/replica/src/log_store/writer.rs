@@ -1,10 +1,12 @@
 //! The one writer of a log.
 //!
-//! Owns: the order of writes, syncs and removals: all writes that wait share one sync; a full file is on disk before the
-//! next one is made; a file is removed after the record of its purge is on disk. Never: goes on after a failure, since a
-//! system may report a failed sync only once, and drop the bytes.
+//! Owns: the order of writes, syncs and removals: all writes that wait share one sync; a full file is on disk, without
+//! padding, before the next one is made; a file is removed after the record of its purge is on disk. Never: goes on after a
+//! failure, since a system may report a failed sync only once, and drop the bytes.
+//!
+//! The last file is padded with zeros to the end of its block, so that most syncs have no new length to write (decision 46).
 
-use super::scan::LogFile;
+use super::scan::{BLOCK_BYTES, LogFile};
 use super::synced_mark::{SyncedEnd, SyncedMark};
 use crate::data_folder::{FolderError, doing, sync_folder};
 use kunci_process::files::{Access, Files, OpenFile, at_once};
@@ -21,7 +23,7 @@ pub(super) enum WriterCommand {
     /// Append these bytes, and sync. The log has this end then.
     Write(Vec<u8>, SyncedEnd, Option<OnSynced>),
     /// Make this file, and write to it from now on.
-    Begin(PathBuf),
+    Begin(LogFile),
     Remove(PathBuf),
 }
 
@@ -80,7 +82,7 @@ impl LogWriter {
         end: SyncedEnd,
     ) -> Result<Self, FolderError> {
         let mark = SyncedMark::begin(&**disk, folder, end).await?;
-        let path = last.map_or_else(|| LogFile::at(folder, 0).path, |last| last.path.clone());
+        let LogFile { path, start } = LogFile::at(folder, last.map_or(0, |last| last.start));
         let file = match last {
             Some(_) => disk.open(&path, Access::Append).map_err(doing("open log file", &path))?,
             None => make_file(&**disk, folder, &path).await?,
@@ -93,6 +95,8 @@ impl LogWriter {
             folder: folder.to_owned(),
             path,
             file,
+            start,
+            padded_to: 0,
             mark,
             written: Arc::clone(&written),
             commands,
@@ -100,9 +104,13 @@ impl LogWriter {
         };
         let thread = if blocks {
             let run = move || {
-                while let Some(command) = writer.commands.blocking_recv()
-                    && at_once(writer.goes_on_after(command))
-                {}
+                while let Some(command) = writer.commands.blocking_recv() {
+                    if !at_once(writer.goes_on_after(command)) {
+                        return;
+                    }
+                }
+                // If this fails, the next start does it.
+                drop(writer.cut_padding());
             };
             let thread = std::thread::Builder::new().name("log-writer".to_owned()).spawn(run);
             Some(thread.map_err(doing("start the writer of log", folder))?)
@@ -136,6 +144,10 @@ struct Writing {
     folder: PathBuf,
     path: PathBuf,
     file: Arc<dyn OpenFile>,
+    /// How many bytes of the log came before the file.
+    start: u64,
+    /// The length to which the file was last padded.
+    padded_to: u64,
     mark: SyncedMark,
     written: Arc<AtomicU64>,
     commands: UnboundedReceiver<WriterCommand>,
@@ -176,9 +188,12 @@ impl Writing {
                     waiters.drain(..).for_each(|waiter| waiter.tell(Ok(())));
                     self.mark.note(end);
                 }
-                WriterCommand::Begin(path) => {
+                WriterCommand::Begin(LogFile { path, start }) => {
+                    if self.cut_padding()? {
+                        self.file.sync_data().await.map_err(doing("sync log file", &self.path))?;
+                    }
                     self.file = make_file(&*self.disk, &self.folder, &path).await?;
-                    self.path = path;
+                    (self.path, self.start) = (path, start);
                 }
                 // One at a time, so that a power cut leaves no gap between the files.
                 WriterCommand::Remove(path) => {
@@ -191,14 +206,33 @@ impl Writing {
     }
 
     /// Writes and syncs the bytes that bring the log to `end`. Without bytes everything is on disk already.
-    async fn write(&self, bytes: &[u8], end: u64) -> Result<(), FolderError> {
+    async fn write(&mut self, bytes: &[u8], end: u64) -> Result<(), FolderError> {
         debug_assert_eq!(self.written.load(Ordering::Relaxed) + bytes.len() as u64, end);
         if !bytes.is_empty() {
             self.file.append(bytes).map_err(doing("write log file", &self.path))?;
             self.written.store(end, Ordering::Release);
+            // After a long write, the next one will hardly fit into the rest of the block.
+            if self.file_bytes() > self.padded_to && (bytes.len() as u64) < BLOCK_BYTES {
+                self.padded_to = self.file_bytes().next_multiple_of(BLOCK_BYTES);
+                self.file.pad(self.padded_to).map_err(doing("pad log file", &self.path))?;
+            }
             self.file.sync_data().await.map_err(doing("sync log file", &self.path))?;
         }
         Ok(())
+    }
+
+    /// The bytes of the file's records.
+    fn file_bytes(&self) -> u64 {
+        self.written.load(Ordering::Relaxed) - self.start
+    }
+
+    /// Returns whether there was any.
+    fn cut_padding(&mut self) -> Result<bool, FolderError> {
+        let is_padded = std::mem::take(&mut self.padded_to) > self.file_bytes();
+        if is_padded {
+            self.file.cut(self.file_bytes()).map_err(doing("cut log file", &self.path))?;
+        }
+        Ok(is_padded)
     }
 }
 

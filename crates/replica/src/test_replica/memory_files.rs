@@ -110,6 +110,11 @@ impl OpenFile for MemoryFile {
         locked(&self.0).write_all(bytes)
     }
 
+    /// Nothing is synced here, so padding would gain nothing.
+    fn pad(&self, _: u64) -> io::Result<()> {
+        Ok(())
+    }
+
     fn write_at_start(&self, bytes: &[u8]) -> io::Result<()> {
         io::Cursor::new(&mut *locked(&self.0)).write_all(bytes)
     }

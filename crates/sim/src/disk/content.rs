@@ -21,6 +21,10 @@ pub(super) struct Content {
     bytes: Vec<u8>,
     /// The number of bytes at the beginning that are on the disk.
     synced: usize,
+    /// The length of the file, if it is more than its bytes: zeros follow them.
+    padded_to: usize,
+    /// The same on the disk.
+    synced_padded_to: usize,
     /// The content on the disk, after a cut or an overwrite that isn't synced yet.
     before_cut: Option<Vec<u8>>,
     /// Where the last write began.
@@ -47,6 +51,30 @@ impl Content {
         &self.bytes
     }
 
+    /// The length of the file, with its padding.
+    pub(super) fn length(&self) -> usize {
+        self.bytes.len().max(self.padded_to)
+    }
+
+    /// Reads from an offset, the padding too. Returns the number of bytes.
+    pub(super) fn read_at(&self, into: &mut [u8], offset: usize) -> usize {
+        let count = self.length().saturating_sub(offset).min(into.len());
+        let bytes = self.bytes.get(offset..).unwrap_or_default();
+        let (of_bytes, of_padding) = into[..count].split_at_mut(count.min(bytes.len()));
+        of_bytes.copy_from_slice(&bytes[..of_bytes.len()]);
+        of_padding.fill(0);
+        count
+    }
+
+    pub(super) fn pad(&mut self, length: usize) {
+        self.padded_to = length;
+    }
+
+    /// A new handle appends behind the padding.
+    pub(super) fn keep_padding(&mut self) {
+        self.bytes.resize(self.length(), 0);
+    }
+
     pub(super) fn synced(&self) -> usize {
         self.synced
     }
@@ -61,7 +89,7 @@ impl Content {
     }
 
     pub(super) fn is_unsynced(&self) -> bool {
-        self.before_cut.is_some() || self.synced < self.bytes.len()
+        self.before_cut.is_some() || self.synced < self.bytes.len() || self.padded_to != self.synced_padded_to
     }
 
     pub(super) fn append(&mut self, bytes: &[u8]) {
@@ -90,6 +118,7 @@ impl Content {
         }
         self.rewrites += 1;
         self.bytes.truncate(length);
+        self.padded_to = 0;
         self.synced = self.synced.min(length);
         self.last_write = self.last_write.min(length);
         self.is_torn = false;
@@ -101,6 +130,7 @@ impl Content {
     pub(super) fn sync(&mut self, length: usize) {
         self.synced = self.synced.max(length.min(self.bytes.len()));
         self.before_cut = None;
+        self.synced_padded_to = self.padded_to;
     }
 
     /// Drops the unsynced bytes from memory too, as some file systems do after a failed sync.
@@ -120,8 +150,12 @@ impl Content {
     pub(super) fn crash(&mut self, loss: Loss, random: &mut Seeded) -> String {
         self.rewrites += 1;
         self.forget_writes();
+        let mut is_lost = || loss == Loss::All || loss != Loss::Nothing && random.hits_ppm(500_000);
+        if self.padded_to != self.synced_padded_to && is_lost() {
+            self.padded_to = self.synced_padded_to;
+        }
         if let Some(before) = self.before_cut.take()
-            && (loss == Loss::All || loss != Loss::Nothing && random.hits_ppm(500_000))
+            && is_lost()
         {
             self.bytes = before;
             self.settle();
@@ -141,7 +175,9 @@ impl Content {
             }
         };
         let with_zeros = matches!(loss, Loss::Some | Loss::Torn) && random.hits_ppm(300_000);
-        let kept_whole = if with_zeros { (kept / SECTOR_BYTES * SECTOR_BYTES).max(from) } else { kept };
+        // Only the end of a file can fall within a sector.
+        let by_sector = with_zeros || kept < end.min(self.padded_to);
+        let kept_whole = if by_sector { (kept / SECTOR_BYTES * SECTOR_BYTES).max(from) } else { kept };
         self.bytes.truncate(kept_whole);
         let mut zeros = 0;
         if with_zeros && kept_whole < end {
@@ -182,6 +218,7 @@ impl Content {
 
     fn settle(&mut self) {
         self.synced = self.bytes.len();
+        self.synced_padded_to = self.padded_to;
         self.last_write = self.synced;
     }
 

@@ -138,13 +138,17 @@ impl Files for Mount {
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
         let file = self.state()?.names.file(path)?;
         self.begin_read(DataPart::of(path))?;
-        Ok(content::lock(&file).bytes().to_vec())
+        let content = content::lock(&file);
+        let mut bytes = vec![0; content.length()];
+        content.read_at(&mut bytes, 0);
+        Ok(bytes)
     }
 
     fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn OpenFile>> {
         let mut state = self.state()?;
         let content = match access {
-            Access::Read | Access::Append => state.names.file(path)?,
+            Access::Read => state.names.file(path)?,
+            Access::Append => state.names.file(path).inspect(|file| content::lock(file).keep_padding())?,
             Access::New => {
                 let is_next = DataPart::of(path) == DataPart::Log && state.log_files().next().is_some();
                 state.counts.log_files_begun += u64::from(is_next);
@@ -223,29 +227,34 @@ impl fmt::Debug for MountedFile {
 impl OpenFile for MountedFile {
     fn bytes(&self) -> io::Result<u64> {
         drop(self.mount.state()?);
-        Ok(content::lock(&self.content).bytes().len() as u64)
+        Ok(content::lock(&self.content).length() as u64)
     }
 
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize> {
         self.mount.begin_read(self.part)?;
-        let content = content::lock(&self.content);
-        let from = usize::try_from(offset).unwrap_or(usize::MAX).min(content.bytes().len());
-        let rest = &content.bytes()[from..];
-        let count = rest.len().min(into.len());
-        into[..count].copy_from_slice(&rest[..count]);
-        Ok(count)
+        Ok(content::lock(&self.content).read_at(into, usize::try_from(offset).unwrap_or(usize::MAX)))
     }
 
     fn append(&self, bytes: &[u8]) -> io::Result<()> {
         let mut state = self.mount.state()?;
         let free = state.room.map_or(u64::MAX, |room| room.saturating_sub(state.names.bytes()));
-        let fits = usize::try_from(free).unwrap_or(usize::MAX).min(bytes.len());
-        content::lock(&self.content).append(&bytes[..fits]);
+        let mut content = content::lock(&self.content);
+        // The padding is in a block that the file has already.
+        let padding = content.length() - content.bytes().len();
+        let fits = usize::try_from(free).unwrap_or(usize::MAX).max(padding).min(bytes.len());
+        content.append(&bytes[..fits]);
+        drop(content);
         let is_full = fits < bytes.len();
         state.counts.full_writes += u64::from(is_full);
         drop(state);
         self.mount.disk.note_write(self.part);
         if is_full { Err(io::Error::from_raw_os_error(libc::ENOSPC)) } else { Ok(()) }
+    }
+
+    fn pad(&self, bytes: u64) -> io::Result<()> {
+        drop(self.mount.state()?);
+        content::lock(&self.content).pad(usize::try_from(bytes).map_err(io::Error::other)?);
+        Ok(())
     }
 
     fn write_at_start(&self, bytes: &[u8]) -> io::Result<()> {
