@@ -123,7 +123,8 @@ fn may_cause(facts: &HistoryFacts<'_>, op: &Operation, code: &str, fact: &Fact<'
     let resource = fact.resource.as_str();
     match (code, op) {
         ("lock_delay", Operation::Release { close_ms: 1.., .. }) => {
-            facts.lease_meant(op).is_some_and(|lease| lease.resources.contains(&resource))
+            // A lease whose grant isn't in the history may have had any resources.
+            facts.lease_meant(op).is_none_or(|lease| lease.resources.contains(&resource))
         }
         _ if !op.resources().any(|named| named == resource) => false,
         ("lock_delay", Operation::Acquire { delay_ms, .. }) => *delay_ms > 0,
@@ -242,6 +243,16 @@ mod tests {
 
             assert_eq!(check(&HistoryFacts::read(&script.calls())).len(), breaches, "{resource:?}");
         }
+    }
+
+    /// The simulator's seed 920523402093.
+    #[test]
+    fn a_release_of_a_lease_whose_grant_is_unknown_explains_a_lock_delay() {
+        let mut script = Script::new();
+        script.at(40, 50).released_closing("r", 1, 500, (11, 0));
+        script.at(60, 70).try_refused("r", Exclusive, "lock_delay", (12, 0));
+
+        assert_eq!(found(&script), 0);
     }
 
     #[test]
