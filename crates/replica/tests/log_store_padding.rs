@@ -35,16 +35,16 @@ async fn only_the_last_file_of_an_open_log_is_padded_and_a_start_cuts_that_witho
     assert_eq!((texts(&mut log).await.len(), log.lost_entry().unwrap()), (12, None));
 }
 
-/// What a killed node leaves whose last record is the first entry with `wanted` as the last byte of its checksum, or else a
+/// What a killed node leaves whose last record is the first entry of `text` with `wanted` as the last byte of its checksum, or else a
 /// vote; and where that record begins and ends.
-async fn killed_after(wanted: Option<u8>) -> (tempfile::TempDir, usize, usize) {
+async fn killed_after(wanted: Option<u8>, text: &str) -> (tempfile::TempDir, usize, usize) {
     let folder = tempfile::tempdir().unwrap();
     let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
     for index in 1.. {
         log.sync().await.unwrap();
         let start = log.bytes_on_disk().unwrap() as usize;
         match wanted {
-            Some(_) => append(&mut log, [entry(index, "text")]).await.unwrap(),
+            Some(_) => append(&mut log, [entry(index, text)]).await.unwrap(),
             None => log.save_vote(&vote(1)).await.unwrap(),
         }
         let end = log.bytes_on_disk().unwrap() as usize;
@@ -59,8 +59,10 @@ async fn killed_after(wanted: Option<u8>) -> (tempfile::TempDir, usize, usize) {
 /// Defends S4: the record may have been acknowledged, and the zeros behind it mustn't make it look unfinished.
 #[tokio::test]
 async fn a_flipped_bit_in_the_last_record_before_the_padding_refuses_to_open() {
-    for wanted in [None, Some(0), Some(0xff)] {
-        let (folder, start, end) = killed_after(wanted).await;
+    // The scan doesn't try every bit of a long record: only the rest of its checksum shows the damage.
+    let long = "text".repeat(70);
+    for (wanted, text) in [(None, ""), (Some(0), "text"), (Some(0xff), "text"), (Some(0), &long)] {
+        let (folder, start, end) = killed_after(wanted, text).await;
         // The mark may be older than the record.
         fs::remove_file(folder.path().join("synced")).unwrap();
         let file = log_files(folder.path()).remove(0);
