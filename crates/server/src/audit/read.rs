@@ -34,28 +34,27 @@ impl Forward {
         let files = files.map(|file| Ok(BufReader::with_capacity(BLOCK_BYTES, file?)));
         Ok(Self { files: files.collect::<io::Result<_>>()? })
     }
+
+    /// Puts the next line into `line`, without its line break; false at the end. An incomplete last line is left out.
+    pub(super) fn read(&mut self, line: &mut Vec<u8>) -> io::Result<bool> {
+        while let Some(file) = self.files.last_mut() {
+            line.clear();
+            if file.by_ref().take(LINE_BYTES_MAX as u64).read_until(b'\n', line)? == 0 {
+                self.files.pop();
+            } else if line.pop() == Some(b'\n') {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
 }
 
 impl Iterator for Forward {
     type Item = io::Result<Vec<u8>>;
 
-    /// The next line, without its line break. An incomplete last line is left out.
     fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            let file = self.files.last_mut()?;
-            let mut line = Vec::new();
-            match file.by_ref().take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut line) {
-                Err(error) => return Some(Err(error)),
-                Ok(0) => {
-                    self.files.pop();
-                }
-                Ok(_) if line.last() == Some(&b'\n') => {
-                    line.pop();
-                    return Some(Ok(line));
-                }
-                Ok(_) => {}
-            }
-        }
+        let mut line = Vec::new();
+        self.read(&mut line).map(|is_there| is_there.then_some(line)).transpose()
     }
 }
 

@@ -2,9 +2,11 @@
 //! policy changes.
 //!
 //! Owns: which lines stay. Each group of records (those of one kind, and of denials those of one action and outcome) has the
-//! same share; what a group doesn't need is the others'. Never: which files go, and when.
+//! same share; what a group doesn't need is the others'. Of the ordinary kinds only the newest line stays. Never: which files
+//! go, and when.
 
 use super::files::{AuditFile, UNSYNCED_BYTES_MAX, reduced_path, remove_replaced, sync_names};
+use super::line::is_of_kind;
 use super::read::{Forward, text_in_head};
 use kunci_types::AuditKind;
 use std::collections::HashMap;
@@ -15,6 +17,9 @@ use std::path::Path;
 
 /// The temporary name of a file that is being written.
 const UNFINISHED: &str = "audit.unfinished";
+/// Nearly all lines of a busy node. Their share would only make the whole files half a file longer, and would be written anew
+/// each time that a file goes.
+const ORDINARY: [AuditKind; 3] = [AuditKind::Granted, AuditKind::Released, AuditKind::Renewed];
 
 /// Lets the oldest files go, but for at most about `bytes_max` of their lines: those become one reduced file in their
 /// place. If the reduced file can't be written, the old ones are removed all the same, since the space is needed.
@@ -33,27 +38,26 @@ pub(super) fn let_go(folder: &Path, oldest: &[AuditFile], bytes_max: u64) -> io:
 
 fn replace(folder: &Path, oldest: &[AuditFile], bytes_max: u64) -> io::Result<()> {
     let Some(newest) = oldest.last() else { return Ok(()) };
-    let mut behind: HashMap<Vec<u8>, u64> = HashMap::new();
-    for line in Forward::open_all(oldest)? {
-        let line = line?;
-        if let Some(group) = group_of(&line) {
-            *behind.entry(group).or_default() += line.len() as u64 + 1;
+    let (mut behind, mut line) = (GroupBytes::default(), Vec::new());
+    let mut all = Forward::open_all(oldest)?;
+    while all.read(&mut line)? {
+        if let Some(behind) = behind.of(&line) {
+            *behind += line.len() as u64 + 1;
         }
     }
-    let share = share_of(behind.values().copied().collect(), bytes_max);
+    let share = share_of(behind.others.values().copied().collect(), bytes_max);
     let unfinished = folder.join(UNFINISHED);
     let mut file =
         OpenOptions::new().create(true).write(true).truncate(true).mode(0o640).open(&unfinished)?;
     file.set_permissions(Permissions::from_mode(0o640))?;
-    let mut lines = Vec::new();
-    for line in Forward::open_all(oldest)? {
-        let mut line = line?;
-        let Some(behind) = group_of(&line).and_then(|group| behind.get_mut(&group)) else { continue };
+    let (mut all, mut lines) = (Forward::open_all(oldest)?, Vec::new());
+    while all.read(&mut line)? {
+        let Some(behind) = behind.of(&line) else { continue };
         *behind = behind.saturating_sub(line.len() as u64 + 1);
         // The newest of each group stays, however small the share: it may tell how far the audit log goes.
-        if *behind < share {
-            line.push(b'\n');
+        if *behind == 0 || (*behind < share && ordinary_place(&line).is_none()) {
             lines.append(&mut line);
+            lines.push(b'\n');
         }
         if lines.len() as u64 >= UNSYNCED_BYTES_MAX {
             write(&mut file, &mut lines)?;
@@ -70,6 +74,27 @@ fn write(file: &mut File, lines: &mut Vec<u8>) -> io::Result<()> {
     file.write_all(lines)?;
     lines.clear();
     file.sync_data()
+}
+
+/// A count of bytes for each group.
+#[derive(Default)]
+struct GroupBytes {
+    ordinary: [u64; ORDINARY.len()],
+    others: HashMap<Vec<u8>, u64>,
+}
+
+impl GroupBytes {
+    /// The count of a line's group. None for what is no record.
+    fn of(&mut self, line: &[u8]) -> Option<&mut u64> {
+        match ordinary_place(line) {
+            Some(place) => self.ordinary.get_mut(place),
+            None => Some(self.others.entry(group_of(line)?).or_default()),
+        }
+    }
+}
+
+fn ordinary_place(line: &[u8]) -> Option<usize> {
+    ORDINARY.iter().position(|kind| is_of_kind(line, *kind))
 }
 
 /// None for what is no record.
@@ -114,7 +139,7 @@ mod tests {
         let texts: Vec<String> = (1..=4)
             .map(|number| {
                 line("forced", number * 1_000)
-                    + &(1..900).map(|at| line("granted", number * 1_000 + at)).collect::<String>()
+                    + &(1..900).map(|at| line("expired", number * 1_000 + at)).collect::<String>()
             })
             .collect();
         for (path, text) in old.iter().zip(&texts) {
@@ -136,6 +161,19 @@ mod tests {
             }
             assert_eq!(lines(folder.path()), kept);
         }
+    }
+
+    #[test]
+    fn of_grants_and_releases_only_the_newest_stay_though_there_is_room() {
+        let folder = tempfile::tempdir().unwrap();
+        let kinds = ["granted", "released", "granted", "forced", "granted", "released", "granted", "forced"];
+        let all: Vec<_> =
+            (1..).zip(kinds).map(|(at, kind)| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}")).collect();
+        fs::write(folder.path().join("audit-00000001-x.jsonl"), all.join("\n") + "\n").unwrap();
+
+        keep(folder.path(), 0, 3_000).unwrap();
+
+        assert_eq!(lines(folder.path()), [3, 5, 6, 7].map(|place| all[place].as_bytes()));
     }
 
     #[test]
