@@ -134,8 +134,21 @@ impl Ring {
         if after < self.after {
             return Err(Compacted { oldest: self.after });
         }
-        let at = self.events.partition_point(|event| event.revision <= after);
-        Ok(self.events.get(at).cloned())
+        Ok(self.events.get(self.place_after(after)).cloned())
+    }
+
+    /// Revisions grow by one at least, so only the last few events can be newer than a reader that keeps up. A search of the
+    /// whole ring would read a dozen events that no cache has.
+    fn place_after(&self, after: Revision) -> usize {
+        let newer_max =
+            self.events.back().map_or(0, |newest| newest.revision.get().saturating_sub(after.get()));
+        let first = self.events.len().saturating_sub(usize::try_from(newer_max).unwrap_or(usize::MAX));
+        match self.events.get(first) {
+            Some(event) if event.revision <= after => {
+                self.events.partition_point(|event| event.revision <= after)
+            }
+            Some(_) | None => first,
+        }
     }
 }
 
@@ -191,6 +204,18 @@ mod tests {
         tokio::task::yield_now().await;
         events.add(vec![event(3)]);
         assert_eq!(later.await.unwrap().unwrap().unwrap().revision.get(), 3);
+    }
+
+    #[test]
+    fn the_next_event_is_found_from_any_revision_when_revisions_jump() {
+        let revisions = [3, 4, 9, 10, 11, 13, 14];
+        let events = Events::new(Revision::ZERO);
+        events.add(revisions.map(event).into());
+        for after in 0..=16 {
+            let next = events.ring().next_after(Revision::new(after).unwrap()).unwrap();
+            let expected = revisions.into_iter().find(|revision| *revision > after);
+            assert_eq!(next.map(|event| event.revision.get()), expected, "after {after}");
+        }
     }
 
     #[tokio::test]

@@ -5,6 +5,7 @@
 use super::dates;
 use kunci_types::{AuditKind, ClientAddress, LeaseId, LogIndex};
 use std::io::Write as _;
+use std::net::IpAddr;
 use twox_hash::XxHash3_64;
 
 /// How much of the hash of a lease id is shown. Of its 128 random bits at least 88 stay unknown, whatever the hash.
@@ -99,11 +100,21 @@ impl<'a> Line<'a> {
     }
 
     pub(super) fn address(&mut self, address: Option<ClientAddress>) {
-        if let Some(address) = address {
-            self.name("address");
+        let Some(address) = address else { return };
+        self.name("address");
+        let IpAddr::V4(ip) = address.ip() else {
             // A vector takes all that is written to it.
             let _ = write!(self.into, "\"{address}\"");
+            return;
+        };
+        // `write!` would take a fifth of a line's time for this.
+        self.into.push(b'"');
+        for (octet, behind) in ip.octets().into_iter().zip(*b"...:") {
+            push_number(self.into, octet.into());
+            self.into.push(behind);
         }
+        push_number(self.into, address.port().into());
+        self.into.push(b'"');
     }
 
     pub(super) fn lease(&mut self, lease_id: Option<LeaseId>) {
@@ -174,6 +185,15 @@ pub(super) fn is_of_kind(line: &[u8], kind: AuditKind) -> bool {
 mod tests {
     use super::*;
     use kunci_api::AuditRecord;
+
+    #[test]
+    fn addresses_of_both_families_are_spelled_as_everywhere() {
+        for text in ["0.0.0.0:0", "255.100.10.1:65535", "[2001:db8::1]:7400"] {
+            let mut bytes = Vec::new();
+            Line { into: &mut bytes }.address(Some(text.parse::<std::net::SocketAddr>().unwrap().into()));
+            assert_eq!(String::from_utf8(bytes).unwrap(), format!(",\"address\":\"{text}\""));
+        }
+    }
 
     #[test]
     fn what_is_written_by_hand_reads_back_as_json() {
