@@ -274,7 +274,7 @@ fn judge(file: &[u8], at: usize, synced: Option<usize>) -> FileEnd {
     if runs_out || was_synced != Some(true) && lacks_sector(file, at, at + written.len()) {
         return FileEnd::Unfinished;
     }
-    FileEnd::Damaged(format!("{error}; the record has its full length"))
+    FileEnd::Damaged(format!("{error}; an unfinished write leaves no such record"))
 }
 
 /// The bytes before the zeros at the end. Fewer than four zeros stay: they can be a sound checksum's last bytes, and a disk

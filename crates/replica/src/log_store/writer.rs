@@ -82,10 +82,11 @@ impl LogWriter {
         end: SyncedEnd,
     ) -> Result<Self, FolderError> {
         let mark = SyncedMark::begin(&**disk, folder, end).await?;
-        let LogFile { path, start } = LogFile::at(folder, last.map_or(0, |last| last.start));
+        let current = LogFile::at(folder, last.map_or(0, |last| last.start));
+        let path = &current.path;
         let file = match last {
-            Some(_) => disk.open(&path, Access::Append).map_err(doing("open log file", &path))?,
-            None => make_file(&**disk, folder, &path).await?,
+            Some(_) => disk.open(path, Access::Append).map_err(doing("open log file", path))?,
+            None => make_file(&**disk, folder, path).await?,
         };
         let ((sender, commands), (failed, failure)) = (unbounded_channel(), watch::channel(None));
         let (written, disk, blocks) =
@@ -93,9 +94,8 @@ impl LogWriter {
         let mut writer = Writing {
             disk,
             folder: folder.to_owned(),
-            path,
+            current,
             file,
-            start,
             padded_to: 0,
             mark,
             written: Arc::clone(&written),
@@ -142,10 +142,8 @@ impl LogWriter {
 struct Writing {
     disk: Arc<dyn Files>,
     folder: PathBuf,
-    path: PathBuf,
+    current: LogFile,
     file: Arc<dyn OpenFile>,
-    /// How many bytes of the log came before the file.
-    start: u64,
     /// The length to which the file was last padded.
     padded_to: u64,
     mark: SyncedMark,
@@ -188,12 +186,12 @@ impl Writing {
                     waiters.drain(..).for_each(|waiter| waiter.tell(Ok(())));
                     self.mark.note(end);
                 }
-                WriterCommand::Begin(LogFile { path, start }) => {
+                WriterCommand::Begin(begun) => {
                     if self.cut_padding()? {
-                        self.file.sync_data().await.map_err(doing("sync log file", &self.path))?;
+                        self.file.sync_data().await.map_err(doing("sync log file", &self.current.path))?;
                     }
-                    self.file = make_file(&*self.disk, &self.folder, &path).await?;
-                    (self.path, self.start) = (path, start);
+                    self.file = make_file(&*self.disk, &self.folder, &begun.path).await?;
+                    self.current = begun;
                 }
                 // One at a time, so that a power cut leaves no gap between the files.
                 WriterCommand::Remove(path) => {
@@ -209,28 +207,28 @@ impl Writing {
     async fn write(&mut self, bytes: &[u8], end: u64) -> Result<(), FolderError> {
         debug_assert_eq!(self.written.load(Ordering::Relaxed) + bytes.len() as u64, end);
         if !bytes.is_empty() {
-            self.file.append(bytes).map_err(doing("write log file", &self.path))?;
+            self.file.append(bytes).map_err(doing("write log file", &self.current.path))?;
             self.written.store(end, Ordering::Release);
             // After a long write, the next one will hardly fit into the rest of the block.
             if self.file_bytes() > self.padded_to && (bytes.len() as u64) < BLOCK_BYTES {
                 self.padded_to = self.file_bytes().next_multiple_of(BLOCK_BYTES);
-                self.file.pad(self.padded_to).map_err(doing("pad log file", &self.path))?;
+                self.file.pad(self.padded_to).map_err(doing("pad log file", &self.current.path))?;
             }
-            self.file.sync_data().await.map_err(doing("sync log file", &self.path))?;
+            self.file.sync_data().await.map_err(doing("sync log file", &self.current.path))?;
         }
         Ok(())
     }
 
     /// The bytes of the file's records.
     fn file_bytes(&self) -> u64 {
-        self.written.load(Ordering::Relaxed) - self.start
+        self.written.load(Ordering::Relaxed) - self.current.start
     }
 
     /// Returns whether there was any.
     fn cut_padding(&mut self) -> Result<bool, FolderError> {
         let is_padded = std::mem::take(&mut self.padded_to) > self.file_bytes();
         if is_padded {
-            self.file.cut(self.file_bytes()).map_err(doing("cut log file", &self.path))?;
+            self.file.cut(self.file_bytes()).map_err(doing("cut log file", &self.current.path))?;
         }
         Ok(is_padded)
     }
