@@ -3,6 +3,7 @@
 use super::{Measured, WARM_UP, latencies, note};
 use crate::driver::System;
 use crate::table::short;
+use crate::usage::Usage;
 use anyhow::Context;
 use hdrhistogram::Histogram;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,9 +13,11 @@ use tokio::time::{Instant, sleep_until};
 
 const CALLERS: usize = 512;
 const HEAD: &str = "| until s | cycles a second | acquire p50 ms | p99 ms | slowest ms | CPU-µs of all servers an operation | \
-                    MiB of each server | the most so far |\n| ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n";
+                    of the callers | MiB of each server | the most so far |\n| ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n";
 
 /// Returns a table with a row for each part, and shows each row when it is known. A cycle counts in the part in which it ends.
+///
+/// The callers' work is the same in each part, so their processor time tells how the machine's own speed has changed.
 pub(crate) async fn run(system: &mut dyn System, parts: u32, part: Duration) -> anyhow::Result<String> {
     let mut running = JoinSet::<anyhow::Result<()>>::new();
     let mut noted = Vec::new();
@@ -38,24 +41,30 @@ pub(crate) async fn run(system: &mut dyn System, parts: u32, part: Duration) -> 
     sleep_until(begin).await;
     take(&noted)?;
     let (mut before, mut table) = (system.servers().usage()?, HEAD.to_owned());
+    let own_usage = || Usage::of(std::iter::once(std::process::id()));
+    let mut own_before = own_usage()?;
     eprint!("{table}");
     for until in (1..=parts).map(|number| part * number) {
         tokio::select! {
             () = sleep_until(begin + until) => {}
             Some(ended) = running.join_next() => ended.context("a caller")??,
         }
-        let (acquires, usage) = (take(&noted)?, system.servers().usage()?);
+        let (acquires, usage, own) = (take(&noted)?, system.servers().usage()?, own_usage()?);
         let used = usage.since(&before);
         let memory = [&used.memory_mib, &used.memory_peak_mib]
             .map(|servers| servers.iter().map(|mib| format!("{mib:.0}")).collect::<Vec<_>>().join(", "));
+        let processors = used.processors;
         let run = Measured::of(acquires.len(), part, used, &acquires);
-        let cpu_us = run.each(|used| used.processors).map(|cycle| cycle * 1e6 / 2.0);
-        let figures = [run.per_second, Some(run.p50_ms), run.p99_ms, Some(super::ms(acquires.max())), cpu_us];
+        let us_each = |processors: f64| processors * part.as_secs_f64() * 1e6 / (2 * acquires.len()) as f64;
+        let [cpu_us, own_us] =
+            [processors, own.since(&own_before).processors].map(|used| Some(us_each(used)));
+        let slowest_ms = Some(super::ms(acquires.max()));
+        let figures = [run.per_second, Some(run.p50_ms), run.p99_ms, slowest_ms, cpu_us, own_us];
         let figures = figures.map(|figure| figure.map(short).unwrap_or_default());
         let row = format!("| {} | {} | {} |\n", until.as_secs(), figures.join(" | "), memory.join(" | "));
         eprint!("{row}");
         table += &row;
-        before = usage;
+        (before, own_before) = (usage, own);
     }
     Ok(table)
 }
