@@ -18,6 +18,7 @@ use crate::request::{AcquireOne, Request};
 use crate::state::Ending;
 use crate::timing::Timing;
 use crate::wire::PAUSE;
+use futures::future::BoxFuture;
 use kunci_api::GrantBody;
 use kunci_api::native::WaitFor;
 use kunci_process::Moment;
@@ -94,7 +95,7 @@ struct GrantedRequest<'a> {
 }
 
 /// Acquires a lock. If this is dropped, the request is cancelled, and a grant that came first is released.
-pub(crate) async fn acquire(core: &Core, wanted: &LockSpec) -> Result<HeldLock, Error> {
+pub(crate) fn acquire<'a>(core: &'a Core, wanted: &'a LockSpec) -> BoxFuture<'a, Result<HeldLock, Error>> {
     let acquiring = async {
         let mut asking = AcquireLoop::new(core, wanted);
         if wanted.request_id.is_some() {
@@ -111,7 +112,7 @@ pub(crate) async fn acquire(core: &Core, wanted: &LockSpec) -> Result<HeldLock, 
             }
         }
     };
-    until_closed(core, acquiring).await
+    Box::pin(until_closed(core, acquiring))
 }
 
 /// Acquires a lease that nobody renews, and returns the server's answer. Without a chosen TTL, the policy's default

@@ -11,6 +11,7 @@ use crate::links::{AttemptOutcome, CallError, Round};
 use crate::patience::{Patience, WAITED_LONG};
 use crate::request::{AcquireOne, Request};
 use crate::wire::PAUSE;
+use futures::future::BoxFuture;
 use kunci_api::native::WaitFor;
 use kunci_api::{Applied, Code};
 use kunci_process::Moment;
@@ -24,9 +25,14 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const WAITED_ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// Returns the decision, and when its request was sent.
-pub(crate) async fn decided(core: &Core, request: &Request) -> Result<(Decision, Moment), Error> {
-    let decided = repeat(core, request, UnclaimedGrant::Release).await;
-    if request.is_read() { decided.map_err(Error::not_applied) } else { decided }
+pub(crate) fn decided<'a>(
+    core: &'a Core,
+    request: &'a Request,
+) -> BoxFuture<'a, Result<(Decision, Moment), Error>> {
+    Box::pin(async move {
+        let decided = repeat(core, request, UnclaimedGrant::Release).await;
+        if request.is_read() { decided.map_err(Error::not_applied) } else { decided }
+    })
 }
 
 /// The same for an acquire, which is cancelled if it is refused after a try without an answer.

@@ -17,6 +17,7 @@ use crate::links::CallError;
 use crate::request::Request;
 use crate::timing::LATE_ANSWER_WITHIN;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -222,17 +223,19 @@ impl HttpServer {
     }
 
     /// Sends a call, and once more when its access token is refused and there is a newer one: nothing was applied.
-    async fn exchange(
-        &self,
-        call: &HttpCall,
+    fn exchange<'a>(
+        &'a self,
+        call: &'a HttpCall,
         last_event_id: Option<u64>,
-    ) -> Result<Response<Incoming>, CallError> {
-        let shown = self.secret.current();
-        let response = self.exchange_as(call, last_event_id, shown.as_ref()).await?;
-        if response.status() == StatusCode::UNAUTHORIZED && self.secret.has_replaced(shown.as_ref()) {
-            return self.exchange_as(call, last_event_id, self.secret.current().as_ref()).await;
-        }
-        Ok(response)
+    ) -> BoxFuture<'a, Result<Response<Incoming>, CallError>> {
+        Box::pin(async move {
+            let shown = self.secret.current();
+            let response = self.exchange_as(call, last_event_id, shown.as_ref()).await?;
+            if response.status() == StatusCode::UNAUTHORIZED && self.secret.has_replaced(shown.as_ref()) {
+                return self.exchange_as(call, last_event_id, self.secret.current().as_ref()).await;
+            }
+            Ok(response)
+        })
     }
 
     async fn exchange_as(

@@ -10,6 +10,7 @@ use crate::patience::Patience;
 use crate::request::Request;
 use crate::state::Loss;
 use crate::wire::PAUSE;
+use futures::future::BoxFuture;
 use kunci_api::{Cancelled, Proof, parse_lease_id};
 use kunci_process::{sleep, timeout};
 use kunci_types::CloseFor;
@@ -77,24 +78,26 @@ pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
 }
 
 /// Repeats a request every 200 ms until a server decides it, for 5 s at most.
-pub(crate) async fn insist(links: &Links, request: &Request) -> Result<Decision, Error> {
-    let mut patience = Patience::new(BUDGET);
-    let tries = async {
-        let mut round = Round::default();
-        loop {
-            match links.attempt(request, Some(ANSWER_WITHIN), &mut round).await {
-                AttemptOutcome::Decided(decision, _) => return decision,
-                AttemptOutcome::Failed(error) => {
-                    patience.no_answer(&error);
-                    continue;
+pub(crate) fn insist<'a>(links: &'a Links, request: &'a Request) -> BoxFuture<'a, Result<Decision, Error>> {
+    Box::pin(async move {
+        let mut patience = Patience::new(BUDGET);
+        let tries = async {
+            let mut round = Round::default();
+            loop {
+                match links.attempt(request, Some(ANSWER_WITHIN), &mut round).await {
+                    AttemptOutcome::Decided(decision, _) => return decision,
+                    AttemptOutcome::Failed(error) => {
+                        patience.no_answer(&error);
+                        continue;
+                    }
+                    AttemptOutcome::Passing(passing) => patience.refused(passing),
+                    AttemptOutcome::NoneLeft => {}
                 }
-                AttemptOutcome::Passing(passing) => patience.refused(passing),
-                AttemptOutcome::NoneLeft => {}
+                round.begin_anew();
+                sleep(PAUSE).await;
             }
-            round.begin_anew();
-            sleep(PAUSE).await;
-        }
-    };
-    let decided = timeout(BUDGET, tries).await;
-    decided.map_err(|_| patience.over())
+        };
+        let decided = timeout(BUDGET, tries).await;
+        decided.map_err(|_| patience.over())
+    })
 }

@@ -14,12 +14,12 @@ use hyper::server::conn::http2::Builder;
 use hyper::service::Service;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use kunci_door::DoorNode;
+use kunci_process::BoxedStream;
 use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::body::Body;
@@ -38,11 +38,7 @@ const CALL_WINDOW_BYTES: u32 = 64 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
 
 /// Serves a connection to its end.
-pub(crate) async fn serve(
-    node: &Arc<dyn DoorNode>,
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    peer: &Arc<EtcdPeer>,
-) {
+pub(crate) async fn serve(node: &Arc<dyn DoorNode>, stream: BoxedStream, peer: &Arc<EtcdPeer>) {
     let calls = ConnectionCalls { ended: CancellationToken::new(), running: TaskTracker::new() };
     let _guard = calls.ended.clone().drop_guard();
     let was_used = Arc::new(AtomicBool::new(false));

@@ -28,13 +28,14 @@ pub use gateway::is_gateway_path;
 
 use bytes::Bytes;
 use call::EtcdCall;
+use futures::future::BoxFuture;
 use http::{Request, Response};
 use http_body_util::combinators::UnsyncBoxBody;
 use kunci_door::{DoorClient, DoorNode};
+use kunci_process::BoxedStream;
 use peer::EtcdPeer;
 use std::convert::Infallible;
 use std::sync::Arc;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
 /// The etcd door of one node.
@@ -50,22 +51,23 @@ impl EtcdDoor {
     }
 
     /// Serves one HTTP/2 connection, from its first byte to its end. After `stop` it lasts two seconds at most.
-    pub async fn serve(
+    pub fn serve(
         &self,
-        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        stream: BoxedStream,
         client: DoorClient,
         stop: CancellationToken,
-    ) {
-        connection::serve(&self.node, stream, &EtcdPeer::new(client, stop)).await;
+    ) -> BoxFuture<'static, ()> {
+        let (node, peer) = (Arc::clone(&self.node), EtcdPeer::new(client, stop));
+        Box::pin(async move { connection::serve(&node, stream, &peer).await })
     }
 
     /// Answers one request of the JSON gateway. A waiter leaves its queue when this future is dropped.
-    pub async fn gateway(
+    pub fn gateway(
         &self,
         request: Request<Bytes>,
         client: DoorClient,
-    ) -> Response<UnsyncBoxBody<Bytes, Infallible>> {
-        gateway::serve(self.lone_call(&request, client), request).await
+    ) -> BoxFuture<'static, Response<UnsyncBoxBody<Bytes, Infallible>>> {
+        Box::pin(gateway::serve(self.lone_call(&request, client), request))
     }
 
     /// Answers one gRPC call whose messages are all in the body, without a connection. The fuzz target enters here.

@@ -95,8 +95,9 @@ impl Scene {
         }));
         let ((near, far), stopped) = (tokio::io::duplex(64 << 10), stop.clone());
         let serving = door.clone();
-        let connection =
-            kunci_process::spawn(async move { serving.serve(far, DoorClient::default(), stopped).await });
+        let connection = kunci_process::spawn(async move {
+            serving.serve(Box::new(far), DoorClient::default(), stopped).await;
+        });
         Self { door, client: Client::over(near).await, asked, watched, leaderless, stop, connection }
     }
 

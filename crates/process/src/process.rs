@@ -108,7 +108,7 @@ impl Process {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
-        task::spawn_as(Some(self.clone()), future)
+        task::spawn_as(Some(self.clone()), Box::pin(future))
     }
 
     /// Runs a future in it, as a task that ends when this call is dropped.

@@ -24,11 +24,11 @@ use bytes::Bytes;
 use channels::Subscriptions;
 use kunci_api::Problem;
 use kunci_door::DoorClient;
+use kunci_process::BoxedStream;
 use multi::MultiState;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 pub(crate) use waiting::PopTurns;
-pub(crate) use wire::RedisStream;
 use wire::RespWire;
 
 /// Why a connection ends.
@@ -104,7 +104,7 @@ pub(crate) struct RedisConnection {
 impl RedisConnection {
     pub(crate) fn new(
         door: RedisDoor,
-        stream: Box<dyn RedisStream>,
+        stream: BoxedStream,
         client: DoorClient,
         stop: CancellationToken,
     ) -> Self {

@@ -22,11 +22,12 @@ mod script;
 mod tests;
 
 use connection::{PopTurns, RedisConnection};
+use futures::future::BoxFuture;
 use kunci_door::{DoorClient, DoorNode};
+use kunci_process::BoxedStream;
 use script::ScriptCache;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
 /// What a node's operator chooses about the Redis door.
@@ -60,13 +61,13 @@ impl RedisDoor {
 
     /// Serves one connection, from its first byte, until it ends. Once `stop` is cancelled, the commands that are being
     /// decided get their answers and the connection is closed.
-    pub async fn serve(
+    pub fn serve(
         &self,
-        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        stream: BoxedStream,
         client: DoorClient,
         stop: CancellationToken,
-    ) {
-        RedisConnection::new(self.clone(), Box::new(stream), client, stop).serve().await;
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(RedisConnection::new(self.clone(), stream, client, stop).serve())
     }
 
     fn next_connection_id(&self) -> u64 {

@@ -15,6 +15,7 @@ use crate::raft_types::{EntryBytes, EntryReplies};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::StateMachine;
 use crate::term::InFlight;
+use futures::future::BoxFuture;
 use kunci_transport::IncomingConnections;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
 use std::collections::BTreeMap;
@@ -114,11 +115,13 @@ impl Agreement {
         }
     }
 
-    pub(crate) async fn hand_over(&self, to: Option<NodeId>) -> Result<NodeId, ChangeRefused> {
-        match self {
-            Self::Quorum(quorum) => quorum.hand_over(to).await,
-            Self::Priority(priority) => priority.hand_over(to).await,
-        }
+    pub(crate) fn hand_over(&self, to: Option<NodeId>) -> BoxFuture<'_, Result<NodeId, ChangeRefused>> {
+        Box::pin(async move {
+            match self {
+                Self::Quorum(quorum) => quorum.hand_over(to).await,
+                Self::Priority(priority) => priority.hand_over(to).await,
+            }
+        })
     }
 
     /// Notes that this node is about to stop.
@@ -137,18 +140,22 @@ impl Agreement {
         }
     }
 
-    pub(crate) async fn trigger_snapshot(&self) {
-        match self {
-            Self::Quorum(quorum) => quorum.trigger_snapshot().await,
-            Self::Priority(priority) => priority.trigger_snapshot(),
-        }
+    pub(crate) fn trigger_snapshot(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            match self {
+                Self::Quorum(quorum) => quorum.trigger_snapshot().await,
+                Self::Priority(priority) => priority.trigger_snapshot(),
+            }
+        })
     }
 
     /// Closes the log. The replica's `stopped` must be cancelled before.
-    pub(crate) async fn stop(&self) {
-        match self {
-            Self::Quorum(quorum) => quorum.stop().await,
-            Self::Priority(priority) => priority.stop().await,
-        }
+    pub(crate) fn stop(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            match self {
+                Self::Quorum(quorum) => quorum.stop().await,
+                Self::Priority(priority) => priority.stop().await,
+            }
+        })
     }
 }

@@ -13,6 +13,7 @@ use crate::log_length::LogLength;
 use crate::replica::{Replica, ReplicaResources};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{MachineState, StateMachine};
+use futures::future::BoxFuture;
 use kunci_process::files;
 use kunci_transport::{IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};
 use kunci_types::{NodeId, Revision};
@@ -111,7 +112,16 @@ fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenErr
     }
 }
 
-async fn start(
+fn start(
+    config: ReplicaConfig,
+    endpoint: PeerEndpoint,
+    folder: DataFolder,
+    founded: Founded,
+) -> BoxFuture<'static, Result<Replica, OpenError>> {
+    Box::pin(build(config, endpoint, folder, founded))
+}
+
+async fn build(
     config: ReplicaConfig,
     endpoint: PeerEndpoint,
     folder: DataFolder,

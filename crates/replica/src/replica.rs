@@ -13,6 +13,7 @@ use crate::members::{Added, ChangeRefused, Removal, Removed};
 use crate::pending_calls::PendingCalls;
 use crate::replica_parts::ReplicaParts;
 use crate::term::LeaderPhase;
+use futures::future::BoxFuture;
 use kunci_core::command::{Command, Proof};
 use kunci_core::event::Event;
 use kunci_core::key::KeyRequest;
@@ -269,16 +270,20 @@ impl Replica {
     ///
     /// # Errors
     /// When there is no new node there, another change is under way, or this node doesn't lead.
-    pub async fn add_member(&self, peer: &str) -> Result<Added, ChangeRefused> {
-        self.agreement.quorum()?.add(peer, None).await
+    pub fn add_member<'a>(&'a self, peer: &'a str) -> BoxFuture<'a, Result<Added, ChangeRefused>> {
+        Box::pin(async move { self.agreement.quorum()?.add(peer, None).await })
     }
 
     /// Takes in the new node at `peer`; once it has caught up, it takes the place of voter `node_id` in one step.
     ///
     /// # Errors
     /// As [`Replica::add_member`], and when there is no such voter.
-    pub async fn replace_member(&self, node_id: NodeId, peer: &str) -> Result<Added, ChangeRefused> {
-        self.agreement.quorum()?.add(peer, Some(node_id)).await
+    pub fn replace_member<'a>(
+        &'a self,
+        node_id: NodeId,
+        peer: &'a str,
+    ) -> BoxFuture<'a, Result<Added, ChangeRefused>> {
+        Box::pin(async move { self.agreement.quorum()?.add(peer, Some(node_id)).await })
     }
 
     /// Removes a member. With `force` also when the voters that are left are no quorum as far as is known.
@@ -286,8 +291,12 @@ impl Replica {
     /// # Errors
     /// When there is no such member, another change is under way, or this node doesn't lead; a leader that is asked to
     /// remove itself first gives leadership away and refuses then, for the new leader to be asked.
-    pub async fn remove_member(&self, node_id: NodeId, removal: Removal) -> Result<Removed, ChangeRefused> {
-        self.agreement.quorum()?.remove(node_id, removal).await
+    pub fn remove_member(
+        &self,
+        node_id: NodeId,
+        removal: Removal,
+    ) -> BoxFuture<'_, Result<Removed, ChangeRefused>> {
+        Box::pin(async move { self.agreement.quorum()?.remove(node_id, removal).await })
     }
 
     /// Hands leadership over to voter `to`, or to the most suitable one. Returns the new leader.

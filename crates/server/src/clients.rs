@@ -13,6 +13,7 @@ use crate::http::HttpServer;
 use crate::native::NativeServer;
 use crate::streams::{ClientStream, end};
 use crate::tcp::Accepting;
+use futures::future::BoxFuture;
 use kunci_api::Protocol;
 use kunci_process::{Listener, SharedSlots, Stream, sleep, timeout};
 use kunci_types::ClientAddress;
@@ -39,38 +40,40 @@ const HANDED_MAX: usize = 64;
 /// then sends the answers that are under way, for a limited time. To be called once for each server.
 ///
 /// Calls that wait are ended with a retriable refusal, and streams of events end. With `tls` clients speak TLS alone.
-pub async fn serve(
+pub fn serve(
     listener: Listener,
     tls: Option<ClientTls>,
     doors: DoorSettings,
     http: HttpServer,
     native: NativeServer,
     stop: CancellationToken,
-) {
-    let (to_http, from_http) = mpsc::channel(HANDED_MAX);
-    let (to_native, from_native) = mpsc::channel(HANDED_MAX);
-    let (to_redis, from_redis) = mpsc::channel(HANDED_MAX);
-    let (to_etcd, from_etcd) = mpsc::channel(HANDED_MAX);
-    let foreign = ForeignDoors::new(doors, http.key_route());
-    let connections_max = [http.connections_max(), native.connections_max(), foreign.connections_max()];
-    let dispatcher = Dispatcher {
-        http: to_http,
-        native: to_native,
-        redis: to_redis,
-        etcd: to_etcd,
-        open: doors.open,
-        first_bytes_within: http.head_within(),
-        stopping: CancellationToken::new(),
-        places: SharedSlots::new(connections_max.into_iter().fold(0, usize::saturating_add)),
-        tls,
-    };
-    let stopping = http.stopping();
-    tokio::join!(
-        accept(listener, dispatcher, stopping),
-        http.serve(from_http, doors.open, &foreign, stop.clone()),
-        native.serve(from_native, stop.clone()),
-        foreign.serve(from_redis, from_etcd, stop),
-    );
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (to_http, from_http) = mpsc::channel(HANDED_MAX);
+        let (to_native, from_native) = mpsc::channel(HANDED_MAX);
+        let (to_redis, from_redis) = mpsc::channel(HANDED_MAX);
+        let (to_etcd, from_etcd) = mpsc::channel(HANDED_MAX);
+        let foreign = ForeignDoors::new(doors, http.key_route());
+        let connections_max = [http.connections_max(), native.connections_max(), foreign.connections_max()];
+        let dispatcher = Dispatcher {
+            http: to_http,
+            native: to_native,
+            redis: to_redis,
+            etcd: to_etcd,
+            open: doors.open,
+            first_bytes_within: http.head_within(),
+            stopping: CancellationToken::new(),
+            places: SharedSlots::new(connections_max.into_iter().fold(0, usize::saturating_add)),
+            tls,
+        };
+        let stopping = http.stopping();
+        tokio::join!(
+            accept(listener, dispatcher, stopping),
+            http.serve(from_http, doors.open, &foreign, stop.clone()),
+            native.serve(from_native, stop.clone()),
+            foreign.serve(from_redis, from_etcd, stop),
+        );
+    })
 }
 
 /// Passes each connection to the server for its protocol.

@@ -19,6 +19,7 @@ use crate::certificates::Certificates;
 use crate::config::{Layers, Settings};
 use crate::signals::Signals;
 use beginning::Beginning;
+use futures::future::BoxFuture;
 use kunci_replica::{Observer, Replica};
 use kunci_types::AgreementName;
 use reload::Reload;
@@ -48,27 +49,38 @@ pub enum NodeEnd {
     Failed,
 }
 
+/// What is done with a node's replica as soon as there is one.
+pub type OnEntered = Box<dyn FnOnce(&Replica) + Send>;
+
 /// Runs a node until it is stopped. `given` is what `settings` were made of, and `read` gives it anew when they are to
 /// be taken up again.
-pub async fn run(settings: &Settings, given: Layers, read: ReadSettings) -> NodeEnd {
-    let node = settings.address(settings.listen);
-    let logs = match log::begin(settings.log_format, &settings.log_levels, settings.otlp.as_deref(), &node) {
-        Ok(logs) => logs,
-        Err(why) => {
-            // Nobody else can say it.
-            let _ = log::begin(settings.log_format, &settings.log_levels, None, &node);
-            error!("{why}");
-            log::last_lines();
-            return NodeEnd::NotStarted;
-        }
-    };
-    end_on_panic();
-    let levels = logs.levels.clone();
-    let ended =
-        started(settings, |certificates, audit| Reload { began: given, read, levels, certificates, audit })
-            .await;
-    logs.end().await;
-    ended
+pub fn run(settings: &Settings, given: Layers, read: ReadSettings) -> BoxFuture<'_, NodeEnd> {
+    Box::pin(async move {
+        let node = settings.address(settings.listen);
+        let logs =
+            match log::begin(settings.log_format, &settings.log_levels, settings.otlp.as_deref(), &node) {
+                Ok(logs) => logs,
+                Err(why) => {
+                    // Nobody else can say it.
+                    let _ = log::begin(settings.log_format, &settings.log_levels, None, &node);
+                    error!("{why}");
+                    log::last_lines();
+                    return NodeEnd::NotStarted;
+                }
+            };
+        end_on_panic();
+        let levels = logs.levels.clone();
+        let ended = started(settings, |certificates, audit| Reload {
+            began: given,
+            read,
+            levels,
+            certificates,
+            audit,
+        })
+        .await;
+        logs.end().await;
+        ended
+    })
 }
 
 async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<Audit>) -> Reload) -> NodeEnd {
@@ -111,8 +123,9 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
             if inputs.awaits_cluster() {
                 systemd::tell_awaiting().await;
             }
-            live(inputs, signals, |replica| drop(kunci_process::spawn(systemd::tell_lead(replica.clone()))))
-                .await
+            let tell_lead =
+                |replica: &Replica| drop(kunci_process::spawn(systemd::tell_lead(replica.clone())));
+            live(inputs, signals.stops(), Box::new(tell_lead)).await
         }
         Err(why) => {
             error!("{why}");
@@ -121,13 +134,12 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
     }
 }
 
-/// Runs a node on any network and disk, from its first connection to its end. `entered` gets the replica as soon as
-/// there is one.
-pub async fn live(
-    inputs: NodeInputs,
-    mut signals: impl StopSignals,
-    entered: impl FnOnce(&Replica) + Send,
-) -> NodeEnd {
+/// Runs a node on any network and disk, from its first connection to its end.
+pub fn live(inputs: NodeInputs, signals: StopSignals, entered: OnEntered) -> BoxFuture<'static, NodeEnd> {
+    Box::pin(serve(inputs, signals, entered))
+}
+
+async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered) -> NodeEnd {
     let awaits_cluster = inputs.awaits_cluster();
     let NodeInputs {
         listener,
@@ -219,14 +231,6 @@ mod tests {
     use std::net::SocketAddr;
     use std::time::Duration;
 
-    struct NeverStopped;
-
-    impl StopSignals for NeverStopped {
-        async fn next(&mut self) -> i32 {
-            std::future::pending().await
-        }
-    }
-
     #[tokio::test(start_paused = true)]
     async fn a_node_that_waits_for_a_cluster_takes_up_a_new_certificate() {
         let folder = tempfile::tempdir().unwrap();
@@ -254,7 +258,8 @@ mod tests {
         };
         issue();
 
-        let ended = kunci_process::timeout(Duration::from_secs(25), live(inputs, NeverStopped, |_| {})).await;
+        let life = live(inputs, StopSignals::new(futures::stream::empty()), Box::new(|_| {}));
+        let ended = kunci_process::timeout(Duration::from_secs(25), life).await;
 
         assert_eq!(ended.ok(), None);
         assert_eq!(certificates.reloads(), [1, 0]);

@@ -6,6 +6,7 @@ use crate::disk::Disk;
 use crate::network::{CLIENTS, Network, PEER};
 use crate::plan::{Plan, PriorityPlan};
 use crate::randomness::seeded_host;
+use futures::stream::poll_fn;
 use kunci_process::Process;
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::{
@@ -93,17 +94,6 @@ fn agreement(plan: &Plan) -> AgreementSettings {
     }
 }
 
-struct SimSignals(mpsc::Receiver<i32>);
-
-impl StopSignals for SimSignals {
-    async fn next(&mut self) -> i32 {
-        match self.0.recv().await {
-            Some(signal) => signal,
-            None => std::future::pending().await,
-        }
-    }
-}
-
 impl Machine {
     /// A machine that is off.
     pub fn new(name: &str, disk: Disk) -> Self {
@@ -137,7 +127,7 @@ impl Machine {
         let process = host.with_files(self.disk.mount()).start(name);
         process.set_rate(self.rate_ppm + crate::plants::node_rate_ppm());
         process.set_slew(self.slew_ppm);
-        let (signals, received) = mpsc::channel(2);
+        let (signals, mut received) = mpsc::channel(2);
         let node = NodeProcess { process, number: self.starts, replica: Arc::default(), signals };
         let inputs = node.process.enter(|| self.inputs(plan, founding));
         let replica = Arc::clone(&node.replica);
@@ -147,7 +137,8 @@ impl Machine {
                 entered(new);
             };
             let Ok(inputs) = inputs else { return ended(NodeEnd::NotStarted) };
-            ended(live(inputs, SimSignals(received), keep).await);
+            let stops = StopSignals::new(poll_fn(move |context| received.poll_recv(context)));
+            ended(live(inputs, stops, Box::new(keep)).await);
         });
         self.process = Some(node.clone());
         node

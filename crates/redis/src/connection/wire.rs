@@ -7,9 +7,9 @@ use crate::answer::{RedisAnswer, RespVersion};
 use crate::frame::{BadFrame, FrameReader};
 use crate::limits::{COMMAND, COMMAND_WITHIN, CommandSize, UNSENT_BYTES_MAX, WRITE_WITHIN};
 use bytes::{Bytes, BytesMut};
-use kunci_process::{now, timeout};
+use kunci_process::{BoxedStream, now, timeout};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::Instant;
 
 /// The room for one read: some dozen commands of a pipeline.
@@ -19,13 +19,8 @@ const UNREAD_BYTES_MAX: usize = COMMAND.bytes_max + READ_BYTES;
 /// A socket that is closed with unread bytes is reset, and its peer may lose the last answer.
 const LINGER: Duration = Duration::from_millis(100);
 
-/// A connection, with or without TLS.
-pub(crate) trait RedisStream: AsyncRead + AsyncWrite + Unpin + Send {}
-
-impl<S: AsyncRead + AsyncWrite + Unpin + Send> RedisStream for S {}
-
 pub(super) struct RespWire {
-    stream: Box<dyn RedisStream>,
+    stream: BoxedStream,
     pub(super) version: RespVersion,
     unread: BytesMut,
     frames: FrameReader,
@@ -35,7 +30,7 @@ pub(super) struct RespWire {
 }
 
 impl RespWire {
-    pub(super) fn new(stream: Box<dyn RedisStream>) -> Self {
+    pub(super) fn new(stream: BoxedStream) -> Self {
         Self {
             stream,
             version: RespVersion::Two,

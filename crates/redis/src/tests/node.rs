@@ -54,7 +54,9 @@ impl FakeNode {
         let (near, far) = tokio::io::duplex(64 << 10);
         let door = self.door.get_or_init(|| RedisDoor::new(Arc::new(self.clone()), RedisSettings::default()));
         let (door, stop) = (door.clone(), self.world().stop.clone());
-        drop(kunci_process::spawn(async move { door.serve(far, DoorClient::default(), stop).await }));
+        drop(kunci_process::spawn(
+            async move { door.serve(Box::new(far), DoorClient::default(), stop).await },
+        ));
         Talker(BufReader::new(near))
     }
 

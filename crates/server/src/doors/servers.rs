@@ -10,9 +10,10 @@ use crate::clients::refusal::{self, Unserved};
 use crate::http::KeyRoute;
 use crate::metrics::{DoorMeasures, ProtocolMeasures};
 use crate::streams::{ClientStream, end};
+use futures::future::BoxFuture;
 use kunci_door::DoorClient;
 use kunci_etcd::EtcdDoor;
-use kunci_process::{SharedSlots, timeout};
+use kunci_process::{BoxedStream, SharedSlots, timeout};
 use kunci_redis::{RedisDoor, RedisSettings};
 use kunci_types::ClientAddress;
 use std::sync::Arc;
@@ -96,21 +97,11 @@ impl ForeignDoors {
         }
         let redis = async {
             let Some(server) = &self.redis else { return };
-            let stop = &stop;
-            let serve = |door: Arc<RedisDoor>, stream, client| {
-                let stop = stop.clone();
-                async move { door.serve(stream, client, stop).await }
-            };
-            server.accept(redis, serve, refusal::in_redis).await;
+            server.accept(redis, RedisDoor::serve, &stop, refusal::in_redis).await;
         };
         let etcd = async {
             let Some(server) = &self.etcd else { return };
-            let stop = &stop;
-            let serve = |door: Arc<EtcdDoor>, stream, client| {
-                let stop = stop.clone();
-                async move { door.serve(stream, client, stop).await }
-            };
-            server.accept(etcd, serve, refusal::in_http2).await;
+            server.accept(etcd, EtcdDoor::serve, &stop, refusal::in_http2).await;
         };
         // A task of its own, so that a flood of events doesn't delay new connections.
         let (route, watchers) = (self.route.clone(), Arc::clone(&self.watchers));
@@ -127,10 +118,11 @@ impl<D> ForeignServer<D> {
     }
 
     /// Takes connections for as long as they come, then waits for those that are open, for a bounded time.
-    async fn accept<S: ClientStream, F: Future<Output = ()> + Send + 'static>(
+    async fn accept<S: ClientStream>(
         &self,
         mut streams: mpsc::Receiver<S>,
-        serve: impl Fn(Arc<D>, DoorStream<S>, DoorClient) -> F,
+        serve: fn(&D, BoxedStream, DoorClient, CancellationToken) -> BoxFuture<'static, ()>,
+        stop: &CancellationToken,
         words: fn(Unserved, &str) -> Vec<u8>,
     ) {
         let (tasks, cut, name) = (TaskTracker::new(), CancellationToken::new(), self.name.as_str());
@@ -144,7 +136,7 @@ impl<D> ForeignServer<D> {
                     let client = DoorClient { address, identities: stream.identities().to_vec() };
                     let (stream, cut) = (Arc::new(stream), cut.clone());
                     let bytes = DoorStream::new(Arc::clone(&stream), Arc::clone(&self.measures));
-                    let served = serve(Arc::clone(&self.door), bytes, client);
+                    let served = serve(&self.door, Box::new(bytes), client, stop.clone());
                     kunci_process::spawn(tasks.track_future(async move {
                         let _place = place;
                         cut.run_until_cancelled(served).await;

@@ -8,6 +8,7 @@ use crate::certificates::Certificates;
 use crate::doors::DoorSettings;
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
+use futures::stream::{BoxStream, Stream, StreamExt as _};
 use kunci_process::Listener;
 use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig};
 
@@ -52,21 +53,28 @@ pub enum Founding {
 }
 
 /// The source of signals that ask a node to stop.
-pub trait StopSignals: Send {
+pub struct StopSignals(BoxStream<'static, i32>);
+
+impl StopSignals {
+    /// Signals by their numbers. The end of the stream stops nothing.
+    pub fn new(numbers: impl Stream<Item = i32> + Send + 'static) -> Self {
+        Self(numbers.fuse().boxed())
+    }
+
     /// The number of the next signal. May be dropped and called again.
-    fn next(&mut self) -> impl Future<Output = i32> + Send;
+    pub(super) async fn next(&mut self) -> i32 {
+        match self.0.next().await {
+            Some(signal) => signal,
+            None => std::future::pending().await,
+        }
+    }
 
     /// Does `work`, unless a signal comes first; its number then.
-    fn or_else<T: Send>(
-        &mut self,
-        work: impl Future<Output = T> + Send,
-    ) -> impl Future<Output = Result<T, i32>> + Send {
-        async {
-            tokio::select! {
-                biased;
-                signal = self.next() => Err(signal),
-                done = work => Ok(done),
-            }
+    pub(super) async fn or_else<T>(&mut self, work: impl Future<Output = T>) -> Result<T, i32> {
+        tokio::select! {
+            biased;
+            signal = self.next() => Err(signal),
+            done = work => Ok(done),
         }
     }
 }

@@ -94,7 +94,7 @@ impl RunningServers {
         mut self,
         replica: Option<&Replica>,
         signal: i32,
-        signals: &mut impl StopSignals,
+        signals: &mut StopSignals,
     ) -> NodeEnd {
         info!("{} received: stopping; a second signal stops at once", signals::name(signal));
         match signals.or_else(self.leave(replica)).await {

@@ -3,6 +3,7 @@
 use super::inputs::StopSignals;
 use super::reload::Reload;
 use crate::signals::{SignalAction, Signals};
+use futures::stream::unfold;
 use std::sync::Arc;
 use tracing::info;
 
@@ -12,7 +13,12 @@ pub(super) struct NodeSignals {
     pub(super) reload: Arc<Reload>,
 }
 
-impl StopSignals for NodeSignals {
+impl NodeSignals {
+    /// Those that stop the node. The others are acted on while it waits for these.
+    pub(super) fn stops(self) -> StopSignals {
+        StopSignals::new(unfold(self, |mut signals| async { Some((signals.next().await, signals)) }))
+    }
+
     async fn next(&mut self) -> i32 {
         loop {
             match self.signals.next().await {

@@ -3,6 +3,7 @@
 use crate::http_support::wire::Wire;
 use crate::http_support::{Reply, SOON, connect, request, until};
 use axum::body::Bytes;
+use futures::stream::{StreamExt as _, poll_fn, repeat};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use kunci_api::AccessToken;
@@ -35,14 +36,6 @@ pub(crate) struct WholeNode {
     signals: mpsc::Sender<i32>,
     life: JoinHandle<NodeEnd>,
     _data: TempDir,
-}
-
-struct SentSignals(mpsc::Receiver<i32>);
-
-impl StopSignals for SentSignals {
-    async fn next(&mut self) -> i32 {
-        self.0.recv().await.unwrap_or(15)
-    }
 }
 
 pub(crate) fn doors(names: &str) -> DoorSettings {
@@ -110,10 +103,10 @@ impl WholeNode {
             native_limits: NativeLimits::default(),
             founding,
         };
-        let (replica, (signals, received)) = (Arc::new(SetOnce::new()), mpsc::channel(2));
+        let (replica, (signals, mut received)) = (Arc::new(SetOnce::new()), mpsc::channel(2));
         let entered = Arc::clone(&replica);
-        let life =
-            tokio::spawn(live(inputs, SentSignals(received), move |new| drop(entered.set(new.clone()))));
+        let stops = StopSignals::new(poll_fn(move |context| received.poll_recv(context)).chain(repeat(15)));
+        let life = tokio::spawn(live(inputs, stops, Box::new(move |new| drop(entered.set(new.clone())))));
         Self { address, wire, peer: peer.to_string(), replica, signals, life, _data: data }
     }
 
