@@ -17,10 +17,17 @@ use std::time::{Duration, Instant};
 /// These take seconds, and their failure ends the run. A later one doesn't, so that one hour shows all that is wrong.
 const FIRST: [CiStep; 3] = [CiStep::Fmt, CiStep::Tidy, CiStep::Layers];
 /// These need only the unoptimised `kunci`, so the optimised one is built beside them.
-const BEFORE_TESTS: [CiStep; 6] =
-    [CiStep::Examples, CiStep::Site, CiStep::Openapi, CiStep::Recipes, CiStep::Packages, CiStep::Sdk];
-/// They end before the tests: with the preparations they write gigabytes, and tests of faults time their disks.
-const BESIDE_BUILDS: [CiStep; 2] = [CiStep::Growth, CiStep::Deny];
+const BEFORE_TESTS: [CiStep; 7] = [
+    CiStep::Deny,
+    CiStep::Examples,
+    CiStep::Site,
+    CiStep::Openapi,
+    CiStep::Recipes,
+    CiStep::Packages,
+    CiStep::Sdk,
+];
+/// It ends before the tests: with the preparations it writes gigabytes, and tests of faults time their disks.
+const BESIDE_BUILDS: CiStep = CiStep::Growth;
 /// Not earlier: they hold a lock of cargo's that the steps before the tests need.
 const BESIDE_TESTS: [CiStep; 2] = [CiStep::Clippy, CiStep::Docs];
 /// The worlds go on beside these.
@@ -28,8 +35,8 @@ const AFTER_TESTS: [CiStep; 4] = [CiStep::Zombie, CiStep::Conformance, CiStep::F
 /// Chromium starts a session of its own. Linux shares the processors among sessions first, so the worlds wouldn't give way to it.
 const ALONE: CiStep = CiStep::Ui;
 
-/// CI waits for the worlds until so long after its start, so that a machine of half the usual speed ends it within 70 minutes.
-const WORLDS_WITHIN: Duration = Duration::from_secs(63 * 60);
+/// CI waits for the worlds until so long after its start, so that a run ends within an hour.
+const WORLDS_WITHIN: Duration = Duration::from_secs(54 * 60);
 /// The unit of the times in `/proc`, on every architecture that Linux has today.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -57,23 +64,21 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     if !have_passed(&parts) {
         return close(&parts);
     }
-    parts.extend(BEFORE_TESTS.map(run_step));
-
-    // These come second, and fill the processor that the end of the optimised builds leaves.
-    let beside = start_all(repo, &BESIDE_BUILDS)?;
+    let beside = start(repo, BESIDE_BUILDS)?;
     let preparations = [
         Background::start(&fuzz::building(repo)?, log(repo, "fuzz"))?,
         Background::start(&foreign::installation(repo), log(repo, "foreign"))?,
     ];
+    parts.extend(BEFORE_TESTS.map(run_step));
     parts.push(Part::run("the optimised builds", || optimised.finish()));
-    let worlds = start(repo, CiStep::Sim)?;
-    parts.extend(beside.into_iter().map(finish));
+    parts.push(finish((BESIDE_BUILDS, beside)));
     parts.push(Part::run("the preparations for fuzz and foreign", || {
         // What failed here is done again by its own step, which then says why.
         preparations.into_iter().for_each(|preparation| drop(preparation.finish()));
         Ok(())
     }));
 
+    let worlds = start(repo, CiStep::Sim)?;
     let mut beside = Ok(Vec::new());
     let once_running = || beside = start_all(repo, &BESIDE_TESTS);
     parts.push(Part::run(CiStep::Test.command(), || test::run(repo, &[], once_running)));
@@ -169,8 +174,8 @@ mod tests {
 
     #[test]
     fn every_step_runs_once_and_can_be_run_alone_by_the_command_it_names() {
-        let single = [CiStep::Sim, CiStep::Test, ALONE];
-        let all = [&FIRST[..], &BEFORE_TESTS, &BESIDE_BUILDS, &BESIDE_TESTS, &AFTER_TESTS, &single].concat();
+        let single = [BESIDE_BUILDS, CiStep::Sim, CiStep::Test, ALONE];
+        let all = [&FIRST[..], &BEFORE_TESTS, &BESIDE_TESTS, &AFTER_TESTS, &single].concat();
         for step in CiStep::value_variants() {
             assert_eq!(all.iter().filter(|listed| *listed == step).count(), 1, "{step:?}");
             let words = step.command().split(' ').skip(1);
