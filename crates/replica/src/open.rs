@@ -112,6 +112,7 @@ fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenErr
     }
 }
 
+/// In a box, so that the agreements are compiled in this crate alone (decision 47).
 fn start(
     config: ReplicaConfig,
     endpoint: PeerEndpoint,

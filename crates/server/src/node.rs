@@ -136,6 +136,7 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
 
 /// Runs a node on any network and disk, from its first connection to its end.
 pub fn live(inputs: NodeInputs, signals: StopSignals, entered: OnEntered) -> BoxFuture<'static, NodeEnd> {
+    // In a box, so that the node is compiled in this crate alone (decision 47).
     Box::pin(serve(inputs, signals, entered))
 }
 

@@ -2,8 +2,8 @@
 //! policy changes.
 //!
 //! Owns: which lines stay. Each group of records (those of one kind, and of denials those of one action and outcome) has the
-//! same share; what a group doesn't need is the others'. Of the ordinary kinds only the newest line stays. Never: which files
-//! go, and when.
+//! same share; what a group doesn't need is the others'. The ordinary kinds are one group, of which only the newest
+//! line stays. Never: which files go, and when.
 
 use super::files::{AuditFile, UNSYNCED_BYTES_MAX, reduced_path, remove_replaced, sync_names};
 use super::line::is_of_kind;
@@ -18,7 +18,7 @@ use std::path::Path;
 /// The temporary name of a file that is being written.
 const UNFINISHED: &str = "audit.unfinished";
 /// Nearly all lines of a busy node. Their share would only make the whole files half a file longer, and would be written anew
-/// each time that a file goes.
+/// each time that a file goes. They are one group, so that no grant stays whose release is gone.
 const ORDINARY: [AuditKind; 3] = [AuditKind::Granted, AuditKind::Released, AuditKind::Renewed];
 
 /// Lets the oldest files go, but for at most about `bytes_max` of their lines: those become one reduced file in their
@@ -55,7 +55,7 @@ fn replace(folder: &Path, oldest: &[AuditFile], bytes_max: u64) -> io::Result<()
         let Some(behind) = behind.of(&line) else { continue };
         *behind = behind.saturating_sub(line.len() as u64 + 1);
         // The newest of each group stays, however small the share: it may tell how far the audit log goes.
-        if *behind == 0 || (*behind < share && ordinary_place(&line).is_none()) {
+        if *behind == 0 || (*behind < share && !is_ordinary(&line)) {
             lines.append(&mut line);
             lines.push(b'\n');
         }
@@ -79,22 +79,22 @@ fn write(file: &mut File, lines: &mut Vec<u8>) -> io::Result<()> {
 /// A count of bytes for each group.
 #[derive(Default)]
 struct GroupBytes {
-    ordinary: [u64; ORDINARY.len()],
+    ordinary: u64,
     others: HashMap<Vec<u8>, u64>,
 }
 
 impl GroupBytes {
     /// The count of a line's group. None for what is no record.
     fn of(&mut self, line: &[u8]) -> Option<&mut u64> {
-        match ordinary_place(line) {
-            Some(place) => self.ordinary.get_mut(place),
-            None => Some(self.others.entry(group_of(line)?).or_default()),
+        match is_ordinary(line) {
+            true => Some(&mut self.ordinary),
+            false => Some(self.others.entry(group_of(line)?).or_default()),
         }
     }
 }
 
-fn ordinary_place(line: &[u8]) -> Option<usize> {
-    ORDINARY.iter().position(|kind| is_of_kind(line, *kind))
+fn is_ordinary(line: &[u8]) -> bool {
+    ORDINARY.iter().any(|kind| is_of_kind(line, *kind))
 }
 
 /// None for what is no record.
@@ -164,16 +164,16 @@ mod tests {
     }
 
     #[test]
-    fn of_grants_and_releases_only_the_newest_stay_though_there_is_room() {
+    fn of_grants_and_releases_only_the_newest_line_stays_though_there_is_room() {
         let folder = tempfile::tempdir().unwrap();
-        let kinds = ["granted", "released", "granted", "forced", "granted", "released", "granted", "forced"];
+        let kinds = ["granted", "forced", "granted", "granted", "released", "released", "forced"];
         let all: Vec<_> =
             (1..).zip(kinds).map(|(at, kind)| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}")).collect();
         fs::write(folder.path().join("audit-00000001-x.jsonl"), all.join("\n") + "\n").unwrap();
 
         keep(folder.path(), 0, 3_000).unwrap();
 
-        assert_eq!(lines(folder.path()), [3, 5, 6, 7].map(|place| all[place].as_bytes()));
+        assert_eq!(lines(folder.path()), [1, 5, 6].map(|place| all[place].as_bytes()));
     }
 
     #[test]
