@@ -53,11 +53,10 @@ pub(crate) async fn run(system: &mut dyn System, parts: u32, part: Duration) -> 
         let used = usage.since(&before);
         let memory = [&used.memory_mib, &used.memory_peak_mib]
             .map(|servers| servers.iter().map(|mib| format!("{mib:.0}")).collect::<Vec<_>>().join(", "));
-        let processors = used.processors;
-        let run = Measured::of(acquires.len(), part, used, &acquires);
-        let us_each = |processors: f64| processors * part.as_secs_f64() * 1e6 / (2 * acquires.len()) as f64;
+        let [run, own_run] =
+            [used, own.since(&own_before)].map(|used| Measured::of(acquires.len(), part, used, &acquires));
         let [cpu_us, own_us] =
-            [processors, own.since(&own_before).processors].map(|used| Some(us_each(used)));
+            [&run, &own_run].map(|run| run.each(|used| used.processors).map(|cycle| cycle * 1e6 / 2.0));
         let slowest_ms = Some(super::ms(acquires.max()));
         let figures = [run.per_second, Some(run.p50_ms), run.p99_ms, slowest_ms, cpu_us, own_us];
         let figures = figures.map(|figure| figure.map(short).unwrap_or_default());
