@@ -2,6 +2,7 @@
 import type { Page } from "@playwright/test";
 import { Access } from "./world/access";
 import { Cluster } from "./world/cluster";
+import { expectFitsPhone, PHONE } from "./world/phone";
 import { expect, screens, test as base } from "./world/test";
 
 /** What a change of access may take until every page knows of it. */
@@ -122,19 +123,12 @@ test("who may see some locks is told which, and loses no other view to that", as
 
 test("on a phone the login and the head of the page fit", async ({ page, closed }) => {
   const { cluster, access } = closed;
-  await page.setViewportSize({ width: 375, height: 812 });
+  await page.setViewportSize(PHONE);
   await page.goto(`${cluster.url(0)}/`);
-  const fits = async () => {
-    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(375);
-    const all = page.locator("a:visible, button:visible, input:visible");
-    const heights = await all.evaluateAll((found) => found.map((one) => one.getBoundingClientRect().height));
-    expect(Math.min(...heights)).toBeGreaterThanOrEqual(44);
-    expect(await page.evaluate(() => document.querySelector(".top")?.clientHeight ?? 0)).toBeLessThan(100);
-  };
   await expect(field(page)).toBeVisible();
-  await fits();
+  await expectFitsPhone(page, "login");
   await logIn(page, await access.caller("a-caller-with-a-rather-long-name/of-a-job", ["viewer"]));
   await expect(page.locator("table.nodes")).toBeVisible();
-  await fits();
+  await expectFitsPhone(page, "cluster");
   await screens(page, "phone-session");
 });

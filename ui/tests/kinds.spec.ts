@@ -2,6 +2,7 @@
 import type { Page } from "@playwright/test";
 import type { ClosuresBody } from "../src/api/types";
 import { Native } from "./world/native";
+import { expectFitsPhone, PHONE } from "./world/phone";
 import { expect, screens, test } from "./world/test";
 
 const rowsOf = (page: Page, name: string) => page.getByRole("table", { name }).locator(".body .row");
@@ -33,9 +34,9 @@ test("lists show modes and how many hold, and a lock shows each holder and what 
   await expect(second).toContainText(`3 of 10 permits · for 10 m 00 s · fence epoch ${first.fencingToken}`);
   await screens(page, "holders");
 
-  await page.setViewportSize({ width: 375, height: 812 });
+  await page.setViewportSize(PHONE);
   await expect(page.getByRole("button", { name: "Force release…" }).first()).toBeInViewport({ ratio: 0.9 });
-  expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(375);
+  await expectFitsPhone(page, "holders");
   native.close();
 });
 
