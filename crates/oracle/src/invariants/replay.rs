@@ -122,9 +122,14 @@ fn lease_ended(
 fn may_cause(facts: &HistoryFacts<'_>, op: &Operation, code: &str, fact: &Fact<'_>) -> bool {
     let resource = fact.resource.as_str();
     match (code, op) {
-        ("lock_delay", Operation::Release { close_ms: 1.., .. }) => {
-            // A lease whose grant isn't in the history may have had any resources.
-            facts.lease_meant(op).is_none_or(|lease| lease.resources.contains(&resource))
+        ("lock_delay", Operation::Release { resource: named, close_ms: 1.., .. }) => {
+            match facts.lease_meant(op) {
+                Some(lease) => lease.resources.contains(&resource),
+                // Its grant isn't in the history, but some call has asked for all of its resources.
+                None => facts.calls().iter().any(|call| {
+                    [named, resource].iter().all(|wanted| call.op.resources().any(|own| own == *wanted))
+                }),
+            }
         }
         _ if !op.resources().any(|named| named == resource) => false,
         ("lock_delay", Operation::Acquire { delay_ms, .. }) => *delay_ms > 0,
@@ -247,12 +252,15 @@ mod tests {
 
     /// The simulator's seed 920523402093.
     #[test]
-    fn a_release_of_a_lease_whose_grant_is_unknown_explains_a_lock_delay() {
-        let mut script = Script::new();
-        script.at(40, 50).released_closing("r", 1, 500, (11, 0));
-        script.at(60, 70).try_refused("r", Exclusive, "lock_delay", (12, 0));
+    fn a_release_of_a_lease_whose_grant_is_unknown_explains_a_lock_delay_of_what_was_asked_with_it() {
+        for (resource, breaches) in [("r", 0), ("s", 0), ("t", 1)] {
+            let mut script = Script::new();
+            script.at(0, 10).grant_several(("r", "s"), 2, (10, 0));
+            script.at(40, 50).released_closing("r", 1, 500, (11, 0));
+            script.at(60, 70).try_refused(resource, Exclusive, "lock_delay", (12, 0));
 
-        assert_eq!(found(&script), 0);
+            assert_eq!(found(&script), breaches, "{resource:?}");
+        }
     }
 
     #[test]
