@@ -13,6 +13,7 @@ mod denied;
 mod files;
 mod held;
 mod line;
+mod ordinary;
 mod outcome;
 mod project;
 mod queue;

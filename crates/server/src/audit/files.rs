@@ -2,6 +2,7 @@
 //!
 //! Owns: their names, when one is put aside, and which are let go. Never: what is in a line.
 
+use super::ordinary::{OrdinaryRuns, RunsByFile};
 use super::reduce;
 use kunci_replica::ClusterId;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
@@ -88,6 +89,7 @@ pub(super) struct Current {
     file: File,
     bytes: u64,
     unsynced: u64,
+    runs: OrdinaryRuns,
 }
 
 impl Current {
@@ -103,7 +105,7 @@ impl Current {
         if bytes == 0 {
             file.set_permissions(Permissions::from_mode(0o640))?;
         }
-        Ok(Self { folder: folder.to_owned(), file, bytes, unsynced: 0 })
+        Ok(Self { folder: folder.to_owned(), file, bytes, unsynced: 0, runs: OrdinaryRuns::default() })
     }
 
     pub(super) fn bytes(&self) -> u64 {
@@ -127,6 +129,7 @@ impl Current {
             Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
             written => written?,
         };
+        self.runs.note(self.bytes, bytes.get(..written).unwrap_or_default());
         self.bytes += written as u64;
         self.unsynced += written as u64;
         Ok(written)
@@ -142,13 +145,15 @@ impl Current {
         if self.unsynced < UNSYNCED_BYTES_MAX { Ok(()) } else { self.sync() }
     }
 
-    /// Puts the file aside, and begins another one.
-    pub(super) fn put_aside(self, when: &str) -> io::Result<Self> {
+    /// Puts the file aside, and begins another one. `runs` gets those of this file, and loses those of files that are gone.
+    pub(super) fn put_aside(self, when: &str, runs: &mut RunsByFile) -> io::Result<Self> {
         // Records that count as written must outlive a power cut.
         self.file.sync_data()?;
         let number = put_aside(&self.folder)?.last().map_or(1, |place| place.number.saturating_add(1));
-        let name = format!("{PREFIX}{number:08}-{}{SUFFIX}", when.replace(':', ""));
-        fs::rename(self.folder.join(CURRENT), self.folder.join(name))?;
+        let path = self.folder.join(format!("{PREFIX}{number:08}-{}{SUFFIX}", when.replace(':', "")));
+        fs::rename(self.folder.join(CURRENT), &path)?;
+        runs.retain(|path, _| path.exists());
+        runs.insert(path, self.runs);
         Self::open(&self.folder)
     }
 }
@@ -191,7 +196,12 @@ pub(super) fn sync_names(folder: &Path) {
 
 /// Lets the oldest files go until those that are put aside have at most `bytes_max` together, and keeps at most about
 /// `reduced_bytes_max` of what goes.
-pub(super) fn keep(folder: &Path, bytes_max: u64, reduced_bytes_max: u64) -> io::Result<()> {
+pub(super) fn keep(
+    folder: &Path,
+    runs: &RunsByFile,
+    bytes_max: u64,
+    reduced_bytes_max: u64,
+) -> io::Result<()> {
     // Some may be left of a crash.
     remove_replaced(folder)?;
     let mut places = put_aside(folder)?;
@@ -207,12 +217,16 @@ pub(super) fn keep(folder: &Path, bytes_max: u64, reduced_bytes_max: u64) -> io:
         is_too_much
     };
     places.truncate(sizes.iter().take_while(goes).count());
-    reduce::let_go(folder, &places, reduced_bytes_max)
+    reduce::let_go(folder, &places, runs, reduced_bytes_max)
 }
 
 /// Lets the files of another cluster go, or else the oldest file that was put aside, if there is one, and keeps at most about `reduced_bytes_max` of it; the reduced
 /// file goes last.
-pub(super) fn let_one_go(folder: &Path, reduced_bytes_max: u64) -> io::Result<Option<PathBuf>> {
+pub(super) fn let_one_go(
+    folder: &Path,
+    runs: &RunsByFile,
+    reduced_bytes_max: u64,
+) -> io::Result<Option<PathBuf>> {
     if let Some(apart) = set_apart_before(folder)?.pop() {
         fs::remove_dir_all(&apart)?;
         return Ok(Some(apart));
@@ -220,7 +234,7 @@ pub(super) fn let_one_go(folder: &Path, reduced_bytes_max: u64) -> io::Result<Op
     let mut places = put_aside(folder)?;
     if let Some(oldest) = places.iter().position(|place| !place.is_reduced) {
         places.truncate(oldest + 1);
-        reduce::let_go(folder, &places, reduced_bytes_max)?;
+        reduce::let_go(folder, &places, runs, reduced_bytes_max)?;
     } else if let Some(reduced) = places.last() {
         fs::remove_file(&reduced.path)?;
     }

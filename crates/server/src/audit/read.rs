@@ -5,11 +5,11 @@
 
 use super::files::AuditFile;
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::io::{self, BufRead, BufReader, Read as _};
 use std::os::unix::fs::FileExt as _;
 
 /// How much is read at a time.
-const BLOCK_BYTES: usize = 64 << 10;
+pub(super) const BLOCK_BYTES: usize = 64 << 10;
 /// A line has at most 256 bytes of name, 128 of owner, each six times as long at worst, a policy, and so on.
 const LINE_BYTES_MAX: usize = 64 << 10;
 /// Kind, times, place, revision, action and outcome fit in so much.
@@ -27,26 +27,6 @@ impl Forward {
         let files = places.iter().rev().filter_map(|place| File::open(&place.path).ok());
         Self { files: files.map(|file| BufReader::with_capacity(BLOCK_BYTES, file)).collect() }
     }
-
-    /// The same, but each must be there.
-    pub(super) fn open_all(places: &[AuditFile]) -> io::Result<Self> {
-        let files = places.iter().rev().map(|place| File::open(&place.path));
-        let files = files.map(|file| Ok(BufReader::with_capacity(BLOCK_BYTES, file?)));
-        Ok(Self { files: files.collect::<io::Result<_>>()? })
-    }
-
-    /// Puts the next line into `line`, without its line break; false at the end. An incomplete last line is left out.
-    pub(super) fn read(&mut self, line: &mut Vec<u8>) -> io::Result<bool> {
-        while let Some(file) = self.files.last_mut() {
-            line.clear();
-            if file.by_ref().take(LINE_BYTES_MAX as u64).read_until(b'\n', line)? == 0 {
-                self.files.pop();
-            } else if line.pop() == Some(b'\n') {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
 }
 
 impl Iterator for Forward {
@@ -54,7 +34,26 @@ impl Iterator for Forward {
 
     fn next(&mut self) -> Option<Self::Item> {
         let mut line = Vec::new();
-        self.read(&mut line).map(|is_there| is_there.then_some(line)).transpose()
+        while let Some(file) = self.files.last_mut() {
+            match read_line(file, &mut line) {
+                Ok(true) => return Some(Ok(line)),
+                Ok(false) => drop(self.files.pop()),
+                Err(error) => return Some(Err(error)),
+            }
+        }
+        None
+    }
+}
+
+/// Puts the next line into `line`, without its line break; false at the end. An incomplete last line is left out.
+pub(super) fn read_line(from: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
+    loop {
+        line.clear();
+        match (from.take(LINE_BYTES_MAX as u64).read_until(b'\n', line)?, line.pop()) {
+            (0, _) => return Ok(false),
+            (_, Some(b'\n')) => return Ok(true),
+            _ => {}
+        }
     }
 }
 

@@ -6,28 +6,30 @@
 //! line stays. Never: which files go, and when.
 
 use super::files::{AuditFile, UNSYNCED_BYTES_MAX, reduced_path, remove_replaced, sync_names};
-use super::line::is_of_kind;
-use super::read::{Forward, text_in_head};
+use super::ordinary::{OrdinaryRuns, RunsByFile, is_ordinary};
+use super::read::{BLOCK_BYTES, read_line, text_in_head};
 use kunci_types::AuditKind;
 use std::collections::HashMap;
 use std::fs::{self, File, OpenOptions, Permissions};
-use std::io::{self, Write as _};
+use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
 /// The temporary name of a file that is being written.
 const UNFINISHED: &str = "audit.unfinished";
-/// Nearly all lines of a busy node. Their share would only make the whole files half a file longer, and would be written anew
-/// each time that a file goes. They are one group, so that no grant stays whose release is gone.
-const ORDINARY: [AuditKind; 3] = [AuditKind::Granted, AuditKind::Released, AuditKind::Renewed];
 
 /// Lets the oldest files go, but for at most about `bytes_max` of their lines: those become one reduced file in their
 /// place. If the reduced file can't be written, the old ones are removed all the same, since the space is needed.
 ///
 /// # Errors
 /// When they can't be removed.
-pub(super) fn let_go(folder: &Path, oldest: &[AuditFile], bytes_max: u64) -> io::Result<()> {
-    let Err(error) = replace(folder, oldest, bytes_max) else { return Ok(()) };
+pub(super) fn let_go(
+    folder: &Path,
+    oldest: &[AuditFile],
+    runs: &RunsByFile,
+    bytes_max: u64,
+) -> io::Result<()> {
+    let Err(error) = replace(folder, oldest, runs, bytes_max) else { return Ok(()) };
     tracing::warn!(folder = %folder.display(), %error, "nothing could be kept of the oldest files of the audit log");
     let _ = fs::remove_file(folder.join(UNFINISHED));
     oldest
@@ -36,38 +38,56 @@ pub(super) fn let_go(folder: &Path, oldest: &[AuditFile], bytes_max: u64) -> io:
         .try_for_each(|place| fs::remove_file(&place.path))
 }
 
-fn replace(folder: &Path, oldest: &[AuditFile], bytes_max: u64) -> io::Result<()> {
+fn replace(folder: &Path, oldest: &[AuditFile], runs: &RunsByFile, bytes_max: u64) -> io::Result<()> {
     let Some(newest) = oldest.last() else { return Ok(()) };
-    let (mut behind, mut line) = (GroupBytes::default(), Vec::new());
-    let mut all = Forward::open_all(oldest)?;
-    while all.read(&mut line)? {
-        if let Some(behind) = behind.of(&line) {
+    let mut behind = GroupBytes::default();
+    each_line(oldest, runs, |line| {
+        if let Some(behind) = behind.of(line) {
             *behind += line.len() as u64 + 1;
         }
-    }
+        Ok(())
+    })?;
     let share = share_of(behind.others.values().copied().collect(), bytes_max);
     let unfinished = folder.join(UNFINISHED);
     let mut file =
         OpenOptions::new().create(true).write(true).truncate(true).mode(0o640).open(&unfinished)?;
     file.set_permissions(Permissions::from_mode(0o640))?;
-    let (mut all, mut lines) = (Forward::open_all(oldest)?, Vec::new());
-    while all.read(&mut line)? {
-        let Some(behind) = behind.of(&line) else { continue };
+    let mut lines = Vec::new();
+    each_line(oldest, runs, |line| {
+        let Some(behind) = behind.of(line) else { return Ok(()) };
         *behind = behind.saturating_sub(line.len() as u64 + 1);
         // The newest of each group stays, however small the share: it may tell how far the audit log goes.
-        if *behind == 0 || (*behind < share && !is_ordinary(&line)) {
-            lines.append(&mut line);
+        if *behind == 0 || (*behind < share && !is_ordinary(line)) {
+            lines.extend_from_slice(line);
             lines.push(b'\n');
         }
-        if lines.len() as u64 >= UNSYNCED_BYTES_MAX {
-            write(&mut file, &mut lines)?;
-        }
-    }
+        if lines.len() as u64 >= UNSYNCED_BYTES_MAX { write(&mut file, &mut lines) } else { Ok(()) }
+    })?;
     write(&mut file, &mut lines)?;
     // From here on it stands for all of them, also if they can't be removed before a crash.
     fs::rename(unfinished, reduced_path(folder, newest.number))?;
     sync_names(folder);
     remove_replaced(folder)
+}
+
+/// Reads the files in order, but for their runs of ordinary lines.
+fn each_line(
+    files: &[AuditFile],
+    runs: &RunsByFile,
+    mut take: impl FnMut(&[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    let (unknown, mut line) = (OrdinaryRuns::default(), Vec::new());
+    for AuditFile { path, .. } in files {
+        let mut file = File::open(path)?;
+        for part in runs.get(path).unwrap_or(&unknown).parts_to_read(file.metadata()?.len()) {
+            file.seek(SeekFrom::Start(part.start))?;
+            let mut part = BufReader::with_capacity(BLOCK_BYTES, (&file).take(part.end - part.start));
+            while read_line(&mut part, &mut line)? {
+                take(&line)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 fn write(file: &mut File, lines: &mut Vec<u8>) -> io::Result<()> {
@@ -79,6 +99,8 @@ fn write(file: &mut File, lines: &mut Vec<u8>) -> io::Result<()> {
 /// A count of bytes for each group.
 #[derive(Default)]
 struct GroupBytes {
+    /// These have no share: it would only make the whole files half a file longer, and would be written anew each time that
+    /// a file goes. They are one group, so that no grant stays whose release is gone.
     ordinary: u64,
     others: HashMap<Vec<u8>, u64>,
 }
@@ -91,10 +113,6 @@ impl GroupBytes {
             false => Some(self.others.entry(group_of(line)?).or_default()),
         }
     }
-}
-
-fn is_ordinary(line: &[u8]) -> bool {
-    ORDINARY.iter().any(|kind| is_of_kind(line, *kind))
 }
 
 /// None for what is no record.
@@ -123,7 +141,8 @@ fn share_of(mut sizes: Vec<u64>, bytes_max: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::files::{files_of, keep};
+    use super::super::files::{Current, files_of, keep};
+    use super::super::read::Forward;
     use super::*;
 
     fn lines(folder: &Path) -> Vec<Vec<u8>> {
@@ -147,7 +166,7 @@ mod tests {
         }
         // Two go, and then one more.
         for (gone, left) in [(2, 2), (3, 1)] {
-            keep(folder.path(), (texts[3].len() * left) as u64, 3_000).unwrap();
+            keep(folder.path(), &RunsByFile::new(), (texts[3].len() * left) as u64, 3_000).unwrap();
             let kept = lines(folder.path());
             let forced = kept.iter().filter(|line| line.starts_with(b"{\"kind\":\"forced\""));
             assert_eq!(forced.count(), 4);
@@ -171,9 +190,29 @@ mod tests {
             (1..).zip(kinds).map(|(at, kind)| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}")).collect();
         fs::write(folder.path().join("audit-00000001-x.jsonl"), all.join("\n") + "\n").unwrap();
 
-        keep(folder.path(), 0, 3_000).unwrap();
+        keep(folder.path(), &RunsByFile::new(), 0, 3_000).unwrap();
 
         assert_eq!(lines(folder.path()), [1, 5, 6].map(|place| all[place].as_bytes()));
+    }
+
+    #[test]
+    fn a_file_is_reduced_to_the_same_lines_without_reading_its_ordinary_ones() {
+        let line = |kind: &str, at: usize| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}\n");
+        let kind = |at: usize| if at % 9_000 == 0 { "forced" } else { "granted" };
+        let text: String = (0..30_000).map(|at| line(kind(at), at)).collect();
+        let (folder, mut runs) = (tempfile::tempdir().unwrap(), RunsByFile::new());
+        let mut current = Current::open(folder.path()).unwrap();
+        assert_eq!(current.write_some(text.as_bytes()).unwrap(), text.len());
+        current.put_aside("x", &mut runs).unwrap();
+        // Whoever reads this line keeps it.
+        let planted = text.replace(&line("granted", 5_000), &line("expired", 5_000));
+        fs::write(&files_of(folder.path()).unwrap()[0].path, planted).unwrap();
+
+        keep(folder.path(), &runs, 0, 3_000).unwrap();
+
+        let kept =
+            [0, 9_000, 18_000, 27_000, 29_999].map(|at| line(kind(at), at).trim_end().as_bytes().to_vec());
+        assert_eq!(lines(folder.path()), kept);
     }
 
     #[test]

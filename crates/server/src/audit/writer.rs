@@ -4,6 +4,7 @@
 //! and the queue before it loses what doesn't fit, which is told once there is room. Never: anything that a lock waits for.
 
 use super::files::{Current, free_bytes, keep, let_one_go, on_one_disk, set_apart};
+use super::ordinary::RunsByFile;
 use super::project::Projector;
 use super::queue::{AuditInput, MissingRecords, Queue, QueueItem};
 use super::{AuditSettings, dates, now_ms, tail};
@@ -42,6 +43,7 @@ pub(super) fn start(queue: Arc<Queue>, mut changes: watch::Receiver<AuditSetting
             lines: Vec::new(),
             count: 0,
             current: None,
+            runs: RunsByFile::new(),
             began_ms: 0,
             node_id: NodeId::default(),
             cluster_id: String::new(),
@@ -64,6 +66,7 @@ struct Writer {
     /// How many records they are.
     count: u64,
     current: Option<Current>,
+    runs: RunsByFile,
     /// When the current file began.
     began_ms: u64,
     node_id: NodeId,
@@ -235,12 +238,13 @@ impl Writer {
     fn put_aside(&mut self) -> io::Result<()> {
         let Some(current) = self.current.take() else { return Ok(()) };
         let when = dates::seconds_text(now_ms() / 1_000);
-        self.current = Some(current.put_aside(&when)?);
+        self.current = Some(current.put_aside(&when, &mut self.runs)?);
         self.looked_at = 0;
         self.begin_file();
         let AuditSettings { folder, file_bytes_max, total_bytes_max, .. } = &self.settings;
         let reduced = self.settings.reduced_bytes_max();
-        keep(folder, total_bytes_max.saturating_sub(*file_bytes_max).saturating_sub(reduced), reduced)
+        let whole = total_bytes_max.saturating_sub(*file_bytes_max).saturating_sub(reduced);
+        keep(folder, &self.runs, whole, reduced)
     }
 
     /// Writes all lines. False when the node stops and they couldn't be.
@@ -308,7 +312,7 @@ impl Writer {
             // need.
             let reduced = self.settings.reduced_bytes_max().min(ROOM_BYTES / 4);
             while free_bytes(folder)? < ROOM_BYTES {
-                let Some(gone) = let_one_go(folder, reduced)? else {
+                let Some(gone) = let_one_go(folder, &self.runs, reduced)? else {
                     return Err(io::Error::other("the disk of the data folder is nearly full"));
                 };
                 tracing::warn!(file = %gone.display(), "the disk is nearly full: the oldest file of the audit log is gone");
