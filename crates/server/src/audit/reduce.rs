@@ -198,7 +198,7 @@ mod tests {
     #[test]
     fn a_file_is_reduced_to_the_same_lines_without_reading_its_ordinary_ones() {
         let line = |kind: &str, at: usize| format!("{{\"kind\":\"{kind}\",\"at\":\"{at}.0\"}}\n");
-        let kind = |at: usize| if at % 9_000 == 0 { "forced" } else { "granted" };
+        let kind = |at: usize| if at.is_multiple_of(9_000) { "forced" } else { "granted" };
         let text: String = (0..30_000).map(|at| line(kind(at), at)).collect();
         let (folder, mut runs) = (tempfile::tempdir().unwrap(), RunsByFile::new());
         let mut current = Current::open(folder.path()).unwrap();
