@@ -34,7 +34,7 @@ pub struct Machine {
     pub rate_ppm: i32,
     /// How much faster a time daemon lets its clocks go, in millionths.
     pub slew_ppm: i32,
-    /// The number of its processes so far.
+    /// The number of its processes so far, and of those of earlier machines with its name.
     pub starts: u64,
     /// The current process, which may be paused.
     pub process: Option<NodeProcess>,

@@ -49,6 +49,8 @@ struct WorldState {
     trace: Trace,
     network: Network,
     machines: Mutex<BTreeMap<String, Machine>>,
+    /// How many processes each removed machine has had.
+    starts_of_removed: Mutex<BTreeMap<String, u64>>,
     counts: Mutex<WorldCounts>,
     broken: Mutex<Vec<BrokenProperty>>,
     observed: Mutex<Observations>,
@@ -90,6 +92,7 @@ impl World {
                 trace,
                 network,
                 machines: Mutex::default(),
+                starts_of_removed: Mutex::default(),
                 counts: Mutex::default(),
                 broken: Mutex::default(),
                 observed: Mutex::default(),

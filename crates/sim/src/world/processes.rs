@@ -3,7 +3,7 @@
 //! Owns: starting and killing processes of nodes, and restarting those that ended by themselves. Never: decides which;
 //! faults do.
 
-use super::World;
+use super::{World, lock};
 use crate::disk::{Disk, Loss};
 use crate::network::{CLIENTS, HostEnd};
 use crate::node::{Machine, NodeProcess};
@@ -77,14 +77,16 @@ impl World {
         is_free?.then(|| ClaimedMachine { world: self.clone(), name: name.to_owned() })
     }
 
-    /// Sets up a machine that is off.
+    /// Sets up a machine that is off. It may get the name and the address of a removed one.
     pub fn add_machine(&self) -> String {
         let mut machines = self.machines();
         let number =
             machines.keys().filter_map(|name| name.get(1..)?.parse::<u64>().ok()).max().unwrap_or(0) + 1;
         let name = format!("n{number}");
         let disk = Disk::new(self.random(&format!("disk of {name}")));
-        machines.insert(name.clone(), Machine::new(&name, disk));
+        // A process's random bits follow from its name and number. With the same ones it would draw the same lease ids again.
+        let starts = lock(&self.inner.starts_of_removed).remove(&name).unwrap_or(0);
+        machines.insert(name.clone(), Machine { starts, ..Machine::new(&name, disk) });
         name
     }
 
@@ -93,6 +95,7 @@ impl World {
         let removed = self.machines().remove(name);
         if let Some(machine) = removed {
             self.counts().add_disk(machine.disk.counts());
+            lock(&self.inner.starts_of_removed).insert(machine.name, machine.starts);
         }
     }
 
