@@ -237,6 +237,14 @@ impl Priority {
         }
     }
 
+    /// Begins the exchange again if it is with this node, which has just been heard on a new connection. Another process may
+    /// answer there now, and late frames of the old one would keep the exchange's dead connection from timing out.
+    fn exchange_anew_with(&self, node_id: NodeId) {
+        self.exchange.send_if_modified(
+            |exchange| matches!(exchange, Some(Exchange::Follow(id) | Exchange::MergeInto(id)) if *id == node_id),
+        );
+    }
+
     /// Only a merge ends well.
     async fn exchange_once(&self, exchange: Option<Exchange>) -> io::Result<()> {
         match exchange {

@@ -95,10 +95,19 @@ pub enum PriorityTrial {
     PowerLoss,
     /// P1: a node that has led alone loses its data.
     Emptied,
+    /// P7: all other nodes start again while a follower is frozen, so that it misses the end of its connections.
+    UnseenRestart,
 }
 
 impl PriorityTrial {
-    const ALL: [Self; 5] = [Self::HandOver, Self::LastNode, Self::Partition, Self::PowerLoss, Self::Emptied];
+    const ALL: [Self; 6] = [
+        Self::HandOver,
+        Self::LastNode,
+        Self::Partition,
+        Self::PowerLoss,
+        Self::Emptied,
+        Self::UnseenRestart,
+    ];
 }
 
 impl Plan {

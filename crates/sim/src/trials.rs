@@ -58,6 +58,7 @@ pub(crate) async fn run(world: &World, trial: PriorityTrial) {
             PriorityTrial::Partition => client.partition().await,
             PriorityTrial::PowerLoss => client.power_loss().await,
             PriorityTrial::Emptied => client.emptied().await,
+            PriorityTrial::UnseenRestart => client.unseen_restart().await,
         }
     };
     if done.await.is_none() {
@@ -175,6 +176,25 @@ impl TrialClient<'_> {
         timeout(AT_LENGTH, self.world.has_state(&alone[0])).await.ok()?;
         let after = self.grant_alone(&alone).await?;
         self.expect_larger(&before, &after);
+        Some(())
+    }
+
+    async fn unseen_restart(&mut self) -> Option<()> {
+        let frozen = self.follower().await?;
+        let (_, node) = self.world.running().into_iter().find(|(name, _)| *name == frozen[0])?;
+        node.process.freeze();
+        self.cut(&frozen);
+        // The old leader's last frames wait for the route, and make its connection look alive when they arrive.
+        sleep(WITHIN).await;
+        for name in self.world.names().iter().filter(|name| !frozen.contains(name)) {
+            self.world.kill(name, Death::Process);
+            self.world.start(name, Founding::WhenAsked);
+        }
+        // Keepalives end the dead connection 5 s after the cut or the death, which must not be in time for P7.
+        sleep(Duration::from_secs(1)).await;
+        self.world.network().mend_all();
+        node.process.resume();
+        check_heals(self.world).await;
         Some(())
     }
 

@@ -84,8 +84,11 @@ impl Priority {
         loop {
             match self.parts.dialer.connect(node_id, address, Purpose::Standing).await {
                 Ok(connection) => {
-                    let mut frames = connection.into_frames();
+                    let (mut frames, mut is_new) = (connection.into_frames(), true);
                     while self.hear_once(node_id, &mut frames).await.is_some() {
+                        if std::mem::take(&mut is_new) {
+                            self.exchange_anew_with(node_id);
+                        }
                         pause = AGAIN_AFTER;
                         said.clear();
                     }
