@@ -182,6 +182,25 @@ async fn a_connection_may_break_in_the_middle_of_a_message() {
     assert!(broken_in_the_middle);
 }
 
+/// Seed 772000001818: the reset was lost in the cut, and later bytes followed half of a message.
+#[tokio::test(start_paused = true)]
+async fn a_break_during_a_cut_leaves_no_gap_in_the_bytes() {
+    for seed in 0..40 {
+        let mut pair = Pair::connected(CLIENTS).await;
+        pair.network.cut("a", "b");
+        pair.network.cut("b", "a");
+        pair.near.write_all(b"one message, ").await.unwrap();
+        assert!(pair.network.break_one("a", &mut Seeded::new(seed)).is_some());
+        pair.near.write_all(b"and the next").await.unwrap();
+        pair.network.mend_all();
+        let mut read = Vec::new();
+        while let Ok(Ok(byte)) = timeout(Duration::from_secs(60), pair.far.read_u8()).await {
+            read.push(byte);
+        }
+        assert!(b"one message, and the next".starts_with(&read), "{}", String::from_utf8_lossy(&read));
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn what_a_client_said_is_kept_once_its_connection_is_over() {
     let mut pair = Pair::connected(CLIENTS).await;

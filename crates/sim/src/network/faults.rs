@@ -155,6 +155,12 @@ impl NetworkState {
 
     fn reset(&mut self, key: Key, random: &mut Seeded) {
         for side in [Side::Caller, Side::Called] {
+            let Some(connection) = self.connections.get(&key) else { return };
+            if !self.is_open(connection.end(side.other()).host, connection.end(side).host) {
+                // The reset is lost, so later data may still arrive. It must not follow a gap.
+                self.watch_silence(key, side);
+                continue;
+            }
             let Some(end) = self.connections.get_mut(&key).map(|connection| connection.end_mut(side)) else {
                 continue;
             };
