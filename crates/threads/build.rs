@@ -10,7 +10,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 20] = [
+const FILES: [&str; 21] = [
+    "process/src/inline/task.rs",
     "replica/src/access_in_force.rs",
     "replica/src/batcher.rs",
     "replica/src/call.rs",

@@ -1,7 +1,7 @@
 //! The process that a task belongs to, and its one seam to the outside: tasks, time, network, randomness and files.
 //!
-//! Owns: starting tasks, whether a task may run, what its process reaches outside, and the share of a process's resources
-//! that one client may take. Never: decides when a process dies or is paused; a simulated world does.
+//! Owns: starting tasks, whether and on which thread a task runs, what its process reaches outside, and the share of a process's
+//! resources that one client may take. Never: decides when a process dies or is paused; a simulated world does.
 //!
 //! A program is one process: there everything here is tokio's or the system's own, at the cost of a branch. A simulated world
 //! has many processes on one thread, each with its own clocks and its [`Host`]. The tasks that a task starts belong to its
@@ -13,6 +13,7 @@ mod boot;
 mod clock;
 mod current;
 mod host;
+mod inline;
 mod moment;
 mod network;
 mod process;
@@ -23,6 +24,7 @@ mod time;
 
 pub use boot::{Alarm, BootClock, boot_now};
 pub use host::Host;
+pub use inline::{poll_tasks_inline, wake_inline};
 pub use moment::Moment;
 pub use network::{
     Arrivals, BoxedStream, ByteStream, Keepalive, Listener, Network, Readiness, SimulatedNetwork,

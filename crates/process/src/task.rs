@@ -3,6 +3,7 @@
 //! Owns: starting a task, and whether it is polled. Never: polls a task of a process that is dead or paused.
 
 use crate::current::{self, Scope};
+use crate::inline;
 use crate::process::{Parked, Process};
 use futures::future::BoxFuture;
 use std::pin::Pin;
@@ -68,8 +69,9 @@ struct ProcessTask<T> {
     parked: Option<Parked>,
 }
 
-impl<T> ProcessTask<T> {
-    const fn new(process: Option<Process>, key: u64, future: BoxFuture<'static, T>) -> Self {
+impl<T: Send + 'static> ProcessTask<T> {
+    fn new(process: Option<Process>, key: u64, future: BoxFuture<'static, T>) -> Self {
+        let future = if process.is_none() { inline::if_wanted(future) } else { future };
         Self { future: Some(future), process, key, parked: None }
     }
 }

@@ -69,7 +69,9 @@ struct WriterThread(Option<JoinHandle<()>>);
 
 impl Drop for WriterThread {
     fn drop(&mut self) {
-        drop(self.0.take().map(JoinHandle::join));
+        // A task that the writer polls may drop the log. The thread ends after that poll.
+        let other = self.0.take().filter(|writer| writer.thread().id() != std::thread::current().id());
+        drop(other.map(JoinHandle::join));
     }
 }
 
@@ -183,8 +185,13 @@ impl Writing {
                         next = self.commands.try_recv().ok();
                     }
                     self.write(&bytes, end.position).await?;
-                    waiters.drain(..).for_each(|waiter| waiter.tell(Ok(())));
-                    self.mark.note(end);
+                    let is_idle = is_short(&bytes) && next.is_none() && self.commands.is_empty();
+                    let mut report = || {
+                        waiters.drain(..).for_each(|waiter| waiter.tell(Ok(())));
+                        self.mark.note(end);
+                    };
+                    // An idle writer runs the waiting tasks itself, so a follower answers from here. A busy one goes on syncing.
+                    if is_idle { kunci_process::wake_inline(report) } else { report() }
                 }
                 WriterCommand::Begin(begun) => {
                     if self.cut_padding()? {
@@ -210,7 +217,7 @@ impl Writing {
             self.file.append(bytes).map_err(doing("write log file", &self.current.path))?;
             self.written.store(end, Ordering::Release);
             // After a long write, the next one will hardly fit into the rest of the block.
-            if self.file_bytes() > self.padded_to && (bytes.len() as u64) < BLOCK_BYTES {
+            if self.file_bytes() > self.padded_to && is_short(bytes) {
                 self.padded_to = self.file_bytes().next_multiple_of(BLOCK_BYTES);
                 self.file.pad(self.padded_to).map_err(doing("pad log file", &self.current.path))?;
             }
@@ -232,6 +239,10 @@ impl Writing {
         }
         Ok(is_padded)
     }
+}
+
+fn is_short(write: &[u8]) -> bool {
+    (write.len() as u64) < BLOCK_BYTES
 }
 
 /// Makes a file whose name is on disk.
