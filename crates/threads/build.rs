@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 21] = [
+const FILES: [&str; 22] = [
     "process/src/inline/task.rs",
     "replica/src/access_in_force.rs",
     "replica/src/batcher.rs",
@@ -29,6 +29,7 @@ const FILES: [&str; 21] = [
     "replica/src/read.rs",
     "replica/src/state_machine.rs",
     "replica/src/state_machine/frozen_states.rs",
+    "replica/src/state_machine/snapshot_maker.rs",
     "replica/src/term.rs",
     "server/src/audit/denial_budget.rs",
     "server/src/audit/queue.rs",

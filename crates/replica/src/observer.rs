@@ -25,6 +25,13 @@ pub trait Observer: fmt::Debug + Send + Sync {
     /// An entry was applied.
     fn applied(&self, seen: ObservedEntry);
 
+    /// Whether the commands of other leaders are shown too. If not, it gets those that this node has proposed, those that were
+    /// in the log at its start, and all changes of the members.
+    fn sees_other_leaders(&self) -> bool;
+
+    /// An entry of another leader was applied, and isn't shown.
+    fn left_out(&self, index: LogIndex);
+
     /// The entries up to `index` are in a snapshot from now on. After a restart those might not be shown again.
     fn will_be_skipped(&self, index: LogIndex);
 

@@ -137,7 +137,7 @@ async fn build(
     let log = log.counting_reads(Arc::clone(&machine.measures.entries_read));
     let log_end =
         log.last().map_err(OpenError::State)?.map(|last| machine.index_of(last)).unwrap_or_default();
-    machine.measure_after(log_end);
+    machine.starts_with(log_end);
     if let Some(observer) = &config.observer {
         let index = machine.view(MachineState::applied_index);
         observer.begins(identity.node_id, identity.cluster_id, index, log_end);

@@ -3,6 +3,7 @@
 //! Owns: applying committed entries, and the way to and from snapshot files. Never: a decision; that is core's.
 
 mod frozen_states;
+mod snapshot_maker;
 
 use crate::access_in_force::AccessInForce;
 use crate::events::Events;
@@ -17,9 +18,10 @@ use frozen_states::FrozenStates;
 use kunci_core::command::{Command, Entry};
 use kunci_core::event::Event;
 use kunci_core::{LockTable, Restore};
-use kunci_process::files::{background_work, work};
+use kunci_process::files::work;
 use kunci_transport::NodeVersion;
-use kunci_types::{AgreementName, LogIndex, NodeId};
+use kunci_types::{AgreementName, LogIndex, NodeId, RaftTerm};
+pub(crate) use snapshot_maker::SnapshotMaker;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -39,8 +41,10 @@ pub(crate) struct Machine {
     pub(crate) measures: Arc<Measures>,
     /// Who may do what. It is changed before the replies of the entry that changes it are given.
     pub(crate) access: watch::Sender<AccessInForce>,
-    /// Entries up to this one were in the log when this process started, and aren't measured.
-    measured_after: AtomicU64,
+    /// Entries up to this one were in the log when this process started. They aren't measured, and this node may have made them.
+    log_end_at_start: AtomicU64,
+    /// The term in the ids of the entries that this node makes as the leader; 0 before it has led.
+    own_term: AtomicU64,
     frozen_states: OnceLock<FrozenStates>,
 }
 
@@ -81,7 +85,7 @@ impl MachineState {
     fn show(&self, id: LogId, index: LogIndex, commands: &[Command], membership: Option<&StoredMembership>) {
         let voters = membership.map(|stored| stored.membership().get_joint_config().clone());
         let entry = crate::planted::EntryToApply {
-            term: kunci_types::RaftTerm::new(id.leader_id.term),
+            term: RaftTerm::new(id.leader_id.term),
             index,
             after: self.applied_index,
             commands,
@@ -179,15 +183,23 @@ impl Machine {
             states.after_entry(index, before, &state.table);
         }
         drop(state);
-        if index.get() > self.measured_after.load(Ordering::Relaxed) {
+        let is_new = index.get() > self.log_end_at_start.load(Ordering::Relaxed);
+        if is_new {
             self.measures.apply.record_time(kunci_process::now().saturating_duration_since(began));
             self.measures.applied(&applied, bytes.0.len());
         }
         let events: Vec<Arc<Event>> = applied.events.into_iter().map(Arc::new).collect();
-        if let Some(observer) = &self.observer {
-            let (replies, events) = (applied.replies.clone(), events.clone());
-            let what = ObservedContent::Commands { entry, replies, events };
-            observer.applied(ObservedEntry { index, cluster_time: now, what });
+        let is_of_other_leader = is_new && id.leader_id.term != self.own_term.load(Ordering::Relaxed);
+        match &self.observer {
+            Some(observer) if is_of_other_leader && !observer.sees_other_leaders() => {
+                observer.left_out(index);
+            }
+            Some(observer) => {
+                let (replies, events) = (applied.replies.clone(), events.clone());
+                let what = ObservedContent::Commands { entry, replies, events };
+                observer.applied(ObservedEntry { index, cluster_time: now, what });
+            }
+            None => {}
         }
         self.holders.tell(&events);
         self.events.add(events);
@@ -206,9 +218,14 @@ impl Machine {
         self.frozen_states.get_or_init(|| FrozenStates::new(every))
     }
 
-    /// Entries up to this one aren't measured.
-    pub(crate) fn measure_after(&self, index: LogIndex) {
-        self.measured_after.store(index.get(), Ordering::Relaxed);
+    /// The entries up to `log_end` are in the log already.
+    pub(crate) fn starts_with(&self, log_end: LogIndex) {
+        self.log_end_at_start.store(log_end.get(), Ordering::Relaxed);
+    }
+
+    /// This node makes the entries whose ids have this term. To be said before it appends the first.
+    pub(crate) fn leads_in(&self, term: RaftTerm) {
+        self.own_term.store(term.get(), Ordering::Relaxed);
     }
 
     fn apply_other(&self, id: LogId, membership: Option<StoredMembership>) {
@@ -290,7 +307,8 @@ impl StateMachine {
             observer,
             measures: Arc::default(),
             access,
-            measured_after: AtomicU64::new(0),
+            log_end_at_start: AtomicU64::new(0),
+            own_term: AtomicU64::new(0),
             frozen_states: OnceLock::new(),
         });
         Ok(Self { machine, snapshots })
@@ -363,36 +381,4 @@ fn restore(snapshot: &SnapshotFile, agreement: AgreementName) -> io::Result<Mach
         ids_used: snapshot.ids_used(),
         ..MachineState::of(table, last_log_id, agreement)
     })
-}
-
-/// Writes one frozen state to a snapshot file, once.
-pub struct SnapshotMaker {
-    measures: Arc<Measures>,
-    meta: SnapshotMeta,
-    ids_used: NodeId,
-    frozen: Option<kunci_core::Snapshot>,
-    snapshots: SnapshotStore,
-}
-
-impl SnapshotMaker {
-    /// Checks the state and writes it. The file is on disk when this returns.
-    pub(crate) async fn write(&mut self) -> io::Result<SnapshotFile> {
-        let (meta, ids_used) = (self.meta.clone(), self.ids_used);
-        let frozen = self.frozen.take().ok_or_else(|| io::Error::other("this state was written already"))?;
-        let snapshots = self.snapshots.clone();
-        let files = Arc::clone(snapshots.files());
-        let began = kunci_process::now();
-        // The frozen state is dropped on the background thread too: freeing all pieces that changed since would block
-        // this task for tens of milliseconds.
-        let file = background_work(&files, async move {
-            catch_unwind(AssertUnwindSafe(|| frozen.check())).map_err(|_| {
-                io::Error::other("check the state for a snapshot: an invariant is broken (see above)")
-            })?;
-            snapshots.write(meta, ids_used, frozen.chunks()).await
-        })
-        .await?;
-        self.measures.snapshot.record_time(kunci_process::now().saturating_duration_since(began));
-        tracing::info!(bytes = file.bytes(), file = %file.path().display(), "wrote a snapshot");
-        Ok(file)
-    }
 }

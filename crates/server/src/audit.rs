@@ -42,7 +42,7 @@ use std::fmt;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -58,6 +58,8 @@ pub struct AuditSettings {
     pub data: PathBuf,
     /// Whether renewals are recorded.
     pub renewals: Renewals,
+    /// Whether a follower records the entries too.
+    pub leaders: Leaders,
     /// A file is put aside once it has this many bytes.
     pub file_bytes_max: u64,
     /// And once it is this old.
@@ -82,6 +84,15 @@ pub enum Renewals {
     LeftOut,
 }
 
+/// The leaders whose entries a node records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Leaders {
+    /// All, so each node has the records of the whole cluster.
+    All,
+    /// Only itself. A gap stands for the entries of others.
+    ThisNode,
+}
+
 /// Counts of recorded and missing events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AuditCounts {
@@ -100,6 +111,9 @@ pub struct AuditCounts {
 pub struct Audit {
     queue: Arc<Queue>,
     settings: watch::Sender<AuditSettings>,
+    leaders: Leaders,
+    /// Whether the last entry was left out, so that its gap stands for the next one too.
+    is_in_gap: Arc<AtomicBool>,
 }
 
 impl Audit {
@@ -108,7 +122,13 @@ impl Audit {
     /// # Errors
     /// When the system has no thread left.
     pub fn start(settings: AuditSettings) -> io::Result<Self> {
-        let audit = Self { queue: Arc::default(), settings: watch::Sender::new(settings) };
+        Self::with_queue(Arc::default(), settings)
+    }
+
+    fn with_queue(queue: Arc<Queue>, settings: AuditSettings) -> io::Result<Self> {
+        let leaders = settings.leaders;
+        let audit =
+            Self { queue, settings: watch::Sender::new(settings), leaders, is_in_gap: Arc::default() };
         writer::start(Arc::clone(&audit.queue), audit.settings.subscribe())?;
         Ok(audit)
     }
@@ -183,7 +203,18 @@ impl Observer for Audit {
     }
 
     fn applied(&self, seen: ObservedEntry) {
+        self.is_in_gap.store(false, Ordering::Relaxed);
         self.queue.push_seen(seen);
+    }
+
+    fn sees_other_leaders(&self) -> bool {
+        self.leaders == Leaders::All
+    }
+
+    fn left_out(&self, index: LogIndex) {
+        if !self.is_in_gap.swap(true, Ordering::Relaxed) {
+            self.queue.push_always(AuditInput::Follows { index });
+        }
     }
 
     fn will_be_skipped(&self, index: LogIndex) {

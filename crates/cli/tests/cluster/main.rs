@@ -6,6 +6,7 @@
 
 mod access_tokens;
 mod alerts;
+mod audit;
 mod backup;
 mod client_fixture;
 mod client_readme;

@@ -13,7 +13,7 @@ use crate::replica_parts::ReplicaParts;
 use crate::state_machine::{SnapshotMaker, StateMachine};
 use kunci_core::{LockTable, Snapshot};
 use kunci_process::Moment;
-use kunci_types::LogIndex;
+use kunci_types::{LogIndex, RaftTerm};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -122,6 +122,8 @@ impl NodeHistory {
         {
             return Err(Refusal::NoLeader);
         }
+        // The term in an entry's id is its index here.
+        self.parts.machine.leads_in(RaftTerm::new(index.get()));
         let replies = self.apply(&mut end, index, entry).map_err(|_| Refusal::OutcomeUnknown)?;
         Ok(WrittenEntry { index, replies })
     }

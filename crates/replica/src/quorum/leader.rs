@@ -169,6 +169,7 @@ impl Quorum {
         if crate::planted::is(crate::planted::Bug::TakeOverLate) {
             kunci_process::sleep(Duration::from_secs(6)).await;
         }
+        self.parts.machine.leads_in(term);
         let begun = timeout(TAKE_OVER_WITHIN, async {
             self.applied_in(term).await?;
             let (now, revision) =

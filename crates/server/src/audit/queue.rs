@@ -27,6 +27,7 @@ pub(super) enum AuditInput {
     Seen(Box<ObservedEntry>),
     Covered { index: LogIndex },
     Skipped { index: LogIndex },
+    Follows { index: LogIndex },
     Denied(Box<Denied>),
 }
 

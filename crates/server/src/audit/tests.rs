@@ -97,6 +97,7 @@ fn settings(folder: &Path) -> AuditSettings {
         // Another disk, for which no room is left free.
         data: "/proc".into(),
         renewals: Renewals::Recorded,
+        leaders: Leaders::All,
         file_bytes_max: 1 << 20,
         file_age_max: Duration::from_secs(3_600),
         total_bytes_max: 1 << 30,
@@ -211,8 +212,7 @@ async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
     // A file stands where the folder should be.
     std::fs::write(&folder, "").unwrap();
     let queue = Arc::new(Queue::holding(13));
-    let audit = Audit { queue, settings: watch::Sender::new(settings(&folder)) };
-    writer::start(Arc::clone(&audit.queue), audit.settings.subscribe()).unwrap();
+    let audit = Audit::with_queue(queue, settings(&folder)).unwrap();
     let mut world = World::new();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     // Six commands each: two entries fit.

@@ -139,6 +139,17 @@ impl Writer {
                 }
                 self.projector.skip_to((index, u32::MAX));
             }
+            // The gap is written before its end is known, so that no search takes the silence for certainty.
+            AuditInput::Follows { index } => {
+                let mut line = self.projector.own(&mut self.lines, AuditKind::Gap);
+                line.text(
+                    "reason",
+                    "another node leads, and audit_as_follower is off: see the leader's audit log",
+                );
+                line.number("fromIndex", index.get());
+                line.end();
+                self.count += 1;
+            }
             AuditInput::Denied(denied) => {
                 self.projector.denied(&mut self.lines, self.node_id, &denied);
                 self.count += 1;

@@ -72,6 +72,8 @@ pub enum Setting {
     AuditFolder,
     /// Whether renewals are recorded.
     AuditRenewals,
+    /// Whether a follower records the entries too.
+    AuditAsFollower,
     /// Size of one file of it.
     AuditFileBytesMax,
     /// Age of the file that is written.
@@ -112,7 +114,7 @@ pub enum Setting {
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 49] = [
+    pub const ALL: [Self; 50] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -144,6 +146,7 @@ impl Setting {
         Self::Audit,
         Self::AuditFolder,
         Self::AuditRenewals,
+        Self::AuditAsFollower,
         Self::AuditFileBytesMax,
         Self::AuditFileHoursMax,
         Self::AuditTotalBytesMax,

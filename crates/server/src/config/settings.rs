@@ -6,7 +6,7 @@
 mod agreement;
 
 use super::{ConfigError, GivenValue, Layers, Origin, Setting, ValueKind, address};
-use crate::audit::{AuditSettings, Renewals};
+use crate::audit::{AuditSettings, Leaders, Renewals};
 use crate::clients::ClientTlsFiles;
 use crate::credentials::ProofSettings;
 use crate::doors::{DoorSettings, OpenDoors};
@@ -261,6 +261,7 @@ fn audit(layers: &Layers) -> Result<Option<AuditSettings>, ConfigError> {
         } else {
             Renewals::LeftOut
         },
+        leaders: if switch(layers, Setting::AuditAsFollower)? { Leaders::All } else { Leaders::ThisNode },
         file_bytes_max: number(layers, Setting::AuditFileBytesMax)?,
         file_age_max: Duration::from_secs(hours * 3_600),
         total_bytes_max: number(layers, Setting::AuditTotalBytesMax)?,

@@ -9,7 +9,7 @@ use hyper_util::rt::TokioIo;
 use kunci_api::AccessToken;
 use kunci_replica::{Lead, Member, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::Certificates;
-use kunci_server::audit::{Audit, AuditSettings, Renewals};
+use kunci_server::audit::{Audit, AuditSettings, Leaders, Renewals};
 use kunci_server::clients::ClientTls;
 use kunci_server::doors::{DoorSettings, OpenDoors};
 use kunci_server::http::HttpLimits;
@@ -92,6 +92,7 @@ impl WholeNode {
                     folder: data.path().to_owned(),
                     data: data.path().to_owned(),
                     renewals: Renewals::LeftOut,
+                    leaders: Leaders::All,
                     file_bytes_max: 1 << 24,
                     file_age_max: Duration::from_secs(3_600),
                     total_bytes_max: 1 << 26,

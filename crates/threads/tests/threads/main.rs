@@ -33,7 +33,7 @@ macro_rules! product_modules {
 
 product_modules! {
     access_in_force batcher call clock events fair_queue holders late lead leadership log_answer observer pending_calls read
-    state_machine frozen_states term
+    state_machine frozen_states snapshot_maker term
     denial_budget queue
     task
 }

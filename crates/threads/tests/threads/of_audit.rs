@@ -28,6 +28,11 @@ impl Observer for Queue {
         self.push_denied(Denied { origin: origin.clone() });
     }
 
+    fn sees_other_leaders(&self) -> bool {
+        true
+    }
+
+    fn left_out(&self, _: LogIndex) {}
     fn begins(&self, _: NodeId, _: ClusterId, _: LogIndex, _: LogIndex) {}
     fn will_be_skipped(&self, _: LogIndex) {}
     fn skipped(&self, _: LogIndex) {}

@@ -57,8 +57,9 @@ pub(super) fn text(record: &AuditRecord) -> String {
     }
     match (record.from_index, record.to_index) {
         (Some(from), Some(to)) => add(format!("log entries {from} to {to} aren't recorded")),
+        (Some(from), None) => add(format!("log entries from {from} on aren't recorded")),
         (None, Some(to)) => add(format!("recorded up to log entry {to}")),
-        _ => {}
+        (None, None) => {}
     }
     if let Some(missing) = record.missing {
         add(format!("up to {missing} records are missing"));

@@ -199,6 +199,13 @@ impl Setting {
                 ValueKind::Switch,
                 "Record every renewal too, which is most of what happens; those that are denied are always recorded",
             ),
+            Self::AuditAsFollower => (
+                "audit_as_follower",
+                Some("true"),
+                ValueKind::Switch,
+                "Record also while another node leads; --audit-as-follower=false saves processor time and disk, but \
+                 a lost leader then takes its records with it",
+            ),
             Self::AuditFileBytesMax => (
                 "audit_file_bytes_max",
                 Some("67108864"),
