@@ -10,7 +10,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::task::{AbortHandle, JoinError, JoinHandle, JoinSet};
 
-/// Starts a task that belongs to the caller's process. In a program this is `tokio::spawn`.
+/// Starts a task that belongs to the caller's process. In a program this is `tokio::spawn`; after
+/// [`poll_tasks_inline`](crate::poll_tasks_inline) the thread that wakes the task may poll it too.
 #[track_caller]
 pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
 where
@@ -19,7 +20,7 @@ where
     spawn_as(current::current(), Box::pin(future))
 }
 
-/// Starts a task of the set that belongs to the caller's process. In a program this is `JoinSet::spawn`.
+/// Starts a task of the set that belongs to the caller's process. It is to `JoinSet::spawn` what [`spawn`] is to `tokio::spawn`.
 #[track_caller]
 pub fn spawn_into<F>(set: &mut JoinSet<F::Output>, future: F) -> AbortHandle
 where
