@@ -25,7 +25,7 @@ if ! command -v kunci >/dev/null; then
     root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
     # As the tests have it, so that they don't build it again.
     echo "==> cargo build (once; a few minutes)"
-    (cd "$root" && cargo build --locked --workspace --bin kunci --examples)
+    (cd "$root" && cargo build --locked --bin kunci --examples)
     PATH=${CARGO_TARGET_DIR:-$root/target}/debug:$PATH
 fi
 

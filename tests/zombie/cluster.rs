@@ -110,7 +110,7 @@ impl Cluster {
         let words = File::options().create(true).append(true).open(folder.join("words")).unwrap();
         // The kernel ends it should this test be killed.
         let process = Command::new("setpriv")
-            .args(["--pdeathsig", "KILL", "--", env!("CARGO_BIN_EXE_kunci")])
+            .args(["--pdeathsig", "KILL", "--", kunci_harness::program()])
             .args(arguments.split(' '))
             .current_dir(&folder)
             .stdin(Stdio::null())
@@ -154,7 +154,7 @@ impl Drop for Cluster {
 }
 
 fn kunci() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_kunci"))
+    Command::new(kunci_harness::program())
 }
 
 /// Returns the standard output.

@@ -15,19 +15,9 @@
 mod cluster;
 mod file;
 mod postgres;
-#[path = "../../crates/fence/tests/support/postgres/mod.rs"]
-mod postgres_server;
 mod proxy;
-#[path = "../../crates/cli/tests/fence_proxy/process.rs"]
-#[expect(
-    dead_code,
-    reason = "this test neither kills a proxy nor asks for its metrics; the proxy's own does"
-)]
-mod proxy_process;
 mod readers;
 mod redis;
-#[path = "../../crates/fence/tests/redis_server/mod.rs"]
-mod redis_server;
 mod report;
 mod round;
 mod run;

@@ -2,8 +2,8 @@
 //!
 //! Owns: a row in PostgreSQL and how it is read and written. Never: the fence; that is `kunci_fence::postgres`.
 
-use crate::postgres_server::{Refused, Server, Session};
 use crate::target::{Fence, Handle, Rejected, Target};
+use kunci_harness::postgres::{Refused, Server, Session};
 use std::path::Path;
 
 /// S9, C03: see `run`.

@@ -2,7 +2,6 @@
 //!
 //! Owns: the service and how it is read and written. Never: the fence; that is the proxy.
 
-use crate::proxy_process::Proxy;
 use crate::target::{Fence, Handle, Rejected, Target};
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode};
@@ -12,6 +11,7 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use kunci_harness::fence_proxy::Proxy;
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;

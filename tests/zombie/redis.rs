@@ -2,8 +2,8 @@
 //!
 //! Owns: a value in Redis and how it is read and written. Never: the fence; that is `kunci_fence::redis`.
 
-use crate::redis_server::RedisServer;
 use crate::target::{Fence, Handle, Rejected, Target};
+use kunci_harness::redis_server::RedisServer;
 use redis::{Connection, RedisError};
 use std::path::Path;
 

@@ -1,14 +1,11 @@
 //! A rejection that a protected resource reports, at a real node.
 #![expect(clippy::unwrap_used, reason = "a test fails by a panic, in its helpers too")]
 
-#[expect(dead_code, reason = "this needs a part of what starts nodes")]
-mod node;
-
 use kunci_client::Client;
 use kunci_fence::Rejected;
 use kunci_fence::report::reporter;
+use kunci_harness::node::{Node, call, free_port};
 use kunci_types::{FencingToken, ResourceName};
-use node::{Node, call, free_port};
 use std::time::Duration;
 
 /// Contract, section 6: a report is counted by the node that took it, and its log has the resource and both tokens.

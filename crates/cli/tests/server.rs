@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
+use kunci_harness::processes::in_folder;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
@@ -47,8 +48,7 @@ impl Node {
     }
 
     fn signal(&self, name: &str) {
-        let id = self.process.id().to_string();
-        assert!(Command::new("kill").args(["-s", name, &id]).status().unwrap().success());
+        kunci_harness::processes::signal(self.process.id(), name);
     }
 
     fn wait(&mut self) -> ExitStatus {
@@ -309,69 +309,6 @@ fn config_show_says_where_each_value_comes_from() {
     let refused = show(&["--log-level", "loud=very"]);
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&refused.stderr).starts_with("kunci: --log-level: found"));
-}
-
-/// Runs a client program in a folder with the files of `kunci cert`.
-fn in_folder(folder: &Path, program: &str, arguments: &str, input: &str) -> (Option<i32>, String) {
-    let mut command = Command::new(program);
-    command.args(arguments.split_whitespace()).current_dir(folder).stdin(Stdio::piped());
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut stdin = child.stdin.take().unwrap();
-    // Both at once: a program whose output fills its pipe reads no more input.
-    let output = std::thread::scope(|scope| {
-        scope.spawn(move || stdin.write_all(input.as_bytes()).unwrap());
-        child.wait_with_output().unwrap()
-    });
-    let words = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8_lossy(&words).into_owned())
-}
-
-/// S10: over TLS a node proves who it is, and with an authority for clients it admits no client without a certificate.
-#[test]
-fn clients_speak_tls_and_prove_themselves_where_the_node_wants_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let kunci = |arguments: &str| in_folder(folder.path(), env!("CARGO_BIN_EXE_kunci"), arguments, "");
-    for made in ["cert ca", "cert node 1 --host 127.0.0.1", "cert client jobs/report"] {
-        assert_eq!(kunci(made).0, Some(0), "{made}: {}", kunci(made).1);
-    }
-    let tls = ["--listen", "127.0.0.1:0", "--tls-cert", "node-1.pem", "--tls-key", "node-1.key"];
-    let proof = ["--client-ca", "ca.pem", "--client-cert-required"];
-    let mut node = Node::spawn(folder.path(), "node", &[&tls[..], &proof[..]].concat());
-    let address = node.address();
-
-    let curl = |arguments: &str| in_folder(folder.path(), "curl", &format!("-sS {arguments}"), "");
-    let own = "--cert client-jobs-report.pem --key client-jobs-report.key";
-    let (code, said) = curl(&format!("--cacert ca.pem {own} https://{address}/locks/a"));
-    assert!(code == Some(0) && said.contains("\"held\":false"), "{said}");
-    assert_ne!(curl(&format!("--cacert ca.pem https://{address}/livez")).0, Some(0), "without a certificate");
-    assert_ne!(
-        curl(&format!("{own} https://{address}/livez")).0,
-        Some(0),
-        "the node's authority isn't the system's"
-    );
-    assert!(curl(&format!("http://{address}/livez")).1.contains("tls_required"));
-    assert!(answer(request(address, "A a 30 try\n")).starts_with("E ? code=tls_required applied=no "));
-
-    // The native protocol over TLS, with more lines than one packet holds. The last line makes the node end the
-    // connection.
-    let connect =
-        format!("s_client -quiet -connect {address} -CAfile ca.pem -alpn kunci/1 {own}").replace("--", "-");
-    let asked: String = (0..2_000).map(|number| format!("Q {} #{number}\n", "r".repeat(200))).collect();
-    let lines = in_folder(folder.path(), "openssl", &connect, &format!("{asked}P #2000\nGET / HTTP/1.1\n")).1;
-    assert!(lines.contains(" #1999\n") && lines.contains("P P at="), "{lines:.300}");
-
-    // The node uses a new certificate without a restart.
-    assert_eq!(kunci("cert node 1 --host localhost --replace").0, Some(0));
-    node.signal("HUP");
-    assert!(
-        node.says("new connections with clients go by the files of TLS as they are now"),
-        "{}",
-        node.words()
-    );
-    let by_name = format!("--cacert ca.pem {own} https://localhost:{}/livez", address.port());
-    assert_eq!(curl(&by_name).0, Some(0), "{}", curl(&by_name).1);
-    node.signal("TERM");
-    assert_eq!(node.wait().code(), Some(0), "{}", node.words());
 }
 
 /// A node that speaks TLS with clients that have a certificate, in a folder with all that they need.

@@ -3,9 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod fake;
-
-use fake::{A, B, C, Fake, NodeCondition, RequestFault};
+use crate::fake::{A, B, C, Fake, NodeCondition, RequestFault};
 use kunci_api::Code;
 use kunci_api::native::{Acquire, Op, Request, WaitFor};
 use kunci_client::{Certainty, Client, Error, ErrorKind, HeldLock, Retry, State, Status};

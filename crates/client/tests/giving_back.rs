@@ -3,9 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
-mod fake;
-
-use fake::{A, B, Fake, NodeCondition, RequestFault};
+use crate::fake::{A, B, Fake, NodeCondition, RequestFault};
 use kunci_api::native::{Op, Request};
 use kunci_client::{Certainty, Client, Ending, ErrorKind, HeldLock, Loss, State};
 use std::time::Duration;

@@ -3,13 +3,10 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-#[path = "keeping/best_effort.rs"]
 mod best_effort;
-#[path = "keeping/elections.rs"]
 mod elections;
-mod fake;
 
-use fake::{A, B, C, Fake, NodeCondition, RequestFault};
+use crate::fake::{A, B, C, Fake, NodeCondition, RequestFault};
 use kunci_api::native::Op;
 use kunci_client::unstable::MovableClock;
 use kunci_client::{Client, Ending, ErrorKind, HeldLock, InDoubt, Loss, State, Status};

@@ -3,8 +3,6 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod fake;
-#[path = "kinds/faults.rs"]
 mod faults;
 
 include!("doc/node.inc");

@@ -23,7 +23,7 @@ fn token(number: u64) -> FencingToken {
 /// This very test program as another process that does `work` in `folder`.
 fn process(work: &str, folder: &Path) -> Child {
     Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "the_other_process", "--nocapture"])
+        .args(["--exact", "gate::the_other_process", "--nocapture"])
         .env(WORK, format!("{work} {}", folder.display()))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 use kunci_fence::proxy::{Proxy, ProxySettings};
+use kunci_harness::assert_latency;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -148,5 +149,9 @@ async fn the_admin_port_answers_once_and_hangs_up() {
     stream.read_to_string(&mut answer).await.unwrap();
 
     assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("ok\n"), "{answer}");
-    assert!(begun.elapsed() < Duration::from_secs(4), "before its limit on heads: {:?}", begun.elapsed());
+    assert_latency!(
+        begun.elapsed() < Duration::from_secs(4),
+        "before its limit on heads: {:?}",
+        begun.elapsed()
+    );
 }

@@ -49,6 +49,9 @@ fn in_some_round(round: impl Fn() -> bool) {
 
 #[test]
 fn a_chain_of_tasks_runs_on_the_thread_that_woke_the_first() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     in_some_round(|| {
         let ((wake, woken), (pass_on, passed_on)) = (oneshot::channel(), oneshot::channel());
         let last = thread_after(passed_on);
@@ -62,6 +65,9 @@ fn a_chain_of_tasks_runs_on_the_thread_that_woke_the_first() {
 
 #[test]
 fn the_runtime_gets_the_tasks_that_are_too_many() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     in_some_round(|| {
         let (wakes, woken): (Vec<_>, Vec<_>) = (0..12).map(|_| oneshot::channel()).unzip();
         let tasks: Vec<_> = woken.into_iter().map(thread_after).collect();
@@ -76,6 +82,9 @@ fn the_runtime_gets_the_tasks_that_are_too_many() {
 
 #[test]
 fn the_runtime_gets_the_tasks_of_a_thread_that_has_worked_for_long() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     let (wake, woken) = oneshot::channel();
     let task = thread_after(woken);
 
@@ -89,6 +98,9 @@ fn the_runtime_gets_the_tasks_of_a_thread_that_has_worked_for_long() {
 
 #[test]
 fn a_task_that_always_has_work_lets_go_of_the_thread() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     in_some_round(|| {
         let ((wake, woken), (stop, is_stopped)) = (oneshot::channel(), watch::channel(false));
         let task = waiting(async move {
@@ -109,6 +121,9 @@ fn a_task_that_always_has_work_lets_go_of_the_thread() {
 
 #[test]
 fn a_task_has_its_runtime_on_any_thread() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     in_some_round(|| {
         let (wake, woken) = oneshot::channel();
         let task = waiting(async move {
@@ -126,6 +141,9 @@ fn a_task_has_its_runtime_on_any_thread() {
 
 #[test]
 fn an_aborted_task_is_dropped() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     let (wake, woken) = oneshot::channel();
     let task = thread_after(woken);
 

@@ -3,18 +3,17 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-mod cluster_support;
-mod cluster_words;
 mod digests;
 mod late_answers;
 mod order;
-mod replica_support;
 
-use cluster_support::{Cluster, Node, until};
-use cluster_words::{acquire, grant, held};
+use crate::cluster_support::{Cluster, Node, until};
+use crate::replica_support;
 use kunci_core::command::{Acquire, Command};
 use kunci_core::key::KeyRequest;
 use kunci_core::reply::Repeated;
+use kunci_harness::assert_latency;
+use kunci_harness::commands::{acquire, grant, held};
 use kunci_replica::{ChangeRefused, Lead, NoLead, NodeRole, Refusal, Removal, Replica, ReplicaConfig};
 use kunci_types::{NodeId, Origin, Wait};
 use std::time::Duration;
@@ -215,7 +214,7 @@ async fn a_leader_that_lost_its_quorum_refuses_at_once() {
     let asked = Instant::now();
     assert_eq!(grant(&leader.replica, 2).await, Err(Refusal::NoQuorum));
     assert_eq!(held(&leader.replica).await, Err(Refusal::NoQuorum));
-    assert!(asked.elapsed() < Duration::from_millis(50));
+    assert_latency!(asked.elapsed() < Duration::from_millis(50));
 
     let elsewhere = cluster.led().await;
     assert_ne!(elsewhere.replica.node_id(), leader.replica.node_id());

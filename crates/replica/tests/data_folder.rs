@@ -3,14 +3,12 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
-mod log_store_support;
-
+use kunci_harness::log_store::{append, at_once, entry, log_files, membership, vote};
 use kunci_replica::ClusterId;
 use kunci_replica::data_folder::{DataFolder, Expected, FolderError, Stores};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
 use kunci_types::NodeId;
-use log_store_support::{append, at_once, entry, log_files, membership, vote};
 use openraft::storage::RaftLogStorage;
 use std::fs;
 use std::path::Path;

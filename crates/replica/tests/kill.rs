@@ -3,11 +3,10 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-mod cluster_words;
-mod replica_support;
-
+use crate::replica_support;
 use kunci_core::command::{Acquire, Command, Proof, Release};
 use kunci_core::reply::{AcquireReply, ReleaseReply, Repeated, Reply};
+use kunci_harness::commands as cluster_words;
 use kunci_replica::{CallOutcome, Member, Replica, ReplicaConfig};
 use kunci_types::{LeaseId, Metadata, ResourceName, Ttl};
 use std::collections::BTreeMap;
@@ -76,7 +75,7 @@ async fn process_to_kill() {
 /// Lets a process work on the data for a while, kills it, and returns what it had acknowledged.
 fn work_and_kill(data: &Path, from: u64, after: Duration) -> Vec<(String, u64, u64)> {
     let mut process = Process::new(std::env::current_exe().unwrap())
-        .args(["--exact", "process_to_kill", "--ignored", "--nocapture", "--test-threads=1"])
+        .args(["--exact", "kill::process_to_kill", "--ignored", "--nocapture", "--test-threads=1"])
         .env(DATA, data)
         .env(FROM, from.to_string())
         .stdout(Stdio::piped())

@@ -3,13 +3,11 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
-mod log_store_support;
-
+use kunci_harness::log_store::{append, entry, texts, vote};
 use kunci_replica::log_store::{LogOptions, LogStore};
 use kunci_replica::raft_types::{LogId, TypeConfig};
 use kunci_replica::snapshot_store::SnapshotStore;
 use kunci_replica::{ClusterId, StateMachine};
-use log_store_support::{append, entry, texts, vote};
 use openraft::storage::RaftLogStorage;
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{RaftLogReader, StorageError};

@@ -4,6 +4,9 @@ use kunci_replica::log_store::{LogOptions, LogStore};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_task_goes_on_where_its_sync_ended_and_may_close_the_log_there() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     kunci_process::poll_tasks_inline(&tokio::runtime::Handle::current());
     let folder = tempfile::tempdir().unwrap();
     let (log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();

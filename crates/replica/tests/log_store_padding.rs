@@ -3,11 +3,9 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
-mod log_store_support;
-
+use kunci_harness::log_store::{append, copy_of, entry, log_files, small_files, texts, vote};
 use kunci_replica::data_folder::FolderError;
 use kunci_replica::log_store::{LogOptions, LogStore};
-use log_store_support::{append, copy_of, entry, log_files, small_files, texts, vote};
 use openraft::storage::RaftLogStorage;
 use std::fs;
 use std::path::Path;

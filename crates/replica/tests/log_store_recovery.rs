@@ -7,14 +7,12 @@
     reason = "a test that can't set up its files should fail on the spot"
 )]
 
-mod log_store_support;
-
+use kunci_harness::log_store::{
+    append, copy_of, entry, log_files, refusal, small_files, texts, vote, write_every_kind_of_record,
+};
 use kunci_replica::data_folder::{DataFolder, Expected, FolderError};
 use kunci_replica::log_store::{LogOptions, LogStore};
 use kunci_replica::repair::repair;
-use log_store_support::{
-    append, copy_of, entry, log_files, refusal, small_files, texts, vote, write_every_kind_of_record,
-};
 use openraft::RaftLogReader;
 use openraft::storage::RaftLogStorage;
 use std::fs;

@@ -3,18 +3,15 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-mod cluster_words;
-mod replica_support;
-
-use cluster_words::{acquire, grant, granted, held};
+use crate::replica_support::{endpoint, log, until};
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, Command, RaiseRevision};
+use kunci_harness::commands::{acquire, grant, granted, held};
 use kunci_replica::{
     AgreementSettings, ChangeRefused, Lead, Member, OpenError, PeerEndpoint, PeerSecurity, PrioritySettings,
     Removal, Replica, ReplicaConfig,
 };
 use kunci_types::{Metadata, NodeId, Revision};
-use replica_support::{endpoint, log, until};
 use std::time::Duration;
 
 /// The addresses and folders of some nodes.

@@ -4,17 +4,14 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-mod cluster_support;
-mod cluster_words;
 mod lost_end;
-mod replica_support;
 mod upgrade;
 
-use cluster_support::{Cluster, NewNode, Node, until};
-use cluster_words::{acquire, grant, held};
+use crate::cluster_support::{Cluster, NewNode, Node, until};
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Proof, Release, SetPolicy};
 use kunci_core::reply::{Reply, SetPolicyReply};
+use kunci_harness::commands::{acquire, grant, held};
 use kunci_replica::{Lead, Member, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_types::{LeaseId, NodeId, Policy, ResourceName, Revision};
 use std::collections::BTreeSet;
@@ -157,7 +154,7 @@ async fn member_to_kill() {
 
 fn return_and_die(node: &Node, data: &Path, after: Duration) {
     let mut process = Process::new(std::env::current_exe().unwrap())
-        .args(["--exact", "member_to_kill", "--ignored", "--nocapture", "--test-threads=1"])
+        .args(["--exact", "rejoin::member_to_kill", "--ignored", "--nocapture", "--test-threads=1"])
         .env(DATA, data)
         .env(PEER, &node.member.peer)
         .stdout(Stdio::null())

@@ -3,13 +3,13 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-mod log_store_support;
-mod replica_support;
-
+use crate::replica_support;
 use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, RequestIdFrom};
 use kunci_core::reply::{
     AcquireRefusal, AcquireReply, Grant, LeaseEnd, ReleaseReply, RenewReply, Repeated, Reply,
 };
+use kunci_harness::assert_latency;
+use kunci_harness::log_store as log_store_support;
 use kunci_replica::data_folder::{DataFolder, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{EntryBytes, LogId, Payload};
@@ -260,7 +260,8 @@ async fn a_lease_ends_by_time_and_the_next_waiter_is_granted() {
     let mut waiter = replica.acquire(acquire("b", Wait::UpToMs(10_000))).await.unwrap();
     assert!(matches!(final_reply(&mut waiter).await, AcquireReply::Granted(_)));
     let took = begun.elapsed();
-    assert!(took >= Duration::from_millis(950) && took < Duration::from_millis(2_000), "{took:?}");
+    assert!(took >= Duration::from_millis(950), "{took:?}");
+    assert_latency!(took < Duration::from_millis(2_000), "{took:?}");
     assert!(matches!(release(&replica, held).await, ReleaseReply::NotHolder(_)));
     replica.stop().await;
 }

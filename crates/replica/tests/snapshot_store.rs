@@ -3,15 +3,13 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
-mod log_store_support;
-
 use bytes::Bytes;
+use kunci_harness::log_store::{at_once, membership};
 use kunci_replica::ClusterId;
 use kunci_replica::data_folder::FolderError;
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
 use kunci_replica::snapshot_store::{SnapshotFile, SnapshotStore};
 use kunci_types::NodeId;
-use log_store_support::{at_once, membership};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};

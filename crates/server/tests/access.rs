@@ -4,11 +4,11 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod access_kinds;
-mod http_support;
 
-use http_support::cluster::three;
-use http_support::{Connection, Node, Reply, connect, request, until};
+use crate::http_support::cluster::three;
+use crate::http_support::{Connection, Node, Reply, connect, request, until};
 use kunci_api::AccessToken;
+use kunci_harness::assert_latency;
 use kunci_server::ProofSettings;
 use kunci_server::http::{HttpLimits, openapi_json};
 use serde_json::{Value, json};
@@ -366,14 +366,14 @@ async fn waits_streams_and_connections_end_within_a_second_of_losing_their_right
     assert!(ended.is(403, "forbidden") && ended.body["requestId"] == "w", "{}", ended.text);
     stream.read_until("event: forbidden").await;
     native.read_until("code=forbidden").await;
-    assert!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
 
     let gone = format!("/access/tokens/{}", token("jobs").id());
     call_as(nodes[0].address, "root", "DELETE", &gone, &Value::Null).await;
     let began = Instant::now();
     native.read_until("E ? code=unauthenticated").await;
     native.closed().await;
-    assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
 }
 
 #[tokio::test]

@@ -3,9 +3,8 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod http_support;
-
-use http_support::{Node, SOON};
+use crate::http_support::{Node, SOON};
+use kunci_harness::assert_latency;
 use kunci_replica::Member;
 use kunci_server::clients::{self, ClientTls, ClientTlsFiles};
 use kunci_server::doors::DoorSettings;
@@ -81,7 +80,7 @@ async fn who_says_nothing_is_gone_in_time_and_holds_nobody_up() {
     for connection in &mut silent {
         connection.closed().await;
     }
-    assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
     node.stop().await;
 }
 

@@ -3,9 +3,8 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
 mod http_kinds;
-mod http_support;
 
-use http_support::{Node, until};
+use crate::http_support::{Node, until};
 use kunci_server::http::openapi_json;
 use serde_json::{Value, json};
 

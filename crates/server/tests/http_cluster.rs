@@ -3,10 +3,9 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
 
-mod http_support;
-
-use http_support::cluster::three;
-use http_support::{Node, Opening, Reply, SOON, connect, until};
+use crate::http_support;
+use crate::http_support::cluster::three;
+use crate::http_support::{Node, Opening, Reply, SOON, connect, until};
 use kunci_replica::{Replica, ReplicaConfig};
 use kunci_server::http::{HttpLimits, openapi_json};
 use kunci_server::service::Service;

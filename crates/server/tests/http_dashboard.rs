@@ -2,9 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod http_support;
-
-use http_support::Node;
+use crate::http_support::Node;
 use serde_json::Value;
 
 /// The page is there without Node, asks no other host, and can't be framed.

@@ -2,9 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod http_support;
-
-use http_support::{Node, until};
+use crate::http_support::{Node, until};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 use serde_json::{Value, json};
@@ -21,6 +19,9 @@ fn processor_time() -> Duration {
 /// soon as it can.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_descriptors_the_server_waits_and_open_connections_go_on() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     let node = Node::start().await;
     let mut holder = node.connect().await;
     let grant = holder.call("POST", "/locks/r/acquire", json!({"clientId": "a"})).await;

@@ -2,9 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod http_support;
-
-use http_support::{Node, request, until};
+use crate::http_support::{Node, request, until};
+use kunci_harness::assert_latency;
 use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -32,7 +31,7 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
     let began = Instant::now();
     silent.closed().await;
     half.closed().await;
-    assert!(began.elapsed() < Duration::from_millis(1_100), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed() < Duration::from_millis(1_100), "{:?}", began.elapsed());
 
     // A byte now and then doesn't prolong it, also not for the second request of a connection.
     let mut slow = node.connect().await;
@@ -46,7 +45,7 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
         }
         sleep(Duration::from_millis(50)).await;
     };
-    assert!(closed < Duration::from_millis(1_100), "{closed:?}");
+    assert_latency!(closed < Duration::from_millis(1_100), "{closed:?}");
     node.stop().await;
 }
 

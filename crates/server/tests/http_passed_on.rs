@@ -3,15 +3,14 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
 
-mod http_support;
-
+use crate::http_support::cluster::{join, leader, three, three_with};
+use crate::http_support::{Connection, Node, Reply, SOON, request, until};
 use http::header::CONTENT_TYPE;
 use http_body_util::{BodyExt as _, Full};
-use http_support::cluster::{join, leader, three, three_with};
-use http_support::{Connection, Node, Reply, SOON, request, until};
 use hyper::body::Bytes;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use kunci_harness::assert_latency;
 use kunci_replica::Lead;
 use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};
@@ -332,7 +331,7 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
     assert!(ended.is(503, "outcome_unknown"), "{}", ended.text);
     assert_eq!(ended.body["requestId"].as_str().map(str::len), Some(22));
     first.attached("r", 1).await;
-    assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
     // Others' calls go on.
     assert!(timeout(Duration::from_millis(200), c.reply()).await.is_err());
 
@@ -348,7 +347,7 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
         assert_eq!((&refused.body["applied"], &refused.body["acquired"]), (&json!("no"), &json!(false)));
         assert!(refused.headers.contains_key("retry-after") && !refused.headers.contains_key("kunci-leader"));
     }
-    assert!(fastest < Duration::from_millis(200), "{fastest:?}");
+    assert_latency!(fastest < Duration::from_millis(200), "{fastest:?}");
     assert!(second.get("/readyz").await.status == 503 && second.get("/livez").await.status == 200);
     assert_eq!(second.get("/cluster").await.body["leader"], Value::Null);
     assert_eq!(third.acquire("q", "a").await.status, 200);
@@ -368,14 +367,14 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     let read = async {
         let read = second.get("/locks/r").await;
         assert!(read.body["holder"] == "a" || read.body["applied"] == "no", "{}", read.text);
-        assert!(began.elapsed() < Duration::from_millis(1_800), "{:?}", began.elapsed());
+        assert_latency!(began.elapsed() < Duration::from_millis(1_800), "{:?}", began.elapsed());
     };
     let renew = json!({"leaseId": grant.body["leaseId"]});
     let renewing = async {
         loop {
             let asked = Instant::now();
             let reply = second.post("/locks/r/renew", renew.clone()).await;
-            assert!(asked.elapsed() < Duration::from_millis(1_800), "{:?}", asked.elapsed());
+            assert_latency!(asked.elapsed() < Duration::from_millis(1_800), "{:?}", asked.elapsed());
             if reply.status == 200 {
                 break reply;
             }
@@ -399,7 +398,7 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     let asked = Instant::now();
     let refused = first.acquire("x", "a").await;
     assert!(refused.is(503, "no_quorum") || refused.is(503, "no_leader"), "{}", refused.text);
-    assert!(asked.elapsed() < Duration::from_secs(1), "{:?}", asked.elapsed());
+    assert_latency!(asked.elapsed() < Duration::from_secs(1), "{:?}", asked.elapsed());
 }
 
 /// Case C134: a leader that stops in good order hands over first, and no request fails meanwhile.
@@ -446,7 +445,7 @@ async fn a_graceful_stop_of_the_leader_fails_no_request() {
     };
     let (a, b, c, ()) = tokio::join!(busy(&first, "a"), busy(&second, "b"), busy(&third, "c"), stop);
     for slowest in [a, b, c] {
-        assert!(slowest < Duration::from_secs(1), "{slowest:?}");
+        assert_latency!(slowest < Duration::from_secs(1), "{slowest:?}");
     }
     first.stop().await;
     assert_eq!(second.acquire("r", "a").await.status, 200);

@@ -2,9 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod http_support;
-
-use http_support::{Node, Reply};
+use crate::http_support::{Node, Reply};
 use kunci_server::http::{HttpLimits, openapi_json};
 use serde_json::{Value, json};
 

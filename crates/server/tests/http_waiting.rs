@@ -2,9 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod http_support;
-
-use http_support::{Node, SOON, request, until};
+use crate::http_support::{Node, SOON, request, until};
+use kunci_harness::assert_latency;
 use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -333,7 +332,7 @@ async fn a_held_call_tells_the_holder_that_his_lease_has_ended() {
     };
     let ((ended, told_at), forced_at) = tokio::join!(ended, forced);
     assert!(ended.is(409, "lease_ended") && ended.body["reason"] == "forced", "{}", ended.text);
-    assert!(told_at.saturating_duration_since(forced_at) < Duration::from_millis(400));
+    assert_latency!(told_at.saturating_duration_since(forced_at) < Duration::from_millis(400));
     // Who hasn't the lease learns nothing.
     let unknown = node.post("/locks/r/ended", json!({ "leaseId": "A".repeat(22) })).await;
     assert!(unknown.is(409, "not_holder"), "{}", unknown.text);

@@ -1,10 +1,8 @@
-//! The page of metrics, and what one node shows. A cluster's numbers under load: `crates/cli/tests/cluster/metrics.rs`.
+//! The page of metrics, and what one node shows. A cluster's numbers under load: `tests/system/metrics.rs`.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod http_support;
-
-use http_support::{Node, until};
+use crate::http_support::{Node, until};
 use kunci_server::metrics::page;
 use serde_json::json;
 use std::collections::BTreeSet;

@@ -2,11 +2,10 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod native_support;
-
+use crate::native_support::{Client, Node, Opening, field, gist, three, until};
+use kunci_harness::assert_latency;
 use kunci_replica::{Lead, NoLead};
 use kunci_server::native::NativeLimits;
-use native_support::{Client, Node, Opening, field, gist, three, until};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -135,7 +134,7 @@ async fn a_wait_of_zero_is_bounded_by_the_policy() {
     let mut client = node.connect().await;
     let began = Instant::now();
     assert!(client.ask("A k 30 try").await.starts_with("H A k"));
-    assert!(began.elapsed() < Duration::from_millis(500));
+    assert_latency!(began.elapsed() < Duration::from_millis(500));
     let timed_out = client.ask("A k 30 0 req=r").await;
     assert_eq!(gist(&timed_out), "T A k req=r");
     assert!(began.elapsed() >= Duration::from_millis(700), "{:?}", began.elapsed());
@@ -153,7 +152,8 @@ async fn a_wait_ends_in_its_time_with_a_result_of_its_own() {
     let began = Instant::now();
     assert_eq!(gist(&client.ask("A k 30 0.8 req=r #4").await), "T A k req=r #4");
     let took = began.elapsed();
-    assert!(took >= Duration::from_millis(800) && took < Duration::from_millis(1_800), "{took:?}");
+    assert!(took >= Duration::from_millis(800), "{took:?}");
+    assert_latency!(took < Duration::from_millis(1_800), "{took:?}");
     node.stop().await;
 }
 
@@ -225,7 +225,7 @@ async fn without_a_leader_a_request_is_held_for_a_moment_and_then_refused() {
     let refused = client.ask("A k 30 try req=r").await;
     assert!(refused.starts_with("E A k code=no_quorum applied=no retry_ms=500"), "{refused}");
     assert_eq!(field(&refused, "req"), "r");
-    assert!(began.elapsed() < Duration::from_millis(600), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed() < Duration::from_millis(600), "{:?}", began.elapsed());
     assert!(client.ask("P").await.starts_with("P P at="));
     leader.stop().await;
 }

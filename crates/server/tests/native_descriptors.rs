@@ -8,10 +8,8 @@
     reason = "test helpers fail by panicking, and say what they measured"
 )]
 
-mod native_support;
-
+use crate::native_support::{Client, Node, field, until};
 use kunci_server::native::NativeLimits;
-use native_support::{Client, Node, field, until};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 use std::io::{Read as _, Write as _};
@@ -42,6 +40,9 @@ fn resident_bytes() -> u64 {
 /// soon as it can. And 10,000 idle ones take less than 200 MB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_connections_are_cheap_and_without_descriptors_the_server_waits() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     let node = Node::start_with(NativeLimits::default()).await;
     let mut holder = node.connect().await;
     let granted = holder.ask("A k 60 try").await;
@@ -91,7 +92,7 @@ async fn many_idle(node: &Node, before: Rlimit) {
     setrlimit(Resource::Nofile, Rlimit { current: before.maximum, ..before }).unwrap();
     let at_first = resident_bytes();
     let mut clients = tokio::process::Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "the_clients_of_the_idle_connections", "--nocapture"])
+        .args(["--exact", "native_descriptors::the_clients_of_the_idle_connections", "--nocapture"])
         .env(ADDRESS, node.address.to_string())
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

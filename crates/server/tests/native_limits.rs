@@ -2,10 +2,9 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod native_support;
-
+use crate::native_support::{Node, field, until};
+use kunci_harness::assert_latency;
 use kunci_server::native::NativeLimits;
-use native_support::{Node, field, until};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, sleep, timeout};
@@ -95,7 +94,7 @@ async fn half_a_line_is_closed_after_its_time_however_slowly_it_goes_on() {
         sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(client.hear_all().await, [""; 0]);
-    assert!(began.elapsed() < Duration::from_millis(1_900), "{:?}", began.elapsed());
+    assert_latency!(began.elapsed() < Duration::from_millis(1_900), "{:?}", began.elapsed());
     node.stop().await;
 }
 

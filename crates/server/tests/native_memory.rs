@@ -2,9 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod native_support;
-
-use native_support::{Client, Node, field};
+use crate::native_support::{Client, Node, field};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, timeout};
@@ -22,6 +20,9 @@ fn resident_bytes() -> u64 {
 /// can take is bounded, and a holder goes on as before.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_that_never_read_take_a_bounded_part_of_the_nodes_memory() {
+    if !kunci_harness::is_in_own_process() {
+        return;
+    }
     let node = Node::start().await;
     let mut holder = node.connect().await;
     let granted = holder.ask("A slow 60 try").await;

@@ -3,8 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
-mod native_support;
-
+use crate::native_support::{Client, Node, three, until};
 use kunci_api::AccessToken;
 use kunci_api::native::{Answer, Line, Op};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
@@ -13,7 +12,6 @@ use kunci_types::{
     AccessMode, AccessRight, AccessRule, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
     ResourceScope, RoleName,
 };
-use native_support::{Client, Node, three, until};
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;

@@ -5,11 +5,11 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
-mod native_support;
-
+use crate::native_support;
+use crate::native_support::{Client, Node, field, three, until};
 use kunci_core::LockTable;
+use kunci_harness::assert_latency;
 use kunci_replica::Lead;
-use native_support::{Client, Node, field, three, until};
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -118,12 +118,12 @@ async fn leases_end_together(leader: &Node, round: &str) {
     }
     let newest = format!("{dead}/{}", DEAD - 1);
     until("the last lease has ended", async || !leader.is_held(&newest).await).await;
-    assert!(due.elapsed() < ENDED_WITHIN, "leases ended {:?} after they were due", due.elapsed());
+    assert_latency!(due.elapsed() < ENDED_WITHIN, "leases ended {:?} after they were due", due.elapsed());
 
     stop.cancel();
     let (live, new) = (live.await.unwrap(), new.await.unwrap());
-    assert!(live < ANSWERED_WITHIN, "renewing took {live:?} while leases ended");
-    assert!(new < ANSWERED_WITHIN, "an acquire took {new:?} while leases ended");
+    assert_latency!(live < ANSWERED_WITHIN, "renewing took {live:?} while leases ended");
+    assert_latency!(new < ANSWERED_WITHIN, "an acquire took {new:?} while leases ended");
 }
 
 /// Case C114, and again under another leader: there, every lease was given time anew at once.

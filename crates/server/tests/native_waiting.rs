@@ -2,10 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-mod native_support;
-
+use crate::native_support::{Client, Node, field, gist, until};
 use kunci_server::native::NativeLimits;
-use native_support::{Client, Node, field, gist, until};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;

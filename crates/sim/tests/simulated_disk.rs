@@ -7,11 +7,9 @@
 )]
 
 // The helpers of the product's own tests of its stores.
-#[path = "../../replica/tests/cluster_words/mod.rs"]
-mod cluster_words;
-#[path = "../../replica/tests/log_store_support/mod.rs"]
-mod log_store_support;
 
+use kunci_harness::commands as cluster_words;
+use kunci_harness::log_store::{append, entry, membership, small_files, text_of, texts, vote};
 use kunci_process::files;
 use kunci_replica::data_folder::{DataFolder, Expected, FolderError, Stores};
 use kunci_replica::log_store::LogStore;
@@ -20,7 +18,6 @@ use kunci_replica::{ClusterId, Member, PeerEndpoint, PeerSecurity, Replica, Repl
 use kunci_sim::disk::{DataPart, Disk, Loss};
 use kunci_sim::randomness::Seeded;
 use kunci_types::NodeId;
-use log_store_support::{append, entry, membership, small_files, text_of, texts, vote};
 use openraft::storage::RaftLogStorage;
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{RaftLogReader, StorageError};

@@ -22,7 +22,7 @@ const PROGRAMS: [(&str, &str); 8] = [
 /// `cargo xtask test` names an optimised one. Three unoptimised nodes under load use up two slow processors, and a test that
 /// compares times then measures the machine.
 pub(crate) fn kunci() -> PathBuf {
-    std::env::var_os("KUNCI_BIN").unwrap_or_else(|| env!("CARGO_BIN_EXE_kunci").into()).into()
+    kunci_harness::program().into()
 }
 
 /// The program that an upgrade begins with: what `KUNCI_BEFORE` names, or else the same one.

@@ -1,6 +1,6 @@
 //! Access tokens on the command line, when something goes wrong.
 
-use crate::support::{Single, done, refused, until, words};
+use kunci_harness::cluster::{Single, done, refused, until, words};
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

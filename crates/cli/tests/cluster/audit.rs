@@ -1,7 +1,7 @@
 //! Which nodes of a cluster record a grant, with and without `audit_as_follower`.
 
-use crate::node::{Node, free_port};
-use crate::support::{acquire, cluster, done, until};
+use kunci_harness::cluster::{acquire, cluster, done, until};
+use kunci_harness::node::{Node, free_port};
 use serde_json::Value;
 use std::path::PathBuf;
 use tempfile::TempDir;

@@ -1,7 +1,9 @@
 //! `kunci backup`, with real nodes.
 
-use crate::node::{Node, call, free_port};
-use crate::support::{Dev, acquire, cluster, done, free_base_port, kunci, refused, until, voters, words};
+use kunci_harness::cluster::{
+    Dev, acquire, cluster, done, free_base_port, kunci, refused, until, voters, words,
+};
+use kunci_harness::node::{Node, call, free_port};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -159,7 +161,7 @@ fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right()
     assert_eq!(saved["leases"], 25_601);
     assert!(node.words().contains("a backup was sent only in part"), "{}", node.words());
     until("one backup is counted", || {
-        crate::metrics::text_of(at).contains("\nkunci_backups_total 1\n").then_some(())
+        kunci_harness::node::metrics_text(at).contains("\nkunci_backups_total 1\n").then_some(())
     });
 
     let (mut reader, _) = stalled_reader(at);
@@ -172,35 +174,4 @@ fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right()
     let mut rest = Vec::new();
     drop(reader.read_to_end(&mut rest));
     assert!(!rest.ends_with(b"\r\n0\r\n\r\n"), "the answer ends as if it were whole");
-}
-
-#[test]
-fn the_nightly_timer_is_valid_and_its_command_saves_a_backup() {
-    let units = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/systemd");
-    let folder = tempfile::tempdir().unwrap();
-    for name in ["kunci-backup.service", "kunci-backup.timer"] {
-        let unit = std::fs::read_to_string(units.join(name)).unwrap();
-        std::fs::write(folder.path().join(name), unit.replace("/usr/bin/kunci", env!("CARGO_BIN_EXE_kunci")))
-            .unwrap();
-    }
-    let mut verify = Command::new("systemd-analyze");
-    verify
-        .args(["verify", "--man=no", "kunci-backup.service", "kunci-backup.timer"])
-        .current_dir(folder.path());
-    let verified = verify.output().unwrap();
-    assert!(verified.status.success() && !words(&verified).contains("kunci-backup"), "{}", words(&verified));
-    let node = single(&folder.path().join("node"));
-    let service = std::fs::read_to_string(folder.path().join("kunci-backup.service")).unwrap();
-    let command = service.lines().find_map(|line| line.strip_prefix("ExecStart=")).unwrap();
-    let backups = folder.path().join("backups");
-    std::fs::create_dir(&backups).unwrap();
-
-    // A unit writes `$` and `%` twice.
-    let mut shell = Command::new("sh");
-    shell.args(["-c", &command.replace("$$", "$").replace("%%", "%")]).env("STATE_DIRECTORY", &backups);
-    let ran = shell.env("KUNCI_ENDPOINTS", node.http().to_string()).output().unwrap();
-
-    assert!(ran.status.success(), "{}", words(&ran));
-    let [name] = &names_in(&backups)[..] else { panic!("{:?}", names_in(&backups)) };
-    assert!(kunci(&format!("backup verify {}", backups.join(name).display())).status.success());
 }

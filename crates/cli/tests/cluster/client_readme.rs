@@ -1,9 +1,9 @@
 //! The examples of the Rust client's README: they stand here word for word, and run against real nodes.
 
-use crate::node::{Node, free_port};
-use crate::support::done;
 use kunci_client::testing::{self, TestServerError};
 use kunci_client::{Client, Ending, HeldLock, Loss, Retry};
+use kunci_harness::cluster::done;
+use kunci_harness::node::{Node, free_port};
 use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
@@ -128,6 +128,6 @@ struct TestServer;
 
 impl TestServer {
     async fn start() -> Result<testing::TestServer, TestServerError> {
-        crate::client_fixture::builder().start().await
+        crate::cluster::client_fixture::builder().start().await
     }
 }

@@ -1,7 +1,7 @@
 //! The data folder of a node: its file rights, and what happens when it is empty.
 
-use crate::node::{Node, free_port};
-use crate::support::{acquire, cluster, done, until};
+use kunci_harness::cluster::{acquire, cluster, done, until};
+use kunci_harness::node::{Node, free_port};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,6 +1,6 @@
 //! `kunci dev-cluster`.
 
-use crate::support::{
+use kunci_harness::cluster::{
     Dev, acquire, cluster, free_base_port, holder, is_alive, kunci, signal, until, voters, words,
 };
 use std::net::TcpListener;

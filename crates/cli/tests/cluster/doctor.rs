@@ -1,8 +1,8 @@
 //! `kunci doctor`, with real nodes. The tests beside its code have the findings that need a bad machine, or a day.
 
-use crate::metrics::text_of;
-use crate::node::call;
-use crate::support::{Single, acquire, done, kunci, until, words};
+use kunci_harness::cluster::{Single, acquire, done, kunci, until, words};
+use kunci_harness::node::call;
+use kunci_harness::node::metrics_text;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -76,7 +76,7 @@ fn a_node_has_every_metric_that_is_looked_at_and_tells_when_it_sent_a_backup() {
     let node = Single::start(folder.path(), "a", &[]);
     done(&format!("cluster form --open --endpoints {}", node.http()));
     let value = |name: &str| {
-        let text = text_of(node.http());
+        let text = metrics_text(node.http());
         text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse::<f64>().ok()).unwrap()
     };
     let code = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/verbs/doctor");
@@ -85,7 +85,7 @@ fn a_node_has_every_metric_that_is_looked_at_and_tells_when_it_sent_a_backup() {
     let is_name = |text: &&str| {
         ["kunci_", "process_"].iter().any(|first| text.starts_with(first)) && !text.contains([' ', '{'])
     };
-    let (names, there): (Vec<_>, _) = (code.split('"').filter(is_name).collect(), text_of(node.http()));
+    let (names, there): (Vec<_>, _) = (code.split('"').filter(is_name).collect(), metrics_text(node.http()));
 
     assert!(names.len() >= 12, "{names:?}");
     assert!(names.iter().all(|name| there.contains(&format!("# TYPE {name} "))), "{names:?}");

@@ -1,6 +1,6 @@
 //! `kunci exec` and the verbs on three nodes: redirects, and a leader that dies.
 
-use crate::support::{Dev, cluster, done, free_base_port, holder, signal, until};
+use kunci_harness::cluster::{Dev, cluster, done, free_base_port, holder, signal, until};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ fn finish(child: Child) -> Output {
     let ending = std::thread::spawn(move || child.wait_with_output().unwrap());
     until("the run ends", || ending.is_finished().then_some(()));
     let output = ending.join().unwrap();
-    assert!(!crate::support::is_alive(id));
+    assert!(!kunci_harness::cluster::is_alive(id));
     output
 }
 

@@ -1,6 +1,8 @@
 //! `kunci cluster form` and `mend`, and the probes: what a supervisor or a job runs without a person.
 
-use crate::support::{Single, acquire, done, endpoints, holder, kunci, refused, until, voters, words};
+use kunci_harness::cluster::{
+    Single, acquire, done, endpoints, holder, kunci, refused, until, voters, words,
+};
 use std::path::Path;
 
 fn three(folder: &Path) -> [Single; 3] {

@@ -1,7 +1,7 @@
 //! A cluster whose nodes have only IPv6 addresses.
 
-use crate::node::{Node, free_port};
-use crate::support::{cluster, done, until};
+use kunci_harness::cluster::{cluster, done, until};
+use kunci_harness::node::{Node, free_port};
 use serde_json::Value;
 use std::net::{Ipv6Addr, SocketAddr};
 

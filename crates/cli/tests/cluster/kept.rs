@@ -1,9 +1,10 @@
 //! The data folders and backups that earlier releases wrote: see tests/upgrade/README.md.
 
-use crate::node::{Node, free_port};
-use crate::support::{acquire, done, holder, refused, until};
+use kunci_harness::cluster::{acquire, done, holder, refused, until};
+use kunci_harness::node::{Node, free_port};
+use kunci_harness::releases;
 use serde_json::{Value, json};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 const AGREEMENTS: [&str; 2] = ["quorum", "priority"];
@@ -90,18 +91,10 @@ fn expect_goes_on(kept: &Path, agreement: &str) {
 
 #[test]
 fn this_release_goes_on_with_the_data_folders_and_backups_of_every_release() {
-    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/upgrade");
-    if std::env::var_os("KEEP_RELEASE").is_some() {
-        let release = releases.join(env!("CARGO_PKG_VERSION"));
-        std::fs::create_dir_all(&release).unwrap();
+    if let Some(release) = releases::to_write() {
         keep(&release);
     }
-    let mut releases: Vec<PathBuf> =
-        std::fs::read_dir(releases).unwrap().map(|item| item.unwrap().path()).collect();
-    releases.retain(|release| release.is_dir());
-    assert!(!releases.is_empty(), "no release is kept");
-
-    for release in releases {
+    for release in releases::all() {
         for agreement in AGREEMENTS {
             expect_goes_on(&release.join(agreement), agreement);
         }

@@ -1,8 +1,8 @@
 //! `kunci cluster`, against real nodes.
 
-use crate::node::free_port;
-use crate::proxy::Proxy;
-use crate::support::{Single, acquire, done, holder, kunci, refused, until, voters};
+use crate::cluster::proxy::Proxy;
+use kunci_harness::cluster::{Single, acquire, done, holder, kunci, refused, until, voters};
+use kunci_harness::node::free_port;
 use serde_json::Value;
 
 /// Three nodes that are one cluster.

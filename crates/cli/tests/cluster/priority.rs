@@ -1,7 +1,7 @@
 //! A priority cluster on the command line: it says what it is, and gives locks only to those who accept that.
 
-use crate::node::{Node, call, free_port};
-use crate::support::{Dev, acquire, cluster, done, free_base_port, kunci, refused, until, words};
+use kunci_harness::cluster::{Dev, acquire, cluster, done, free_base_port, kunci, refused, until, words};
+use kunci_harness::node::{Node, call, free_port};
 use serde_json::json;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpStream};

@@ -1,7 +1,7 @@
 //! What proves who somebody is stays with that one: no node writes it down or shows it.
 
-use crate::support::{Single, until, voters};
 use kunci_api::AccessToken;
+use kunci_harness::cluster::{Single, until, voters};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! The metrics in alerts, panels and docs exist on a fresh node.
 
-use crate::metrics::text_of;
-use crate::node::{Node, free_port};
-use crate::support::until;
+use kunci_harness::cluster::until;
+use kunci_harness::node::metrics_text;
+use kunci_harness::node::{Node, free_port};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -121,8 +121,9 @@ fn a_fresh_node_shows_every_series_that_alerts_panels_and_docs_name() {
     let folder = tempfile::tempdir().unwrap();
     let node = Node::spawn(&folder.path().join("node"), free_port(), &["--peer", "127.0.0.1:0"]);
     until("the node answers", || node.call("GET", "/livez", None).ok());
-    let text =
-        until("it serves", || Some(text_of(node.http())).filter(|text| text.contains("\nkunci_serving 1\n")));
+    let text = until("it serves", || {
+        Some(metrics_text(node.http())).filter(|text| text.contains("\nkunci_serving 1\n"))
+    });
     let there = series_of(&text);
     let is_there = |name: &str, labels: &Labels| {
         there.iter().any(|(found, has)| {

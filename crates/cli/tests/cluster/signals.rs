@@ -1,7 +1,7 @@
 //! Signals that a node gets in normal operation.
 
-use crate::node::{Node, free_port};
-use crate::support::{Dev, acquire, cluster, free_base_port, signal, until};
+use kunci_harness::cluster::{Dev, acquire, cluster, free_base_port, signal, until};
+use kunci_harness::node::{Node, free_port};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use std::fs::File;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! A node that is asked to stop, as the clients of its cluster see it.
 
-use crate::node::call;
-use crate::support::{Dev, acquire, free_base_port, holder, is_alive, signal, until};
+use kunci_harness::cluster::{Dev, acquire, free_base_port, holder, is_alive, signal, until};
+use kunci_harness::node::call;
 use serde_json::{Value, json};
 use std::io::{ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpStream};

@@ -1,7 +1,7 @@
 //! What a node tells the systemd that started it.
 
-use crate::node::free_port;
-use crate::support::done;
+use kunci_harness::cluster::done;
+use kunci_harness::node::free_port;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! The lock of Terraform's http backend, asked with the bytes that Terraform and OpenTofu send. `cargo xtask recipes` has
 //! those programs themselves.
 
-use crate::node::call;
-use crate::support::{Dev, Single, acquire, done, free_base_port, until};
+use kunci_harness::cluster::{Dev, Single, acquire, done, free_base_port, until};
+use kunci_harness::node::call;
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};

@@ -1,7 +1,9 @@
 //! Members that prove to each other who they are.
 
-use crate::node::{Node, free_port};
-use crate::support::{Single, acquire, cluster, done, endpoints, holder, kunci, refused, until, voters};
+use kunci_harness::cluster::{
+    Single, acquire, cluster, done, endpoints, holder, kunci, refused, until, voters,
+};
+use kunci_harness::node::{Node, free_port};
 use std::path::{Path, PathBuf};
 
 /// An authority made by `kunci cert` for one test.

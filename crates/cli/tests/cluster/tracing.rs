@@ -1,6 +1,6 @@
 //! One request in the logs of two nodes.
 
-use crate::support::{Single, done, until, voters};
+use kunci_harness::cluster::{Single, done, until, voters};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
@@ -75,6 +75,6 @@ fn spans_are_sent_only_by_a_program_that_can() {
     let folder = tempfile::tempdir().unwrap();
     let line =
         format!("server --otlp 127.0.0.1:4318 --listen 127.0.0.1:0 --data {}", folder.path().display());
-    let said = crate::support::refused(1, &line);
+    let said = kunci_harness::cluster::refused(1, &line);
     assert!(said.contains("built without it"), "{said}");
 }

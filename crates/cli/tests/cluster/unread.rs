@@ -1,7 +1,8 @@
 //! Nodes whose standard error has a reader that never reads.
 
-use crate::node::{call, free_port};
-use crate::support::{acquire, cluster, done, holder, signal, until};
+use kunci_harness::assert_latency;
+use kunci_harness::cluster::{acquire, cluster, done, holder, signal, until};
+use kunci_harness::node::{call, free_port};
 use serde_json::json;
 use std::io::{BufRead as _, BufReader, PipeReader, PipeWriter, Read as _, Write as _, pipe};
 use std::net::{SocketAddr, TcpStream};
@@ -105,7 +106,7 @@ fn a_node_whose_log_nobody_reads_serves_and_stops() {
     let mut granted = [0; 4];
     native.read_exact(&mut granted).unwrap();
     assert_eq!(&granted, b"A A ");
-    assert!(asked_at.elapsed() < ANSWERED_WITHIN, "{:?}", asked_at.elapsed());
+    assert_latency!(asked_at.elapsed() < ANSWERED_WITHIN, "{:?}", asked_at.elapsed());
     assert_eq!(node.stop().code(), Some(0));
 }
 

@@ -1,7 +1,7 @@
 //! `kunci acquire`: waiting, repeating, being interrupted.
 
-use crate::fake::{Fake, NodeCondition};
-use crate::support::{finish, kunci, run, signal, until};
+use crate::command_line::support::{finish, kunci, run, signal, until};
+use kunci_harness::fake::{Fake, NodeCondition};
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -1,7 +1,7 @@
 //! `kunci exec`: interrupted before the command runs.
 
-use crate::fake::Fake;
-use crate::support::{exec, finish, signal, until};
+use crate::command_line::support::{exec, finish, signal, until};
+use kunci_harness::fake::Fake;
 use std::time::Duration;
 
 /// C93

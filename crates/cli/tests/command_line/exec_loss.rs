@@ -1,7 +1,8 @@
 //! `kunci exec`: the lock is lost, or nearly.
 
-use crate::fake::{Fake, NodeCondition};
-use crate::support::{Supervised, deaf_pair, exec, finish, is_alive, pids, run, signal, until};
+use crate::command_line::support::{Supervised, deaf_pair, exec, finish, is_alive, pids, run, signal, until};
+use kunci_harness::assert_latency;
+use kunci_harness::fake::{Fake, NodeCondition};
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -43,7 +44,7 @@ fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() 
             };
             running.until_dead();
             let lasted = renewed_at.elapsed();
-            assert!(
+            assert_latency!(
                 lasted < Duration::from_secs(1),
                 "{number} {weather:?}: dead {lasted:?} after the renewal"
             );
@@ -101,7 +102,7 @@ fn a_wrapper_that_was_stopped_past_the_deadline_kills_at_once_when_it_goes_on() 
         let resumed_at = Instant::now();
         signal(running.wrapper.id(), "CONT");
         running.until_dead();
-        assert!(
+        assert_latency!(
             resumed_at.elapsed() < Duration::from_millis(200),
             "{number}: took {:?}",
             resumed_at.elapsed()
@@ -141,7 +142,7 @@ fn nobody_who_leaves_standard_error_unread_keeps_the_group_alive_past_the_deadli
     fake.set(NodeCondition::Silent);
     let renewed_at = fake.state().held.as_ref().unwrap().renewed_at;
     until("it is dead", || !is_alive(command));
-    assert!(renewed_at.elapsed() < Duration::from_secs(1), "dead after {:?}", renewed_at.elapsed());
+    assert_latency!(renewed_at.elapsed() < Duration::from_secs(1), "dead after {:?}", renewed_at.elapsed());
     // Now the pipe is read, and the wrapper can write its message.
     drop(wrapper.stderr.take());
     assert_eq!(finish(wrapper).code, Some(76));

@@ -1,7 +1,7 @@
 //! Secrets that a command holds are neither lost nor passed on.
 
-use crate::fake::{Fake, NodeCondition};
-use crate::support::{exec, kunci, run};
+use crate::command_line::support::{exec, kunci, run};
+use kunci_harness::fake::{Fake, NodeCondition};
 use std::fs;
 
 #[test]

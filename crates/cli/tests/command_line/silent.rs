@@ -1,6 +1,6 @@
 //! Every verb at a node that accepts connections and doesn't answer: the verb ends soon after its patience is over.
 
-use crate::support::{Ran, run};
+use crate::command_line::support::{Ran, run};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};

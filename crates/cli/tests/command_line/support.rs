@@ -1,9 +1,11 @@
 //! Running the binary against the scripted server.
 
-pub(crate) use crate::processes::{Ran, Supervised, deaf_pair, finish, is_alive, pids, run, signal, until};
+pub(crate) use kunci_harness::processes::{
+    Ran, Supervised, deaf_pair, finish, is_alive, pids, run, signal, until,
+};
 
-use crate::fake::Fake;
-use crate::processes;
+use kunci_harness::fake::Fake;
+use kunci_harness::processes;
 use std::process::Command;
 
 /// The binary with these arguments, split at spaces, for the scripted server.

@@ -1,7 +1,7 @@
 //! Renew, release, cancel, status, and the options that all verbs share.
 
-use crate::fake::{Fake, NodeCondition, lease};
-use crate::support::{Ran, kunci, run};
+use crate::command_line::support::{Ran, kunci, run};
+use kunci_harness::fake::{Fake, NodeCondition, lease};
 use serde_json::Value;
 
 fn json(ran: &Ran) -> Value {

@@ -1,8 +1,9 @@
 //! A newer write waits until the older ones have ended for certain.
 
-use crate::ask::{connect, put, rest, text};
-use crate::process::Proxy;
-use crate::upstream::Upstream;
+use crate::fence_proxy::ask::{connect, put, rest, text};
+use crate::fence_proxy::upstream::Upstream;
+use kunci_harness::assert_latency;
+use kunci_harness::fence_proxy::Proxy;
 use std::io::Write as _;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -100,7 +101,7 @@ fn an_older_write_that_stalls_in_the_middle_is_cut_off_when_a_newer_one_waits() 
     upstream.wait_came("/stalls");
     let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
+    assert_latency!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
     // The old holder wakes up.
     drop(older.write_all(b"56789"));
     let answer = String::from_utf8_lossy(&rest(&mut older)).into_owned();

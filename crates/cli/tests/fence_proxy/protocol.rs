@@ -1,8 +1,8 @@
 //! The form of requests and refusals.
 
-use crate::ask::{Answer, get, put, raw, text};
-use crate::process::Proxy;
-use crate::upstream::Upstream;
+use crate::fence_proxy::ask::{Answer, get, put, raw, text};
+use crate::fence_proxy::upstream::Upstream;
+use kunci_harness::fence_proxy::Proxy;
 use serde_json::json;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpListener;
@@ -118,10 +118,10 @@ fn a_second_request_can_not_be_smuggled_past_the_gate() {
     ];
     for text in odd {
         // The smuggled request has an old token, so it would be refused if the proxy saw it.
-        let mut stream = crate::ask::connect(to);
+        let mut stream = crate::fence_proxy::ask::connect(to);
         drop(stream.write_all(text.as_bytes()));
         stream.shutdown(std::net::Shutdown::Write).unwrap();
-        drop(crate::ask::rest(&mut stream));
+        drop(crate::fence_proxy::ask::rest(&mut stream));
     }
     let came = upstream.came();
     assert!(!came.iter().any(|came| came.contains("hidden")), "{came:?}");

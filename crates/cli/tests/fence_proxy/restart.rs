@@ -1,8 +1,9 @@
 //! Stopping the proxy, and the state that survives a restart.
 
-use crate::ask::{connect, put, rest, text};
-use crate::process::Proxy;
-use crate::upstream::Upstream;
+use crate::fence_proxy::ask::{connect, put, rest, text};
+use crate::fence_proxy::upstream::Upstream;
+use kunci_harness::assert_latency;
+use kunci_harness::fence_proxy::Proxy;
 use std::io::Write as _;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,7 +27,7 @@ fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what
     let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "q", 7).status, 200, "the kept token goes on at once");
     assert_eq!(put(proxy.address(), "/x", "new", 1).status, 200, "so does a new resource");
-    assert!(begun.elapsed() < Duration::from_secs(2));
+    assert_latency!(begun.elapsed() < Duration::from_secs(2));
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
     assert_eq!(
         upstream.tokens(),
@@ -52,7 +53,11 @@ fn a_proxy_that_is_asked_to_stop_lets_what_is_on_the_way_end_and_leaves_no_doubt
     let proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
     let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert!(begun.elapsed() < Duration::from_millis(2_000), "nothing to wait for: {:?}", begun.elapsed());
+    assert_latency!(
+        begun.elapsed() < Duration::from_millis(2_000),
+        "nothing to wait for: {:?}",
+        begun.elapsed()
+    );
     assert_eq!(put(proxy.address(), "/x", "r", 1).status, 409);
     assert_eq!(upstream.tokens(), [1, 2]);
 }

@@ -1,8 +1,8 @@
 //! Bodies are streamed in both directions.
 
-use crate::ask::{connect, raw, rest, text};
-use crate::process::Proxy;
-use crate::upstream::Upstream;
+use crate::fence_proxy::ask::{connect, raw, rest, text};
+use crate::fence_proxy::upstream::Upstream;
+use kunci_harness::fence_proxy::Proxy;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 

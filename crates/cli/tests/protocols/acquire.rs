@@ -1,6 +1,6 @@
 //! `kunci acquire` over the native protocol: waiting, and being interrupted.
 
-use crate::support::{Server, finish, kunci, run, signal, until};
+use kunci_harness::server::{Server, finish, kunci, run, signal, until};
 use serde_json::json;
 use std::process::{Child, Command};
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! `--at-least`: a short job of a fleet runs once.
 
-use crate::support::{Server, exec, run};
+use kunci_harness::server::{Server, exec, run};
 
 /// C154: cron starts the job on every machine, at slightly different moments, and the job is shorter than these
 /// differences.

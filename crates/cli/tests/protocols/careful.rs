@@ -1,6 +1,6 @@
 //! Mistakes of users and scripts, and malicious text from others, against a real node.
 
-use crate::support::{Server, kunci, run, until};
+use kunci_harness::server::{Server, kunci, run, until};
 use serde_json::{Value, json};
 use std::fs::{File, OpenOptions};
 use std::process::{Command, Stdio};

@@ -1,6 +1,6 @@
 //! Which cluster is asked, and over which protocol: option, environment, default.
 
-use crate::support::{Server, kunci, run};
+use kunci_harness::server::{Server, kunci, run};
 
 /// Two separate nodes. A lock is held at only one of them, which shows which one was asked.
 fn two() -> [Server; 2] {

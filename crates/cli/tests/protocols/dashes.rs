@@ -1,6 +1,6 @@
 //! Lease ids, and other names, that begin with a dash.
 
-use crate::support::{Server, kunci, run};
+use kunci_harness::server::{Server, kunci, run};
 
 /// Unknown lease ids. That the server refuses them shows that they reached it.
 const LEASES: [&str; 3] = ["-hBCDEFGHIJKLMNOPQRSTQ", "--json-JKLMNOPQRSTUVWA", "_-CDEFGHIJKLMNOPQRSTUA"];

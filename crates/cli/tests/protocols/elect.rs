@@ -1,8 +1,8 @@
 //! `kunci elect`: what a sidecar tells, and when.
 
-use crate::node::{call, free_port};
-use crate::processes::{is_alive, pids};
-use crate::support::{Server, deaf_pair, kunci, signal, until};
+use kunci_harness::node::{call, free_port};
+use kunci_harness::processes::{is_alive, pids};
+use kunci_harness::server::{Server, deaf_pair, kunci, signal, until};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};

@@ -1,7 +1,7 @@
 //! `kunci exec` over the native protocol: the command's environment, the exit codes, and the state of the lock
 //! afterwards.
 
-use crate::support::{Server, exec, finish, kunci, run, signal, until};
+use kunci_harness::server::{Server, exec, finish, kunci, run, signal, until};
 use std::time::Duration;
 
 /// C90
@@ -125,7 +125,7 @@ fn a_wait_outlives_a_node_that_starts_again() {
     until("the second one waits", || server.status("r")["queueLength"] == 2);
     server = server.restarted(Duration::from_millis(500));
     let (first, second) = (finish(first), finish(second));
-    let token = |ran: &crate::support::Ran| {
+    let token = |ran: &kunci_harness::server::Ran| {
         ran.stdout.trim_end().parse::<u64>().unwrap_or_else(|_| panic!("{ran:?}"))
     };
     assert_eq!((first.code, second.code), (Some(0), Some(0)), "{first:?} {second:?}");

@@ -1,6 +1,7 @@
 //! `kunci exec` over the native protocol: the lock is lost, or nearly.
 
-use crate::support::{Server, Supervised, deaf_pair, exec, finish, kunci, signal, until};
+use kunci_harness::assert_latency;
+use kunci_harness::server::{Server, Supervised, deaf_pair, exec, finish, kunci, signal, until};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -49,7 +50,7 @@ fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_e
         signal(server.pid(), ending);
         running.until_dead();
         let lasted = last_seen.elapsed();
-        assert!(lasted < Duration::from_secs(2), "{ending}: dead after {lasted:?}");
+        assert_latency!(lasted < Duration::from_secs(2), "{ending}: dead after {lasted:?}");
         // The first renewal that fails, a third of the TTL after the last good one, ends nothing yet.
         assert!(lasted > Duration::from_millis(450), "{ending}: dead after {lasted:?} already");
         let ran = finish(running.wrapper);
@@ -70,7 +71,7 @@ fn after_a_pause_past_the_lease_the_command_is_dead_at_once_and_the_successor_ke
     let resumed_at = Instant::now();
     signal(running.wrapper.id(), "CONT");
     running.until_dead();
-    assert!(resumed_at.elapsed() < Duration::from_millis(500), "took {:?}", resumed_at.elapsed());
+    assert_latency!(resumed_at.elapsed() < Duration::from_millis(500), "took {:?}", resumed_at.elapsed());
     let ran = finish(running.wrapper);
     assert_eq!(ran.code, Some(76), "{ran:?}");
     assert!(ran.stderr.contains("this process didn't run until its deadline had passed"), "{ran:?}");
@@ -100,5 +101,5 @@ fn a_release_that_nobody_hears_does_not_hide_the_commands_code() {
     let ran = finish(running);
     assert_eq!(ran.code, Some(3), "{ran:?}");
     assert!(ran.stderr.contains("release r: ") && ran.stderr.contains("its lease ends by itself"), "{ran:?}");
-    assert!(began_at.elapsed() < Duration::from_secs(8), "took {:?}", began_at.elapsed());
+    assert_latency!(began_at.elapsed() < Duration::from_secs(8), "took {:?}", began_at.elapsed());
 }

@@ -1,8 +1,8 @@
 //! Modes, several locks, transfers and closures on the command line, and docs/kinds.md.
 
-use crate::console::{is_as_shown, steps};
-use crate::node::free_port;
-use crate::support::{Server, exec, finish, kunci, run, until};
+use kunci_harness::console::{is_as_shown, steps};
+use kunci_harness::node::free_port;
+use kunci_harness::server::{Server, exec, finish, kunci, run, until};
 use serde_json::json;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! Both protocols give the same answers, exit codes and messages, except for fields that only HTTP has.
 
-use crate::support::{Ran, Server, kunci, run};
+use kunci_harness::server::{Ran, Server, kunci, run};
 use serde_json::{Map, Value};
 
 /// Fields that the native protocol doesn't have.

@@ -4,11 +4,12 @@ mod faults;
 mod locks;
 mod process;
 
-use crate::processes::{kunci, run, until};
+use kunci_harness::node::call_with;
+use kunci_harness::processes::{kunci, until};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 /// How long a test waits for a line that must come.
@@ -39,14 +40,16 @@ impl Server {
         server
     }
 
-    fn http(&self, path: &str, options: &[&str]) -> Value {
-        let mut curl = Command::new("curl");
-        curl.arg("-s").args(options).arg(format!("{}{path}", self.endpoint));
-        serde_json::from_str(&run(curl.stdout(Stdio::piped())).stdout).unwrap()
+    fn get(&self, path: &str, headers: &[&str]) -> Value {
+        self.send("GET", path, headers, "")
+    }
+
+    fn send(&self, method: &str, path: &str, headers: &[&str], body: &str) -> Value {
+        call_with(self.endpoint.parse().unwrap(), method, path, headers, body).unwrap().1
     }
 
     fn try_control(&self, name: &str, body: &str) -> Value {
-        self.http(&format!("/test/{name}"), &["--json", body])
+        self.send("POST", &format!("/test/{name}"), &[], body)
     }
 
     fn control(&self, name: &str, body: &str) {
@@ -56,7 +59,7 @@ impl Server {
 
     /// One field of every entry of the journal.
     fn journal(&self, field: &str) -> Vec<Value> {
-        let journal = self.http("/test/journal", &[]);
+        let journal = self.get("/test/journal", &[]);
         journal["entries"].as_array().unwrap().iter().map(|entry| entry[field].clone()).collect()
     }
 
@@ -97,7 +100,7 @@ impl Talk {
         self.0.get_ref().set_read_timeout(Some(PATIENCE)).unwrap();
         let mut line = String::new();
         self.0.read_line(&mut line).unwrap();
-        assert!(crate::console::is_as_shown(expected, &line), "expected {expected}, found {line}");
+        assert!(kunci_harness::console::is_as_shown(expected, &line), "expected {expected}, found {line}");
         line
     }
 

@@ -1,6 +1,6 @@
 //! Requests that a node doesn't decide: the message, and the exit code.
 
-use crate::support::{Ran, kunci, run};
+use kunci_harness::server::{Ran, kunci, run};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};

@@ -1,7 +1,7 @@
 //! A user who waits for a lock, or is refused, is told who holds it, with the same text from each verb over both
 //! protocols.
 
-use crate::support::{Server, exec, finish, kunci, run, until};
+use kunci_harness::server::{Server, exec, finish, kunci, run, until};
 use std::time::Duration;
 
 /// The messages without times.

@@ -1,7 +1,6 @@
 //! A cluster in memory: nodes that speak the native protocol, with faults that a test sets. On tokio's paused clock an
 //! hour takes no time.
 
-#![allow(dead_code, reason = "each test binary uses its part")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test helper fails by panicking")]
 
 mod node;

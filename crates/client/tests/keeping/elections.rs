@@ -1,7 +1,7 @@
 //! Elections: campaigns through errors, and a leader's work at a loss.
 
 use crate::fake::{Fake, NodeCondition};
-use crate::s;
+use crate::keeping::s;
 use futures::FutureExt as _;
 use kunci_api::native::Op;
 use kunci_client::unstable::MovableClock;
@@ -87,7 +87,7 @@ async fn a_dropped_election_resigns() {
 #[tokio::test(start_paused = true)]
 async fn after_a_pause_past_its_lease_a_leader_takes_no_further_step() {
     let (fake, clock, next_step) = (Fake::one(), MovableClock::default(), Notify::new());
-    let client = fake.builder().clock(clock.clone()).connect([crate::A]).await.unwrap();
+    let client = fake.builder().clock(clock.clone()).connect([crate::keeping::A]).await.unwrap();
     let election = client.election("r").ttl(s(600));
     let mut leading = pin!(election.run(async |_| {
         next_step.notified().await;

@@ -1,7 +1,7 @@
 //! Bad input, and transfers whose answers are lost or late.
 
 use crate::fake::{Fake, NodeCondition, RequestFault};
-use crate::s;
+use crate::kinds::s;
 use kunci_api::native::Op;
 use kunci_client::{Certainty, Code, Ending, ErrorKind, Loss, State};
 use tokio::time::{sleep, timeout};

@@ -30,12 +30,10 @@ struct Ways {
 
 impl Cuts {
     /// Holds up what `to` answers on the connections that `from` has made.
-    #[allow(dead_code, reason = "each test binary uses its part")]
     pub(crate) fn delay_answers(&self, from: &str, to: &str) {
         self.0.lock().unwrap().delayed.insert((from.to_owned(), to.to_owned()), Some(Vec::new()));
     }
 
-    #[allow(dead_code, reason = "each test binary uses its part")]
     pub(crate) fn let_answers_through(&self, from: &str, to: &str) {
         let waiting = self.0.lock().unwrap().delayed.insert((from.to_owned(), to.to_owned()), None);
         waiting.flatten().into_iter().flatten().for_each(Waker::wake);

@@ -1,7 +1,5 @@
 //! Replicas for tests: on loopback, in folders that the test made.
 
-#![allow(dead_code, reason = "each test binary uses its part")]
-
 use kunci_replica::{Member, OpenError, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use std::path::Path;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Which connections are served: closed doors, limits, TLS, web pages, a stop.
 
+use crate::doors::support::{Resp, WholeNode, doors, grant_over_grpc};
 use crate::http_support::{connect, until};
-use crate::support::{Resp, WholeNode, doors, grant_over_grpc};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_server::clients::{ClientTls, ClientTlsFiles};
 use kunci_server::doors::DoorSettings;

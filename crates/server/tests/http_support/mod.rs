@@ -1,6 +1,5 @@
 //! A node's HTTP server on a real socket, and a client that can also misbehave.
 
-#![allow(dead_code, reason = "each test binary uses its part")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test helper fails by panicking")]
 
 pub(crate) mod cluster;

@@ -1,6 +1,5 @@
 //! Nodes that serve the native protocol on a real socket, and a client that sends lines.
 
-#![allow(dead_code, reason = "each test binary uses its part")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test helper fails by panicking")]
 
 use kunci_replica::{Lead, Member, NodeRole, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};

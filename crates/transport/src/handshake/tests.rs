@@ -135,20 +135,14 @@ async fn the_welcome_and_the_invitation_of_every_release_are_understood() {
     let welcome =
         HandshakeAnswer::Welcome(HandshakeWelcome { version: 1, place: Some(place), member: Some(member) });
     let invitation = Invitation { place, certificate_of: Some(NodeId::new(1)) };
-    let releases = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/upgrade");
-    if std::env::var_os("KEEP_RELEASE").is_some() {
+    if let Some(release) = kunci_harness::releases::to_write() {
         let mut bytes = Vec::new();
         write(&mut bytes, &welcome).await.unwrap();
         write(&mut bytes, &invitation).await.unwrap();
-        let folder = releases.join(env!("CARGO_PKG_VERSION")).join("frames");
-        std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(folder.join("identify"), bytes).unwrap();
+        std::fs::write(release.join("frames/identify"), bytes).unwrap();
     }
 
-    let folders = std::fs::read_dir(releases).unwrap().map(|release| release.unwrap().path());
-    let folders: Vec<_> = folders.filter(|folder| folder.is_dir()).collect();
-    assert!(!folders.is_empty(), "no release is kept");
-    for folder in folders {
+    for folder in kunci_harness::releases::all() {
         let kept = &mut &std::fs::read(folder.join("frames/identify")).unwrap()[..];
         assert_eq!(read::<HandshakeAnswer>(kept).await.unwrap(), welcome);
         assert_eq!(read::<Invitation>(kept).await.unwrap(), invitation);

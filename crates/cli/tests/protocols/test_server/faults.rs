@@ -1,7 +1,7 @@
 //! The controls between clients and the node: answers and links, and the journal.
 
 use super::{Server, Talk};
-use crate::processes::until;
+use kunci_harness::processes::until;
 use serde_json::json;
 use std::net::Shutdown;
 use std::time::Duration;
@@ -44,7 +44,7 @@ fn a_refused_request_is_not_applied_and_a_rule_is_only_for_its_op_resource_and_c
     client.acquire("other 30 try");
     client.ask("A a/b 30 try req=1 #7", "E A a/b code=overloaded applied=no …req=1 … #7");
     client.ask("Q a/b", "Q Q a/b held=false …");
-    assert_eq!(server.http("/locks/a%2Fb/acquire", &["--json", r#"{"clientId":"h"}"#])["code"], "overloaded");
+    assert_eq!(server.send("POST", "/locks/a%2Fb/acquire", &[], r#"{"clientId":"h"}"#)["code"], "overloaded");
     client.acquire("a/b 30 try");
 }
 
@@ -56,7 +56,7 @@ fn a_renewal_of_many_leases_gets_the_fault_of_any_of_them() {
     );
     server.control("answers", r#"{"op":"renew","do":"refuse","resource":"b"}"#);
     assert_eq!(
-        server.http("/leases/renew", &["--json", &json!({ "leases": leases }).to_string()])["code"],
+        server.send("POST", "/leases/renew", &[], &json!({ "leases": leases }).to_string())["code"],
         "no_leader"
     );
     assert_eq!(server.journal("resource"), ["a", "b", "a", "b"]);
@@ -111,7 +111,7 @@ fn a_cut_breaks_the_connections_of_both_protocols_once_and_detaches_their_waiter
     server.control("hold", r#"{"resource":"r"}"#);
     let (mut native, mut http) = (server.waiter(), server.connect());
     post(&mut http, "/locks/r/acquire", r#"{"clientId":"h","requestId":"1","waitTimeoutMs":600000}"#);
-    let count = |text: &str| server.http("/locks/r/queue", &[]).to_string().matches(text).count();
+    let count = |text: &str| server.get("/locks/r/queue", &[]).to_string().matches(text).count();
     until("both wait", || count(r#""attached":true"#) == 2);
 
     server.control("links", r#"{"do":"cut"}"#);

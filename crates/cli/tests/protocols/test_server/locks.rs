@@ -1,7 +1,7 @@
 //! The controls that change the node: clock, lose, hold, leader and reset.
 
 use super::Server;
-use crate::processes::until;
+use kunci_harness::processes::until;
 use serde_json::json;
 
 #[test]
@@ -91,7 +91,7 @@ fn a_reset_leaves_no_state_and_no_fault_and_tokens_go_on_growing() {
     let mut holder = server.client();
     holder.acquire("r 30 try req=1 delay=60");
     let mut waiter = server.waiter();
-    server.http("/policy", &["-XPUT", "--json", r#"{"replaces":1,"policy":{"ttlMsMin":5000}}"#]);
+    server.send("PUT", "/policy", &[], r#"{"replaces":1,"policy":{"ttlMsMin":5000}}"#);
     holder.ask("A s 0.01 try", "E A s code=out_of_policy …");
     server.control("answers", r#"{"op":"acquire","do":"refuse"}"#);
     server.control("links", r#"{"do":"silent"}"#);
@@ -101,7 +101,7 @@ fn a_reset_leaves_no_state_and_no_fault_and_tokens_go_on_growing() {
     holder.hear("L ? key=r token=2 reason=expired …");
     waiter.hear("T A r …");
     assert!(server.journal("op").is_empty());
-    assert_eq!(server.http("/locks/r/history", &[])["events"], json!([]));
+    assert_eq!(server.get("/locks/r/history", &[])["events"], json!([]));
     server.connect().acquire("s 0.01 try");
     until("the clock runs", || holder.ask("Q s", "Q …").contains("held=false"));
     holder.ask("A r 30 try req=1", "A A r token=10 …");

@@ -1,9 +1,9 @@
 //! The test server's start and end, who may drive it, and its page.
 
 use super::{Server, told};
-use crate::console::{is_as_shown, steps};
-use crate::node::{Node, free_port};
-use crate::processes::{finish, kunci, run, signal, until};
+use kunci_harness::console::{is_as_shown, steps};
+use kunci_harness::node::{Node, free_port};
+use kunci_harness::processes::{finish, kunci, run, signal, until};
 use serde_json::json;
 use std::process::{Command, Stdio};
 
@@ -41,8 +41,8 @@ fn the_access_token_is_required_outlasts_a_reset_and_is_not_in_the_journal() {
     let bearer = format!("Authorization: Bearer {token}");
     let mut admin = server.connect();
     admin.ask(&format!("H 2 token={token}"), "W H … caller=admin …");
-    server.http("/access/callers/guest", &["-H", &bearer, "-XPUT", "--json", r#"{"roles":["admin"]}"#]);
-    let has_guest = || server.http("/access", &["-H", &bearer]).to_string().contains("guest");
+    server.send("PUT", "/access/callers/guest", &[&bearer], r#"{"roles":["admin"]}"#);
+    let has_guest = || server.get("/access", &[&bearer]).to_string().contains("guest");
     assert!(has_guest());
 
     server.control("reset", "{}");
@@ -51,9 +51,9 @@ fn the_access_token_is_required_outlasts_a_reset_and_is_not_in_the_journal() {
     admin.acquire("r 600 try");
     admin.ask(&format!("H 2 token={token}"), "W H …");
     server.client().ask("Q r", "E Q r code=unauthenticated …");
-    assert_eq!(server.http("/locks/r", &["-H", &bearer])["held"], true);
+    assert_eq!(server.get("/locks/r", &[&bearer])["held"], true);
     assert_eq!(server.journal("op"), ["acquire", "status", "status"]);
-    assert!(!server.http("/test/journal", &[]).to_string().contains(&token));
+    assert!(!server.get("/test/journal", &[]).to_string().contains(&token));
 }
 
 #[test]
@@ -61,19 +61,18 @@ fn a_web_page_uses_no_control_no_lock_and_no_rule() {
     let server = Server::frozen();
     server.control("answers", r#"{"op":"status","do":"refuse"}"#);
     for header in ["Origin: https://evil.example", "Host: evil.example", "Sec-Fetch-Site: cross-site"] {
-        assert_eq!(server.http("/test/reset", &["-H", header, "--json", "{}"])["code"], "host_not_allowed");
+        assert_eq!(server.send("POST", "/test/reset", &[header], "{}")["code"], "host_not_allowed");
         for path in ["/test/journal", "/locks/r"] {
-            assert_eq!(server.http(path, &["-H", header])["code"], "host_not_allowed", "{path} {header}");
+            assert_eq!(server.get(path, &[header])["code"], "host_not_allowed", "{path} {header}");
         }
     }
-    assert_eq!(server.http("/test/reset", &["--data", "{}"])["code"], "unsupported_media_type");
-    assert_eq!(server.http("/test/reset", &[])["code"], "not_found");
     assert_eq!(
-        server.http("/locks/r", &["-H", "Sec-Fetch-Site: same-origin"])["held"],
-        false,
-        "the dashboard"
+        server.send("POST", "/test/reset", &["Content-Type: application/x-www-form-urlencoded"], "{}")["code"],
+        "unsupported_media_type"
     );
-    assert_eq!(server.http("/locks/r", &[])["code"], "no_leader");
+    assert_eq!(server.get("/test/reset", &[])["code"], "not_found");
+    assert_eq!(server.get("/locks/r", &["Sec-Fetch-Site: same-origin"])["held"], false, "the dashboard");
+    assert_eq!(server.get("/locks/r", &[])["code"], "no_leader");
 }
 
 #[test]
@@ -108,31 +107,6 @@ fn a_control_that_cannot_be_carried_out_says_what_is_expected() {
         assert!(
             refusal["status"] == status && refusal["detail"].as_str().unwrap().contains(words),
             "{refusal}"
-        );
-    }
-}
-
-#[test]
-fn every_command_of_the_page_does_what_it_shows() {
-    let server = Server::start("");
-    let page = include_str!("../../../../../docs/test-server.md").replace("127.0.0.1:7450", &server.endpoint);
-    let (introduction, controls) = page.split_once("\n## The controls\n").unwrap();
-    assert!(is_as_shown(steps(introduction)[0].shown[0], &server.first_line), "{}", server.first_line);
-
-    let steps = steps(controls);
-    let script: String = steps.iter().map(|step| format!("{}\nprintf '\\036'\n", step.command)).collect();
-    let script = format!("exec 2>&1\nkunci() {{ \"$0\" \"$@\"; }}\n{script}");
-    let ran =
-        run(Command::new("bash").args(["-c", &script, env!("CARGO_BIN_EXE_kunci")]).stdout(Stdio::piped()));
-
-    let outputs: Vec<&str> = ran.stdout.split_terminator('\u{1e}').collect();
-    assert!(outputs.len() == steps.len() && steps.len() >= 20, "{outputs:?}");
-    for (step, found) in steps.iter().zip(outputs) {
-        let shown = step.shown.join("\n");
-        assert!(
-            shown.is_empty() || is_as_shown(&shown, found),
-            "`{}` shows\n{shown}\nbut says\n{found}",
-            step.command
         );
     }
 }

@@ -8,6 +8,7 @@ use crate::member_report::{MemberReport, MemberReports, StateDigest};
 use crate::raft_types::{
     Entry, EntryBytes, LogId, Membership, Payload, SnapshotMeta, StoredMembership, TypeConfig, Vote,
 };
+use kunci_harness::releases;
 use kunci_transport::{Frame, Member, NodeVersion, PeerConnection};
 use kunci_types::{LogIndex, NodeId};
 use openraft::raft::{
@@ -17,24 +18,17 @@ use openraft::raft::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use tokio::io::AsyncReadExt as _;
 
 const NODE: NodeId = NodeId::new(2);
 
 /// The file with this name of each release. With `KEEP_RELEASE`, that of this release gets `bytes` first.
 fn kept_files(name: &str, bytes: &[u8]) -> Vec<PathBuf> {
-    let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/upgrade");
-    if std::env::var_os("KEEP_RELEASE").is_some() {
-        let folder = releases.join(env!("CARGO_PKG_VERSION")).join("frames");
-        std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(folder.join(name), bytes).unwrap();
+    if let Some(release) = releases::to_write() {
+        std::fs::write(release.join("frames").join(name), bytes).unwrap();
     }
-    let folders = std::fs::read_dir(releases).unwrap().map(|release| release.unwrap().path());
-    let files: Vec<_> =
-        folders.filter(|folder| folder.is_dir()).map(|folder| folder.join("frames").join(name)).collect();
-    assert!(!files.is_empty(), "no release is kept");
-    files
+    releases::all().into_iter().map(|release| release.join("frames").join(name)).collect()
 }
 
 /// Fails unless these frames are sent as the same bytes as by every release.

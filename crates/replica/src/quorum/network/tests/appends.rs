@@ -1,6 +1,7 @@
 //! Entries and heartbeats in a cluster of three.
 
 use super::cluster::{Cluster, until};
+use kunci_harness::assert_latency;
 use kunci_transport::Purpose;
 use kunci_types::LogIndex;
 use std::sync::atomic::Ordering::Relaxed;
@@ -139,7 +140,7 @@ async fn followers_note_that_they_hear_the_leader_and_answer_pulses() {
     let cluster = Cluster::start().await;
     let leader = cluster.leader().await;
     for other in cluster.others(leader) {
-        assert!(other.host.roster.silent_for(leader.id).unwrap() < Duration::from_millis(500));
+        assert_latency!(other.host.roster.silent_for(leader.id).unwrap() < Duration::from_millis(500));
         let report = crate::member_report::MemberReport::default();
         let reports =
             other.peer_requests.report(leader.id, "", &report, Duration::from_secs(1)).await.unwrap();

@@ -8,6 +8,7 @@ use super::super::snapshot_link::{
 use super::cluster::{Cluster, ELECTION_MS, Node, until};
 use super::net::{Net, address, member};
 use crate::raft_types::{LogId, Snapshot, TypeConfig, Vote};
+use kunci_harness::assert_latency;
 use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Purpose};
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use openraft::errors::{ReplicationClosed, StreamingError};
@@ -312,7 +313,8 @@ async fn the_sender_gives_up_a_member_that_is_silent_for_two_seconds() {
     let (sent, _other_end) = tokio::join!(sending, accept(&mut world.taken));
     assert!(matches!(sent, Err(StreamingError::Unreachable(_))), "{sent:?}");
     let took = begun.elapsed();
-    assert!(took > Duration::from_secs(2) && took < Duration::from_secs(4), "{took:?}");
+    assert!(took > Duration::from_secs(2), "{took:?}");
+    assert_latency!(took < Duration::from_secs(4), "{took:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -352,5 +354,5 @@ async fn a_transfer_that_is_not_wanted_any_more_ends_at_once() {
     let sending = send(&world.net, vote(RaftTerm::new(5), 2), &world.snapshot, cancel);
     let (sent, _other_end) = tokio::join!(sending, accept(&mut world.taken));
     assert!(matches!(sent, Err(StreamingError::Closed(_))), "{sent:?}");
-    assert!(begun.elapsed() < Duration::from_secs(1));
+    assert_latency!(begun.elapsed() < Duration::from_secs(1));
 }

@@ -1,0 +1,7 @@
+//! The integration tests of this crate, as one program.
+
+mod asking;
+mod fake;
+mod giving_back;
+mod keeping;
+mod kinds;

@@ -1,0 +1,7 @@
+//! The integration tests of this crate, as one program.
+
+mod due;
+mod measures;
+mod seen_at;
+mod shares;
+mod transcripts;

@@ -1,0 +1,6 @@
+//! The integration tests of this crate, as one program.
+
+mod gate;
+mod layer;
+mod proxy;
+mod report;

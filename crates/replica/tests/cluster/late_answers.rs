@@ -1,0 +1,38 @@
+//! Answers that reach a leader after it was cut off.
+
+use crate::cluster_support::{Cluster, Node, until};
+use kunci_harness::commands::{grant, held};
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// Defends S8: the followers may have elected another leader since they answered. The first answer commits an entry, and the
+/// library takes the second for an answer to its notice of that commit.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn answers_to_entries_from_before_a_read_do_not_prove_the_lead_for_it() {
+    const STEP: Duration = Duration::from_millis(30);
+    let cluster = Cluster::of(3).await;
+    let Node { replica: leader, member, .. } = cluster.led().await;
+    let followers: Vec<&Node> = cluster.nodes.iter().filter(|node| node.member.peer != member.peer).collect();
+    grant(leader, 0).await.unwrap();
+    sleep(STEP).await;
+    let before = leader.readings().last_index;
+    followers.iter().for_each(|node| cluster.cuts.delay_answers(&member.peer, &node.member.peer));
+
+    let read = async {
+        until("both have the entry", || {
+            followers.iter().all(|node| node.replica.readings().last_index > before)
+        })
+        .await;
+        followers.iter().for_each(|node| cluster.cuts.cut_both_ways(&member.peer, &node.member.peer));
+        let answers = async {
+            for node in &followers {
+                sleep(STEP).await;
+                cluster.cuts.let_answers_through(&member.peer, &node.member.peer);
+            }
+        };
+        tokio::join!(held(leader), answers).0
+    };
+    let (_, read) = tokio::join!(grant(leader, 1), read);
+
+    assert!(read.is_err(), "a leader that was cut off has answered {read:?}");
+}

@@ -1,0 +1,40 @@
+//! Fixtures that the tests of several crates share: real nodes and clusters, other servers, and the pages' commands.
+#![expect(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a fixture fails its test by a panic"
+)]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "it is the output of a test")]
+#![expect(missing_docs, reason = "only tests use these items")]
+
+pub mod cluster;
+pub mod commands;
+pub mod console;
+pub mod fake;
+pub mod fence_proxy;
+mod isolation;
+pub mod latency;
+pub mod log_store;
+pub mod node;
+pub mod postgres;
+pub mod processes;
+pub mod redis_server;
+pub mod releases;
+pub mod server;
+
+pub use isolation::{is_in_own_process, is_in_own_process_under};
+
+use std::sync::LazyLock;
+
+/// The absolute path of the `kunci` to test: what `KUNCI_BIN` names, or else the one that cargo built with this test.
+pub fn program() -> &'static str {
+    static PROGRAM: LazyLock<String> = LazyLock::new(|| {
+        // Cargo puts a test into `deps`, one directory below the programs.
+        let built = || std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("kunci");
+        let path = std::env::var_os("KUNCI_BIN").map_or_else(built, Into::into);
+        assert!(path.is_file(), "{} is missing: run this test by `cargo xtask system`", path.display());
+        std::path::absolute(path).unwrap().into_os_string().into_string().unwrap()
+    });
+    &PROGRAM
+}

@@ -1,0 +1,132 @@
+//! Running a command to its end, and looking at processes from outside.
+
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Child, Command, Output, Stdio};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a test waits for something before it fails.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// A run that is over.
+#[derive(Debug)]
+pub struct Ran {
+    pub code: Option<i32>,
+    pub stdout: String,
+    pub stderr: String,
+}
+
+/// Runs to the end.
+pub fn run(command: &mut Command) -> Ran {
+    finish(command.spawn().unwrap())
+}
+
+/// Waits for the end. A run that doesn't end is killed, and fails the test.
+pub fn finish(child: Child) -> Ran {
+    let id = child.id();
+    let (tell, ended) = std::sync::mpsc::channel();
+    // The output is read during the run, since it may be more than a pipe holds.
+    std::thread::spawn(move || drop(tell.send(child.wait_with_output().unwrap())));
+    let Ok(Output { status, stdout, stderr }) = ended.recv_timeout(PATIENCE) else {
+        signal(id, "KILL");
+        panic!("no end after {PATIENCE:?}: {:?}", ended.recv());
+    };
+    let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
+    Ran { code: status.code(), stdout: text(stdout), stderr: text(stderr) }
+}
+
+/// Waits until something is so.
+pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+    let began_at = Instant::now();
+    while !is_so() {
+        assert!(began_at.elapsed() < PATIENCE, "not so after {PATIENCE:?}: {what}");
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
+/// Sends a signal to one process.
+pub fn signal(pid: u32, name: &str) {
+    // The shell's own `kill`: a small system has no program of that name.
+    let status = Command::new("sh").args(["-c", &format!("kill -s {name} {pid}")]).status().unwrap();
+    assert!(status.success(), "kill -{name} {pid}");
+}
+
+/// The process ids in a file, once there are `count` of them.
+pub fn pids(file: &Path, count: usize) -> Vec<u32> {
+    let read = || -> Vec<u32> {
+        let text = std::fs::read_to_string(file).unwrap_or_default();
+        // The last line may not be complete yet.
+        let whole = text.rsplit_once('\n').map(|(whole, _)| whole.to_owned()).unwrap_or_default();
+        whole.lines().filter_map(|line| line.parse().ok()).collect()
+    };
+    until("the process ids are written", || read().len() >= count);
+    read()
+}
+
+/// Whether a process runs. An ended one that waits to be collected doesn't.
+pub fn is_alive(pid: u32) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    let state = stat.rsplit_once(')').and_then(|(_, rest)| rest.trim().chars().next());
+    !matches!(state, None | Some('Z' | 'X'))
+}
+
+/// The binary with these words, split at spaces, and with no other cluster in its environment than this one.
+pub fn kunci(endpoints: Option<&str>, words: &str) -> Command {
+    // Under nohup, or in a script's background, signals are ignored from the start; a test's aren't.
+    let mut command = Command::new("env");
+    command.args(["--default-signal", crate::program()]).args(words.split_whitespace());
+    match endpoints {
+        Some(endpoints) => command.env("KUNCI_ENDPOINTS", endpoints),
+        None => command.env_remove("KUNCI_ENDPOINTS"),
+    };
+    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+}
+
+/// A script of two processes that write their ids to a file, and that TERM doesn't end.
+pub fn deaf_pair(file: &Path) -> String {
+    let deaf = format!("trap '' TERM; echo $$ >> {}; while :; do sleep 0.02; done", file.display());
+    // Without the backslashes the outer shell would put in its own process id for both.
+    format!("sh -c \"{}\" & {deaf}", deaf.replace('$', r"\$"))
+}
+
+/// A running `kunci exec` whose command has two processes.
+pub struct Supervised {
+    pub wrapper: Child,
+    command: Vec<u32>,
+}
+
+impl Supervised {
+    /// Starts `kunci exec` with a script that writes two process ids to a file, and waits for these.
+    pub fn start(script: impl FnOnce(&Path) -> String, exec: impl FnOnce(&str) -> Command) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("pids");
+        let wrapper = exec(&script(&file)).spawn().unwrap();
+        Self { wrapper, command: pids(&file, 2) }
+    }
+
+    /// Whether any process of the command runs.
+    pub fn is_alive(&self) -> bool {
+        self.command.iter().any(|pid| is_alive(*pid))
+    }
+
+    pub fn until_dead(&self) {
+        until("all processes of the command are dead", || !self.is_alive());
+    }
+}
+
+/// Runs a client program in a folder with the files of `kunci cert`.
+pub fn in_folder(folder: &Path, program: &str, arguments: &str, input: &str) -> (Option<i32>, String) {
+    let mut command = Command::new(program);
+    command.args(arguments.split_whitespace()).current_dir(folder).stdin(Stdio::piped());
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut stdin = child.stdin.take().unwrap();
+    // Both at once: a program whose output fills its pipe reads no more input.
+    let output = std::thread::scope(|scope| {
+        scope.spawn(move || stdin.write_all(input.as_bytes()).unwrap());
+        child.wait_with_output().unwrap()
+    });
+    let words = [output.stdout, output.stderr].concat();
+    (output.status.code(), String::from_utf8_lossy(&words).into_owned())
+}

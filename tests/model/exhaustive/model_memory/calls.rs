@@ -1,0 +1,71 @@
+//! What the calls of the model's clients are told.
+
+use super::{CALLS_MAX, Judge, Promise};
+use crate::exhaustive::Action;
+use crate::exhaustive::model_words::index;
+use kunci_core::reply::{AcquireRefusal, AcquireReply, AppliedEntry, CancelReply, DetachReply, Reply};
+
+impl Judge<'_> {
+    pub(super) fn calls(&mut self, applied: &AppliedEntry, reply: Option<&Reply>) {
+        for answer in &applied.answers {
+            let (request, call) = (index(answer.attempt.get() / 10), index(answer.attempt.get() % 10));
+            let was_pending = std::mem::take(&mut self.memory.requests[request].pending[call]);
+            self.expect(Promise::OneFinalAnswerForACall, was_pending);
+            self.heard(request, &answer.reply.value);
+        }
+        match (self.action, reply) {
+            (Action::TakeOver | Action::StepAndTakeOver, _) => self.memory.takeovers += 1,
+            (Action::Close, _) => self.memory.has_closed = true,
+            (Action::Try(request) | Action::Wait(request), Some(Reply::Acquire(reply))) => {
+                // Whatever the newest call is told, an older one of the same request has been answered by now.
+                let known = self.memory.requests[request];
+                self.expect(Promise::OneFinalAnswerForACall, !known.pending.contains(&true));
+                match reply {
+                    AcquireReply::Queued => {
+                        self.memory.requests[request].pending[index(known.calls - 1)] = true;
+                    }
+                    _ => self.heard(request, reply),
+                }
+            }
+            (Action::Cancel(request), Some(Reply::Cancel(CancelReply::Cancelled(_)))) => {
+                self.memory.requests[request].never = true;
+            }
+            (Action::Detach { request, call }, Some(Reply::Detach(DetachReply::Detached { .. }))) => {
+                self.memory.requests[request].pending[index(call)] = false;
+            }
+            _ => {}
+        }
+        // Whose client stayed away from a new leader is detached without a word: the call's node, which isn't the
+        // leader any more, has ended the call. Its wait may even be over in the same entry.
+        for (request, is_attached) in self.attached.into_iter().enumerate() {
+            if self.memory.takeovers > 0 && !is_attached {
+                self.memory.requests[request].pending = [false; CALLS_MAX];
+            }
+            let is_open = self.memory.requests[request].pending.contains(&true);
+            self.expect(Promise::OneFinalAnswerForACall, is_open == is_attached);
+        }
+    }
+
+    fn heard(&mut self, request: usize, reply: &AcquireReply) {
+        let known = self.memory.requests[request];
+        match reply {
+            // A call may be granted, and an abandon or a release in the same entry end the lease.
+            AcquireReply::Granted(grant) => {
+                let told = (grant.token.get(), grant.fence_epoch.get());
+                self.expect(
+                    Promise::OneGrantForARequest,
+                    known.granted == Some(grant.lease_id.as_bytes()[1].into()),
+                );
+                self.expect(
+                    Promise::EpochOfTheRun,
+                    known.lease.is_none_or(|lease| (lease.token, lease.epoch) == told),
+                );
+            }
+            AcquireReply::Refused(AcquireRefusal::TimedOut(_) | AcquireRefusal::Cancelled(_)) => {
+                self.memory.requests[request].never = true;
+            }
+            AcquireReply::Refused(_) => {}
+            AcquireReply::Queued => self.expect(Promise::OneFinalAnswerForACall, false),
+        }
+    }
+}
