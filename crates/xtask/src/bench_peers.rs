@@ -4,8 +4,10 @@
 
 use crate::repo::Repo;
 use crate::{programs, run};
+use std::process::Command;
 
 /// Builds everything optimised, and runs it with `arguments`. `KUNCI_BIN` names a `kunci` to take instead of building one.
+/// With `--check` alone, it only checks that the benchmark compiles.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     // The Rust client of etcd is built with protoc.
     programs::provide_all(&[
@@ -14,17 +16,27 @@ pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
         "protoc",
         "redis-server",
     ])?;
+    if arguments == ["--check"] {
+        let mut command = cargo_in_peers(repo);
+        command.args(["check", "--locked", "--all-targets"]);
+        return run::shown(command);
+    }
     let kunci = if let Some(given) = std::env::var_os("KUNCI_BIN") {
         std::path::absolute(given)?
     } else {
-        run::cargo(repo, &["build", "--release", "--locked", "--package", "kunci-cli"])?;
-        repo.target().join("release/kunci")
+        run::cargo(repo, &["build", "--profile", "dist", "--locked", "--package", "kunci-cli"])?;
+        repo.target().join("dist/kunci")
     };
 
-    let mut command = run::cargo_command(repo);
+    let mut command = cargo_in_peers(repo);
     command.args(["run", "--quiet", "--release", "--locked", "--", "--kunci"]).arg(kunci);
     command.arg("--disk").arg(repo.target());
     command.args(arguments);
-    command.current_dir(repo.root().join("bench/peers")).env("CARGO_TARGET_DIR", repo.target().join("peers"));
     run::shown(command)
+}
+
+fn cargo_in_peers(repo: &Repo) -> Command {
+    let mut command = run::cargo_command(repo);
+    command.current_dir(repo.root().join("bench/peers")).env("CARGO_TARGET_DIR", repo.target().join("peers"));
+    command
 }

@@ -15,7 +15,7 @@ const TARGET: &str = "x86_64-unknown-linux-musl";
 /// The file beside a build that names the commit it was built from.
 pub(crate) const COMMIT_FILE: &str = "commit";
 
-/// Builds the release and puts `kunci` and `kunci.debug` into `target/dist`.
+/// Builds the release and puts `kunci` and `kunci.debug` into `target/shipped`.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let folder = build(repo.root(), &repo.target())?;
     for name in ["kunci", "kunci.debug"] {
@@ -39,14 +39,14 @@ pub(crate) fn build(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
     let for_c: Vec<_> =
         maps().map(|map| format!("-ffile-prefix-map={map} -fdebug-prefix-map={map}")).collect();
     let mut cargo = Command::new("cargo");
-    cargo.args(["build", "--release", "--locked", "--target", TARGET, "--package", "kunci-cli"]);
+    cargo.args(["build", "--profile", "dist", "--locked", "--target", TARGET, "--package", "kunci-cli"]);
     cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f")).env("CFLAGS", for_c.join(" "));
     cargo.env("SOURCE_DATE_EPOCH", ask(&["git", "log", "-1", "--format=%ct"])?).env("CARGO_INCREMENTAL", "0");
     cargo.env("CARGO_TARGET_DIR", target).current_dir(source);
     run::shown(cargo)?;
 
-    let folder = target.join("dist");
-    split(&target.join(TARGET).join("release/kunci"), &folder)?;
+    let folder = target.join("shipped");
+    split(&target.join(TARGET).join("dist/kunci"), &folder)?;
     let changes = if ask(&["git", "status", "--porcelain"])?.is_empty() { "" } else { " with changes" };
     let commit = ask(&["git", "rev-parse", "HEAD"])?;
     fs::write(folder.join(COMMIT_FILE), format!("{commit}{changes}\n")).context("note the commit")?;

@@ -6,9 +6,6 @@ use crate::repo::Repo;
 use crate::{programs, run, sim};
 use std::process::{Command, Stdio};
 
-/// Names a `kunci` to test instead of building one.
-const KUNCI: &str = "KUNCI_BIN";
-
 /// With one of these no `kunci` is started.
 const WITHOUT_KUNCI: [&str; 4] = ["--originals", "--install-only", "--help", "-h"];
 
@@ -26,24 +23,17 @@ const PROGRAMS: [&str; 11] = [
     "setpriv",
 ];
 
-/// Runs the harness with `arguments`; with none, what CI does.
+/// Runs the harness with `arguments`; with none, all suites.
 pub(crate) fn run(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     programs::provide_all(&PROGRAMS)?;
     let mut command = harness(repo);
     let starts_kunci = !arguments.iter().any(|argument| WITHOUT_KUNCI.contains(&argument.as_str()));
-    if starts_kunci && std::env::var_os(KUNCI).is_none() {
+    if starts_kunci {
         // The suites have locks of 100 ms, which unoptimised nodes on a busy machine would outlast.
-        command.env(KUNCI, sim::build(repo, "kunci")?);
+        command.env("KUNCI_BIN", sim::kunci(repo)?);
     }
     command.args(arguments);
     run::shown(command)
-}
-
-/// The command that installs the clients, which [`run()`] would do itself.
-pub(crate) fn installation(repo: &Repo) -> Command {
-    let mut command = harness(repo);
-    command.arg("--install-only");
-    command
 }
 
 fn harness(repo: &Repo) -> Command {

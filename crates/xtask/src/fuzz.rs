@@ -3,12 +3,12 @@
 //! Owns: how they are built on the stable compiler, and where what they find goes. Never: what they check.
 
 use crate::repo::Repo;
-use crate::run;
+use crate::{programs, run};
 use anyhow::{Context, anyhow, bail};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// How long each target runs in CI. The corpus is played first, whatever that takes.
+/// How long each target runs in `ci --full`. The corpus is played first, whatever that takes.
 const SECONDS: u32 = 10;
 
 /// What `cargo fuzz` passes to a nightly compiler, less the address sanitizer: nothing here is unsafe.
@@ -19,6 +19,7 @@ const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-leve
 
 /// Builds the targets, then runs each for `seconds` over its corpus.
 pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
+    programs::provide_all(&["c++"])?;
     let (folder, target) = (repo.root().join("fuzz"), repo.target().join("fuzz"));
     run::shown(building(repo)?)?;
     let programs = target.join(host(repo)?).join("release");
@@ -37,7 +38,7 @@ pub(crate) fn run(repo: &Repo, seconds: Option<u32>) -> anyhow::Result<()> {
 }
 
 /// The command that builds the targets.
-pub(crate) fn building(repo: &Repo) -> anyhow::Result<Command> {
+fn building(repo: &Repo) -> anyhow::Result<Command> {
     let mut command = run::cargo_command(repo);
     // With `--target` the flags leave build scripts alone, which have no fuzzer to count for.
     command.args(["build", "--release", "--locked", "--target", &host(repo)?]);

@@ -4,7 +4,7 @@
 //! cost. Never: a time.
 
 use crate::repo::Repo;
-use crate::run;
+use crate::{programs, run};
 use anyhow::{Context, bail};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -22,6 +22,7 @@ type Costs = BTreeMap<String, u64>;
 
 /// Counts both, prints a table, and fails when a kind grows too much.
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
+    programs::provide_all(&["valgrind"])?;
     let program = build(repo)?;
     let [small, large] = SIZES.map(|resources| count(repo, &program, resources));
     let (small, large) = (small?, large?);
@@ -50,7 +51,16 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 /// Builds the work, and gives its program.
 fn build(repo: &Repo) -> anyhow::Result<PathBuf> {
     let mut command = run::cargo_command(repo);
-    command.args(["build", "--release", "--locked", "--package", "kunci-core", "--bin", "growth"]);
+    command.args([
+        "build",
+        "--profile",
+        "dist",
+        "--locked",
+        "--package",
+        "kunci-microbench",
+        "--bin",
+        "growth",
+    ]);
     command.arg("--message-format=json-render-diagnostics");
     let messages = run::captured(command)?;
     let program =
@@ -141,9 +151,9 @@ mod tests {
     #[test]
     fn the_largest_count_of_a_function_is_its_cost() {
         let annotated = "\
-13,601,767 (21.17%)  crates/core/benches/growth.rs:growth::counted_acquire [/x/growth-1]
+13,601,767 (21.17%)  bench/micro/benches/growth.rs:growth::counted_acquire [/x/growth-1]
     10,004 ( 0.02%)  library/core/src/hint.rs:growth::counted_acquire [/x/growth-1]
-     5,000 ( 0.02%)  crates/core/benches/growth.rs:growth::counted_try_of_a_held_one'2 [/x/growth-1]
+     5,000 ( 0.02%)  bench/micro/benches/growth.rs:growth::counted_try_of_a_held_one'2 [/x/growth-1]
  7,000,000 (10.00%)  crates/core/src/table.rs:kunci_core::table::LockTable::apply [/x/growth-1]
 ";
 

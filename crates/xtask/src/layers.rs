@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Each crate, with the crates of this workspace that it may depend on, except for its tests.
-const LAYERS: [(&str, &[&str]); 21] = [
+const LAYERS: [(&str, &[&str]); 25] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
@@ -72,6 +72,10 @@ const LAYERS: [(&str, &[&str]); 21] = [
     ),
     ("kunci-conformance", &["kunci-client"]),
     ("kunci-threads", &[]),
+    ("kunci-harness", &["kunci-types", "kunci-core", "kunci-replica", "kunci-api"]),
+    ("kunci-model", &[]),
+    ("kunci-system-tests", &[]),
+    ("kunci-microbench", &["kunci-types", "kunci-core"]),
     ("xtask", &[]),
 ];
 

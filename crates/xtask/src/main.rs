@@ -7,7 +7,6 @@
     reason = "a tool for people: its output is its product"
 )]
 
-mod background;
 mod bench_peers;
 mod ci;
 mod deny;
@@ -21,6 +20,7 @@ mod layers;
 mod links;
 mod openapi;
 mod packages;
+mod passed;
 mod programs;
 mod recipes;
 mod release;
@@ -30,8 +30,7 @@ mod sdk;
 mod sim;
 mod site;
 mod soak;
-mod step;
-mod test;
+mod system;
 mod tidy;
 mod tools;
 mod ui;
@@ -39,15 +38,14 @@ mod upgrade;
 mod zombie;
 
 use crate::repo::Repo;
-use crate::step::CiStep;
+use anyhow::Context as _;
 use clap::{Parser, Subcommand};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// Checks, tests and tools of this repository, each behind one command.
 ///
-/// CI runs exactly `cargo xtask ci`, which takes the other commands in turn, cheap ones first, and stops at the
-/// first that fails. So run `cargo xtask ci` before you push, and while you work only the step you care about.
+/// `cargo test` tests what ships. CI runs `cargo xtask ci`, which adds most of the other commands.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask", subcommand_required = true, arg_required_else_help = true)]
 struct Cli {
@@ -57,8 +55,12 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run every step, as CI does; say what each took, and how to run one alone that failed.
-    Ci,
+    /// Run the steps of CI; say what each took, and how to run one alone that failed.
+    Ci {
+        /// Also run the long steps, and check the tests' bounds on latency. A release requires it.
+        #[arg(long)]
+        full: bool,
+    },
     /// Format the code; with --check only say what isn't formatted.
     Fmt {
         /// Change nothing: fail when a file isn't formatted.
@@ -81,23 +83,23 @@ enum Task {
     /// docs/SUMMARY.md lists the pages. The reference of the command line is the help of a freshly built `kunci`, or of
     /// the one that KUNCI_BIN names. The pinned mdBook is installed into target/tools: by micromamba, or else built.
     Site,
-    /// Run all tests; what follows `--` goes to `cargo test`.
+    /// Run tests that `cargo test` doesn't, because they need root, other servers or much time.
     ///
-    /// For example `cargo xtask test -- -p kunci-core`, or `cargo xtask test -- --test server a_waiter`. Some tests start
-    /// programs: as root on Debian or Ubuntu those are installed first, otherwise it says how.
-    Test {
-        /// Install nothing: run the tests that need no program or right which is missing here, and say what was left out.
-        #[arg(long, conflicts_with = "arguments")]
-        here: bool,
-        /// Arguments for `cargo test`, instead of `--workspace`.
-        #[arg(last = true)]
+    /// For example `cargo xtask system faults a_killed_leader --nocapture`. On Debian or Ubuntu the programs that they start
+    /// are installed first. The nodes are an optimised build, or what KUNCI_BIN names.
+    System {
+        /// Which tests.
+        #[arg(value_enum, default_value = "system")]
+        suite: system::Suite,
+        /// For the test runner: parts of the tests' names, for example.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
     /// Run the fuzz targets in fuzz/ for a while, after their corpus; what they find new is kept in target/fuzz/found.
     ///
     /// An input that fails is kept in target/fuzz/faults, and the message says how to play it again.
     Fuzz {
-        /// For how long to run each target; CI gives each a few seconds.
+        /// For how long to run each target; ten seconds by default.
         #[arg(long, value_name = "SECONDS")]
         seconds: Option<u32>,
     },
@@ -108,9 +110,12 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Run the simulator on seeds that nobody ran before, for so many simulated hours, and add the run to docs/testing.md.
+    /// Run the simulator and the other random tests with new seeds, and say how to replay what fails. A release requires it.
+    ///
+    /// Needs root, and the players that `cargo xtask sdk` builds.
     Soak {
-        /// How many, all worlds together.
+        /// How many hours to simulate, all seeds together. Fewer than the default don't count for a release.
+        #[arg(default_value_t = soak::HOURS)]
         hours: f64,
     },
     /// Stop real holders past their lease, let others take over, wake the first: their late writes must be refused.
@@ -120,16 +125,19 @@ enum Task {
         /// Write without the fence: shows which values are lost, and ends with exit code 1.
         #[arg(long)]
         without_fence: bool,
+        /// Succeed if values are lost at every target, which shows that the test can fail.
+        #[arg(long, requires = "without_fence", conflicts_with = "only")]
+        expect_loss: bool,
         /// Against this target alone.
         #[arg(long, value_name = "TARGET", value_parser = zombie::TARGETS)]
         only: Option<String>,
     },
     /// Upgrade real nodes under load from an earlier release to this build, and run a day's operations on them.
     ///
-    /// Builds that release first, into target/before. `cargo xtask test` runs the same steps with this build as both releases.
+    /// Builds that release first, into target/before.
     Upgrade {
         /// The tag of the earlier release, such as v0.1.0, or any other commit.
-        #[arg(value_name = "TAG")]
+        #[arg(value_name = "TAG", default_value = release::LAST)]
         from: String,
     },
     /// Count what each command costs on a table of 1,000 resources and on one of 1,000,000; more than twice fails.
@@ -138,7 +146,7 @@ enum Task {
     Growth,
     /// Measure kunci beside etcd, ZooKeeper and Redis on this machine, and write one table. Takes a quarter of an hour.
     ///
-    /// Let nothing else run. `cargo xtask bench-peers --help` is its own.
+    /// Let nothing else run. `cargo xtask bench-peers --help` is its own. With `--check` alone it is only compiled.
     #[command(disable_help_flag = true)]
     BenchPeers {
         /// What it takes: `--rounds 5 --out docs/peers.md`, for example.
@@ -175,7 +183,7 @@ enum Task {
         #[arg(value_name = "LANGUAGE", value_parser = sdk::LANGUAGES)]
         only: Vec<String>,
     },
-    /// Test client libraries against real nodes under faults. Without arguments: the play and the soak of all five.
+    /// Test client libraries against real nodes under faults. Without arguments: the play of all five; `soak` soaks them.
     ///
     /// `cargo xtask conformance --help` is the harness's own; docs/conformance.md explains it.
     #[command(disable_help_flag = true)]
@@ -193,7 +201,7 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Build `kunci` as it is shipped, into target/dist: static, and without its symbols, which stand in kunci.debug beside it.
+    /// Build `kunci` as it is shipped, into target/shipped: static, and without its symbols, which stand in kunci.debug beside it.
     ///
     /// Keep both files of a release: a backtrace has names and lines only where kunci.debug is beside kunci.
     Dist,
@@ -233,28 +241,37 @@ fn main() -> ExitCode {
 fn perform(task: &Task) -> anyhow::Result<()> {
     let repo = Repo::find()?;
     match task {
-        Task::Ci => ci::run(&repo),
+        Task::Ci { full: false } => ci::run(&repo),
+        Task::Ci { full: true } => ci::run_full(&repo),
         Task::Fmt { check: false } => run::cargo(&repo, &["fmt", "--all"]),
-        Task::Fmt { check: true } => CiStep::Fmt.run(&repo),
-        Task::Tidy => CiStep::Tidy.run(&repo),
-        Task::Layers => CiStep::Layers.run(&repo),
-        Task::Clippy => CiStep::Clippy.run(&repo),
-        Task::Site => CiStep::Site.run(&repo),
-        Task::Docs => CiStep::Docs.run(&repo),
-        Task::Test { here: true, .. } => test::run_here(&repo),
-        Task::Test { here: false, arguments } => test::run(&repo, arguments, || ()),
+        Task::Fmt { check: true } => run::cargo(&repo, &["fmt", "--all", "--", "--check"])
+            .context("some files aren't formatted: run `cargo xtask fmt`"),
+        Task::Tidy => tidy::run(&repo),
+        Task::Layers => layers::run(&repo),
+        Task::Clippy => {
+            // With the feature that no other step builds.
+            let all = ["--workspace", "--all-targets", "--features", "kunci-cli/otlp"];
+            run::cargo(
+                &repo,
+                &[&["clippy", "--locked", "--keep-going"], &all[..], &["--", "-D", "warnings"]].concat(),
+            )
+        }
+        Task::Site => site::run(&repo),
+        Task::Docs => docs::run(&repo),
+        Task::System { suite, arguments } => system::run(&repo, *suite, arguments),
         Task::Fuzz { seconds } => fuzz::run(&repo, *seconds),
         Task::Sim { arguments } => sim::run(&repo, arguments),
         Task::Soak { hours } => soak::run(&repo, *hours),
-        Task::Zombie { without_fence: false, only } => zombie::run(&repo, only.as_deref()),
-        Task::Zombie { without_fence: true, only } => zombie::run_without_fence(&repo, only.as_deref()),
+        Task::Zombie { expect_loss: true, .. } => zombie::check(),
+        Task::Zombie { without_fence: false, only, .. } => zombie::run(&repo, only.as_deref()),
+        Task::Zombie { without_fence: true, only, .. } => zombie::run_without_fence(&repo, only.as_deref()),
         Task::Upgrade { from } => upgrade::run(&repo, from),
         Task::BenchPeers { arguments } => bench_peers::run(&repo, arguments),
-        Task::Growth => CiStep::Growth.run(&repo),
-        Task::Examples => CiStep::Examples.run(&repo),
-        Task::Openapi => CiStep::Openapi.run(&repo),
+        Task::Growth => growth::run(&repo),
+        Task::Examples => examples::run(&repo),
+        Task::Openapi => openapi::run(&repo),
         Task::Recipes { names } => recipes::run(&repo, names),
-        Task::Ui { write: false } => CiStep::Ui.run(&repo),
+        Task::Ui { write: false } => ui::run(&repo),
         Task::Ui { write: true } => ui::write(&repo),
         Task::Sdk { only } => sdk::check(&repo, only),
         Task::Conformance { arguments } => sdk::conformance(&repo, arguments),
@@ -262,7 +279,7 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Dist => dist::run(&repo),
         Task::Packages { program, parts } => packages::run(&repo, program.as_deref(), parts),
         Task::Release(args) => release::run(&repo, args),
-        Task::Deny => CiStep::Deny.run(&repo),
+        Task::Deny => deny::run(&repo),
     }
 }
 
@@ -272,10 +289,10 @@ mod tests {
     use clap::CommandFactory;
 
     #[test]
-    fn arguments_of_test_go_to_cargo_whole() {
-        let cli = Cli::parse_from(["xtask", "test", "--", "-p", "kunci-core", "--", "--nocapture"]);
-        let Task::Test { arguments, .. } = cli.task else { panic!("expected the task `test`") };
-        assert_eq!(arguments, ["-p", "kunci-core", "--", "--nocapture"]);
+    fn what_follows_a_suite_goes_to_the_test_runner_whole() {
+        let cli = Cli::parse_from(["xtask", "system", "faults", "a_killed", "--nocapture"]);
+        let Task::System { arguments, .. } = cli.task else { panic!("expected the task `system`") };
+        assert_eq!(arguments, ["a_killed", "--nocapture"]);
     }
 
     #[test]

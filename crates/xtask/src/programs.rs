@@ -3,7 +3,7 @@
 //! Owns: which of them are missing here, and installing those or saying how. Never: the list, which is `programs.txt`.
 
 use crate::run;
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -12,19 +12,6 @@ use std::process::{Command, Stdio};
 /// One line for each program; `.ci/run` reads it too.
 const LIST: &str = include_str!("../programs.txt");
 
-/// Test targets that mount disks or make networks, which only root may do.
-const TESTS_OF_ROOT: [&str; 5] = ["audit", "crash", "faults", "log_store_disk", "proxies"];
-
-/// Single tests of other targets that need root: they make a PID namespace, or change their account.
-const SINGLE_TESTS_OF_ROOT: [&str; 4] = [
-    "a_server_buries_the_orphans_of_its_container",
-    "a_dev_cluster_buries_the_orphans_of_its_container_and_knows_its_nodes_ends",
-    "as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_commands_end",
-    "a_command_that_takes_other_rights_is_said_to_be_out_of_reach",
-];
-
-const ROOT: &str = "the rights of root";
-
 /// A program that something here starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Program {
@@ -32,13 +19,14 @@ struct Program {
     name: &'static str,
     /// The Debian package that has it.
     package: &'static str,
-    /// The test targets that can't do without it.
-    tests: Vec<&'static str>,
+    /// What needs it: `system`, `ci` or `full`.
+    needed_by: &'static str,
 }
 
-/// Sees to it that the programs of all tests are there.
-pub(crate) fn provide_for_tests() -> anyhow::Result<()> {
-    provide(&list().filter(|program| !program.tests.is_empty()).collect::<Vec<_>>())
+/// Sees to it that the programs of the system tests are there. Fails without root, before minutes of building.
+pub(crate) fn provide_for_system_tests() -> anyhow::Result<()> {
+    ensure!(is_root(), "the system tests mount disks and make networks: run them as root");
+    provide(&list().filter(|program| program.needed_by == "system").collect::<Vec<_>>())
 }
 
 /// Sees to it that these programs are there.
@@ -46,36 +34,11 @@ pub(crate) fn provide_all(names: &[&str]) -> anyhow::Result<()> {
     provide(&list().filter(|program| names.contains(&program.name)).collect::<Vec<_>>())
 }
 
-/// Test targets that can't run here, each with what they lack.
-pub(crate) fn tests_that_lack_something() -> BTreeSet<(&'static str, &'static str)> {
-    let without_program = list().filter(|program| !program.is_there());
-    let mut lacking: BTreeSet<_> = without_program
-        .flat_map(|program| program.tests.into_iter().map(move |test| (test, program.package)))
-        .collect();
-    if !is_root() {
-        lacking.extend(TESTS_OF_ROOT.map(|test| (test, ROOT)));
-    }
-    lacking
-}
-
-/// Single tests that can't run here although their targets can, each with what it lacks.
-pub(crate) fn single_tests_that_lack_something() -> Vec<(&'static str, &'static str)> {
-    if is_root() { Vec::new() } else { SINGLE_TESTS_OF_ROOT.map(|test| (test, ROOT)).to_vec() }
-}
-
-/// Fails without root, so that the whole suite doesn't fail only after minutes of building.
-pub(crate) fn require_root() -> anyhow::Result<()> {
-    if !is_root() {
-        bail!("some tests need root: run this as root, or `cargo xtask test --here` for all the others");
-    }
-    Ok(())
-}
-
 fn list() -> impl Iterator<Item = Program> {
     LIST.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
         let mut words = line.split_ascii_whitespace();
         let (name, package, _version) = (words.next()?, words.next()?, words.next()?);
-        Some(Program { name, package, tests: words.collect() })
+        Some(Program { name, package, needed_by: words.next()? })
     })
 }
 
@@ -88,11 +51,7 @@ fn provide(programs: &[Program]) -> anyhow::Result<()> {
     }
     let packages: Vec<_> = missing.into_iter().collect();
     if !is_root() || find("apt-get").is_none() {
-        bail!(
-            "programs are missing: run `sudo apt-get install {}`, or `cargo xtask test --here` for the tests that need \
-             none of them",
-            packages.join(" ")
-        );
+        bail!("programs are missing: run `sudo apt-get install {}`", packages.join(" "));
     }
     println!("==> apt-get install {}: tests start them", packages.join(" "));
     let apt = |arguments: &[&str]| {
@@ -137,22 +96,13 @@ mod tests {
         let lines = LIST.lines().filter(|line| !line.starts_with('#')).count();
         assert_eq!(list().count(), lines);
         let strace = list().find(|program| program.name == "strace").unwrap();
-        assert_eq!((strace.package, strace.tests), ("strace", vec!["faults", "log_store_disk"]));
-    }
-
-    #[test]
-    fn the_single_tests_of_root_exist() {
-        let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cli/tests");
-        let files = ["cluster/orphans.rs", "command_line/exec_signals.rs"];
-        let sources = files.map(|file| std::fs::read_to_string(tests.join(file)).unwrap()).concat();
-        for test in SINGLE_TESTS_OF_ROOT {
-            assert!(sources.contains(&format!("fn {test}()")), "{test}");
-        }
+        assert_eq!((strace.package, strace.needed_by), ("strace", "system"));
+        assert!(list().all(|program| ["system", "ci", "full"].contains(&program.needed_by)));
     }
 
     #[test]
     fn a_path_may_leave_one_folder_open() {
-        let program = |name| Program { name, package: "p", tests: Vec::new() };
+        let program = |name| Program { name, package: "p", needed_by: "ci" };
         assert!(program("/proc/*/status").is_there());
         assert!(!program("/proc/*/no-such-file").is_there());
     }

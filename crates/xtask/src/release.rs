@@ -4,13 +4,16 @@
 
 use crate::packages::{Scripts, THROWAWAY_KEY};
 use crate::repo::Repo;
-use crate::{dist, run, sdk, site};
+use crate::{dist, passed, run, sdk, site};
 use anyhow::{Context, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// The last commit that counts as released: programs and data of its time keep working.
+pub(crate) const LAST: &str = "16a69469";
+
 /// The libraries for users, and the crates that they stand on.
-const CRATES: [&str; 6] =
+pub(crate) const CRATES: [&str; 6] =
     ["kunci-types", "kunci-process", "kunci-api", "kunci-tls", "kunci-client", "kunci-fence"];
 
 /// What the program is built from, as git takes it.
@@ -32,7 +35,8 @@ pub(crate) struct ReleaseArgs {
     /// The key of gpg's that signs.
     #[arg(long, value_name = "KEY", required_unless_present = "rehearse")]
     key: Option<String>,
-    /// Sign with a key that is thrown away afterwards, and take a changelog that calls the version unreleased.
+    /// Sign with a key that is thrown away afterwards, take a changelog that calls the version unreleased, and
+    /// require neither `ci --full` nor `soak`.
     #[arg(long, conflicts_with = "key")]
     rehearse: bool,
     /// Take two results of `cargo xtask dist`, such as those of two machines, and don't build the program.
@@ -51,6 +55,7 @@ pub(crate) fn run(repo: &Repo, args: &ReleaseArgs) -> anyhow::Result<()> {
     if !args.rehearse {
         let changelog = fs::read_to_string(repo.root().join("CHANGELOG.md")).context("read CHANGELOG.md")?;
         ensure!(is_released(&changelog, version), "CHANGELOG.md needs the heading `## {version} (DATE)`");
+        passed::require_all(repo)?;
     }
     let scripts = Scripts::provide(repo)?;
     let work = repo.target().join("releases");

@@ -22,17 +22,10 @@ pub(crate) fn cargo(repo: &Repo, arguments: &[&str]) -> anyhow::Result<()> {
     shown(command)
 }
 
-/// Builds `kunci` and all examples as the tests have them.
+/// Builds `kunci` and all examples as `cargo test` has them. With examples among the targets, cargo takes the features that
+/// tests ask for, so that nothing is compiled a second time.
 pub(crate) fn build_kunci(repo: &Repo) -> anyhow::Result<()> {
-    build_programs(repo, &["kunci"])
-}
-
-/// Builds these programs and all examples. With examples among the targets, cargo takes the features that tests ask for, so that
-/// nothing is compiled a second time.
-pub(crate) fn build_programs(repo: &Repo, programs: &[&str]) -> anyhow::Result<()> {
-    let mut arguments = vec!["build", "--locked", "--workspace", "--examples"];
-    arguments.extend(programs.iter().flat_map(|program| ["--bin", program]));
-    cargo(repo, &arguments)
+    cargo(repo, &["build", "--locked", "--examples", "--bin", "kunci"])
 }
 
 /// Runs a command with its output shown, and fails unless it succeeds.

@@ -32,8 +32,7 @@ const PLAY: [&str; 5] = ["play", "--jobs", "10", "--room", "6"];
 
 /// Runs the checks of these languages, or of all when none is named.
 pub(crate) fn check(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
-    run::build_kunci(repo)?;
-    check_against(repo, &repo.target().join("debug/kunci"), only)
+    check_against(repo, &sim::kunci(repo)?, only)
 }
 
 /// The same, with nodes of this program.
@@ -53,26 +52,30 @@ pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyho
     Ok(())
 }
 
-/// Builds the harness and runs it with `arguments`; with none, the play and the soak of all libraries.
+/// Builds the harness and runs it with `arguments`. With none it plays the scenarios with all libraries, and `soak` takes all
+/// libraries too unless a player is named.
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
-    for player in PLAYERS.iter().filter(|_| arguments.is_empty()) {
+    // With examples among the targets, the dependencies have the features that they have in tests.
+    let programs = ["--examples", "--bin", "kunci-conformance", "--bin", "rust-player"];
+    run::cargo(repo, &[&["build", "--locked", "--workspace"], &programs[..]].concat())?;
+    let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
+    let start = match arguments[..] {
+        [] => [&PLAY[..], &[WORKER_PLAYER]].concat(),
+        ["soak"] | ["soak", "--seed", _] => arguments,
+        _ => return harness(repo, &arguments),
+    };
+    for player in PLAYERS {
         ensure!(repo.root().join(player).exists(), "{player} is missing: `cargo xtask sdk` builds it");
-    }
-    run::build_programs(repo, &["kunci-conformance", "rust-player"])?;
-    if !arguments.is_empty() {
-        return harness(repo, arguments);
     }
     let rust = repo.target().join("debug/rust-player");
     let rust = rust.strip_prefix(repo.root()).unwrap_or(&rust).to_string_lossy();
-    let players = [&[&*rust], &PLAYERS[..]].concat();
-    harness(repo, &[&PLAY[..], &players, &[WORKER_PLAYER]].concat())?;
-    harness(repo, &[&["soak"], &players[..]].concat())
+    harness(repo, &[&start[..], &[&*rust], &PLAYERS].concat())
 }
 
 fn harness(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {
     let mut command = Command::new(repo.target().join("debug/kunci-conformance"));
     // Three unoptimised nodes take a quarter of a core while they do nothing, and each scenario has its own.
-    command.args(arguments).env("KUNCI_BIN", sim::build(repo, "kunci")?);
+    command.args(arguments).env("KUNCI_BIN", sim::kunci(repo)?);
     command.current_dir(repo.root()).stdin(Stdio::null());
     run::shown(command)
 }

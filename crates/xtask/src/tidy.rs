@@ -9,6 +9,7 @@ mod pure;
 mod size;
 mod source;
 mod style;
+mod test_modules;
 mod text;
 mod words;
 
@@ -51,6 +52,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 fn findings(files: &[TextFile]) -> Vec<Finding> {
     let mut findings = clippy_files::findings(files);
     findings.extend(names::findings(files));
+    findings.extend(test_modules::findings(files));
     for file in files {
         findings.extend(text::findings(file));
         findings.extend(size::of_readme(file));

@@ -3,7 +3,7 @@
 //! Owns: that what is committed in `ui/dist` is what the sources give. Never: a part of `cargo build`, which needs no Node.
 
 use crate::repo::Repo;
-use crate::{programs, run};
+use crate::{programs, run, sim};
 use anyhow::{Context, bail};
 use std::collections::BTreeMap;
 use std::fs;
@@ -64,10 +64,9 @@ fn install(repo: &Repo) -> anyhow::Result<()> {
 }
 
 fn test(repo: &Repo) -> anyhow::Result<()> {
-    run::build_kunci(repo)?;
     let mut command = Command::new("timeout");
     command.args(["--kill-after=10", SECONDS_MAX, "npm", "--silent", "test"]);
-    command.env("KUNCI_BIN", repo.target().join("debug/kunci"));
+    command.env("KUNCI_BIN", sim::kunci(repo)?);
     in_ui(repo, &mut command);
     run::shown(command).with_context(|| {
         let failed = failed_tests(&repo.target().join("ui-tests")).join(", ");

@@ -3,7 +3,7 @@
 //! Owns: how `tests/zombie` is run, and how its report is shown. Never: what happens in it.
 
 use crate::repo::Repo;
-use crate::run;
+use crate::{run, system};
 use anyhow::{Context, bail};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -21,7 +21,7 @@ const LOST: &str = "    LOST ";
 /// Runs it with the fence, against one target or all: every late write has to be refused.
 pub(crate) fn run(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
     let reports = Reports::empty(repo)?;
-    let mut command = test(repo, only);
+    let mut command = test(repo, only)?;
     command.env(REPORT, &reports.folder);
     run::shown(command).context("a late write got through, or the test couldn't be run: see above")?;
     for target in chosen(only) {
@@ -33,10 +33,7 @@ pub(crate) fn run(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
 /// Runs it without the fence and shows what is lost. That is a failure, as it would be anywhere.
 pub(crate) fn run_without_fence(repo: &Repo, only: Option<&str>) -> anyhow::Result<()> {
     let reports = Reports::empty(repo)?;
-    let mut build = run::cargo_command(repo);
-    build.args(["test", "--locked", "--workspace", "--test", "zombie", "--no-run"]);
-    run::shown(build)?;
-    let mut command = test(repo, only);
+    let mut command = test(repo, only)?;
     command.env(REPORT, &reports.folder).env(WITHOUT_FENCE, "1");
     let output = command.output().with_context(|| format!("start {}", run::words(&command)))?;
     let mut lost = 0;
@@ -55,8 +52,8 @@ pub(crate) fn run_without_fence(repo: &Repo, only: Option<&str>) -> anyhow::Resu
     bail!("{lost} values of newer holders were destroyed by late writes: this is what the fence is for");
 }
 
-/// What CI checks: without the fence this very program shows the loss at every target and ends with 1. The rounds with the
-/// fence are among the tests.
+/// What `ci --full` checks: without the fence this very program shows the loss at every target and ends with 1. The rounds with the
+/// fence are among the system tests.
 pub(crate) fn check() -> anyhow::Result<()> {
     let program = std::env::current_exe().context("find this program")?;
     let mut command = Command::new(program);
@@ -82,14 +79,10 @@ fn shows_loss(report: &str, target: &str) -> bool {
     part.skip(1).take_while(|line| line.starts_with(' ')).any(|line| line.starts_with(LOST))
 }
 
-fn test(repo: &Repo, only: Option<&str>) -> Command {
-    let mut command = run::cargo_command(repo);
-    // With one package cargo would choose other features than for all tests, and build everything a second time.
-    command.args(["test", "--locked", "--workspace", "--test", "zombie"]);
-    if let Some(target) = only {
-        command.args(["--", &format!("{target}::")]);
-    }
-    command
+fn test(repo: &Repo, only: Option<&str>) -> anyhow::Result<Command> {
+    let mut command = system::with_nodes(repo, "--test zombie")?;
+    command.args(only.map(|target| format!("{target}::")));
+    Ok(command)
 }
 
 fn chosen(only: Option<&str>) -> Vec<&str> {
