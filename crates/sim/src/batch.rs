@@ -4,14 +4,13 @@
 //! seeds may fail differently.
 
 use crate::minimums::RunMinimums;
-use crate::seeds::Seeds;
 use crate::show_broken;
 use kunci_sim::plan::Plan;
 use kunci_sim::report::WorldCounts;
 use kunci_sim::trace::TraceLines;
 use kunci_sim::world;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -46,13 +45,20 @@ impl Batch {
     }
 
     /// Runs the worlds until the last one, or until `is_enough`.
-    pub(crate) fn run(&self, seeds: &Seeds, is_enough: impl Fn(&WorldCounts) -> bool + Sync) -> BatchResult {
+    pub(crate) fn run(
+        &self,
+        seeds: &Range<u64>,
+        is_enough: impl Fn(&WorldCounts) -> bool + Sync,
+    ) -> BatchResult {
         let next = AtomicU64::new(0);
         std::thread::scope(|scope| {
             for _ in 0..self.threads {
                 scope.spawn(|| {
                     while !is_enough(&self.sum().counts) {
-                        let Some(seed) = seeds.at(next.fetch_add(1, Ordering::Relaxed)) else { return };
+                        let seed = seeds.start.saturating_add(next.fetch_add(1, Ordering::Relaxed));
+                        if !seeds.contains(&seed) {
+                            return;
+                        }
                         self.run_one(seed);
                         self.tell();
                     }
@@ -110,12 +116,6 @@ impl BatchResult {
         self.counts.seeds
     }
 
-    /// The total of a batch whose seeds follow each other, from the seed `from` on.
-    pub(crate) fn as_json(&self, from: u64) -> Value {
-        let (seeds, hours) = (from..from + self.seeds(), self.counts.time.as_secs_f64() / 3_600.0);
-        json!({ "seeds": format!("{seeds:?}"), "hours": hours, "failed": self.failed })
-    }
-
     /// Prints the total, and returns whether all properties held and the run was large enough.
     pub(crate) fn is_well(&self, least: &RunMinimums) -> bool {
         println!("{}", self.counts);
@@ -132,7 +132,7 @@ impl BatchResult {
 }
 
 /// How long the machine has run.
-fn uptime() -> Duration {
+pub(crate) fn uptime() -> Duration {
     let shown = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     // Neither is negative.
     Duration::new(shown.tv_sec.unsigned_abs(), u32::try_from(shown.tv_nsec).unwrap_or(0))

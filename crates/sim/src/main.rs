@@ -10,18 +10,15 @@ mod elsewhere;
 mod meta;
 mod minimums;
 mod planting;
-mod seeds;
 
-use batch::Batch;
+use batch::{Batch, BatchResult};
 use clap::Parser;
 use kunci_sim::plan::Plan;
 use kunci_sim::report::{WorldCounts, WorldReport};
 use kunci_sim::trace::TraceLines;
 use kunci_sim::{randomness, runtime, world};
 use minimums::RunMinimums;
-use seeds::Seeds;
 use std::ops::Range;
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// With the system's allocator a tenth of a world's time goes into allocating.
@@ -33,7 +30,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 #[command(bin_name = "cargo xtask sim")]
 struct Arguments {
     /// The seed of one world.
-    #[arg(required_unless_present_any = ["seeds", "hours", "meta", "plant", "plants", "check_plants"])]
+    #[arg(required_unless_present_any = ["seeds", "hours", "meta", "plant", "plants", "check_plants", "check_plant"])]
     seed: Option<u64>,
     /// Show what happens in it: who, when, what. The lines go to stderr.
     #[arg(long, requires = "seed")]
@@ -41,19 +38,9 @@ struct Arguments {
     /// Run many worlds, from the first seed to the last, that one not included.
     #[arg(long, value_name = "A..B", value_parser = range, conflicts_with = "seed")]
     seeds: Option<Range<u64>>,
-    /// Take a third of these seeds from the id of a commit instead.
-    #[arg(long, value_name = "ID", value_parser = seeds::of_commit, requires = "seeds")]
-    commit: Option<u64>,
-    /// Begin no more of these worlds once this file exists and --seeds-least have run. The minimums that are totals then
-    /// shrink with the run.
-    #[arg(long, value_name = "FILE", requires = "seeds")]
-    stop_file: Option<PathBuf>,
     /// Run worlds of new seeds until this many hours are simulated.
     #[arg(long, conflicts_with_all = ["seed", "seeds"])]
     hours: Option<f64>,
-    /// Write the seeds, the hours and the failures of these worlds to this file, as JSON.
-    #[arg(long, value_name = "FILE", requires = "hours")]
-    result_file: Option<PathBuf>,
     /// Check first of all that a seed is the same world each time: twice in this process, in a fresh one, and as on
     /// another machine.
     #[arg(long, value_name = "A..B", value_parser = range, conflicts_with_all = ["seed", "seeds", "hours"])]
@@ -70,8 +57,12 @@ struct Arguments {
     /// How many worlds run at the same time.
     #[arg(long, value_name = "NUMBER", default_value_t = 2)]
     threads: usize,
-    #[command(flatten)]
-    least: RunMinimums,
+    /// With --seeds or --hours: also fail if the worlds had too little of any fault, kind of lock or rare path.
+    #[arg(long)]
+    check_coverage: bool,
+    /// Plant this bug, and fail unless it is found. `--check-plants` starts one such process for each bug.
+    #[arg(long, value_name = "NAME", hide = true)]
+    check_plant: Option<String>,
     /// Run the seed as on another machine: one core, another host name. `--meta` compares.
     #[arg(long, requires = "seed", hide = true)]
     elsewhere: bool,
@@ -105,10 +96,11 @@ fn main() -> ExitCode {
     let is_well = match &cli {
         Arguments { seed: Some(seed), trace, .. } => one(*seed, *trace),
         Arguments { meta: Some(seeds), .. } => meta::check(seeds.clone()),
-        Arguments { seeds: Some(seeds), .. } => many(&Seeds::new(seeds.clone(), cli.commit), &cli),
+        Arguments { seeds: Some(seeds), .. } => many(seeds, &cli),
         Arguments { plant: Some(name), .. } => planting::run(name),
         Arguments { plants: true, .. } => planting::list(),
-        Arguments { check_plants: true, .. } => planting::check(),
+        Arguments { check_plants: true, .. } => planting::check(cli.threads),
+        Arguments { check_plant: Some(name), .. } => planting::check_one(name),
         Arguments { hours: Some(hours), .. } => soak(*hours, &cli),
         _ => true,
     };
@@ -132,23 +124,10 @@ fn one(seed: u64, trace: bool) -> bool {
     }
 }
 
-/// Runs a range of seeds, or as many of them as begin before the stop file appears, but never fewer than the least.
-fn many(seeds: &Seeds, cli: &Arguments) -> bool {
-    if cli.commit.is_some() {
-        println!("the seeds of this commit: {}", seeds.after(0));
-    }
-    let stop_file = || cli.stop_file.as_ref().filter(|file| file.exists());
-    let is_enough = |counts: &WorldCounts| counts.seeds >= cli.least.seeds_least && stop_file().is_some();
-    let result = Batch::new(cli.threads).run(seeds, is_enough);
-    let (ran, planned) = (result.seeds(), seeds.count());
-    if let Some(file) = stop_file().filter(|_| ran < planned) {
-        println!(
-            "warning: only {ran} of {planned} worlds ran, since {} exists; the others: {}",
-            file.display(),
-            seeds.after(ran)
-        );
-    }
-    result.is_well(&cli.least.of_share(ran, planned))
+/// Runs a range of seeds.
+fn many(seeds: &Range<u64>, cli: &Arguments) -> bool {
+    println!("seeds {seeds:?}");
+    is_well(&Batch::new(cli.threads).run(seeds, |_| false), cli)
 }
 
 /// Runs seeds that nobody ran before.
@@ -162,15 +141,13 @@ fn soak(hours: f64, cli: &Arguments) -> bool {
     let from = u64::from_le_bytes(bits) % 1_000_000_000_000;
     println!("seeds from {from} on, for {hours} simulated hours");
     let is_enough = |counts: &WorldCounts| counts.time.as_secs_f64() >= hours * 3_600.0;
-    let result = Batch::new(cli.threads).run(&Seeds::new(from..u64::MAX, None), is_enough);
-    let is_well = result.is_well(&cli.least);
-    if let Some(file) = &cli.result_file
-        && let Err(error) = std::fs::write(file, result.as_json(from).to_string())
-    {
-        eprintln!("error: write {}: {error}", file.display());
-        return false;
-    }
-    is_well
+    is_well(&Batch::new(cli.threads).run(&(from..u64::MAX), is_enough), cli)
+}
+
+fn is_well(result: &BatchResult, cli: &Arguments) -> bool {
+    let least =
+        if cli.check_coverage { RunMinimums::of_seeds(result.seeds()) } else { RunMinimums::default() };
+    result.is_well(&least)
 }
 
 fn show_broken(report: &WorldReport) {

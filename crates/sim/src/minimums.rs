@@ -2,61 +2,63 @@
 //!
 //! Owns: the minimums, and the messages about missed ones. Never: broken properties.
 
-use clap::Args;
 use kunci_sim::faults;
 use kunci_sim::report::{KeyUse, KindUse, RarePath, SentOver, WorldCounts};
 
-/// The minimums of a run.
-#[derive(Args, Clone, Debug, Default)]
+/// The number of worlds for which [`FULL_RUN`] gives its totals.
+const FULL_RUN_SEEDS: u64 = 2_000;
+
+const FULL_RUN: RunMinimums = RunMinimums {
+    faults_least: 375,
+    faults_a_seed_least: 40,
+    hours_least: 30.0,
+    operations_least: 10,
+    fives_least: 50,
+    paths_least: 150,
+    log_steps_least: 900,
+    kinds_least: 300,
+    keys_least: 400,
+    mixed_minutes_least: 60,
+};
+
+/// The minimums of a run. The default asks for nothing.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RunMinimums {
-    /// Fail unless at least this many worlds ran. The stop file doesn't end the run before.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
-    pub(crate) seeds_least: u64,
-    /// Fail unless each kind of fault struck at least this many times.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    /// How often each kind of fault struck.
     faults_least: u64,
-    /// Fail unless at least this many faults struck in a world, on average.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    /// The faults in a world, on average.
     faults_a_seed_least: u64,
-    /// Fail unless at least this many hours were simulated.
-    #[arg(long, value_name = "HOURS", default_value_t = 0.0)]
+    /// Simulated hours.
     hours_least: f64,
-    /// Fail unless at least this many operations of clients were checked for each simulated second outside of lulls.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    /// Checked operations of clients for each simulated second outside of lulls.
     operations_least: u64,
-    /// Fail unless at least this percentage of the worlds with a quorum began with five members or more.
-    #[arg(long, value_name = "PERCENT", default_value_t = 0)]
+    /// The percentage of the worlds with a quorum that began with five members or more.
     fives_least: u64,
-    /// Fail unless each rare path was taken at least this many times: a purge, a full queue, an abandoned grant, and so on.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    /// How often each rare path was taken: a purge, a full queue, an abandoned grant, and so on.
     paths_least: u64,
-    /// Fail unless nodes began at least this many further files of their logs, removed as many after a purge, and
-    /// installed as many snapshots of others.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    /// How often nodes began a further file of their logs, removed one after a purge, and installed another's snapshot.
     log_steps_least: u64,
-    /// Fail unless each kind of lock was used at least this many times over each protocol.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    /// How often each kind of lock was used over each protocol.
     kinds_least: u64,
-    /// Fail unless keys were used at least this many times in each way.
-    #[arg(long, value_name = "NUMBER", default_value_t = 0)]
+    /// How often keys were used in each way.
     keys_least: u64,
-    /// Fail unless nodes of two releases ran together for at least this many simulated minutes, also in a run that is stopped.
-    #[arg(long, value_name = "MINUTES", default_value_t = 0)]
+    /// Simulated minutes in which nodes of two releases ran together.
     mixed_minutes_least: u64,
 }
 
 impl RunMinimums {
-    /// The minimums of a run that was stopped after `ran` of its `planned` worlds: each total shrinks by that share.
-    pub(crate) fn of_share(&self, ran: u64, planned: u64) -> Self {
-        let share = |total: u64| total.saturating_mul(ran) / planned;
+    /// The minimums for so many worlds. Totals scale with their number; averages and percentages don't.
+    pub(crate) fn of_seeds(seeds: u64) -> Self {
+        let share = |total: u64| total.saturating_mul(seeds) / FULL_RUN_SEEDS;
         Self {
-            faults_least: share(self.faults_least),
-            hours_least: self.hours_least * ran as f64 / planned as f64,
-            paths_least: share(self.paths_least),
-            log_steps_least: share(self.log_steps_least),
-            kinds_least: share(self.kinds_least),
-            keys_least: share(self.keys_least),
-            ..self.clone()
+            faults_least: share(FULL_RUN.faults_least),
+            hours_least: FULL_RUN.hours_least * seeds as f64 / FULL_RUN_SEEDS as f64,
+            paths_least: share(FULL_RUN.paths_least),
+            log_steps_least: share(FULL_RUN.log_steps_least),
+            kinds_least: share(FULL_RUN.kinds_least),
+            keys_least: share(FULL_RUN.keys_least),
+            mixed_minutes_least: share(FULL_RUN.mixed_minutes_least),
+            ..FULL_RUN
         }
     }
 
@@ -69,7 +71,6 @@ impl RunMinimums {
                 lacks.push(what);
             }
         };
-        want(counts.seeds >= self.seeds_least, format!("{} seeds", self.seeds_least));
         let hours = counts.time.as_secs_f64() / 3_600.0;
         want(hours >= self.hours_least, format!("{:.1} simulated hours", self.hours_least));
         want(
@@ -129,7 +130,6 @@ mod tests {
     #[test]
     fn a_run_that_is_too_small_says_in_what() {
         let least = RunMinimums {
-            seeds_least: 2,
             faults_least: 2,
             faults_a_seed_least: 1,
             hours_least: 1.0,
@@ -175,11 +175,19 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_was_stopped_needs_its_share_of_each_total_and_all_of_its_least_seeds() {
-        let least = RunMinimums { seeds_least: 10, hours_least: 30.0, ..RunMinimums::default() };
-        let time = std::time::Duration::from_secs(8 * 3_600);
-        let counts = WorldCounts { seeds: 9, time, ..WorldCounts::default() };
+    fn totals_scale_with_the_number_of_seeds_and_averages_do_not() {
+        let of_300 = RunMinimums {
+            faults_least: 56,
+            hours_least: 4.5,
+            paths_least: 22,
+            log_steps_least: 135,
+            kinds_least: 45,
+            keys_least: 60,
+            mixed_minutes_least: 9,
+            ..FULL_RUN
+        };
 
-        assert_eq!(least.of_share(9, 32).lacks(&counts), ["10 seeds", "8.4 simulated hours"]);
+        assert_eq!(RunMinimums::of_seeds(300), of_300);
+        assert_eq!(RunMinimums::of_seeds(FULL_RUN_SEEDS), FULL_RUN);
     }
 }

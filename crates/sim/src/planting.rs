@@ -3,12 +3,12 @@
 //! Owns: the report whether a bug was found, and the time that it took. Never: a bug; those are in the library's
 //! `plants`.
 
+use crate::batch::uptime;
 use kunci_sim::plants::{self, Plant};
 use kunci_sim::trace::TraceLines;
+use std::process::{Command, ExitStatus};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-
-/// The most processor time to find one.
-const CPU_MAX: Duration = Duration::from_secs(60);
 
 /// Shows all of them.
 pub(crate) fn list() -> bool {
@@ -35,36 +35,45 @@ pub(crate) fn run(name: &str) -> bool {
     false
 }
 
-/// Plants each bug, and succeeds only if each is found in time by a property that it breaks. They run one after
-/// another, because their time is measured and some bugs affect the whole program.
-pub(crate) fn check() -> bool {
-    let (mut is_well, mut count, all_began) = (true, 0_u32, cpu());
-    for plant in plants::all() {
-        let began = cpu();
-        let found = found(plant);
-        let took = cpu() - began;
-        count += 1;
-        match found {
-            Some((seed, property)) if took <= CPU_MAX => {
-                println!("{:<34} {property}, seed {seed}, {:.1} s", plant.name, took.as_secs_f64());
-            }
-            Some((_, property)) => {
-                is_well = false;
-                println!("{:<34} {property}, but TOO LATE: {:.1} s", plant.name, took.as_secs_f64());
-            }
-            None => {
-                is_well = false;
-                println!("{:<34} NOT FOUND, in {:.1} s", plant.name, took.as_secs_f64());
-            }
+/// Plants each bug, and succeeds only if each is found by a property that it breaks. Each gets a process of its own,
+/// because some bugs affect the whole program; `threads` of these run at a time.
+pub(crate) fn check(threads: usize) -> bool {
+    let all: Vec<&Plant> = plants::all().collect();
+    let (next, found, began) = (AtomicUsize::new(0), AtomicUsize::new(0), uptime());
+    std::thread::scope(|scope| {
+        for _ in 0..threads.max(1) {
+            scope.spawn(|| {
+                while let Some(plant) = all.get(next.fetch_add(1, Ordering::Relaxed)) {
+                    match check_in_own_process(plant) {
+                        Ok(status) if status.success() => {
+                            found.fetch_add(1, Ordering::Relaxed);
+                        }
+                        Ok(status) => println!("{}: {status}: cargo xtask sim --plant {0}", plant.name),
+                        Err(error) => println!("{}: start its process: {error}", plant.name),
+                    }
+                }
+            });
         }
-    }
-    println!("{count} planted bugs in {:.0} s of a processor", (cpu() - all_began).as_secs_f64());
-    is_well && count > 0
+    });
+    let (found, took) = (found.into_inner(), uptime().saturating_sub(began));
+    println!("{found} of {} planted bugs found in {} s", all.len(), took.as_secs());
+    found == all.len() && found > 0
 }
 
-fn found(plant: &Plant) -> Option<(u64, &'static str)> {
-    let caught = plant.run(TraceLines::Dropped)?;
-    Some((caught.seed, caught.broken.property))
+fn check_in_own_process(plant: &Plant) -> std::io::Result<ExitStatus> {
+    Command::new(std::env::current_exe()?).args(["--check-plant", plant.name]).status()
+}
+
+/// Plants one bug, and succeeds if it is found. The search is bounded by a number of seeds, not by time.
+pub(crate) fn check_one(name: &str) -> bool {
+    let began = cpu();
+    let caught = plants::named(name).and_then(|plant| plant.run(TraceLines::Dropped));
+    let took = (cpu() - began).as_secs_f64();
+    match &caught {
+        Some(caught) => println!("{name:<34} {}, seed {}, {took:.1} s", caught.broken.property, caught.seed),
+        None => println!("{name:<34} NOT FOUND, in {took:.1} s"),
+    }
+    caught.is_some()
 }
 
 /// The processor time that this program has used so far.

@@ -45,7 +45,7 @@ pub struct Plant {
     begin: fn(),
 }
 
-/// The most worlds for one bug, which take far less than 60 seconds of processor time.
+/// The most worlds for one bug.
 const WORLDS_MAX: u64 = 40;
 
 thread_local! {
