@@ -2,6 +2,7 @@
 //!
 //! Owns: how a breach reads here. Never: a rule; those are in the oracle's `invariants`.
 
+use kunci_harness::assert_latency;
 use kunci_oracle::{ParsedAnswer, RecordedCall, Summary, falsify, judge};
 use std::collections::BTreeMap;
 
@@ -35,7 +36,8 @@ pub(crate) fn expect_no_token_twice(calls: &[RecordedCall]) {
 pub(crate) fn expect_falsifications_found(calls: &[RecordedCall]) {
     for falsification in falsify(calls) {
         println!("{}: caught {} of {}", falsification.what, falsification.caught, falsification.tried);
-        assert!(
+        assert!(falsification.tried > 0, "{}: the history has no place for it", falsification.what);
+        assert_latency!(
             falsification.tried >= 5,
             "{}: the history has only {} places for it",
             falsification.what,

@@ -3,8 +3,12 @@
 //! Owns: what "began" and "ended" of a call mean: microseconds on this machine's monotonic clock. Every client and
 //! every fault reads the same one, so that they can be compared.
 
+use kunci_harness::assert_latency;
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
+
+/// What hasn't happened after so long won't happen, however busy the machine is.
+pub(crate) const HANGS_AFTER: Duration = Duration::from_secs(30);
 
 /// Now, in microseconds since the machine started.
 pub(crate) fn now_us() -> u64 {
@@ -35,4 +39,14 @@ pub(crate) fn wait_for<T>(within: Duration, mut ask: impl FnMut() -> Option<T>) 
         }
         pause(20);
     }
+}
+
+/// Waits for what a quiet machine does `within` this time. Where latencies aren't checked, only a hang gives no answer.
+#[track_caller]
+pub(crate) fn wait_in_time<T>(within: Duration, ask: impl FnMut() -> Option<T>) -> Option<T> {
+    let begun = now_us();
+    let answer = wait_for(within.max(HANGS_AFTER), ask)?;
+    let took = since(begun);
+    assert_latency!(took <= within, "it took {took:?}, expected at most {within:?}");
+    Some(answer)
 }

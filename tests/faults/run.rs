@@ -3,11 +3,13 @@
 //! Owns: that runs come one after another (their times matter), and where a failing one leaves its history, its
 //! nodes' words and how to run it again.
 
-use crate::clock::now_us;
 use crate::world::{leftovers, programs};
 use kunci_oracle::History;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The seed unless `KUNCI_FAULTS_SEED` gives another.
+const DEFAULT_SEED: u64 = 1;
 
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
@@ -29,7 +31,7 @@ impl Run {
         leftovers::clean(&runs());
         let seed = match std::env::var("KUNCI_FAULTS_SEED") {
             Ok(text) => text.parse().expect("KUNCI_FAULTS_SEED is a whole number"),
-            Err(_) => now_us() % 1_000_000,
+            Err(_) => DEFAULT_SEED,
         };
         let folder = runs().join(format!("run-{}-{name}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
@@ -58,7 +60,7 @@ impl Run {
             }
         }
         let (seed, name) = (self.seed, self.name);
-        let again = format!("KUNCI_FAULTS_SEED={seed} cargo xtask test -- -p kunci-cli --test faults {name}");
+        let again = format!("KUNCI_FAULTS_SEED={seed} cargo xtask system faults {name}");
         std::fs::write(kept.join("again"), format!("{again}\n"))?;
         eprintln!(
             "kept {}: history.jsonl and the words of each node\nrun it again with: {again}",

@@ -73,7 +73,7 @@ fn a_rolling_upgrade_and_its_way_back_are_noticed_by_nobody() {
     upgrade(&mut scene);
 
     let (tally, _) = scene.close();
-    assert_eq!((tally.unsettled, tally.lost), (0, 0), "{tally:?}");
+    tally.expect_nothing_noticed();
 }
 
 /// A job that runs again and again under one lock, and appends its fencing token to a file.

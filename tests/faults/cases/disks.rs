@@ -3,8 +3,9 @@
 use super::asking::{Ask, acquire, answer, client, release};
 use super::scene::Scene;
 use crate::client::Caller;
-use crate::clock::{now_us, pause, wait_for};
+use crate::clock::{HANGS_AFTER, now_us, pause, wait_in_time};
 use crate::world::DiskFault;
+use kunci_harness::assert_latency;
 use kunci_oracle::{ParsedAnswer, RecordedAnswer};
 use std::time::Duration;
 
@@ -21,11 +22,17 @@ fn a_slow_disk_of_one_follower_slows_nobody_down() {
     }
     let gap = scene.longest_gap_ms(since_us);
     println!("longest time without a grant: {gap} ms");
-    assert!(gap < 500, "{gap} ms without a grant");
-    assert_eq!((scene.world.leader(), scene.takeovers()), (leader, before));
+    assert_latency!(gap < 500, "{gap} ms without a grant");
+    {
+        // A cluster that waited for this disk would grant nothing before the deadline.
+        let _hung = scene.world.node(slow).spoil_disk(DiskFault::Slow(2 * HANGS_AFTER));
+        scene.expect_service();
+    }
+    let after = (scene.world.leader(), scene.takeovers());
+    assert_latency!(after == (leader, before), "there was an election: {after:?}");
     pause(1_000);
     let (tally, _) = scene.close();
-    assert_eq!((tally.unsettled, tally.lost), (0, 0), "{tally:?}");
+    tally.expect_nothing_noticed();
 }
 
 /// Followers whose syncs take 400 ms let everybody wait, and are no reason to send anybody away: their word that they
@@ -72,8 +79,9 @@ fn a_failed_sync_stops_the_node_and_not_the_cluster() {
         let status = ended.unwrap_or_else(|| panic!("node {bad} goes on with a failed sync:\n{words}"));
         assert_eq!(status.code(), Some(70), "{words}");
         pause(1_000);
-        let gap = scene.next_grant_ms(since_us);
-        assert!(gap.is_some_and(|gap| gap < 1_500), "the others don't go on: {gap:?} ms");
+        let gap = scene.await_grant_ms(since_us);
+        assert_latency!(gap < 1_500, "the others go on after {gap} ms");
+        scene.expect_service();
         scene.world.revive(bad);
         pause(500);
     }
@@ -88,12 +96,14 @@ fn a_leader_whose_disk_hangs_gives_way() {
     let leader = scene.world.leader();
     let hung_us = now_us();
     let hung = scene.world.node(leader).spoil_disk(DiskFault::Slow(Duration::from_secs(60)));
-    let next = wait_for(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != leader));
-    let next = next.unwrap_or_else(|| panic!("nobody else leads after 10 s"));
+    let next =
+        wait_in_time(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != leader));
+    let next = next.unwrap_or_else(|| panic!("nobody else leads"));
     pause(1_500);
     let gap = scene.longest_gap_ms(hung_us);
     println!("node {next} leads; longest time without a grant: {gap} ms");
-    assert!(gap < 6_000, "{gap} ms without a grant");
+    assert_latency!(gap < 6_000, "{gap} ms without a grant");
+    scene.expect_service();
     drop(hung);
     pause(2_000);
     scene.world.leader();
@@ -109,13 +119,14 @@ fn a_leader_with_a_low_disk_gives_way() {
     pause(1_000);
     let low = scene.world.leader();
     scene.world.disk(low).fill_to(40);
-    let next = wait_for(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != low));
-    assert!(next.is_some(), "node {low} still leads after 10 s with 40 MiB left");
+    let next = wait_in_time(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != low));
+    assert!(next.is_some(), "node {low} still leads with 40 MiB left");
     let since_us = now_us();
     pause(3_000);
     assert_ne!(scene.world.leader(), low, "the lead went back to the node with the low disk");
     let gap = scene.longest_gap_ms(since_us);
-    assert!(gap < 1_500, "{gap} ms without a grant");
+    assert_latency!(gap < 1_500, "{gap} ms without a grant");
+    scene.expect_service();
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
@@ -173,11 +184,12 @@ fn a_full_disk_stops_one_node_and_loses_nothing() {
     let full = scene.world.leader();
     scene.world.disk(full).fill_to(0);
     let full_us = now_us();
-    let next = wait_for(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != full));
-    assert!(next.is_some(), "node {full} still leads after 10 s without any room");
+    let next =
+        wait_in_time(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != full));
+    assert!(next.is_some(), "node {full} still leads without any room");
     pause(3_000);
-    let gap = scene.next_grant_ms(full_us);
-    assert!(gap.is_some_and(|gap| gap < 10_000), "the others don't go on: {gap:?}");
+    let gap = scene.await_grant_ms(full_us);
+    assert_latency!(gap < 10_000, "the others go on after {gap} ms");
     // It stops with the first entry that finds no room, which its log file's last block may put off.
     let ended = scene.world.node(full).wait(Duration::from_secs(20));
     let words = scene.world.node(full).words();

@@ -3,6 +3,7 @@
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
 use crate::world::{CutDirection, DiskFault, World};
+use kunci_harness::assert_latency;
 use kunci_oracle::Random;
 use std::time::Duration;
 
@@ -29,9 +30,9 @@ fn no_mixture_of_faults_breaks_a_promise() {
     }
     let mended_us = now_us();
     pause(3_000);
-    let next = scene.next_grant_ms(mended_us);
-    println!("from the last repair to the next grant: {next:?} ms");
-    assert!(next.is_some_and(|next| next < 2_500), "{next:?}");
+    let next = scene.await_grant_ms(mended_us);
+    println!("from the last repair to the next grant: {next} ms");
+    assert_latency!(next < 2_500, "{next} ms");
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }

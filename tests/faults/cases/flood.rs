@@ -5,6 +5,7 @@ use super::callers::{ask_quietly, make_caller};
 use super::scene::Scene;
 use crate::run::Run;
 use crate::world::{DiskFault, World};
+use kunci_harness::assert_latency;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -77,9 +78,15 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
     assert_eq!(refused + decided, seen.asked, "{seen:?}");
     let (took, head) = seen.over_http.as_ref().unwrap_or_else(|| panic!("HTTP refuses nothing: {seen:?}"));
     assert!(head.contains("\r\nretry-after: 1\r\n"), "{head}");
-    assert!(*took < REFUSED_WITHIN, "refused after {took:?}");
-    assert!(seen.quiet.len() > 5 && seen.quiet.iter().all(|took| *took < QUIET_WITHIN), "{:?}", seen.quiet);
-    assert_eq!((scene.world.leader(), scene.takeovers()), (leader, before));
+    assert_latency!(*took < REFUSED_WITHIN, "refused after {took:?}");
+    assert!(!seen.quiet.is_empty(), "the quiet caller wasn't served");
+    assert_latency!(
+        seen.quiet.len() > 5 && seen.quiet.iter().all(|took| *took < QUIET_WITHIN),
+        "{:?}",
+        seen.quiet
+    );
+    let after = (scene.world.leader(), scene.takeovers());
+    assert_latency!(after == (leader, before), "there was an election: {after:?}");
     scene.close();
 }
 

@@ -4,6 +4,7 @@ use super::asking::{Ask, acquire, answer, client};
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
 use crate::world::CutDirection;
+use kunci_harness::assert_latency;
 use kunci_oracle::{Operation, ParsedAnswer};
 use std::time::Duration;
 
@@ -48,7 +49,7 @@ fn an_isolated_leader_acknowledges_nothing() {
             if asked_us > cut_us + 2_000_000 {
                 let answer = answer.expect("an isolated leader answers");
                 let took_ms = since(asked_us).as_millis();
-                assert!(took_ms <= u128::from(AT_ONCE_MS), "refused after {took_ms} ms: {answer:?}");
+                assert_latency!(took_ms <= u128::from(AT_ONCE_MS), "refused after {took_ms} ms: {answer:?}");
                 assert!(
                     ["no_quorum", "no_leader"].contains(&answer.code().unwrap_or_default()),
                     "{answer:?}"
@@ -88,12 +89,13 @@ fn a_minority_refuses_at_once_and_the_majority_goes_on() {
             let took_ms = since(asked_us).as_millis();
             assert_eq!(answer.status, 503, "{answer:?}");
             assert!(["no_quorum", "no_leader"].contains(&answer.code().unwrap_or_default()), "{answer:?}");
-            assert!(took_ms <= u128::from(AT_ONCE_MS), "refused after {took_ms} ms: {answer:?}");
+            assert_latency!(took_ms <= u128::from(AT_ONCE_MS), "refused after {took_ms} ms: {answer:?}");
         }
     });
     let gap = scene.longest_gap_ms(cut_us);
     println!("longest time without a grant: {gap} ms");
-    assert!(gap < 1_000, "the majority stopped for {gap} ms");
+    assert_latency!(gap < 1_000, "the majority stopped for {gap} ms");
+    scene.expect_service();
     scene.world.network().heal();
     pause(1_000);
     let (tally, _) = scene.close();
@@ -115,7 +117,8 @@ fn isolation_heals_without_a_leader_change() {
     assert_eq!(scene.takeovers(), before, "there was an election");
     let gap = scene.longest_gap_ms(healed_us);
     println!("longest time without a grant after the cut: {gap} ms");
-    assert!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(gap < 500, "{gap} ms without a grant");
+    scene.expect_service();
     scene.world.wait_ready(alone);
     scene.close();
 }
@@ -137,9 +140,9 @@ fn three_lonely_nodes_acknowledge_nothing() {
     assert_eq!(granted, None, "a grant without a quorum");
     let healed_us = now_us();
     pause(2_500);
-    let next = scene.next_grant_ms(healed_us);
-    println!("from the end of the cut to the next grant: {next:?} ms");
-    assert!(next.is_some_and(|next| next < 2_000), "{next:?}");
+    let next = scene.await_grant_ms(healed_us);
+    println!("from the end of the cut to the next grant: {next} ms");
+    assert_latency!(next < 2_000, "{next} ms");
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
@@ -163,7 +166,8 @@ fn a_partial_cut_leaves_a_stable_leader() {
         let (elections, gap) = (scene.takeovers() - before, scene.longest_gap_ms(cut_us));
         println!("cut {from} to {to}, {way:?}: {elections} elections, longest time without a grant {gap} ms");
         assert!(elections <= 2, "{elections} elections in 5 s");
-        assert!(gap < 2_000, "{gap} ms without a grant");
+        assert_latency!(gap < 2_000, "{gap} ms without a grant");
+        scene.expect_service();
         scene.world.network().heal();
         pause(1_500);
     }
@@ -176,7 +180,8 @@ fn a_partial_cut_leaves_a_stable_leader() {
     let (elections, gap) = (scene.takeovers() - before, scene.longest_gap_ms(lossy_us));
     println!("30 % loss: {elections} elections, longest time without a grant {gap} ms");
     assert!(elections <= 3, "{elections} elections in 8 s");
-    assert!(gap < 2_500, "{gap} ms without a grant");
+    assert_latency!(gap < 2_500, "{gap} ms without a grant");
+    scene.expect_service();
     scene.world.network().heal();
     pause(1_000);
     let (tally, _) = scene.close();
@@ -195,12 +200,13 @@ fn a_node_that_only_sends_changes_no_leader() {
     let cut_us = now_us();
     pause(5_000);
     let gap = scene.longest_gap_ms(cut_us);
+    scene.expect_service();
     scene.world.network().heal();
     pause(2_000);
     println!("longest time without a grant: {gap} ms");
     assert_eq!(scene.takeovers(), before, "there was an election");
     assert_eq!(scene.world.leader(), leader);
-    assert!(gap < 1_000, "{gap} ms without a grant");
+    assert_latency!(gap < 1_000, "{gap} ms without a grant");
     scene.close();
 }
 
@@ -214,8 +220,10 @@ fn clients_that_lose_the_leader_are_served_through_the_others() {
     pause(4_000);
     let gap = scene.longest_gap_ms(cut_us);
     println!("longest time without a grant: {gap} ms");
-    assert!(gap < 1_500, "{gap} ms without a grant");
-    assert_eq!(scene.takeovers(), before, "clients have no say in who leads");
+    assert_latency!(gap < 1_500, "{gap} ms without a grant");
+    scene.expect_service();
+    let after = scene.takeovers();
+    assert_latency!(after == before, "clients have no say in who leads");
     scene.world.network().heal();
     pause(500);
     let calls = scene.run.history.calls();

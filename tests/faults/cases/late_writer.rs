@@ -3,8 +3,9 @@
 use super::asking::{Ask, acquire, client, release};
 use super::scene::Scene;
 use crate::client::Caller;
-use crate::clock::{now_us, pause, since, wait_for};
+use crate::clock::{now_us, pause, since, wait_in_time};
 use crate::store::{Store, Writer};
+use kunci_harness::assert_latency;
 use kunci_oracle::{History, ParsedAnswer};
 use rustix::process::{Pid, Signal, kill_process};
 use std::net::SocketAddr;
@@ -31,6 +32,7 @@ fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
     pause(100);
     for round in 0..ROUNDS {
         let resource = format!("sentence/{round}");
+        let started_us = now_us();
         let mut a = Worker::start(&scene, at, &resource);
         let held = a.token();
         wait_accepted(&store, held);
@@ -51,8 +53,13 @@ fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
             mine.token
         });
         assert!(larger > held, "round {round}: token {larger} after {held}");
-        let stopped = since(stopped_us);
-        assert!(stopped >= Duration::from_millis(TTL_MS), "round {round}: B was granted after {stopped:?}");
+        let (lasted, stopped) = (since(started_us), since(stopped_us));
+        assert!(lasted >= Duration::from_millis(TTL_MS), "round {round}: A's lease ended within {lasted:?}");
+        // On a busy machine much of the lease may be over before A is stopped.
+        assert_latency!(
+            stopped >= Duration::from_millis(TTL_MS),
+            "round {round}: B was granted after {stopped:?}"
+        );
 
         a.signal(Signal::CONT);
         assert_eq!(a.end(), format!("refused {held} by {larger}"), "round {round}");
@@ -66,7 +73,7 @@ fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
 
 fn wait_accepted(store: &Store, token: u64) {
     let accepted = || store.journal().accepted.iter().any(|(accepted, _)| *accepted == token).then_some(());
-    wait_for(Duration::from_secs(5), accepted).expect("A writes under its token");
+    wait_in_time(Duration::from_secs(5), accepted).expect("A writes under its token");
 }
 
 /// A as a process.
@@ -88,7 +95,8 @@ impl Worker {
 
     /// The token that it was granted.
     fn token(&self) -> u64 {
-        let said = wait_for(Duration::from_secs(10), || said(&self.words, "granted ")).expect("A is granted");
+        let said =
+            wait_in_time(Duration::from_secs(10), || said(&self.words, "granted ")).expect("A is granted");
         said.parse().unwrap()
     }
 
@@ -98,7 +106,7 @@ impl Worker {
 
     /// Its last words.
     fn end(&mut self) -> String {
-        let ended = wait_for(Duration::from_secs(10), || self.process.try_wait().unwrap());
+        let ended = wait_in_time(Duration::from_secs(10), || self.process.try_wait().unwrap());
         assert!(ended.is_some(), "A goes on writing");
         let said = said(&self.words, "refused ").expect("A was refused before it ended");
         format!("refused {said}")

@@ -3,6 +3,7 @@
 use super::asking::{Ask, acquire, client, status};
 use super::scene::Scene;
 use crate::clock::{now_us, pause};
+use kunci_harness::assert_latency;
 use kunci_oracle::ParsedAnswer;
 
 const ROUNDS: usize = 20;
@@ -43,12 +44,12 @@ fn a_killed_leader_is_followed_within_a_second_and_nothing_is_lost() {
         let Some((ParsedAnswer::Refused(refused), _)) = told else { panic!("b isn't refused: {told:?}") };
         assert_eq!((refused.code.as_str(), refused.token), ("held", Some(mine.token)), "round {round}");
         pause(300);
-        gaps.push(scene.next_grant_ms(killed_us).expect("there was a grant since the kill"));
+        gaps.push(scene.await_grant_ms(killed_us));
         scene.world.revive(leader);
     }
     gaps.sort_unstable();
     println!("from kill to the next grant, in ms: {gaps:?}");
     let (tally, _) = scene.close();
-    assert_eq!((tally.unsettled, tally.lost), (0, 0), "{tally:?}");
-    assert!(gaps.iter().all(|gap| *gap <= NEXT_GRANT_MS_MAX), "{gaps:?}");
+    tally.expect_nothing_noticed();
+    assert_latency!(gaps.iter().all(|gap| *gap <= NEXT_GRANT_MS_MAX), "{gaps:?}");
 }

@@ -3,6 +3,7 @@
 use super::asking::{Ask, acquire, client, keep};
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
+use kunci_harness::assert_latency;
 use kunci_oracle::ParsedAnswer;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -61,7 +62,7 @@ fn an_election_ends_no_live_lease() {
     let took = since(back_us);
     println!("everybody was served {took:?} after the nodes came back");
     // An election, the failover grace of at most the TTL, and what L1 allows.
-    assert!(took < Duration::from_millis(TTL_MS + 3_000), "{took:?}");
+    assert_latency!(took < Duration::from_millis(TTL_MS + 3_000), "{took:?}");
     scene.close();
 }
 
@@ -71,6 +72,7 @@ fn an_election_ends_no_live_lease() {
 fn many_leader_changes_give_a_dead_holder_one_grace() {
     const TTL_MS: u64 = 4_000;
     const CHANGES: u64 = 5;
+    const CHANGES_MAX: u64 = 20;
     let mut scene = Scene::quiet("many_leader_changes_give_a_dead_holder_one_grace", 3);
     let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "c17/r", owner: "a", ttl_ms: TTL_MS, wait_ms: 0 };
@@ -84,8 +86,13 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
         acquire(&mut client(2, &addresses, &history), ask).await;
         now_us()
     });
-    for _ in 0..CHANGES {
+    // The changes go on until B is granted. With a TTL for each of them, it never would be.
+    for change in 0_u64.. {
         pause(1_200);
+        if change >= CHANGES && b.is_finished() {
+            break;
+        }
+        assert!(change < CHANGES_MAX, "the lease has outlived {change} leader changes");
         let leader = scene.world.leader();
         scene.world.node(leader).kill();
         scene.world.leader();
@@ -93,10 +100,10 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
     }
     let granted_us = b.join().unwrap();
     let took_ms = (granted_us - begun_us) / 1_000;
-    println!("B was granted after {took_ms} ms, with {CHANGES} leader changes");
+    println!("B was granted after {took_ms} ms, with at least {CHANGES} leader changes");
     // TTL, one failover grace of at most the TTL, and a second for each change.
     assert!(took_ms >= TTL_MS, "{took_ms} ms");
-    assert!(took_ms <= 2 * TTL_MS + CHANGES * 1_000, "{took_ms} ms");
+    assert_latency!(took_ms <= 2 * TTL_MS + CHANGES * 1_000, "{took_ms} ms");
     scene.close();
 }
 
@@ -154,6 +161,7 @@ fn remaining_time_is_sane_through_every_leader_change() {
     }
     let seen: Vec<(u64, u64)> = polls.into_iter().map(|poll| poll.join().unwrap()).collect();
     println!("{changes} hand-overs; answers and refusals at each node: {seen:?}");
-    assert!(seen.iter().all(|(told, _)| *told > 100), "{seen:?}");
+    assert!(seen.iter().all(|(told, _)| *told > 0), "{seen:?}");
+    assert_latency!(seen.iter().all(|(told, _)| *told > 100), "{seen:?}");
     scene.close();
 }

@@ -2,9 +2,10 @@
 
 use super::asking::{Ask, acquire, client, status};
 use super::scene::Scene;
-use crate::clock::{now_us, pause, wait_for};
+use crate::clock::{now_us, pause, wait_for, wait_in_time};
 use crate::run::Run;
 use crate::world::World;
+use kunci_harness::assert_latency;
 use kunci_oracle::History;
 use serde_json::json;
 use std::time::Duration;
@@ -32,7 +33,8 @@ fn a_member_that_lost_its_disk_is_replaced_under_load() {
     scene.world.wait_ready(lost);
     let gap = scene.longest_gap_ms(replaced_us);
     println!("longest time without a grant: {gap} ms");
-    assert!(gap < 1_000, "{gap} ms without a grant");
+    assert_latency!(gap < 1_000, "{gap} ms without a grant");
+    scene.expect_service();
 
     // It counts: without the old leader it and the third one are the quorum.
     scene.world.node(leader).kill();
@@ -70,7 +72,7 @@ fn a_newcomer_is_caught_up_by_a_snapshot_once_the_log_is_gone() {
     (1..=3).for_each(|number| scene.world.disk(number).fill_to(60));
     // On each node, since any of them may lead when the newcomer comes.
     for number in 1..=3 {
-        let made = wait_for(Duration::from_secs(10), || has_snapshot(&mut scene, number).then_some(()));
+        let made = wait_in_time(Duration::from_secs(10), || has_snapshot(&mut scene, number).then_some(()));
         assert!(made.is_some(), "node {number} makes no snapshot:\n{}", scene.world.node(number).words());
     }
     (1..=3).for_each(|number| scene.world.disk(number).empty());
@@ -196,7 +198,8 @@ fn adding_a_wrong_address_interrupts_nothing() {
         assert_eq!(answer["code"], "peer_unreachable", "{answer}");
     }
     let gap = scene.longest_gap_ms(since_us);
-    assert!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(gap < 500, "{gap} ms without a grant");
+    scene.expect_service();
     let (_, cluster) = scene.world.ask(leader, "GET", "/cluster", None).unwrap();
     assert_eq!(cluster["nodes"].as_array().map(Vec::len), Some(3), "{cluster}");
     scene.close();
@@ -216,7 +219,8 @@ fn a_removed_node_left_running_disturbs_nobody() {
     assert_eq!(scene.takeovers(), before, "there was an election");
     let gap = scene.longest_gap_ms(since_us);
     println!("longest time without a grant: {gap} ms");
-    assert!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(gap < 500, "{gap} ms without a grant");
+    scene.expect_service();
     assert!(scene.world.member(leader, id).is_none(), "member {id} is still there");
     scene.close();
 }
@@ -236,7 +240,8 @@ fn a_node_that_restarts_in_a_loop_disturbs_nobody() {
     assert_eq!(scene.world.leader(), leader);
     let gap = scene.longest_gap_ms(since_us);
     println!("longest time without a grant: {gap} ms");
-    assert!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(gap < 500, "{gap} ms without a grant");
+    scene.expect_service();
     scene.world.wait_ready(weak);
     scene.close();
 }
@@ -258,7 +263,8 @@ fn a_slow_newcomer_joins_without_holding_anybody_up() {
     let id = scene.world.add(leader, 4);
     let gap = scene.longest_gap_ms(since_us);
     println!("node 4 is member {id}; longest time without a grant: {gap} ms");
-    assert!(gap < 1_000, "{gap} ms without a grant");
+    assert_latency!(gap < 1_000, "{gap} ms without a grant");
+    scene.expect_service();
     scene.world.network().heal();
     scene.close();
 }

@@ -4,6 +4,7 @@ use super::scene::Scene;
 use crate::clock::{now_us, pause, wait_for};
 use crate::run::Run;
 use crate::world::World;
+use kunci_harness::assert_latency;
 use std::time::Duration;
 
 /// The lead moves to the healthy voter with the highest priority, also when it was away; under load nobody notices.
@@ -30,12 +31,13 @@ fn the_lead_goes_to_the_preferred_node_and_returns_to_it() {
     leads_in_the_end(&scene, 3);
     let gap = scene.longest_gap_ms(back_us);
     println!("longest time without a grant while the lead returned: {gap} ms");
-    assert!(gap < 500, "{gap} ms without a grant");
+    assert_latency!(gap < 500, "{gap} ms without a grant");
+    scene.expect_service();
     let before = scene.takeovers();
     pause(4_000);
     assert_eq!(scene.takeovers(), before, "the lead doesn't rest");
     let (tally, _) = scene.close();
-    assert_eq!((tally.unsettled, tally.lost), (0, 0), "{tally:?}");
+    tally.expect_nothing_noticed();
 }
 
 fn leads_in_the_end(scene: &Scene, number: usize) {

@@ -5,7 +5,8 @@
 use super::asking::{Ask, Mine, acquire, client, status};
 use super::scene::Scene;
 use crate::client::Caller;
-use crate::clock::{now_us, pause, since, wait_for};
+use crate::clock::{now_us, pause, since, wait_in_time};
+use kunci_harness::assert_latency;
 use serde_json::json;
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ fn take(scene: &Scene, number: usize, resource: &'static str) -> Mine {
         acquire(caller, Ask { resource, owner: &owner, ttl_ms: 120_000, wait_ms: 0 }).await
     });
     println!("node {number} granted {resource} after {:?}", since(began_us));
-    assert!(since(began_us) < WITHIN, "node {number} served after {:?}", since(began_us));
+    assert_latency!(since(began_us) < WITHIN, "node {number} served after {:?}", since(began_us));
     mine
 }
 
@@ -42,7 +43,7 @@ fn expect_held(scene: &Scene, number: usize, leases: &[&Mine]) {
 }
 
 fn expect_only_leader(scene: &Scene, number: usize) {
-    let leads = wait_for(WITHIN, || scene.world.leader_now().filter(|leader| *leader == number));
+    let leads = wait_in_time(WITHIN, || scene.world.leader_now().filter(|leader| *leader == number));
     assert!(leads.is_some(), "node {number} isn't the only leader: {:?}", scene.world.leader_now());
 }
 
@@ -64,7 +65,7 @@ fn the_first_living_node_serves_down_to_the_last() {
     scene.world.node(2).go_on();
     let knows_third =
         || scene.world.ask(2, "GET", "/locks/third", None).filter(|(_, lock)| lock["held"] == true);
-    assert!(wait_for(WITHIN, knows_third).is_some(), "the node that woke up goes on alone");
+    assert!(wait_in_time(WITHIN, knows_third).is_some(), "the node that woke up goes on alone");
     [2, 3].into_iter().for_each(|number| scene.world.wait_in_sync(number));
 
     scene.world.node(2).kill();
@@ -85,7 +86,10 @@ fn after_a_partition_the_larger_token_stays_and_other_leases_are_kept() {
     scene.world.wait_in_sync(2);
 
     scene.world.network().isolate(1, &[2]);
-    assert!(wait_for(WITHIN, || scene.world.leads(2).then_some(())).is_some(), "node 2 doesn't take over");
+    assert!(
+        wait_in_time(WITHIN, || scene.world.leads(2).then_some(())).is_some(),
+        "node 2 doesn't take over"
+    );
     let (smaller, larger) = (take(&scene, 1, "both"), take(&scene, 2, "both"));
     let (left, right) = (take(&scene, 1, "left"), take(&scene, 2, "right"));
     assert!(smaller.token < larger.token, "{smaller:?} {larger:?}");
@@ -123,7 +127,7 @@ fn a_rolling_restart_by_priority_loses_nothing_and_fails_no_request() {
 
     expect_held(&scene, 3, &[&kept]);
     let (tally, _) = scene.close();
-    assert_eq!((tally.unsettled, tally.lost), (0, 0), "{tally:?}");
+    tally.expect_nothing_noticed();
 }
 
 /// P1, P2.

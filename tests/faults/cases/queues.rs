@@ -2,7 +2,8 @@
 
 use super::asking::{Ask, acquire, client, release};
 use super::scene::Scene;
-use crate::clock::{pause, since};
+use crate::clock::{HANGS_AFTER, pause, since, wait_for, wait_in_time};
+use kunci_harness::assert_latency;
 use kunci_oracle::{Operation, ParsedAnswer, RecordedOutcome};
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
@@ -56,8 +57,21 @@ fn wait_queue(scene: &Scene, owners: &[&str]) {
         let waiters = queue(scene);
         waiters.iter().map(|(owner, _)| owner.as_str()).eq(owners.iter().copied()).then_some(())
     };
-    crate::clock::wait_for(Duration::from_secs(5), is_so)
+    wait_in_time(Duration::from_secs(5), is_so)
         .unwrap_or_else(|| panic!("the queue is {:?}, expected {owners:?}", queue(scene)));
+}
+
+/// The queue has these owners, attached or not: on a quiet machine by now, on a busy one later.
+#[track_caller]
+fn expect_queue(scene: &Scene, expected: &[(&str, bool)]) {
+    let is_so = || {
+        let waiters = queue(scene);
+        waiters.iter().map(|(owner, attached)| (owner.as_str(), *attached)).eq(expected.iter().copied())
+    };
+    let is_in_time = is_so();
+    assert_latency!(is_in_time, "the queue isn't {expected:?} in time");
+    let has_come = is_in_time || wait_for(HANGS_AFTER, || is_so().then_some(())).is_some();
+    assert!(has_come, "the queue is {:?}, expected {expected:?}", queue(scene));
 }
 
 fn hold(scene: &Scene) -> super::asking::Mine {
@@ -91,9 +105,9 @@ fn a_waiter_keeps_its_place_when_it_moves_to_another_node() {
     let c = wait_at(&scene, 3, "c", 3);
     wait_queue(&scene, &["b", "c"]);
     pause(1_500);
-    assert_eq!(queue(&scene), [("b".to_owned(), false), ("c".to_owned(), true)]);
+    expect_queue(&scene, &[("b", false), ("c", true)]);
     pause(2_000);
-    assert_eq!(queue(&scene), [("b".to_owned(), true), ("c".to_owned(), true)]);
+    expect_queue(&scene, &[("b", true), ("c", true)]);
 
     let_go(&scene, scene.world.addresses(), mine);
     let first = b.join().unwrap();
@@ -123,7 +137,7 @@ fn the_newer_of_two_calls_of_one_request_gets_the_answer() {
     let begun_us = crate::clock::now_us();
     let_go(&scene, scene.world.addresses(), mine);
     token("b", newer.join().unwrap());
-    assert!(since(begun_us) < Duration::from_millis(500), "the grant took {:?}", since(begun_us));
+    assert_latency!(since(begun_us) < Duration::from_millis(500), "the grant took {:?}", since(begun_us));
     scene.close();
 }
 
@@ -150,7 +164,7 @@ fn waiters_keep_their_places_when_the_leader_dies() {
     scene.world.node(leader).kill();
     scene.world.leader();
     pause(2_500);
-    assert_eq!(queue(&scene), [("b".to_owned(), true), ("c".to_owned(), true)]);
+    expect_queue(&scene, &[("b", true), ("c", true)]);
     let_go(&scene, scene.world.addresses(), mine);
     let (first, second) = (b.join().unwrap(), c.join().unwrap());
     assert!(first < second, "c got {second} before b got {first}");
@@ -168,23 +182,25 @@ fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
     scene.world.inside(move || async move {
         let mut caller = client(2, &addresses, &history);
         caller.at(follower, &Operation::Status { resource: RESOURCE.to_owned() }).await;
-        drop(caller.once_within(&ask("gone").op(), Duration::from_millis(500)).await);
+        // Were it granted, its lease would outlast the wait of the next one.
+        let gone = Ask { ttl_ms: 600_000, ..ask("gone") };
+        drop(caller.once_within(&gone.op(), Duration::from_millis(500)).await);
     });
     let c = wait_at(&scene, 3, "c", follower);
     wait_queue(&scene, &["gone", "c"]);
     pause(300);
-    assert_eq!(queue(&scene), [("gone".to_owned(), false), ("c".to_owned(), true)]);
+    expect_queue(&scene, &[("gone", false), ("c", true)]);
     let begun_us = crate::clock::now_us();
     let_go(&scene, scene.world.addresses(), mine);
     token("c", c.join().unwrap());
-    assert!(since(begun_us) < Duration::from_millis(500), "the grant took {:?}", since(begun_us));
+    assert_latency!(since(begun_us) < Duration::from_millis(500), "the grant took {:?}", since(begun_us));
     scene.close();
 }
 
 /// Waits on a connection for the native protocol. What comes back stays open and unread.
-fn wait_natively(scene: &mut Scene, node: usize, owner: &str) -> TcpStream {
+fn wait_natively(scene: &mut Scene, node: usize, owner: &str, ttl_s: u64) -> TcpStream {
     let address = scene.world.node(node).address().to_string();
-    let line = format!("A {RESOURCE} 3 60 req={owner}-{RESOURCE} owner={owner}\n");
+    let line = format!("A {RESOURCE} {ttl_s} 60 req={owner}-{RESOURCE} owner={owner}\n");
     scene.world.inside(move || async move {
         let mut connection = TcpStream::connect(address).unwrap();
         connection.write_all(line.as_bytes()).unwrap();
@@ -213,14 +229,14 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
             let queue = queue.iter().map(|(owner, attached)| (owner.as_str(), *attached));
             queue.eq(expected.iter().copied()).then_some(())
         };
-        let seen = crate::clock::wait_for(within, is_so);
+        let seen = wait_in_time(within, is_so);
         assert!(seen.is_some(), "{:?}, expected {expected:?}", queue_through(scene, through.clone()));
     };
     let soon = Duration::from_secs(5);
     let mine = hold(&scene);
 
     // The grant goes out to somebody who is gone, before anybody can know.
-    let gone = wait_natively(&mut scene, leader, "gone");
+    let gone = wait_natively(&mut scene, leader, "gone", 3);
     is_queue(&scene, &[("gone", true)], soon);
     let c = waiter(&scene, 2, "c");
     is_queue(&scene, &[("gone", true), ("c", true)], soon);
@@ -234,14 +250,14 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
         held_up > Duration::from_millis(2_900),
         "{held_up:?}: the grant was to go to the one who vanished"
     );
-    assert!(held_up < Duration::from_millis(4_500), "{held_up:?}, for a lease of 3 s");
+    assert_latency!(held_up < Duration::from_millis(4_500), "{held_up:?}, for a lease of 3 s");
     scene.world.network().heal();
     drop(gone);
 
-    // The connection is found to be dead while its request still waits.
+    // The connection is found to be dead while its request still waits. A grant to it would outlast the next wait.
     let leader = scene.world.leader();
     assert!(through[0] != scene.world.addresses()[leader - 1], "the lead has moved to the follower");
-    let gone = wait_natively(&mut scene, leader, "gone-too");
+    let gone = wait_natively(&mut scene, leader, "gone-too", 600);
     is_queue(&scene, &[("gone-too", true)], soon);
     let d = waiter(&scene, 3, "d");
     is_queue(&scene, &[("gone-too", true), ("d", true)], soon);
@@ -249,11 +265,11 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     let begun_us = crate::clock::now_us();
     is_queue(&scene, &[("gone-too", false), ("d", true)], Duration::from_secs(25));
     println!("found to be dead after {:?}", since(begun_us));
-    assert!(since(begun_us) < Duration::from_millis(20_500), "{:?}, within 20 s", since(begun_us));
+    assert_latency!(since(begun_us) < Duration::from_millis(20_500), "{:?}, within 20 s", since(begun_us));
     let begun_us = crate::clock::now_us();
     let_go(&scene, through.clone(), mine);
     let mine = d.join().unwrap();
-    assert!(since(begun_us) < Duration::from_millis(1_000), "held up for {:?}", since(begun_us));
+    assert_latency!(since(begun_us) < Duration::from_millis(1_000), "held up for {:?}", since(begun_us));
     let_go(&scene, through.clone(), mine);
     drop(gone);
     scene.world.network().heal();

@@ -1,7 +1,7 @@
 //! A cluster at work: what most cases begin with and end with.
 
 use crate::checks;
-use crate::clock::{now_us, pause, since, wait_for};
+use crate::clock::{HANGS_AFTER, now_us, pause, since, wait_for};
 use crate::run::Run;
 use crate::workload::{Happened, Kinds, Plan, Prober, Tally, Workload};
 use crate::world::World;
@@ -137,6 +137,18 @@ impl Scene {
     /// From an instant to the first grant to anybody who asked after it, in ms.
     pub(super) fn next_grant_ms(&self, after_us: u64) -> Option<u64> {
         self.grants_after(after_us).iter().map(|call| (call.ended_us - after_us) / 1_000).min()
+    }
+
+    /// The same, but waits for that grant. Fails if the cluster doesn't serve.
+    #[track_caller]
+    pub(super) fn await_grant_ms(&self, after_us: u64) -> u64 {
+        wait_for(HANGS_AFTER, || self.next_grant_ms(after_us)).expect("nobody is granted anything")
+    }
+
+    /// Fails unless somebody who asks from now on is granted a lock.
+    #[track_caller]
+    pub(super) fn expect_service(&self) {
+        self.await_grant_ms(now_us());
     }
 
     /// The acquires that began after an instant and were granted.

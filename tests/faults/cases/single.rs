@@ -3,6 +3,7 @@
 use super::scene::Scene;
 use crate::checks;
 use crate::clock::pause;
+use kunci_harness::assert_latency;
 use std::time::Duration;
 
 /// S1 to S8 with no fault at all: what the checks find here is theirs, or the product's at its simplest. L1: a
@@ -12,13 +13,13 @@ fn a_node_without_faults_keeps_its_promises() {
     let mut scene = Scene::busy("a_node_without_faults_keeps_its_promises", 1);
     pause(6_000);
     let tally = scene.rest();
-    assert_eq!((tally.unsettled, tally.lost), (0, 0));
+    tally.expect_nothing_noticed();
     let hand_overs = kunci_oracle::hand_overs(&scene.run.history.calls());
     println!("{hand_overs:?}");
     // What L1 allows, and time for an answer on a busy machine.
-    assert!(hand_overs.iter().all(|hand_over| hand_over.delay_ms <= 250 + 150), "{hand_overs:?}");
+    assert_latency!(hand_overs.iter().all(|hand_over| hand_over.delay_ms <= 250 + 150), "{hand_overs:?}");
     let (_, summary) = scene.close();
-    assert!(summary.grants > 100, "{summary:?}");
+    assert_latency!(summary.grants > 100, "{summary:?}");
     checks::expect_falsifications_found(&scene.run.history.calls());
 }
 

@@ -5,6 +5,7 @@ use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
 use crate::run::Run;
 use crate::world::{FalseTime, World};
+use kunci_harness::assert_latency;
 
 const DAY_S: i64 = 86_400;
 
@@ -55,16 +56,17 @@ fn a_wall_clock_step_moves_no_lease() {
     b.join().unwrap();
     let lasted_ms = u64::try_from(since(begun_us).as_millis()).unwrap();
     println!("a lease of {TTL_MS} ms went on to the next after {lasted_ms} ms");
-    assert!((TTL_MS..TTL_MS + 600).contains(&lasted_ms), "{lasted_ms} ms");
+    assert!(lasted_ms >= TTL_MS, "{lasted_ms} ms");
+    assert_latency!(lasted_ms < TTL_MS + 600, "{lasted_ms} ms");
 
     let hand_overs = kunci_oracle::hand_overs(&scene.run.history.calls());
     println!("{hand_overs:?}");
-    assert!(hand_overs.iter().all(|hand_over| hand_over.delay_ms < 600), "{hand_overs:?}");
+    assert_latency!(hand_overs.iter().all(|hand_over| hand_over.delay_ms < 600), "{hand_overs:?}");
     clocks[leader - 1].jump(DAY_S);
     scene.world.node(leader).kill();
     pause(2_500);
     scene.world.revive(leader);
     pause(1_000);
     let (tally, _) = scene.close();
-    assert_eq!((tally.unsettled, tally.lost), (0, 0), "{tally:?}");
+    tally.expect_nothing_noticed();
 }

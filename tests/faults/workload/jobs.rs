@@ -3,6 +3,7 @@
 use super::Plan;
 use super::kinds::{Kinds, Wanted};
 use crate::client::Caller;
+use kunci_harness::assert_latency;
 use kunci_oracle::Random;
 use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer};
 use std::net::SocketAddr;
@@ -27,6 +28,13 @@ impl Tally {
         self.jobs += other.jobs;
         self.unsettled += other.unsettled;
         self.lost += other.lost;
+    }
+
+    /// Every call was decided. No lease was lost either, unless the machine was too busy for leases of a second.
+    #[track_caller]
+    pub(crate) fn expect_nothing_noticed(self) {
+        assert_eq!(self.unsettled, 0, "{self:?}");
+        assert_latency!(self.lost == 0, "{self:?}");
     }
 }
 

@@ -3,6 +3,7 @@
 use super::super::inside;
 use super::{CutDirection, Network};
 use crate::run::Run;
+use kunci_harness::assert_latency;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 use tokio::net::UdpSocket;
@@ -72,5 +73,6 @@ fn a_lossy_link_loses_about_what_it_should_and_a_slow_one_takes_its_time() {
     network.slow(1, 1_000);
     let (_, slow) = send(&network, (1, 2), 40, 1_000);
     assert_eq!(arrived, 40);
-    assert!(slow > quick + Duration::from_millis(100), "{slow:?} after {quick:?}");
+    assert!(slow > Duration::from_millis(100), "{slow:?}");
+    assert_latency!(slow > quick + Duration::from_millis(100), "{slow:?} after {quick:?}");
 }
