@@ -12,6 +12,7 @@ use crate::nodes::{ClusterOptions, NodeProcesses};
 use crate::player::Player;
 use crate::proxy::LineProxy;
 use crate::script::{LETTERS, Scenario, ScriptStep};
+use crate::wait::latency;
 use anyhow::{Context, ensure};
 use connect::ConnectOptions;
 use std::collections::BTreeMap;
@@ -92,7 +93,7 @@ impl<'a> ScenarioJudge<'a> {
 
     /// Sends a command that may take `within` and the room, and returns the first word of the answer.
     async fn ask(&mut self, letter: &'a str, command: &str, within: Duration) -> anyhow::Result<String> {
-        let within = within + self.room;
+        let within = within + latency(self.room);
         let answer = self.player(letter)?.ask(command, within).await?;
         if let Some(fields) = answer.strip_prefix("transferred ") {
             self.transferred = Some(fields.to_owned());

@@ -28,6 +28,8 @@ pub(crate) struct PlayArguments {
     #[arg(long, value_name = "N", default_value = "6")]
     jobs: NonZeroUsize,
     /// For slow machines: an answer may be so many times 0.5 s later than the play says.
+    ///
+    /// Without KUNCI_CHECK_LATENCY=1 this bounds only what a lease's own clock decides, and other answers may be 20 s late.
     #[arg(long, value_name = "N", env = "KUNCI_ROOM", default_value = "1")]
     room: u32,
 }

@@ -53,10 +53,14 @@ impl<'a> ScriptStep<'a> {
         self.fields.iter().find(|(field, _)| *field == name).map(|(_, value)| *value)
     }
 
-    /// Fails unless `found` is one of the expected answers. A step without an answer finds the empty text.
+    /// Whether this answer is right. A step without an answer expects the empty text.
+    pub(crate) fn expects(&self, answer: &str) -> bool {
+        self.expected.unwrap_or_default().split(" | ").any(|expected| expected == answer)
+    }
+
+    /// Fails unless `found` is one of the expected answers.
     pub(crate) fn check(&self, found: &str) -> anyhow::Result<()> {
-        let is_expected = self.expected.unwrap_or_default().split(" | ").any(|expected| expected == found);
-        ensure!(is_expected, "found `{found}`");
+        ensure!(self.expects(found), "found `{found}`");
         Ok(())
     }
 }

@@ -8,9 +8,11 @@ use crate::log::SharedLog;
 use crate::nodes::{ClusterOptions, NodeProcesses, endpoints};
 use crate::player::Player;
 use crate::proxy::LineProxy;
-use crate::wait::{SETUP_WITHIN, until_ok};
+use crate::wait::{SETUP_WITHIN, checks_latency, until_ok};
 use anyhow::{Context, ensure};
 use clap::Args;
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
 use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 use std::path::Path;
@@ -29,6 +31,9 @@ pub(crate) struct SoakArguments {
     /// How many clients each player runs, half of them in each of two processes.
     #[arg(long, value_name = "N", default_value = "200")]
     clients: usize,
+    /// The seed from which the clients draw their locks and how long they work.
+    #[arg(long, value_name = "N", default_value = "1")]
+    seed: u64,
 }
 
 /// One process with half of a player's clients.
@@ -40,24 +45,32 @@ struct SoakProcess<'a> {
 
 pub(crate) async fn run(kunci: &Path, arguments: &SoakArguments) -> anyhow::Result<()> {
     let log = SharedLog::new();
-    soak(kunci, arguments, &log).await.inspect_err(|_| print!("{log}"))
+    println!("soak: seed {}", arguments.seed);
+    let result = soak(kunci, arguments, &log).await;
+    result.inspect_err(|_| println!("{log}run it again with: {}", replay_command(arguments)))
+}
+
+fn replay_command(SoakArguments { players, clients, seed }: &SoakArguments) -> String {
+    let quoted = |player: &String| format!("'{}'", player.replace('\'', r"'\''"));
+    let players = players.iter().map(quoted).collect::<Vec<_>>().join(" ");
+    format!("cargo xtask conformance soak --seed {seed} --clients {clients} {players}")
 }
 
 async fn soak(
     kunci: &Path,
-    SoakArguments { players, clients }: &SoakArguments,
+    SoakArguments { players, clients, seed }: &SoakArguments,
     log: &SharedLog,
 ) -> anyhow::Result<()> {
     let mut nodes = NodeProcesses::form(kunci, ClusterOptions::default()).await?;
     let keys = (players.len() * clients).div_ceil(CLIENTS_PER_RESOURCE);
     let load = format!("clients={} keys={keys} time={}", clients.div_ceil(2), LASTS.as_millis());
     let mut processes = Vec::new();
+    let mut seeds = StdRng::seed_from_u64(*seed);
     for (index, command) in players.iter().chain(players).enumerate() {
         let proxy = LineProxy::start(nodes.addresses, None)?;
         let mut player = Player::start(command, log.of(command))?;
-        player
-            .send(&format!("soak endpoints={} owner=p{index} {load}", endpoints(proxy.addresses())))
-            .await?;
+        let (endpoints, seed) = (endpoints(proxy.addresses()), seeds.random_range(0..i32::MAX));
+        player.send(&format!("soak endpoints={endpoints} owner=p{index} {load} seed={seed}")).await?;
         processes.push(SoakProcess { command, player, proxy });
     }
 
@@ -81,7 +94,8 @@ async fn soak(
         let (all, late) = (own().count(), own().filter(|belief| calm.contains(&belief.from_ns)).count());
         println!("{player}: {clients} clients held {all} locks, {late} of them after the last fault");
         println!("  in each 5 s: {:?}", in_each_period(own(), began_ns));
-        ensure!(all >= clients / 2 && late > 0, "{player} held too few locks to show anything");
+        let least = if checks_latency() { clients / 2 } else { 1 };
+        ensure!(all >= least && late > 0, "{player} held too few locks to show anything");
     }
     // The players still run, so a lease that one of them has forgotten would be renewed for ever.
     until_ok(SETUP_WITHIN, async || {

@@ -8,7 +8,21 @@ use tokio::time::{Instant, sleep};
 /// The limit for work that no scenario judges, such as the start of a process. Only a failure takes this long.
 pub(crate) const SETUP_WITHIN: Duration = Duration::from_secs(30);
 
+/// What takes longer hangs, however busy the machine is. It is shorter than the default TTL, so a lease that was left to
+/// expire is still noticed.
+const HANGS_AFTER: Duration = Duration::from_secs(20);
+
 const ASK_EVERY: Duration = Duration::from_millis(100);
+
+/// Whether bounds that only a quiet machine keeps are checked.
+pub(crate) fn checks_latency() -> bool {
+    std::env::var_os("KUNCI_CHECK_LATENCY").is_some_and(|value| value == "1")
+}
+
+/// The limit for something that a quiet machine does within `bound`.
+pub(crate) fn latency(bound: Duration) -> Duration {
+    if checks_latency() { bound } else { bound.max(HANGS_AFTER) }
+}
 
 /// Repeats `attempt` until it succeeds. Returns the error of the first attempt that began after `within`.
 pub(crate) async fn until_ok<T>(

@@ -2,9 +2,9 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.SplittableRandom;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Future;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import kunci.client.Client;
 import kunci.client.HeldLock;
@@ -21,13 +21,15 @@ final class Soak {
   static void run(Command command) throws Exception {
     long endsAt = System.nanoTime() + command.time("time").toNanos();
     List<Callable<Void>> clients = new ArrayList<>();
+    SplittableRandom seeded = new SplittableRandom(command.number("seed"));
     for (int i = 0; i < command.number("clients"); i++) {
       Client.Builder builder = Client.builder().owner(command.text("owner") + "-" + i);
+      SplittableRandom random = seeded.split();
       clients.add(
           () -> {
             try (Client client = builder.build(command.text("endpoints"))) {
               while (System.nanoTime() - endsAt < 0) {
-                round(client, ThreadLocalRandom.current().nextInt(command.number("keys")));
+                round(client, random.nextInt(command.number("keys")), random);
               }
             }
             return null;
@@ -38,14 +40,15 @@ final class Soak {
     }
   }
 
-  private static void round(Client client, int key) throws InterruptedException {
+  private static void round(Client client, int key, SplittableRandom random)
+      throws InterruptedException {
     try (HeldLock lock =
         client
             .lock("soak/" + key)
             .ttl(Duration.ofSeconds(2))
             .waitUpTo(Duration.ofSeconds(5))
             .acquire()) {
-      work(lock, key);
+      work(lock, key, random);
     } catch (LockLostException e) {
       // The belief has ended with the loss, and the next round begins at once.
     } catch (KunciException e) {
@@ -53,8 +56,8 @@ final class Soak {
     }
   }
 
-  private static void work(HeldLock lock, int key) throws InterruptedException {
-    ThreadLocalRandom random = ThreadLocalRandom.current();
+  private static void work(HeldLock lock, int key, SplittableRandom random)
+      throws InterruptedException {
     long work = TimeUnit.MILLISECONDS.toNanos(random.nextInt(random.nextInt(5) == 0 ? 6_000 : 500));
     long from = System.nanoTime();
     OptionalLong until = OptionalLong.empty();

@@ -1,12 +1,12 @@
 """What both players share: the commands and answers of docs/conformance.md, and the clock."""
 
 import os
-import random
 import sys
 import threading
 import time
 import warnings
 from collections.abc import Callable
+from random import Random
 from typing import Any, NoReturn
 from urllib.parse import unquote
 
@@ -88,7 +88,7 @@ class LeapingClock:
 class Belief:
     """One round of the soak under a lock."""
 
-    def __init__(self, lock: HeldLock | AsyncHeldLock) -> None:
+    def __init__(self, lock: HeldLock | AsyncHeldLock, random: Random) -> None:
         self._lock = lock
         self._until = time.monotonic() + random.uniform(0, 6 if random.random() < 0.2 else 0.5)
         self._readings: list[int] = []
@@ -106,8 +106,12 @@ class Belief:
             say(f"belief {key} {self._lock.token} {self._readings[0]} {self._readings[-1]}")
 
 
-def soak_resource(command: Command) -> str:
+def soak_resource(command: Command, random: Random) -> str:
     return f"soak/{random.randrange(command.number('keys'))}"
+
+
+def soak_random(command: Command, owner: str) -> Random:
+    return Random(f"{command.number('seed')} {owner}")
 
 
 def soak_owners(command: Command) -> list[str]:

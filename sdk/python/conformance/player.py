@@ -17,6 +17,7 @@ from commands import (
     listen,
     say,
     soak_owners,
+    soak_random,
     soak_resource,
 )
 from kunci_client import Client, HeldLock, KunciError, Loss
@@ -185,13 +186,14 @@ class Player:
 
         def soak(owner: str) -> None:
             client = Client(command.text("endpoints"), owner=owner)
+            random = soak_random(command, owner)
             while time.monotonic() < until:
                 try:
-                    lock = client.acquire(soak_resource(command), ttl=2, wait=5)
+                    lock = client.acquire(soak_resource(command, random), ttl=2, wait=5)
                 except KunciError:
                     time.sleep(0.2)
                     continue
-                belief = Belief(lock)
+                belief = Belief(lock, random)
                 while belief.goes_on():
                     time.sleep(0.05)
                 belief.report()

@@ -16,6 +16,7 @@ from commands import (
     listen,
     say,
     soak_owners,
+    soak_random,
     soak_resource,
 )
 from kunci_client import AsyncClient, AsyncHeldLock, KunciError, Loss
@@ -178,13 +179,14 @@ class Player:
 
         async def soak(owner: str) -> None:
             client = AsyncClient(command.text("endpoints"), owner=owner)
+            random = soak_random(command, owner)
             while time.monotonic() < until:
                 try:
-                    lock = await client.acquire(soak_resource(command), ttl=2, wait=5)
+                    lock = await client.acquire(soak_resource(command, random), ttl=2, wait=5)
                 except KunciError:
                     await asyncio.sleep(0.2)
                     continue
-                belief = Belief(lock)
+                belief = Belief(lock, random)
                 while belief.goes_on():
                     await asyncio.sleep(0.05)
                 belief.report()

@@ -1,6 +1,6 @@
 // The soak of `docs/conformance.md`: many clients take locks, and report when they believed that they held them.
 
-import { randomInt } from "node:crypto";
+import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type HeldLock, KunciError } from "kunci-client";
 import type { Command } from "./command.js";
@@ -13,13 +13,14 @@ export async function soak(command: Command): Promise<string> {
 
 async function repeat(command: Command, index: number, endsAt: number): Promise<void> {
   const options = { endpoints: command.list("endpoints"), owner: `${command.text("owner")}-${index}` };
+  const randomInt = seeded(`${command.text("seed")} ${index}`);
   let client: Client | undefined;
   while (performance.now() < endsAt) {
     try {
       client ??= await Client.connect(options);
       const key = randomInt(command.number("keys"));
       const lock = await client.acquire(`soak/${key}`, { ttlMs: 2_000, waitMs: 5_000 });
-      const readings = await work(lock);
+      const readings = await work(lock, randomInt(randomInt(5) === 0 ? 6_000 : 500));
       if (readings.length > 0) console.log(`belief ${key} ${lock.token} ${readings[0]} ${readings.at(-1)}`);
       await lock.release().catch(() => {});
     } catch (error) {
@@ -30,9 +31,15 @@ async function repeat(command: Command, index: number, endsAt: number): Promise<
   await client?.close();
 }
 
+/** Draws whole numbers below a bound. Node's own generators take no seed. */
+function seeded(seed: string): (below: number) => number {
+  let count = 0;
+  return (below) => createHash("sha256").update(`${seed} ${count++}`).digest().readUInt32BE() % below;
+}
+
 /** Returns the readings of `CLOCK_MONOTONIC` after which the lock wasn't lost. */
-async function work(lock: HeldLock): Promise<bigint[]> {
-  const endsAt = performance.now() + randomInt(randomInt(5) === 0 ? 6_000 : 500);
+async function work(lock: HeldLock, ms: number): Promise<bigint[]> {
+  const endsAt = performance.now() + ms;
   const readings: bigint[] = [];
   for (;;) {
     const reading = process.hrtime.bigint();

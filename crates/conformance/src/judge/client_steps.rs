@@ -5,7 +5,7 @@
 use super::connect::ConnectOptions;
 use super::{SETTLES_WITHIN, ScenarioJudge};
 use crate::script::{ScriptStep, seconds};
-use crate::wait::{SETUP_WITHIN, until_ok};
+use crate::wait::{SETUP_WITHIN, latency, until_ok};
 use anyhow::{Context, bail, ensure};
 use rustix::process::Signal;
 use std::cmp::Ordering;
@@ -26,7 +26,7 @@ impl<'a> ScenarioJudge<'a> {
         step: &ScriptStep<'a>,
     ) -> anyhow::Result<String> {
         let fields = player_fields(step)?;
-        let wait = step.field("wait").map_or(Ok(ENDS_WITHIN), seconds)?;
+        let wait = step.field("wait").map_or(Ok(ENDS_WITHIN), |time| wait_of(step, time))?;
         let (command, within) = match step.words[1..] {
             [verb @ ("acquire" | "try" | "ends" | "leader"), key] => {
                 (format!("{verb} key={key}{fields}"), wait)
@@ -45,7 +45,8 @@ impl<'a> ScenarioJudge<'a> {
             ["closes"] => ("closes".to_owned(), RELEASED_WITHIN),
             ["leaps", time] => (format!("leaps time={}", seconds(time)?.as_millis()), AT_ONCE),
             [verb @ ("keeps" | "loses"), key, time] => {
-                let time = if verb == "loses" { seconds(time)? + self.room } else { seconds(time)? };
+                let time =
+                    if verb == "loses" { seconds(time)? + self.room_of_loss(step) } else { seconds(time)? };
                 (format!("loses key={key} time={}", time.as_millis()), time)
             }
             _ => return self.compound_step(letter, step).await,
@@ -53,6 +54,11 @@ impl<'a> ScenarioJudge<'a> {
         let answer = self.ask(letter, &command, within).await?;
         let is_receipt = ["begun", "abandoned", "dropped", "leapt", "resigned"].contains(&answer.as_str());
         Ok(if is_receipt && !command.starts_with("loses") { String::new() } else { answer })
+    }
+
+    /// A holder must know of its own deadline in time on any machine. How soon a server's word reaches it is a latency.
+    fn room_of_loss(&self, step: &ScriptStep) -> Duration {
+        if step.expects("deadline") || step.expects("hold_limit") { self.room } else { latency(self.room) }
     }
 
     /// A step that isn't one command of the player.
@@ -129,10 +135,17 @@ impl<'a> ScenarioJudge<'a> {
     }
 }
 
+/// The field `wait`. Where the step expects the lock, it bounds how long the grant takes.
+fn wait_of(step: &ScriptStep, time: &str) -> anyhow::Result<Duration> {
+    let wait = seconds(time)?;
+    Ok(if step.expects("held") { latency(wait) } else { wait })
+}
+
 /// A step's fields as a player takes them: times are milliseconds.
 fn player_fields(step: &ScriptStep) -> anyhow::Result<String> {
     let field = |&(name, value): &(&str, &str)| match name {
-        "ttl" | "wait" | "time" | "close" => Ok(format!(" {name}={}", seconds(value)?.as_millis())),
+        "wait" => Ok(format!(" wait={}", wait_of(step, value)?.as_millis())),
+        "ttl" | "time" | "close" => Ok(format!(" {name}={}", seconds(value)?.as_millis())),
         _ => Ok(format!(" {name}={value}")),
     };
     step.fields.iter().map(field).collect()

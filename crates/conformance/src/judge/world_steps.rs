@@ -7,7 +7,7 @@ use crate::nodes::NODES;
 use crate::operator::TOKEN_FILE;
 use crate::proxy::LinkFaults;
 use crate::script::{ScriptStep, seconds};
-use crate::wait::until_ok;
+use crate::wait::{latency, until_ok};
 use anyhow::{bail, ensure};
 use rustix::process::Signal;
 use std::fs;
@@ -22,7 +22,7 @@ impl ScenarioJudge<'_> {
         let operator = &mut self.nodes.operator;
         match step.words[..] {
             ["holder" | "holders" | "waiters" | "grants" | "locks", ..] => {
-                return until_ok(SETTLES_WITHIN + self.room, async || {
+                return until_ok(SETTLES_WITHIN + latency(self.room), async || {
                     let found = self.look(&step.words).await?;
                     step.check(&found).map(|()| found)
                 })

@@ -32,21 +32,23 @@ func soak(c command) error {
 		if err != nil {
 			return err
 		}
+		random := rand.New(rand.NewPCG(uint64(c.number("seed")), uint64(i)))
 		for ctx.Err() == nil {
-			believe(ctx, client, rand.N(c.number("keys")))
+			longest := choose(random.IntN(5) == 0, 6*time.Second, 500*time.Millisecond)
+			believe(ctx, client, random.IntN(c.number("keys")), time.Duration(random.Int64N(int64(longest))))
 		}
 		return client.Close()
 	})
 }
 
-func believe(ctx context.Context, client *kunci.Client, key int) {
+func believe(ctx context.Context, client *kunci.Client, key int, work time.Duration) {
 	lock, err := client.Acquire(ctx, fmt.Sprint("soak/", key), kunci.TTL(2*time.Second), kunci.Wait(5*time.Second))
 	if err != nil {
 		sleep(ctx, pauseAfterError)
 		return
 	}
 	defer lock.Release()
-	ctx, cancel := context.WithTimeout(ctx, rand.N(choose(rand.N(5) == 0, 6*time.Second, 500*time.Millisecond)))
+	ctx, cancel := context.WithTimeout(ctx, work)
 	defer cancel()
 	var from, until int64
 	for now := monotonic(); lock.State() != kunci.Lost; now = monotonic() {

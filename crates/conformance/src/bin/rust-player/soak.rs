@@ -4,6 +4,8 @@
 
 use crate::command::PlayerCommand;
 use kunci_client::{Client, HeldLock, State};
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -11,25 +13,27 @@ use tokio::time::{Instant, sleep};
 
 pub(crate) async fn run(command: &PlayerCommand) -> anyhow::Result<()> {
     let (end, keys) = (Instant::now() + command.time("time")?, command.text("keys")?.parse()?);
+    let mut seeds = StdRng::seed_from_u64(command.text("seed")?.parse()?);
     let mut clients = JoinSet::new();
     for index in 0..command.text("clients")?.parse::<usize>()? {
         let builder = Client::builder().owner(format!("{}-{index}", command.text("owner")?));
-        clients.spawn(compete(builder.build(command.text("endpoints")?.split(','))?, keys, end));
+        let client = builder.build(command.text("endpoints")?.split(','))?;
+        clients.spawn(compete(client, keys, end, StdRng::from_rng(&mut seeds)));
     }
     clients.join_all().await;
     Ok(())
 }
 
-async fn compete(client: Client, keys: u64, end: Instant) {
+async fn compete(client: Client, keys: u64, end: Instant, mut random: StdRng) {
     while Instant::now() < end {
-        let key = rand::random_range(0..keys);
+        let key = random.random_range(0..keys);
         let request = client.lock(format!("soak/{key}")).ttl(Duration::from_secs(2));
         let Ok(lock) = request.wait(Duration::from_secs(5)).acquire().await else {
             sleep(Duration::from_millis(200)).await;
             continue;
         };
-        let longest_ms = if rand::random_ratio(1, 5) { 6_000 } else { 500 };
-        let time = Duration::from_millis(rand::random_range(0..longest_ms));
+        let longest_ms = if random.random_ratio(1, 5) { 6_000 } else { 500 };
+        let time = Duration::from_millis(random.random_range(0..longest_ms));
         if let Some((from_ns, until_ns)) = believe(&lock, time).await {
             println!("belief {key} {} {from_ns} {until_ns}", lock.token());
         }
