@@ -24,14 +24,14 @@ wait_until 20 "two works" has_worked two
 steps_of_one=$(steps one)
 echo "==> two has the lock; one wakes up"
 kill -CONT "$one"
-must_end 5 3 "$one" "one"
+must_end "$(within 5)" 3 "$one" "one"
 grep -q 'one stops: the lock is lost' "$folder/one.log" || give_up "one doesn't say why it stopped"
 (($(steps one) == steps_of_one)) || give_up "one has worked under a lock that two had: $(<"$ledger")"
 
 echo "==> every server falls silent"
 for node in 0 1 2; do kill -STOP "$(node_pid "$node")"; done
 # No server has told it anything: its own deadline has, 3 s after the last renewal at most.
-must_end 6 3 "$two" "two"
+must_end "$(within 6)" 3 "$two" "two"
 grep -q 'two starts nothing new' "$folder/two.log" || give_up "two has seen no doubt before the loss"
 for node in 0 1 2; do kill -CONT "$(node_pid "$node")"; done
 

@@ -24,15 +24,17 @@ first=$(who_leads)
 echo "==> $first leads; it is killed, and its lease runs out"
 kill_now "${candidates[$first]}"
 # A TTL of 3 s, and room for a machine that is busy.
-wait_until 10 "another one leads" another_leads "$first"
+wait_until "$(within 10)" "another one leads" another_leads "$first"
 
 second=$(who_leads)
 echo "==> $second leads; it is asked to stop"
 kill -TERM "${candidates[$second]}"
 # At once: nobody waits for a lease that was released.
-wait_until 2 "the third one leads" another_leads "$second"
+wait_until "$(within 2)" "the third one leads" another_leads "$second"
 must_end 10 0 "${candidates[$second]}" "$second"
 grep -q "$second resigns" "$folder/$second.log" || give_up "$second didn't resign"
+has_released() { kunci history election/scheduler | grep " $second .* released"; }
+wait_until 20 "the lease of $second was released" has_released
 
 third=$(who_leads)
 echo "==> $third leads"

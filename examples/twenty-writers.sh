@@ -37,7 +37,7 @@ node=
 # The protected work: read the last number, take a moment, append the next one. The file is the counter.
 cat >"$folder/append" <<'APPEND'
 read -r last _ < <(tail -n 1 "$LEDGER") || last=0
-sleep 0.00$((RANDOM % 8 + 1))
+sleep 0.00$((last % 8 + 1))
 echo "$((last + 1)) ${KUNCI_FENCING_TOKEN:-0} $1" >>"$LEDGER"
 APPEND
 

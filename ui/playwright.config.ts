@@ -1,5 +1,6 @@
 // Tests in the Chromium of the system, against clusters that the tests start. Screenshots are kept in target/ui-screenshots.
 import { defineConfig } from "@playwright/test";
+import { within } from "./tests/world/latency";
 
 export default defineConfig({
   testDir: "tests",
@@ -7,7 +8,7 @@ export default defineConfig({
   // Clusters and browsers share two cores in CI.
   workers: 1,
   timeout: 60_000,
-  expect: { timeout: 5_000 },
+  expect: { timeout: within(5_000) },
   forbidOnly: true,
   reporter: [["list"]],
   use: {

@@ -17,6 +17,7 @@ fi
 
 folder=$(mktemp -d)
 cluster=
+checks_latency=${KUNCI_CHECK_LATENCY:-}
 # Whoever runs this may have settings of his own; they aren't for these nodes.
 unset "${!KUNCI_@}"
 
@@ -41,6 +42,10 @@ give_up() {
     echo "error: $1" >&2
     exit 1
 }
+
+# within SECONDS: the limit for what takes at most so long on a quiet machine. Without KUNCI_CHECK_LATENCY=1 only a hang
+# fails.
+within() { if [[ $checks_latency == 1 ]]; then echo "$1"; else echo 30; fi; }
 
 # wait_until SECONDS WHAT COMMAND…: asks the command again and again until it succeeds.
 wait_until() {

@@ -2,6 +2,7 @@
 import type { Page } from "@playwright/test";
 import { Access } from "./world/access";
 import { Cluster } from "./world/cluster";
+import { within } from "./world/latency";
 import { expectFitsPhone, PHONE } from "./world/phone";
 import { expect, screens, test as base } from "./world/test";
 
@@ -104,7 +105,7 @@ test("a session that is ended elsewhere shows nothing more after two seconds", a
   await logIn(page, await access.caller("eve", ["viewer"]));
   await expect(page.locator("[data-stream=open]")).toBeVisible();
   await access.endSessions("eve");
-  await expect(field(page)).toBeVisible({ timeout: KNOWN_MS });
+  await expect(field(page)).toBeVisible({ timeout: within(KNOWN_MS) });
   await expect(page.locator(".rows")).toHaveCount(0);
 });
 

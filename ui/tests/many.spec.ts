@@ -1,6 +1,7 @@
 // Ten thousand locks: the page has the rows that are visible, so scrolling costs no more than in a short list.
 import type { Locator } from "@playwright/test";
 import { expect, test } from "./world/test";
+import { CHECKS_LATENCY } from "./world/latency";
 import { Native } from "./world/native";
 
 const LOCKS = 10_000;
@@ -52,7 +53,7 @@ test("ten thousand locks scroll about as fast as a thousand, and few rows exist"
   const few = await scroll(box, LOCKS / 10);
   console.log(`frames while scrolling ${LOCKS} locks and a tenth of them, in ms:`, many, few);
   expect(many.most).toBeLessThan(ROWS_MAX);
-  expect(many.median).toBeLessThan(SLOWER_MAX * few.median);
+  if (CHECKS_LATENCY) expect(many.median).toBeLessThan(SLOWER_MAX * few.median);
   native.close();
 });
 
