@@ -30,6 +30,7 @@ go test -vet=off -count=1 -parallel=4 -timeout=5m ./...
 
 go doc -all . >"$out/docs/kunci.txt"
 go doc -all ./kuncitest >"$out/docs/kuncitest.txt"
+go run dev/names/main.go $module >"$out/names.txt"
 go run dev/pack/main.go "$out/dist" $module $version "$repo"/LICENSE-{MIT,APACHE}
 
 cd "$out/project"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests and builds the Java libraries, tries the installed jars, and leaves target/sdk/java/{dist,docs,player}.
+# Tests and builds the Java libraries, tries the installed jars, and leaves target/sdk/java/{dist,docs,names.txt,player}.
 set -euo pipefail
 KUNCI_BIN=$(realpath "${KUNCI_BIN:-$(dirname "$0")/../../target/debug/kunci}")
 export KUNCI_BIN
@@ -39,5 +39,8 @@ find . -name '*.java' -exec java "${quick[@]}" -jar "$repository"/com/google/goo
 libraries=$(find "$repository"/{org/{junit,apiguardian,jspecify,springframework},net/javacrumbs} -name '*.jar' | paste -sd: -)
 javadoc "${quick[@]/#/-J}" -quiet -Xdoclint:all,-missing -Werror -encoding UTF-8 -notimestamp -windowtitle kunci \
     -cp "$libraries" -sourcepath "$(printf '%s\n' kunci-*/src/main/java | paste -sd: -)" -subpackages kunci -d "$out/docs"
+
+javac "${quick[@]/#/-J}" -Xlint:all -Werror -encoding UTF-8 -d "$out/build/names" dev/Names.java
+java "${quick[@]}" -cp "$out/build/names:$out/dist/*:$libraries" Names "$out"/dist/*.jar >"$out/names.txt"
 
 conformance/build.sh "$client" "$out"

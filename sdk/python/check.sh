@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the Python library, and leaves its wheel, its reference and its players in target/sdk/python.
+# Checks the Python library, and leaves its wheel, reference, public names and players in target/sdk/python.
 # It needs Python 3.11 or later (PYTHON, or python3) and the program kunci (KUNCI_BIN).
 set -euo pipefail
 
@@ -29,6 +29,7 @@ rm -rf "$out"/{dist,docs,project}
 # The README's examples run in the project, which has nothing but the wheel. -B keeps the tree clean.
 KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -B -m pytest --quiet -p no:cacheprovider
 "$tools/python" reference.py "$out/docs"
+"$tools/python" names.py >"$out/names.txt"
 
 for player in player player-asyncio; do
     printf '#!/usr/bin/env bash\nexec %q -B -E %q\n' "$out/project/bin/python" "$here/conformance/${player/-/_}.py" >"$out/$player"

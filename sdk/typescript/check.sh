@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the library, and leaves its package, its reference docs and its player in target/sdk/typescript.
+# Checks the library, and leaves its package, reference docs, public names and player in target/sdk/typescript.
 set -euo pipefail
 
 sdk=$(cd "$(dirname "$0")" && pwd)
@@ -23,6 +23,7 @@ wait "$docs"
 ln -s "$sdk/node_modules" "$out/node_modules"
 echo '{ "private": true, "type": "module" }' | tee "$out/build/package.json" > "$out/project/package.json"
 npm install --offline --no-audit --no-fund --prefix "$out/project" "$out"/dist/*.tgz
+node "$out/build/dev/names.js" "$out/project/node_modules/kunci-client" > "$out/names.txt"
 cp -R "$out"/build/{conformance,examples} "$out/project"
 cat > "$out/player" << 'END'
 #!/bin/sh
