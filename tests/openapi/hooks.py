@@ -35,7 +35,7 @@ def before_call(context, case, kwargs):
         # After a closure of everything no acquire would be granted any more.
         if case.path == "/closures/{id}" and case.body.get("prefix") == "":
             case.body["prefix"] = "closed/"
-        # From then on the node would refuse all other calls. crates/server/tests/access.rs tries each in that mode.
+        # From then on the node would refuse all other calls. tests/system/server/access.rs tries each in that mode.
         if case.body.get("mode") == "required":
             case.body["mode"] = "trial"
         # The node connects to the peer that it is to add, and a test must reach no other machine.

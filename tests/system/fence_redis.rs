@@ -1,9 +1,7 @@
 //! `kunci fence redis` against a real Redis.
 #![expect(
     clippy::unwrap_used,
-    clippy::expect_used,
     clippy::panic,
-    clippy::print_stderr,
     reason = "a test fails by a panic, in its helpers too, and says what a server said"
 )]
 

@@ -226,5 +226,5 @@ fn the_commands_that_set_everything_up_are_the_two_that_are_tested_elsewhere() {
 
     let [(_, set_up)] = &blocks(page, "sh")[..] else { panic!("expected one `sh` block") };
 
-    assert_eq!(set_up.lines().collect::<Vec<_>>(), ["bash examples/twenty-writers.sh", "cargo xtask test"]);
+    assert_eq!(set_up.lines().collect::<Vec<_>>(), ["bash examples/twenty-writers.sh", "cargo test"]);
 }

@@ -1,9 +1,7 @@
 //! The fence in a real Redis 7: by the function library and by the script, which must be the same.
 #![expect(
     clippy::unwrap_used,
-    clippy::expect_used,
     clippy::panic,
-    clippy::print_stderr,
     reason = "a test fails by a panic, in its helpers too, and says what a server said"
 )]
 

@@ -1,5 +1,5 @@
 //! What a cycle of acquire and release costs while the retry window fills and rolls:
-//! `cargo bench --package kunci-core --bench cycles`.
+//! `cargo bench --package kunci-microbench --bench cycles`.
 //!
 //! Owns: the load of `kunci bench` with 512 callers, as a replica gets it. Each entry is decoded, applied and dropped.
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a tool for measuring")]

@@ -1,4 +1,4 @@
-//! How long a command takes on tables of several sizes: `cargo bench --package kunci-core --bench time`.
+//! How long a command takes on tables of several sizes: `cargo bench --package kunci-microbench --bench time`.
 //!
 //! Owns: a table whose size stays the same while it is measured: outside of the measured time, acquired resources are
 //! released and ended requests forgotten. A clone of a full table would measure something else: it shares its

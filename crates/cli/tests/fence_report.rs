@@ -1,5 +1,4 @@
 //! A rejection that a protected resource reports, at a real node.
-#![expect(clippy::unwrap_used, reason = "a test fails by a panic, in its helpers too")]
 
 use kunci_client::Client;
 use kunci_fence::Rejected;

@@ -2,6 +2,6 @@
 
 mod due;
 mod measures;
+mod replay;
 mod seen_at;
 mod shares;
-mod transcripts;

@@ -1,19 +1,19 @@
 //! Several replicas: who belongs, who leads, and that both change without losing anything.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
+#![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 mod digests;
 mod late_answers;
 mod order;
 
-use crate::cluster_support::{Cluster, Node, until};
-use crate::replica_support;
 use kunci_core::command::{Acquire, Command};
 use kunci_core::key::KeyRequest;
 use kunci_core::reply::Repeated;
 use kunci_harness::assert_latency;
 use kunci_harness::commands::{acquire, grant, held};
+use kunci_harness::replica;
+use kunci_harness::replica_cluster::{Cluster, Node, until};
 use kunci_replica::{ChangeRefused, Lead, NoLead, NodeRole, Refusal, Removal, Replica, ReplicaConfig};
 use kunci_types::{NodeId, Origin, Wait};
 use std::time::Duration;
@@ -306,7 +306,7 @@ async fn a_cluster_that_was_down_altogether_comes_back_with_everything() {
 async fn a_folder_with_a_node_forms_no_second_cluster() {
     let cluster = Cluster::of(1).await;
     cluster.nodes[0].replica.stop().await;
-    let (endpoint, member) = replica_support::endpoint().await;
+    let (endpoint, member) = replica::endpoint().await;
     let refused = Replica::form(ReplicaConfig::new(&cluster.nodes[0].data, member), endpoint, None)
         .await
         .err()

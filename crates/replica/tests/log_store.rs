@@ -1,6 +1,5 @@
 //! The log keeps openraft's storage contract, together with a state machine over our snapshot files.
 
-#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
 use kunci_harness::log_store::{append, entry, texts, vote};

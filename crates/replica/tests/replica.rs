@@ -3,13 +3,11 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-use crate::replica_support;
 use kunci_core::command::{Acquire, Command, Proof, Release, Renew, Renewal, RequestIdFrom};
-use kunci_core::reply::{
-    AcquireRefusal, AcquireReply, Grant, LeaseEnd, ReleaseReply, RenewReply, Repeated, Reply,
-};
+use kunci_core::reply::{AcquireRefusal, AcquireReply, Grant, LeaseEnd, ReleaseReply, Repeated, Reply};
 use kunci_harness::assert_latency;
-use kunci_harness::log_store as log_store_support;
+use kunci_harness::log_store;
+use kunci_harness::replica;
 use kunci_replica::data_folder::{DataFolder, Expected};
 use kunci_replica::log_store::LogOptions;
 use kunci_replica::raft_types::{EntryBytes, LogId, Payload};
@@ -24,7 +22,7 @@ use std::time::Duration;
 const HOLD: Duration = Duration::from_secs(20);
 
 async fn open(data: &Path) -> Replica {
-    replica_support::serving(data).await
+    replica::serving(data).await
 }
 
 fn name(text: &str) -> ResourceName {
@@ -294,7 +292,7 @@ async fn an_unknown_entry_stops_the_replica_in_plain_words() {
     drop(replica);
     append_of_a_later_release(data.path()).await;
 
-    let opened = replica_support::alone(ReplicaConfig::new(data.path(), Member::default())).await;
+    let opened = replica::alone(ReplicaConfig::new(data.path(), Member::default())).await;
     let why = match opened {
         Ok(replica) => tokio::time::timeout(Duration::from_secs(10), replica.failed()).await.unwrap(),
         Err(error) => error.to_string(),
@@ -313,9 +311,9 @@ async fn a_failed_purge_ends_an_idle_replica() {
         log: LogOptions { file_records_max: 2, ..LogOptions::default() },
         ..ReplicaConfig::new(data.path(), Member::default())
     };
-    let replica = replica_support::alone(config).await.unwrap();
+    let replica = replica::alone(config).await.unwrap();
     assert!(replica.serving(Duration::from_secs(10)).await);
-    let oldest = log_store_support::log_files(&data.path().join("log")).remove(0);
+    let oldest = log_store::log_files(&data.path().join("log")).remove(0);
     std::fs::remove_file(oldest).unwrap();
 
     // What it covers leaves the log, and the file that is to go is gone.
@@ -334,10 +332,10 @@ async fn append_of_a_later_release(data: &Path) {
     bytes.extend(0_u64.to_be_bytes());
     bytes.extend(1_u32.to_be_bytes());
     bytes.push(200);
-    let mut later = log_store_support::entry(last.index + 1, "");
+    let mut later = log_store::entry(last.index + 1, "");
     later.log_id = LogId { index: last.index + 1, ..last };
     later.payload = Payload::Normal(EntryBytes(bytes.into()));
-    log_store_support::append(&mut log, [later]).await.unwrap();
+    log_store::append(&mut log, [later]).await.unwrap();
 }
 
 /// No quota limits renewals. So a caller can send any number of them, and must pay for that alone.
@@ -361,33 +359,6 @@ async fn a_flood_of_renewals_holds_up_no_other_callers_renewal_or_release() {
     let entries: Vec<_> = answers.into_iter().map(|answer| answer.unwrap().position.index).collect();
     assert!(entries[0] < entries[19], "the flood takes several entries");
     assert_eq!(entries[20..], [entries[0]; 2]);
-    replica.stop().await;
-}
-
-/// Case C114 and its kind: beyond its bound the queue refuses at once, and renewals keep their own place.
-#[tokio::test]
-async fn an_overloaded_node_refuses_at_once_and_still_takes_renewals() {
-    let data = tempfile::tempdir().unwrap();
-    let replica = open(data.path()).await;
-    let held = granted(&replica, acquire("a", Wait::Try)).await;
-    let stale = || {
-        let proof = Proof::LeaseId(LeaseId::from_bytes([9; 16]));
-        Command::Release(Release { resource: name("other"), proof, close_for: None })
-    };
-    // On this one thread nothing is proposed until all of these have been submitted.
-    let flood: Vec<_> = (0..70_000).map(|_| replica.propose(stale())).collect();
-    let renewal = Renewal { resource: name("r"), proof: Proof::LeaseId(held.lease_id), ttl: None };
-    let renew = replica.propose(Command::Renew(Renew { leases: vec![renewal] }));
-    let (flooded, renewed) = futures::future::join(futures::future::join_all(flood), renew).await;
-
-    let refused = flooded.iter().filter(|outcome| **outcome == Err(Refusal::Overloaded)).count();
-    let decided = flooded.iter().filter(|outcome| outcome.is_ok()).count();
-    assert_eq!((decided, refused), (65_536, 70_000 - 65_536));
-    let renewed = renewed.unwrap().value;
-    assert!(
-        matches!(&renewed, Reply::Renew(leases) if matches!(leases[..], [RenewReply::Renewed { .. }])),
-        "{renewed:?}"
-    );
     replica.stop().await;
 }
 

@@ -3,8 +3,8 @@
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-use crate::http_support::{Node, SOON};
 use kunci_harness::assert_latency;
+use kunci_harness::http_node::{Node, SOON};
 use kunci_replica::Member;
 use kunci_server::clients::{self, ClientTls, ClientTlsFiles};
 use kunci_server::doors::DoorSettings;

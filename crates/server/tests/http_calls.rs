@@ -1,10 +1,8 @@
 //! Every HTTP call over a real socket and a real replica: what it answers and what it refuses.
 
-#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
-
 mod http_kinds;
 
-use crate::http_support::{Node, until};
+use kunci_harness::http_node::{Node, until};
 use kunci_server::http::openapi_json;
 use serde_json::{Value, json};
 

@@ -3,9 +3,9 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
 
-use crate::http_support;
-use crate::http_support::cluster::three;
-use crate::http_support::{Node, Opening, Reply, SOON, connect, until};
+use kunci_harness::http_node;
+use kunci_harness::http_node::cluster::three;
+use kunci_harness::http_node::{Node, Opening, Reply, SOON, connect, until};
 use kunci_replica::{Replica, ReplicaConfig};
 use kunci_server::http::{HttpLimits, openapi_json};
 use kunci_server::service::Service;
@@ -154,7 +154,7 @@ async fn a_node_that_was_taken_in_meanwhile_refuses_to_form_a_cluster() {
     let mut new = opening().await;
     let mut init = connect(new.address).await;
     let body = json!({});
-    init.send(&http_support::request("POST", "/cluster/init", &body)).await;
+    init.send(&http_node::request("POST", "/cluster/init", &body)).await;
     let peer = new.me.peer.clone();
     let invited = async {
         let invited = new.peers.invitation(&new.me, None).await;
@@ -210,7 +210,7 @@ async fn members_are_added_replaced_removed_and_moved_by_any_node() {
     check_body(&raised, "post", "/cluster/raise-level");
 
     // The third goes, and a new node comes in its place.
-    let fourth = http_support::cluster::replace(&second, &third).await;
+    let fourth = http_node::cluster::replace(&second, &third).await;
     assert_eq!(fourth.replica.node_id(), NodeId::new(4));
     until("the new node has taken the place", async || {
         let cluster = first.get("/cluster").await;

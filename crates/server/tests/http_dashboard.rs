@@ -1,8 +1,6 @@
 //! The dashboard as a browser gets it: its files, and what their headers forbid.
 
-#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
-
-use crate::http_support::Node;
+use kunci_harness::http_node::Node;
 use serde_json::Value;
 
 /// The page is there without Node, asks no other host, and can't be framed.

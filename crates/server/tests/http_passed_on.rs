@@ -3,14 +3,14 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
 
-use crate::http_support::cluster::{join, leader, three, three_with};
-use crate::http_support::{Connection, Node, Reply, SOON, request, until};
 use http::header::CONTENT_TYPE;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Bytes;
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use kunci_harness::assert_latency;
+use kunci_harness::http_node::cluster::{join, leader, three, three_with};
+use kunci_harness::http_node::{Connection, Node, Reply, SOON, request, until};
 use kunci_replica::Lead;
 use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};

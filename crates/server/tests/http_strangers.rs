@@ -1,8 +1,6 @@
 //! Who asks by another name, from another site, or for something that the call doesn't know.
 
-#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
-
-use crate::http_support::{Node, Reply};
+use kunci_harness::http_node::{Node, Reply};
 use kunci_server::http::{HttpLimits, openapi_json};
 use serde_json::{Value, json};
 

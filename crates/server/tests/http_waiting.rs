@@ -2,8 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-use crate::http_support::{Node, SOON, request, until};
 use kunci_harness::assert_latency;
+use kunci_harness::http_node::{Node, SOON, request, until};
 use kunci_server::http::HttpLimits;
 use serde_json::{Value, json};
 use std::time::Duration;

@@ -1,8 +1,6 @@
-//! The page of metrics, and what one node shows. A cluster's numbers under load: `tests/system/metrics.rs`.
+//! The page of metrics, and what one node shows. A cluster's numbers under load: `tests/system/cluster/metrics.rs`.
 
-#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
-
-use crate::http_support::{Node, until};
+use kunci_harness::http_node::{Node, until};
 use kunci_server::metrics::page;
 use serde_json::json;
 use std::collections::BTreeSet;

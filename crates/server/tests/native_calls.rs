@@ -2,8 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-use crate::native_support::{Client, Node, Opening, field, gist, three, until};
 use kunci_harness::assert_latency;
+use kunci_harness::native_node::{Client, Node, Opening, field, gist, three, until};
 use kunci_replica::{Lead, NoLead};
 use kunci_server::native::NativeLimits;
 use std::time::Duration;

@@ -3,11 +3,11 @@
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
-use crate::native_support::{Client, Node, three, until};
 use kunci_api::AccessToken;
 use kunci_api::native::{Answer, Line, Op};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_core::reply::{ChangeAccessReply, Reply};
+use kunci_harness::native_node::{Client, Node, three, until};
 use kunci_types::{
     AccessMode, AccessRight, AccessRule, AccessTokenKind, AccessTokenRecord, CallerName, CallerRecord,
     ResourceScope, RoleName,

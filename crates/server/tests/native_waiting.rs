@@ -2,7 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
-use crate::native_support::{Client, Node, field, gist, until};
+use kunci_harness::native_node::{Client, Node, field, gist, until};
 use kunci_server::native::NativeLimits;
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,10 +1,6 @@
 //! The product's stores keep their promises on the simulated disk, as they do on real files.
 
-#![expect(
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test that can't set up its files should fail on the spot"
-)]
+#![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 
 // The helpers of the product's own tests of its stores.
 

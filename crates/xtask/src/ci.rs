@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 const FIRST: [&str; 3] = ["cargo xtask fmt --check", "cargo xtask tidy", "cargo xtask layers"];
 
 /// What every commit has to pass.
-const STEPS: [&str; 14] = [
+const STEPS: [&str; 15] = [
     "cargo test --locked --no-fail-fast",
     "cargo xtask clippy",
     "cargo xtask docs",
@@ -19,6 +19,7 @@ const STEPS: [&str; 14] = [
     "cargo xtask semver",
     "cargo xtask system tools",
     "cargo xtask sim",
+    "cargo xtask system model",
     "cargo xtask system",
     "cargo xtask system faults",
     "cargo xtask examples",
@@ -49,7 +50,7 @@ const FULL_STEPS: [&str; 13] = [
 const TICK: Duration = Duration::from_millis(10);
 
 /// A step that has ended.
-struct Outcome {
+struct EndedStep {
     command: String,
     took: Duration,
     processor_time: Duration,
@@ -77,7 +78,7 @@ pub(crate) fn run_steps(repo: &Repo, first: &[&str], steps: &[impl AsRef<str>]) 
 }
 
 #[expect(clippy::disallowed_methods, reason = "CI's own time; no product code runs here")]
-fn run_step(repo: &Repo, command: &str) -> Outcome {
+fn run_step(repo: &Repo, command: &str) -> EndedStep {
     println!("==> {command}");
     // The table is advice: a system without `/proc` shows zeros in it.
     let used = || processor_time_of_children().unwrap_or_default();
@@ -88,13 +89,13 @@ fn run_step(repo: &Repo, command: &str) -> Outcome {
     let (took, processor_time) = (started.elapsed(), used().saturating_sub(used_before));
     let verdict = if result.is_ok() { "ok" } else { "FAILED" };
     println!("==> {verdict} after {} s, with {} s of a processor", took.as_secs(), processor_time.as_secs());
-    Outcome { command: command.to_owned(), took, processor_time, result }
+    EndedStep { command: command.to_owned(), took, processor_time, result }
 }
 
 /// Prints the table, and fails if a step did.
-fn close(outcomes: &[Outcome]) -> anyhow::Result<()> {
+fn close(outcomes: &[EndedStep]) -> anyhow::Result<()> {
     println!("==> {:>6} {:>10}", "took", "processor");
-    for Outcome { command, took, processor_time, result } in outcomes {
+    for EndedStep { command, took, processor_time, result } in outcomes {
         let mark = if result.is_ok() { "" } else { "  FAILED" };
         println!("{:>8} s {:>8} s  {command}{mark}", took.as_secs(), processor_time.as_secs());
     }

@@ -9,6 +9,7 @@
 
 mod bench_peers;
 mod ci;
+mod compatibility;
 mod deny;
 mod dist;
 mod docs;
@@ -27,6 +28,7 @@ mod release;
 mod repo;
 mod run;
 mod sdk;
+mod semver;
 mod sim;
 mod site;
 mod soak;
@@ -137,7 +139,7 @@ enum Task {
     /// Builds that release first, into target/before.
     Upgrade {
         /// The tag of the earlier release, such as v0.1.0, or any other commit.
-        #[arg(value_name = "TAG", default_value = release::LAST)]
+        #[arg(value_name = "TAG", default_value = release::BASELINE)]
         from: String,
     },
     /// Count what each command costs on a table of 1,000 resources and on one of 1,000,000; more than twice fails.
@@ -220,6 +222,18 @@ enum Task {
     ///
     /// docs/releasing.md says what to do before and after.
     Release(release::ReleaseArgs),
+    /// Check with cargo-semver-checks that programs written against the released crates still compile.
+    ///
+    /// The pinned cargo-semver-checks is built into target/tools when it isn't there, which takes some minutes.
+    Semver,
+    /// Check that no command, flag, setting, route, metric or public name of a library is gone: see tests/compatibility.
+    ///
+    /// Run `cargo xtask sdk` first.
+    Compatibility {
+        /// Add new names to the lists.
+        #[arg(long)]
+        write: bool,
+    },
     /// Check licences, banned crates, duplicate versions and sources of all dependencies with cargo-deny.
     ///
     /// The pinned cargo-deny is installed into target/tools when it isn't there: by micromamba, or else built.
@@ -279,6 +293,8 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Dist => dist::run(&repo),
         Task::Packages { program, parts } => packages::run(&repo, program.as_deref(), parts),
         Task::Release(args) => release::run(&repo, args),
+        Task::Semver => semver::run(&repo),
+        Task::Compatibility { write } => compatibility::run(&repo, &sim::kunci(&repo)?, *write),
         Task::Deny => deny::run(&repo),
     }
 }

@@ -35,7 +35,7 @@ const TOOLS: [Tool; 2] = [
     Tool { program: "docker-compose", package: "docker-compose", version: "5.5.1", fallback_crate: None },
 ];
 
-/// The step of CI: packs `program`, or else the `kunci` of the tests, and runs these parts of the checks, or else all.
+/// The step of `ci --full`: packs `program`, or else the `kunci` of the tests, and runs these parts of the checks, or else all.
 pub(crate) fn run(repo: &Repo, program: Option<&Path>, parts: &[String]) -> anyhow::Result<()> {
     let scripts = Scripts::provide(repo)?;
     let program = match program {

@@ -9,8 +9,8 @@ use anyhow::{Context, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The last commit that counts as released: programs and data of its time keep working.
-pub(crate) const LAST: &str = "16a69469";
+/// The commit that counts as the first release: programs and data of its time keep working.
+pub(crate) const BASELINE: &str = "16a694699891060ba7338deefffbc21a94cde0fe";
 
 /// The libraries for users, and the crates that they stand on.
 pub(crate) const CRATES: [&str; 6] =

@@ -55,9 +55,6 @@ pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyho
 /// Builds the harness and runs it with `arguments`. With none it plays the scenarios with all libraries, and `soak` takes all
 /// libraries too unless a player is named.
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
-    // With examples among the targets, the dependencies have the features that they have in tests.
-    let programs = ["--examples", "--bin", "kunci-conformance", "--bin", "rust-player"];
-    run::cargo(repo, &[&["build", "--locked", "--workspace"], &programs[..]].concat())?;
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {
         [] => [&PLAY[..], &[WORKER_PLAYER]].concat(),
@@ -67,13 +64,13 @@ pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<(
     for player in PLAYERS {
         ensure!(repo.root().join(player).exists(), "{player} is missing: `cargo xtask sdk` builds it");
     }
-    let rust = repo.target().join("debug/rust-player");
+    let rust = sim::build(repo, "rust-player")?;
     let rust = rust.strip_prefix(repo.root()).unwrap_or(&rust).to_string_lossy();
     harness(repo, &[&start[..], &[&*rust], &PLAYERS].concat())
 }
 
 fn harness(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {
-    let mut command = Command::new(repo.target().join("debug/kunci-conformance"));
+    let mut command = Command::new(sim::build(repo, "kunci-conformance")?);
     // Three unoptimised nodes take a quarter of a core while they do nothing, and each scenario has its own.
     command.args(arguments).env("KUNCI_BIN", sim::kunci(repo)?);
     command.current_dir(repo.root()).stdin(Stdio::null());

@@ -1,6 +1,6 @@
 //! Checks with cargo-semver-checks that the published crates still have the interface of the first release.
 
-use crate::release::CRATES;
+use crate::release::{BASELINE, CRATES};
 use crate::repo::Repo;
 use crate::run;
 use anyhow::{Context, ensure};
@@ -10,9 +10,6 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-
-/// The commit that counts as the first release.
-const BASELINE: &str = "16a694699891060ba7338deefffbc21a94cde0fe";
 
 /// The `links` key of aws-lc-sys in the lock file of [`BASELINE`].
 const BASELINE_C_LIBRARY: &str = "aws_lc_0_47_0";

@@ -12,6 +12,11 @@ use std::process::{Command, Stdio};
 /// Lets the simulator seed tokio's own generator (see crates/sim/src/runtime.rs), and plant bugs (crates/sim/src/plants.rs).
 const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
 
+/// The members that are built in the profile `sim`. Each command names all, so that all get the same features and share what
+/// is compiled.
+pub(crate) const PACKAGES: [&str; 5] =
+    ["kunci-cli", "kunci-conformance", "kunci-model", "kunci-sim", "kunci-system-tests"];
+
 /// The checks of the simulator itself: whether a seed always gives the same world, and whether planted bugs are found.
 const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-plants"]];
 
@@ -43,18 +48,24 @@ fn simulate(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> 
     run::shown(command)
 }
 
-/// Builds `kunci-sim` or `kunci`, optimised and with every assertion, and returns its path.
-fn build(repo: &Repo, program: &str) -> anyhow::Result<PathBuf> {
+/// Builds a program, optimised and with every assertion, and returns its path.
+pub(crate) fn build(repo: &Repo, program: &str) -> anyhow::Result<PathBuf> {
+    let mut command = cargo(repo, "build");
+    command.args(["--bin", program]);
+    run::shown(command)?;
+    Ok(repo.target().join("sim").join(program))
+}
+
+/// A command of cargo in the profile `sim`. Its targets are still to be named.
+pub(crate) fn cargo(repo: &Repo, subcommand: &str) -> Command {
     let mut command = run::cargo_command(repo);
-    command.args(["build", "--locked", "--profile", "sim", "--bin", program]);
-    // With both packages named, both programs get the same features, and share what is compiled.
-    command.args(["--package", "kunci-sim", "--package", "kunci-cli"]);
+    command.args([subcommand, "--locked", "--profile", "sim"]);
+    command.args(PACKAGES.iter().flat_map(|name| ["--package", name]));
     let mut flags = std::env::var_os("RUSTFLAGS").unwrap_or_default();
     if !flags.is_empty() {
         flags.push(OsString::from(" "));
     }
     flags.push(FLAG);
     command.env("RUSTFLAGS", flags);
-    run::shown(command)?;
-    Ok(repo.target().join("sim").join(program))
+    command
 }

@@ -14,6 +14,7 @@ pub(crate) fn run(repo: &Repo, hours: f64) -> anyhow::Result<()> {
     let steps = [
         format!("cargo xtask sim --hours {hours}"),
         format!("PROPTEST_RNG_SEED={seed} cargo test --locked --no-fail-fast"),
+        format!("PROPTEST_RNG_SEED={seed} cargo xtask system model"),
         format!("PROPTEST_RNG_SEED={seed} cargo xtask system system oracle"),
         format!("KUNCI_FAULTS_SEED={seed} cargo xtask system faults everything:: soak::"),
         format!("cargo xtask conformance soak --seed {seed}"),

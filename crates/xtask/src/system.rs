@@ -4,26 +4,38 @@ use crate::repo::Repo;
 use crate::{programs, run, sim};
 use std::process::Command;
 
-/// The members that don't ship. With the first two, all dependencies get the features that they have in `cargo test`, and
-/// aren't compiled again.
-const PACKAGES: [&str; 10] = [
+/// The test tools. With kunci-cli among them, all dependencies have the features that they have in `cargo test`, and aren't
+/// compiled again.
+const TOOLS: [&str; 7] = [
     "kunci-cli",
-    "kunci-fence",
     "kunci-conformance",
     "kunci-harness",
-    "kunci-model",
     "kunci-oracle",
     "kunci-sim",
-    "kunci-system-tests",
     "kunci-threads",
     "xtask",
 ];
 
-const TOOLS: &str =
-    "--lib --bin kunci-conformance --bin kunci-sim --bin xtask --test model --test simulator --test threads";
+const TOOL_TARGETS: &str =
+    "--lib --bin kunci-conformance --bin kunci-sim --bin xtask --test simulator --test threads";
 
-/// The fault tests that CI leaves to `--full`, by the beginnings of their names.
-const LONG_FAULTS: [&str; 1] = ["cases::soak::a_thousand"];
+/// The fault tests of every CI run, by a part of their names: one or two for each kind of fault.
+const SHORT_FAULTS: [&str; 14] = [
+    "no_mixture_of_faults",
+    "a_stopped_holder_that_writes_late",
+    "a_leader_that_was_stopped",
+    "a_wall_clock_step",
+    "an_isolated_leader",
+    "three_lonely_nodes",
+    "a_failed_sync",
+    "a_full_disk",
+    "a_power_cut_for_all",
+    "a_member_that_lost_its_disk",
+    "after_a_partition",
+    "waiters_keep_their_places_when_the_leader_dies",
+    "a_node_that_is_killed_again_and_again",
+    "cuts_are_one_way_or_both",
+];
 
 /// The fault tests that `cargo xtask upgrade` runs.
 pub(crate) const UPGRADE_FAULTS: &str = "cases::day::";
@@ -37,7 +49,9 @@ pub(crate) enum Suite {
     Faults,
     /// The other tests of tests/faults.
     LongFaults,
-    /// Model checking, the tests of threads, and the tests of the simulator, the oracle and xtask. They need no root.
+    /// tests/model: model checking and long random histories of the lock table. They need no root.
+    Model,
+    /// The tests of threads, and those of the simulator, the oracle and xtask. They need no root.
     Tools,
 }
 
@@ -46,13 +60,18 @@ pub(crate) fn run(repo: &Repo, suite: Suite, arguments: &[String]) -> anyhow::Re
     let mut command = match suite {
         Suite::System => with_nodes(repo, "--test system --test zombie")?,
         Suite::Faults | Suite::LongFaults => with_nodes(repo, "--test faults")?,
-        Suite::Tools => cargo_test(repo, TOOLS),
+        Suite::Model => with_targets(sim::cargo(repo, "test"), "--test model"),
+        Suite::Tools => {
+            let mut cargo = run::cargo_command(repo);
+            cargo.args(["test", "--locked"]).args(TOOLS.iter().flat_map(|name| ["--package", name]));
+            with_targets(cargo, TOOL_TARGETS)
+        }
     };
     match (suite, arguments) {
-        (Suite::Faults, []) => {
-            command.args(LONG_FAULTS.iter().chain([&UPGRADE_FAULTS]).flat_map(|name| ["--skip", name]))
+        (Suite::Faults, []) => command.args(SHORT_FAULTS),
+        (Suite::LongFaults, []) => {
+            command.args(SHORT_FAULTS.iter().chain([&UPGRADE_FAULTS]).flat_map(|name| ["--skip", name]))
         }
-        (Suite::LongFaults, []) => command.args(LONG_FAULTS),
         _ => command.args(arguments),
     };
     run::shown(command)
@@ -61,25 +80,35 @@ pub(crate) fn run(repo: &Repo, suite: Suite, arguments: &[String]) -> anyhow::Re
 /// The command that runs these targets against an optimised `kunci`. Builds that, and installs the programs that tests start.
 pub(crate) fn with_nodes(repo: &Repo, targets: &str) -> anyhow::Result<Command> {
     programs::provide_for_system_tests()?;
-    let mut command = cargo_test(repo, targets);
+    let mut command = with_targets(sim::cargo(repo, "test"), targets);
     command.env("KUNCI_BIN", sim::kunci(repo)?);
     Ok(command)
 }
 
-/// The command that runs these targets. Further arguments go to the test runner.
-fn cargo_test(repo: &Repo, targets: &str) -> Command {
-    let mut command = run::cargo_command(repo);
-    command
-        .args(["test", "--locked", "--no-fail-fast"])
-        .args(PACKAGES.iter().flat_map(|name| ["--package", name]));
-    command.args(targets.split(' ')).arg("--");
-    command
+/// Names the targets of a `cargo test`. Further arguments go to the test runner.
+fn with_targets(mut cargo: Command, targets: &str) -> Command {
+    cargo.arg("--no-fail-fast").args(targets.split(' ')).arg("--");
+    cargo
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use serde_json::Value;
+
+    /// A test that was renamed would leave CI unnoticed.
+    #[test]
+    fn each_short_fault_test_exists() {
+        let files = Repo::find().unwrap().text_files().unwrap();
+        let sources: String = files
+            .into_iter()
+            .filter(|file| file.path.starts_with("tests/faults/"))
+            .map(|file| file.text)
+            .collect();
+        for name in SHORT_FAULTS {
+            assert!(sources.contains(&format!("fn {name}")), "{name}");
+        }
+    }
 
     /// So a new test program or member can't be forgotten.
     #[test]
@@ -89,7 +118,10 @@ mod tests {
         let metadata: Value = serde_json::from_str(&run::captured(cargo).unwrap()).unwrap();
         let shipped = metadata["workspace_default_members"].as_array().unwrap();
         let all = metadata["packages"].as_array().unwrap().iter();
-        let suites = format!("{TOOLS} --test system --test zombie --test faults ");
+        let suites = [
+            (&TOOLS[..], format!("{TOOL_TARGETS} ")),
+            (&sim::PACKAGES[..], "--test system --test zombie --test faults --test model ".to_owned()),
+        ];
 
         for package in all.filter(|package| !shipped.contains(&package["id"])) {
             for target in
@@ -100,7 +132,9 @@ mod tests {
                     kind => format!("--{kind} {} ", target["name"].as_str().unwrap()),
                 };
                 let name = package["name"].as_str().unwrap();
-                assert!(PACKAGES.contains(&name) && suites.contains(&flag), "nothing runs {flag}of {name}");
+                let is_run =
+                    suites.iter().any(|(packages, flags)| packages.contains(&name) && flags.contains(&flag));
+                assert!(is_run, "nothing runs {flag}of {name}");
             }
         }
     }

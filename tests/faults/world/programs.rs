@@ -19,7 +19,7 @@ const PROGRAMS: [(&str, &str); 8] = [
 
 /// The program of the nodes: what `KUNCI_BIN` names, or else the one of this build.
 ///
-/// `cargo xtask test` names an optimised one. Three unoptimised nodes under load use up two slow processors, and a test that
+/// `cargo xtask system` names an optimised one. Three unoptimised nodes under load use up two slow processors, and a test that
 /// compares times then measures the machine.
 pub(crate) fn kunci() -> PathBuf {
     kunci_harness::program().into()

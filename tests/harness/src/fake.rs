@@ -1,5 +1,7 @@
 //! A scripted server with a single lock for all resource names. A test chooses how its requests fare: the weather.
 
+pub mod commands;
+
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};

@@ -9,18 +9,30 @@
 #![expect(missing_docs, reason = "only tests use these items")]
 
 pub mod cluster;
+#[cfg(feature = "replica")]
 pub mod commands;
 pub mod console;
+#[cfg(feature = "server")]
 pub mod fake;
 pub mod fence_proxy;
+#[cfg(feature = "server")]
+pub mod http_node;
 mod isolation;
 pub mod latency;
+#[cfg(feature = "replica")]
 pub mod log_store;
+#[cfg(feature = "server")]
+pub mod native_node;
 pub mod node;
 pub mod postgres;
 pub mod processes;
+#[cfg(feature = "redis")]
 pub mod redis_server;
 pub mod releases;
+#[cfg(feature = "replica")]
+pub mod replica;
+#[cfg(feature = "replica")]
+pub mod replica_cluster;
 pub mod server;
 
 pub use isolation::{is_in_own_process, is_in_own_process_under};

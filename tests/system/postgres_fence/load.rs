@@ -2,8 +2,8 @@
 //!
 //! Owns: the load and what an inversion is. Never: a clock; every writer has its number of tokens.
 
-use super::postgres::{Database, Refused, Session};
 use super::{LEVELS, fenced};
+use kunci_harness::postgres::{Database, Refused, Session};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 

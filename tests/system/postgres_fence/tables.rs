@@ -1,7 +1,7 @@
 //! Guarded tables: every way to write one, by programs that know nothing of kunci.
 
-use super::postgres::{Database, Session};
 use super::{LEVELS, Pending, fenced};
+use kunci_harness::postgres::{Database, Session};
 
 /// A guarded table `t` with two rows, under token 5 of resource `r`.
 fn guarded(name: &str) -> (Database, Session) {

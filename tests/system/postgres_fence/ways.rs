@@ -1,7 +1,7 @@
 //! Writes that reach a guarded table without naming it. `kunci fence postgres check` reports the ways that stay open.
 
-use super::postgres::{Database, Session};
 use super::{Pending, empty, fenced};
+use kunci_harness::postgres::{Database, Session};
 use std::time::Duration;
 
 /// A partition `part` and a child `child`, each guarded under token 5 of `r`, below tables that nobody guards.

@@ -3,9 +3,7 @@
 //! Owns: the door together with the node, and beside a real Redis. Never: other people's clients; see tests/foreign.
 #![expect(
     clippy::unwrap_used,
-    clippy::expect_used,
     clippy::panic,
-    clippy::print_stderr,
     reason = "a test fails by a panic, in its helpers too, and says what a server said"
 )]
 

@@ -4,29 +4,12 @@
 //! tests/faults.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
-mod access_tokens;
-mod audit;
-mod backup;
 mod client_fixture;
 mod client_readme;
 mod data;
 mod dev;
-mod doctor;
 mod exec;
-mod forming;
-mod ipv6;
 mod kept;
-mod membership;
-mod priority;
-mod proxy;
 mod secrets;
-mod series;
-mod signals;
-mod stop;
 mod systemd;
-mod terraform;
-mod tls;
-mod top;
 mod tracing;
-mod tty;
-mod unread;

@@ -1,6 +1,6 @@
 //! `kunci acquire`: waiting, repeating, being interrupted.
 
-use crate::command_line::support::{finish, kunci, run, signal, until};
+use kunci_harness::fake::commands::{finish, kunci, run, signal, until};
 use kunci_harness::fake::{Fake, NodeCondition};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -1,7 +1,7 @@
 //! `kunci exec`: the command's environment, and the exit codes.
 
-use crate::command_line::support::{exec, kunci, run};
 use kunci_harness::assert_latency;
+use kunci_harness::fake::commands::{exec, kunci, run};
 use kunci_harness::fake::{Fake, NodeCondition, lease};
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -74,9 +74,9 @@ fn a_release_that_fails_takes_5_s_at_most_and_does_not_hide_the_commands_code() 
     let fake = Fake::start();
     let began_at = tokio::time::Instant::now();
     let running = exec(&fake, "", "sleep 0.3; exit 3").spawn().unwrap();
-    crate::command_line::support::until("it holds", || !fake.is_free());
+    kunci_harness::fake::commands::until("it holds", || !fake.is_free());
     fake.set(NodeCondition::NoQuorum);
-    let ran = crate::command_line::support::finish(running);
+    let ran = kunci_harness::fake::commands::finish(running);
     assert_eq!(ran.code, Some(3), "{ran:?}");
     assert!(ran.stderr.contains("release r: no majority"), "{ran:?}");
     assert_latency!(began_at.elapsed().as_secs_f64() < 6.5, "took {:?}", began_at.elapsed());
@@ -88,10 +88,10 @@ fn after_a_blocked_acquire_the_lease_is_renewed_before_the_command_starts() {
     let fake = Fake::start();
     fake.take();
     let waiting = exec(&fake, "--ttl 1s", "echo started").spawn().unwrap();
-    crate::command_line::support::until("it waits", || !fake.state().queue.is_empty());
+    kunci_harness::fake::commands::until("it waits", || !fake.state().queue.is_empty());
     std::thread::sleep(std::time::Duration::from_millis(100));
     fake.end_lease("released");
-    let ran = crate::command_line::support::finish(waiting);
+    let ran = kunci_harness::fake::commands::finish(waiting);
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), "started\n"));
     let verbs: Vec<String> = fake.state().log.iter().map(|(verb, _)| verb.clone()).collect();
     assert_eq!(verbs, ["acquire", "renew", "release"]);

@@ -1,8 +1,7 @@
 //! `kunci exec`: signals to the wrapper, and processes that the command leaves behind.
 
-use crate::command_line::support::{exec, finish, is_alive, pids, signal, until};
 use kunci_harness::fake::Fake;
-use std::os::unix::fs::PermissionsExt as _;
+use kunci_harness::fake::commands::{exec, finish, is_alive, pids, signal, until};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -1,7 +1,7 @@
 //! `kunci exec` on a terminal: keys, job control, pipelines, hanging up.
 
-use crate::command_line::support::{finish, is_alive, pids, signal, until};
 use kunci_harness::fake::Fake;
+use kunci_harness::fake::commands::{finish, is_alive, pids, signal, until};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};

@@ -5,12 +5,8 @@
 
 mod acquire;
 mod exec_codes;
-mod exec_interrupt;
-mod exec_loss;
 mod exec_signals;
 mod exec_terminal;
 mod secrets;
-mod silent;
-mod support;
 mod verbs;
 mod watch;

@@ -1,6 +1,6 @@
 //! Secrets that a command holds are neither lost nor passed on.
 
-use crate::command_line::support::{exec, kunci, run};
+use kunci_harness::fake::commands::{exec, kunci, run};
 use kunci_harness::fake::{Fake, NodeCondition};
 use std::fs;
 

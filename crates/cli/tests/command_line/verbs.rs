@@ -1,6 +1,6 @@
 //! Renew, release, cancel, status, and the options that all verbs share.
 
-use crate::command_line::support::{Ran, kunci, run};
+use kunci_harness::fake::commands::{Ran, kunci, run};
 use kunci_harness::fake::{Fake, NodeCondition, lease};
 use serde_json::Value;
 

@@ -1,9 +1,9 @@
 //! `kunci watch`.
 
-use crate::command_line::support::{kunci, run};
 use http::StatusCode;
 use kunci_api::{Code, Problem};
 use kunci_harness::fake::Fake;
+use kunci_harness::fake::commands::{kunci, run};
 use std::process::{Command, Stdio};
 
 fn stream(fake: &Fake, status: StatusCode, text: &str) {
@@ -87,5 +87,5 @@ fn a_closed_pipe_is_success() {
         .spawn()
         .unwrap();
     assert!(head.wait().unwrap().success());
-    assert_eq!(crate::command_line::support::finish(watching).code, Some(0));
+    assert_eq!(kunci_harness::fake::commands::finish(watching).code, Some(0));
 }

@@ -2,18 +2,8 @@
 //!
 //! Owns: the choice of the cluster, equal answers of both protocols, `exec` over the native protocol, the kinds of locks,
 //! `elect`, `nc`, and the test server. Never: a verb under network faults; `command_line` has a scripted server for them.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
+#![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 mod acquire;
-mod at_least;
 mod careful;
-mod choice;
-mod dashes;
-mod elect;
-mod exec;
-mod exec_loss;
-mod kinds;
-mod same;
 mod test_server;
-mod undecided;
-mod waiting;

@@ -1,6 +1,7 @@
 //! A cluster in memory: nodes that speak the native protocol, with faults that a test sets. On tokio's paused clock an
 //! hour takes no time.
 
+#![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test helper fails by panicking")]
 
 mod node;

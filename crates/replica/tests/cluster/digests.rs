@@ -1,8 +1,8 @@
 //! Members compare the digests of their states.
 
-use crate::cluster_support::{Cluster, Node, until};
 use kunci_core::LockTable;
 use kunci_harness::commands::grant;
+use kunci_harness::replica_cluster::{Cluster, Node, until};
 use kunci_process::files::at_once;
 use kunci_replica::snapshot_store::SnapshotStore;
 use kunci_replica::{Lead, NodeVersion};

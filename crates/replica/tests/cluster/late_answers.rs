@@ -1,7 +1,7 @@
 //! Answers that reach a leader after it was cut off.
 
-use crate::cluster_support::{Cluster, Node, until};
 use kunci_harness::commands::{grant, held};
+use kunci_harness::replica_cluster::{Cluster, Node, until};
 use std::time::Duration;
 use tokio::time::sleep;
 

@@ -1,8 +1,8 @@
 //! Commands are applied in order of arrival, also when the consensus library puts entries off.
 
-use crate::cluster_support::Cluster;
 use kunci_core::reply::AcquireReply;
 use kunci_harness::commands::acquire;
+use kunci_harness::replica_cluster::Cluster;
 use kunci_replica::{CallOutcome, LogAnswer, Replica};
 use std::ops::Range;
 use std::time::Duration;

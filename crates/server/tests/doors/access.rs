@@ -1,7 +1,7 @@
 //! Callers, rights and quotas hold at the foreign doors as at the others.
 
 use crate::doors::support::{Resp, WholeNode, token};
-use crate::http_support::until;
+use kunci_harness::http_node::until;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 

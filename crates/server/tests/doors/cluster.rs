@@ -1,7 +1,7 @@
 //! Doors at nodes that don't lead.
 
 use crate::doors::support::WholeNode;
-use crate::http_support::until;
+use kunci_harness::http_node::until;
 use kunci_replica::Lead;
 use serde_json::json;
 

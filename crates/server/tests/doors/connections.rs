@@ -1,8 +1,8 @@
 //! Which connections are served: closed doors, limits, TLS, web pages, a stop.
 
 use crate::doors::support::{Resp, WholeNode, doors, grant_over_grpc};
-use crate::http_support::{connect, until};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
+use kunci_harness::http_node::{connect, until};
 use kunci_server::clients::{ClientTls, ClientTlsFiles};
 use kunci_server::doors::DoorSettings;
 use kunci_types::{AccessMode, CallerName, CallerRecord, Identity, RoleName};
@@ -106,7 +106,7 @@ async fn a_stop_ends_the_clients_that_wait() {
     waiting.send("BLPOP signal 0").await;
     let mut watching = connect(node.address).await;
     let watch = json!({"create_request": {"key": "YQ=="}});
-    watching.send(&crate::http_support::request("POST", "/v3/watch", &watch)).await;
+    watching.send(&kunci_harness::http_node::request("POST", "/v3/watch", &watch)).await;
     until("both wait", async || node.get("/metrics").await.text.contains("\nkunci_key_watches 2\n")).await;
 
     let began = tokio::time::Instant::now();

@@ -1,7 +1,7 @@
 //! A key is seen, waited for, forced and audited as a lease is.
 
 use crate::doors::support::WholeNode;
-use crate::http_support::{connect, until};
+use kunci_harness::http_node::{connect, until};
 use serde_json::{Value, json};
 
 #[tokio::test]

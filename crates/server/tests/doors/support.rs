@@ -1,12 +1,12 @@
 //! A whole node in this process, and clients that speak a little Redis and gRPC.
 
-use crate::http_support::wire::Wire;
-use crate::http_support::{Reply, SOON, connect, request, until};
 use axum::body::Bytes;
 use futures::stream::{StreamExt as _, poll_fn, repeat};
 use http_body_util::{BodyExt as _, Full};
 use hyper_util::rt::TokioIo;
 use kunci_api::AccessToken;
+use kunci_harness::http_node::wire::Wire;
+use kunci_harness::http_node::{Reply, SOON, connect, request, until};
 use kunci_replica::{Lead, Member, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::Certificates;
 use kunci_server::audit::{Audit, AuditSettings, Leaders, Renewals};

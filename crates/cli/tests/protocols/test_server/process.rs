@@ -1,11 +1,9 @@
 //! The test server's start and end, who may drive it, and its page.
 
 use super::{Server, told};
-use kunci_harness::console::{is_as_shown, steps};
 use kunci_harness::node::{Node, free_port};
 use kunci_harness::processes::{finish, kunci, run, signal, until};
 use serde_json::json;
-use std::process::{Command, Stdio};
 
 #[test]
 fn it_ends_without_a_word_when_its_input_closes_or_a_signal_comes() {

@@ -1,7 +1,7 @@
 //! What can't be asked for is refused with the field at fault, and changes nothing.
 
 use super::{ask, has};
-use crate::http_support::Node;
+use kunci_harness::http_node::Node;
 use serde_json::json;
 
 fn names(count: usize) -> Vec<String> {

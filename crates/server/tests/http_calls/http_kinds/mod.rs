@@ -4,8 +4,8 @@
 
 mod bad_input;
 
-use crate::http_support::cluster::three;
-use crate::http_support::{Connection, Node, Reply, request};
+use kunci_harness::http_node::cluster::three;
+use kunci_harness::http_node::{Connection, Node, Reply, request};
 use serde_json::{Value, json};
 
 /// The body has these fields, and lacks those that are `null` here.

@@ -1,0 +1,60 @@
+//! The entries that earlier releases wrote, and the states that they made of them: see tests/upgrade/README.md.
+//!
+//! A file has one record for each entry of a transcript: its length as a `u32`, its bytes, and the digest of the state after it.
+
+use crate::replay::harness::names::Names;
+use crate::replay::harness::parse;
+use kunci_core::LockTable;
+use kunci_core::command::Entry;
+use kunci_harness::releases;
+use std::path::Path;
+
+/// A release that decides otherwise at a level that was released can't be in one cluster with the release before.
+#[test]
+fn the_entries_of_every_release_still_have_their_bytes_and_make_the_same_states() {
+    if let Some(release) = releases::to_write() {
+        keep(&release.join("entries"));
+    }
+    let files =
+        releases::all().into_iter().flat_map(|release| std::fs::read_dir(release.join("entries")).unwrap());
+
+    let entries: usize = files.map(|file| replay(&file.unwrap().path())).sum();
+
+    assert!(entries >= 500, "only {entries} entries were found");
+}
+
+/// Returns how many entries the file has.
+fn replay(file: &Path) -> usize {
+    let (bytes, mut table, mut count) = (std::fs::read(file).unwrap(), LockTable::new(), 0);
+    let mut rest = &bytes[..];
+    while let Some((length, record)) = rest.split_first_chunk() {
+        count += 1;
+        let (kept, after) = record.split_at(u32::from_be_bytes(*length) as usize);
+        let (digest, next) = after.split_first_chunk().unwrap();
+        let entry = Entry::decode(kept).unwrap();
+        table.apply(&entry);
+        assert!(entry.encode() == kept, "entry {count} of {} is written otherwise now", file.display());
+        assert!(
+            table.digest() == u128::from_be_bytes(*digest),
+            "entry {count} of {} makes another state now",
+            file.display()
+        );
+        rest = next;
+    }
+    count
+}
+
+fn keep(folder: &Path) {
+    for transcript in crate::replay::transcripts() {
+        let (mut names, mut table, mut bytes) = (Names::default(), LockTable::new(), Vec::new());
+        let script = std::fs::read_to_string(&transcript).unwrap();
+        for line in script.lines().filter_map(|line| line.strip_prefix('@')) {
+            let entry = parse::entry(line, &table, &mut names);
+            table.apply(&entry);
+            bytes.extend(u32::try_from(entry.encode().len()).unwrap().to_be_bytes());
+            bytes.extend(entry.encode());
+            bytes.extend(table.digest().to_be_bytes());
+        }
+        std::fs::write(folder.join(transcript.file_stem().unwrap()), bytes).unwrap();
+    }
+}

@@ -1,0 +1,174 @@
+//! `kunci backup`, with real nodes.
+
+use kunci_harness::cluster::{Dev, acquire, cluster, done, free_base_port, refused, until, voters};
+use kunci_harness::node::{Node, call, free_port};
+use serde_json::{Value, json};
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+fn json(line: &str) -> Value {
+    serde_json::from_str(&done(&format!("{line} --json"))).unwrap()
+}
+
+fn single(data: &Path) -> Node {
+    let node = Node::spawn(data, free_port(), &["--peer", &format!("127.0.0.1:{}", free_port())]);
+    until("the node serves", || node.call("GET", "/readyz", None).ok().filter(|(status, _)| *status == 200));
+    node
+}
+
+fn names_in(folder: &Path) -> Vec<String> {
+    let items = std::fs::read_dir(folder).unwrap();
+    let mut names: Vec<_> = items.map(|item| item.unwrap().file_name().into_string().unwrap()).collect();
+    names.sort();
+    names
+}
+
+/// C129, S2.
+#[test]
+fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
+    let (old_folder, new_folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let file = new_folder.path().join("nightly").display().to_string();
+    let old = Dev::start(old_folder.path(), free_base_port(), 3);
+    let follower = old.http((old.leader(&[0]) + 1) % 3);
+    let held = acquire(follower, "held", "a");
+    done(&format!("close db/ --prefix --reason migration --endpoints {follower}"));
+    let saved = json(&format!("backup save {file} --endpoints {follower}"));
+    let later = acquire(follower, "later", "a")["fencingToken"].as_u64().unwrap();
+    drop(old);
+
+    let data = new_folder.path().join("dev/node-0/data");
+    let restored = json(&format!("backup restore {file} --data {} --close-for 1h", data.display()));
+    let new = Dev::start(new_folder.path(), free_base_port(), 3);
+
+    assert_eq!((&saved["leases"], &saved["closures"]), (&json!(1), &json!(1)), "{saved}");
+    assert_eq!(restored["backup"], saved);
+    assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
+    let told = cluster(new.http(1)).unwrap();
+    assert_eq!((voters(&told), &told["clusterId"]), (vec![1, 2, 3], &restored["clusterId"]), "{told}");
+    assert_ne!(restored["clusterId"], saved["clusterId"]);
+    // The nodes that joined have the state too, and know where the first one is.
+    done(&format!("cluster transfer 2 --endpoints {}", new.http(0)));
+    assert_eq!(told["nodes"][0]["address"], new.http(0).to_string());
+    let at = new.http(0);
+    let tried = |resource: &str| refused(1, &format!("acquire {resource} --try --endpoints {at}"));
+    assert!(tried("later").contains("restored from a backup"));
+    done(&format!("open --all --endpoints {at}"));
+    assert!(tried("held").contains("closed for another 9m"), "{}", tried("held"));
+    assert!(tried("db/1").contains("migration"));
+    let renewed =
+        call(at, "POST", "/locks/held/renew", Some(&json!({ "leaseId": held["leaseId"] }))).unwrap();
+    assert_eq!(renewed.0, 409, "{renewed:?}");
+    assert!(acquire(at, "later", "b")["fencingToken"].as_u64().unwrap() > later + (1 << 40) - 10);
+    assert_eq!(call(at, "GET", "/events?after=1", None).unwrap().1["code"], "compacted");
+}
+
+/// C129: the second restore doesn't repeat the tokens of the first.
+#[test]
+fn a_restored_node_survives_a_kill_and_a_second_restore_is_ahead_of_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let (file, data) = (folder.path().join("nightly"), |name: &str| folder.path().join(name));
+    let restore = |name: &str| {
+        done(&format!("backup restore {} --data {} --close-for 0s", file.display(), data(name).display()));
+    };
+    let token = |node: &Node, resource: &str| acquire(node.http(), resource, "a")["fencingToken"].as_u64();
+    let old = single(&data("old"));
+    done(&format!("backup save {} --endpoints {}", file.display(), old.http()));
+
+    restore("first");
+    let first = single(&data("first"));
+    let before_kill = token(&first, "a");
+    first.kill();
+    let after_kill = token(&single(&data("first")), "b");
+    restore("second");
+
+    assert!(before_kill < after_kill && after_kill < token(&single(&data("second")), "a"));
+}
+
+#[test]
+fn a_file_or_a_folder_that_cannot_be_used_is_named_and_nothing_changes() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = single(&folder.path().join("old"));
+    let home = folder.path().join("home");
+    std::fs::create_dir(&home).unwrap();
+    let path = |name: &str| home.join(name).display().to_string();
+    done(&format!("backup save {} --endpoints {}", path("whole"), node.http()));
+    let whole = std::fs::read(path("whole")).unwrap();
+    std::fs::write(path("cut"), &whole[..whole.len() - 1]).unwrap();
+    std::fs::write(path("other"), "listen = \"127.0.0.1:7400\"\n").unwrap();
+
+    for (name, why) in
+        [("cut", "ends in the middle"), ("other", "doesn't begin like"), ("none", "No such file")]
+    {
+        let said = refused(1, &format!("backup restore {} --data {}", path(name), path("data")));
+        assert!(said.contains(&path(name)) && said.contains(why), "{said}");
+        let said = refused(1, &format!("backup verify {} {}", path(name), path("whole")));
+        assert!(said.contains(why) && said.contains("whole can be restored"), "{said}");
+    }
+    let said = refused(1, &format!("backup restore {} --data {}", path("whole"), home.display()));
+    assert!(said.contains("isn't empty"), "{said}");
+    let said = refused(
+        2,
+        &format!("backup restore {} --data {} --token-floor {}", path("whole"), path("data"), 1_u64 << 53),
+    );
+    assert!(said.contains("expected a number from 0 to"), "{said}");
+    refused(2, &format!("backup save {} --endpoints {}", home.display(), node.http()));
+    let at = node.http();
+    node.kill();
+    refused(69, &format!("backup save {} --endpoints {at} --patience 0s", path("whole")));
+
+    assert_eq!(names_in(&home), ["cut", "other", "whole"]);
+    assert_eq!(std::fs::read(path("whole")).unwrap(), whole);
+}
+
+/// Begins to fetch a backup, and reads no more than the beginning of its answer.
+fn stalled_reader(at: SocketAddr) -> (TcpStream, String) {
+    let mut stream = TcpStream::connect(at).unwrap();
+    stream.write_all(b"GET /backup HTTP/1.1\r\nhost: localhost\r\n\r\n").unwrap();
+    let mut status = [0; 12];
+    stream.read_exact(&mut status).unwrap();
+    (stream, String::from_utf8_lossy(&status).into_owned())
+}
+
+#[test]
+fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = single(&folder.path().join("node"));
+    let at = node.http();
+    // 8 MB: more than the sockets of both ends take.
+    let fill = |lane: u32| {
+        for number in 0..100 {
+            let names: Vec<_> = (0..16).map(|each| format!("{lane}-{number}-{each:0240}")).collect();
+            let metadata = "m".repeat(1_000);
+            let body = json!({ "clientId": "a", "leaseDurationMs": 600_000, "resources": names, "metadata": metadata });
+            let granted = call(at, "POST", "/acquire", Some(&body)).unwrap();
+            assert_eq!(granted.0, 200, "{granted:?}");
+        }
+    };
+    std::thread::scope(|scope| (0..16).for_each(|lane| drop(scope.spawn(move || fill(lane)))));
+
+    let readers = [(); 3].map(|()| stalled_reader(at));
+
+    assert_eq!(readers.each_ref().map(|(_, status)| &status[9..]), ["200", "200", "503"]);
+    acquire(at, "meanwhile", "b");
+    drop(readers);
+    let saved =
+        json(&format!("backup save {} --endpoints {at} --patience 30s", folder.path().join("f").display()));
+    assert_eq!(saved["leases"], 25_601);
+    assert!(node.words().contains("a backup was sent only in part"), "{}", node.words());
+    until("one backup is counted", || {
+        kunci_harness::node::metrics_text(at).contains("\nkunci_backups_total 1\n").then_some(())
+    });
+
+    let (mut reader, _) = stalled_reader(at);
+    let admin = json!({ "roles": ["admin"], "identities": ["dns:ops"] });
+    for (path, body) in [("/access/callers/ops", admin), ("/access/mode", json!({ "mode": "required" }))] {
+        let changed = call(at, "PUT", path, Some(&body)).unwrap();
+        assert_eq!(changed.0, 200, "{changed:?}");
+    }
+    until("the node gives up", || node.words().contains("its caller has lost the right").then_some(()));
+    let mut rest = Vec::new();
+    drop(reader.read_to_end(&mut rest));
+    assert!(!rest.ends_with(b"\r\n0\r\n\r\n"), "the answer ends as if it were whole");
+}

@@ -1,0 +1,125 @@
+//! Signals that a node gets in normal operation.
+
+use kunci_harness::cluster::{Dev, acquire, cluster, free_base_port, signal, until};
+use kunci_harness::node::{Node, free_port};
+use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use std::fs::File;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+fn pid_in(data: &Path) -> u32 {
+    until("the node has its data folder", || std::fs::read_to_string(data.join("lock")).ok()?.parse().ok())
+}
+
+fn says(node: &Node, words: &str) {
+    until(words, || node.words().contains(words).then_some(()));
+}
+
+/// Case C151: none of these signals ends a node without a message, and HUP makes it read its settings again.
+#[test]
+fn signals_have_a_meaning_or_are_told_and_ignored() {
+    let folder = tempfile::tempdir().unwrap();
+    let (data, settings) = (folder.path().join("node"), folder.path().join("kunci.toml"));
+    std::fs::write(&settings, "log_level = \"info\"\n").unwrap();
+    let flags = ["--peer", "127.0.0.1:0", "--config", settings.to_str().unwrap()];
+    let mut node = Node::spawn(&data, free_port(), &flags);
+    until("it answers", || cluster(node.http()));
+    let pid = pid_in(&data);
+    for name in ["USR1", "USR2", "ALRM"] {
+        signal(pid, name);
+        says(&node, &format!("{name} received: it means nothing to a node"));
+    }
+
+    signal(pid, "HUP");
+    says(&node, "HUP received: log_level is info, read again\n");
+    assert!(!node.words().contains("TRACE"), "{}", node.words());
+    std::fs::write(&settings, "log_level = \"trace\"\nzone = \"b\"\n").unwrap();
+    signal(pid, "HUP");
+    says(&node, "HUP received: log_level is trace, read again; a restart is needed for: zone");
+    acquire(node.http(), "a", "w");
+    says(&node, "TRACE");
+    std::fs::write(&settings, "log_level = \"loud=very\"\n").unwrap();
+    signal(pid, "HUP");
+    says(&node, "HUP received: the settings stay as they are: ");
+
+    signal(pid, "QUIT");
+    let ended = until("it stops", || node.ended());
+    assert_eq!(ended.code(), Some(0), "{}", node.words());
+    assert!(node.words().contains("QUIT received: stopping"), "{}", node.words());
+}
+
+#[test]
+fn a_smaller_limit_of_the_audit_log_holds_after_hup() {
+    let folder = tempfile::tempdir().unwrap();
+    let (data, settings) = (folder.path().join("node"), folder.path().join("kunci.toml"));
+    std::fs::write(&settings, "").unwrap();
+    let node =
+        Node::spawn(&data, free_port(), &["--peer", "127.0.0.1:0", "--config", settings.to_str().unwrap()]);
+    let is_put_aside = || {
+        let mut names = std::fs::read_dir(&data).unwrap().map(|item| item.unwrap().file_name());
+        names.any(|name| name.to_string_lossy().starts_with("audit-0"))
+    };
+    for number in 0..250 {
+        acquire(node.http(), &format!("{number:0100}"), "w");
+    }
+    until("the file is large", || {
+        std::fs::metadata(data.join("audit.jsonl")).ok().filter(|file| file.len() > 65_536)
+    });
+    assert!(!is_put_aside());
+
+    std::fs::write(&settings, "audit_file_bytes_max = 65536\n").unwrap();
+    signal(pid_in(&data), "HUP");
+
+    says(&node, "HUP received: log_level is info, read again\n");
+    acquire(node.http(), "more", "w");
+    until("the file is put aside", || is_put_aside().then_some(()));
+}
+
+/// Case C151: closing the terminal of a node stops it, unless it runs under `nohup`.
+#[test]
+fn a_closed_terminal_stops_a_node_in_good_order_and_nohup_keeps_it() {
+    for (nohup, code) in [(None, Some(0)), (Some("nohup"), None)] {
+        let folder = tempfile::tempdir().unwrap();
+        let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap();
+        grantpt(&terminal).unwrap();
+        unlockpt(&terminal).unwrap();
+        let name = ptsname(&terminal, Vec::new()).unwrap().into_string().unwrap();
+        let keys = File::options().read(true).write(true).open(name).unwrap();
+        let log = folder.path().join("log");
+        let words = || std::fs::read_to_string(&log).unwrap_or_default();
+        let http = std::net::SocketAddr::from(([127, 0, 0, 1], free_port()));
+        let mut command = Command::new("setsid");
+        command.args(["--ctty", "env", "--default-signal"]).args(nohup);
+        command.args([kunci_harness::program(), "server", "--listen", &http.to_string()]);
+        command.args(["--peer", "127.0.0.1:0", "--data", "data"]);
+        command.current_dir(folder.path()).stdin(keys).stdout(Stdio::null());
+        let mut node = command.stderr(File::create(&log).unwrap()).spawn().unwrap();
+        until("it answers", || cluster(http));
+
+        drop((terminal, command));
+        if let Some(code) = code {
+            let ended = until("it stops", || node.try_wait().unwrap());
+            assert_eq!(ended.code(), Some(code), "{}", words());
+            assert!(words().contains("HUP received: stopping"), "{}", words());
+        } else {
+            std::thread::sleep(std::time::Duration::from_millis(500));
+            assert!(cluster(http).is_some(), "{}", words());
+            node.kill().unwrap();
+            node.wait().unwrap();
+        }
+    }
+}
+
+/// Case C151, for a cluster on one machine.
+#[test]
+fn a_dev_cluster_tells_signals_that_change_nothing_and_stops_by_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut dev = Dev::start(folder.path(), free_base_port(), 1);
+    for name in ["HUP", "USR1", "USR2", "ALRM"] {
+        dev.signal(name);
+        let told = format!("{name} received: it changes nothing here");
+        until(&told, || dev.words().contains(&told).then_some(()));
+    }
+    dev.signal("QUIT");
+    assert_eq!(dev.wait().code(), Some(0), "{}", dev.words());
+}

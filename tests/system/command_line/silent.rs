@@ -1,0 +1,115 @@
+//! Every verb at a node that accepts connections and doesn't answer: the verb ends soon after its patience is over.
+
+use kunci_harness::fake::commands::{Ran, run};
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How the node behaves.
+#[derive(Clone, Copy, Debug)]
+enum Node {
+    /// It is stopped, for example by a signal: the system still accepts connections for it.
+    Stopped,
+    /// It sends half of its first line and closes the connection.
+    HalfALine,
+}
+
+impl Node {
+    fn start(self) -> SocketAddr {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        std::thread::spawn(move || {
+            let mut open: Vec<TcpStream> = Vec::new();
+            match self {
+                Self::Stopped => loop {
+                    std::thread::park();
+                },
+                Self::HalfALine => loop {
+                    let (mut stream, _) = listener.accept().unwrap();
+                    let mut first = [0];
+                    // A client that only tests whether the port is open has gone already.
+                    let _ = stream.read(&mut first);
+                    let _ = stream.write_all(if first == *b"H" { b"W H ver" } else { b"HTTP/1.1 200 O" });
+                    open.push(stream);
+                },
+            }
+        });
+        address
+    }
+}
+
+fn kunci(words: &[String]) -> Ran {
+    let mut command = Command::new(kunci_harness::program());
+    command.env_remove("KUNCI_ENDPOINTS").args(words);
+    run(command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()))
+}
+
+fn help(verb: &[String]) -> String {
+    kunci(&[verb, &["--help".to_owned()]].concat()).stdout
+}
+
+/// All verbs below this one that have no verbs of their own. They come from `--help`, so new verbs are tested too.
+fn verbs(above: &[String]) -> Vec<Vec<String>> {
+    let help = help(above);
+    let listed = help.split_once("\nCommands:\n").map_or("", |(_, listed)| listed);
+    let listed = listed.lines().take_while(|line| !line.is_empty());
+    // The next line of a wrapped description is indented further.
+    let names = listed.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
+    let names = names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
+    let below: Vec<Vec<String>> = names.map(|name| [above, &[name.to_owned()]].concat()).collect();
+    if below.is_empty() { vec![above.to_vec()] } else { below.iter().flat_map(|verb| verbs(verb)).collect() }
+}
+
+/// The arguments that a verb requires, with an example for each value.
+fn required(help: &str) -> Vec<String> {
+    let usage = help.lines().find_map(|line| line.strip_prefix("Usage: kunci ")).unwrap();
+    let words = usage.split_whitespace().filter(|word| !word.starts_with('['));
+    let value = |word: &str| match word.trim_matches(['<', '>', '.']) {
+        "N" | "ID" | "TOKEN" | "NODE" | "REVISION" => "1".to_owned(),
+        "DURATION" => "1s".to_owned(),
+        "CMD" => "true".to_owned(),
+        value if value.contains("|--") => "--lease=0123456789012345678901".to_owned(),
+        _ => "127.0.0.1:9".to_owned(),
+    };
+    words.map(|word| if word.starts_with('<') { value(word) } else { word.to_owned() }).collect()
+}
+
+/// C148: every verb ends, over both protocols.
+#[test]
+fn no_verb_waits_for_ever_at_a_node_that_says_nothing() {
+    let nodes = [Node::Stopped, Node::HalfALine].map(|node| (node, node.start()));
+    let mut running = Vec::new();
+    // `logout` only removes a file: its endpoints say which. `elect` is meant to campaign until it is stopped.
+    for verb in verbs(&[]).into_iter().filter(|verb| *verb != ["logout"] && *verb != ["elect"]) {
+        let help = help(&verb);
+        for (node, address) in nodes {
+            let asks = help.contains(" --endpoints <");
+            for value in [format!("http://{address}"), address.to_string()].into_iter().filter(|_| asks) {
+                let mut words = required(&help);
+                let options = ["--endpoints".to_owned(), value];
+                let patience = ["--patience".to_owned(), "2s".to_owned()];
+                let patience = if help.contains(" --patience <") { &patience[..] } else { &[] };
+                words.splice(verb.len()..verb.len(), options.into_iter().chain(patience.iter().cloned()));
+                running.push(std::thread::spawn(move || {
+                    let began = Instant::now();
+                    (format!("{node:?}: kunci {}", words.join(" ")), kunci(&words), began.elapsed())
+                }));
+            }
+        }
+    }
+    let ended: Vec<_> = running.into_iter().map(|running| running.join().unwrap()).collect();
+    let mut told = 0;
+    for (line, ran, took) in &ended {
+        assert!(*took < Duration::from_secs(20), "{line} took {took:?}: {ran:?}");
+        // Code 2 is right for verbs that need better arguments than this test has; the count makes sure that these are
+        // few.
+        assert!(matches!(ran.code, Some(2 | 3 | 69)), "{line}: {ran:?}");
+        assert!(!ran.stderr.is_empty(), "{line} says nothing");
+        told += usize::from(ran.code != Some(2));
+    }
+    let lines: Vec<_> =
+        ended.iter().map(|(line, ran, took)| format!("{:?} {took:.1?} {line}", ran.code)).collect();
+    assert!(told >= 40, "only {told} were asked:\n{}", lines.join("\n"));
+}

@@ -1,0 +1,92 @@
+//! A user who waits for a lock, or is refused, is told who holds it, with the same text from each verb over both
+//! protocols.
+
+use kunci_harness::server::{Server, exec, finish, kunci, run, until};
+use std::time::Duration;
+
+/// The messages without times.
+fn without_times(words: &str) -> String {
+    let is_time = |word: &&str| word.starts_with(|first: char| first.is_ascii_digit()) && word.ends_with('s');
+    words.split(' ').filter(|word| !is_time(word)).collect::<Vec<_>>().join(" ")
+}
+
+/// C152
+#[test]
+fn who_waits_and_who_is_refused_is_told_who_has_the_lock_in_the_same_words() {
+    let server = Server::start();
+    let held = run(kunci("acquire r --ttl 1m --owner w-7").args(server.option("native")));
+    assert_eq!(held.code, Some(0), "{held:?}");
+    let by = "held by w-7 under fencing token 1, for so far";
+    for protocol in ["native", "http"] {
+        for (verb, code, ends) in [("exec", 75, "; the command was not started"), ("acquire", 1, "")] {
+            let ask = |options: &str| {
+                let mut command = kunci(verb);
+                command.args(server.option(protocol)).args(options.split(' ')).arg("r");
+                if verb == "exec" {
+                    command.args(["--", "true"]);
+                }
+                let ran = run(&mut command);
+                assert_eq!((ran.code, ran.stdout.as_str()), (Some(code), ""), "{verb} {protocol}: {ran:?}");
+                without_times(&ran.stderr)
+            };
+            let begins = if verb == "exec" { "kunci: r:" } else { "kunci:" };
+            assert_eq!(ask("--try"), format!("{begins} {by}; use --wait to queue for it{ends}\n"));
+            assert_eq!(
+                ask("--wait 1s"),
+                format!(
+                    "kunci: waiting for r (first in the queue): {by}\n\
+                     {begins} the wait is over (first in the queue), and it is {by}; use a longer --wait{ends}\n"
+                )
+            );
+        }
+    }
+}
+
+/// C152: the message isn't repeated while nothing changes.
+#[test]
+fn a_new_holder_is_told_of_and_an_old_one_once() {
+    let server = Server::start();
+    let grant = |owner: &str| {
+        let ran = run(kunci(&format!("acquire r --json --owner {owner}")).args(server.option("http")));
+        ran.json()["leaseId"].as_str().unwrap().to_owned()
+    };
+    let first = grant("w-1");
+    let second = exec(&server, "r", "--owner w-2", "sleep 4").spawn().unwrap();
+    until("it waits", || server.status("r")["queueLength"] == 1);
+    let third = exec(&server, "r", "--owner w-3", "true").spawn().unwrap();
+    until("both wait", || server.status("r")["queueLength"] == 2);
+    std::thread::sleep(Duration::from_millis(2500));
+    assert_eq!(run(kunci("release r").arg(first).args(server.option("http"))).code, Some(0));
+    assert_eq!(finish(second).code, Some(0));
+    let ran = finish(third);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let said: Vec<String> = ran.stderr.lines().map(without_times).collect();
+    assert_eq!(said.len(), 2, "{said:?}");
+    assert!(
+        said[0].starts_with("kunci: waiting for r (at most number") && said[0].contains("held by w-1"),
+        "{said:?}"
+    );
+    assert!(said[1].starts_with("kunci: waiting for r (first in the queue): held by w-2"), "{said:?}");
+}
+
+/// C152: a command that waits for a lock of its own `kunci exec` is told so, also through a shell, with another lock in
+/// between, and by another verb.
+#[test]
+fn a_command_that_waits_for_its_own_lock_is_told_so() {
+    let server = Server::start();
+    let kunci = kunci_harness::program();
+    for inner in [
+        format!("{kunci} exec r --wait 1s -- true"),
+        format!("{kunci} exec other -- sh -c '{kunci} acquire r --wait 1s'"),
+        format!("{kunci} exec r --try -- true"),
+    ] {
+        let ran = run(&mut exec(&server, "r", "", &inner));
+        assert!(matches!(ran.code, Some(1 | 75)), "{ran:?}");
+        assert!(
+            ran.stderr.contains("this command runs under that very lock, so it waits for itself"),
+            "{inner}: {ran:?}"
+        );
+    }
+    let ran = run(&mut exec(&server, "r", "", &format!("{kunci} exec other --try -- true")));
+    assert_eq!((ran.code, ran.stderr.as_str()), (Some(0), ""));
+}

@@ -1,0 +1,107 @@
+//! The zeros behind the last record of an open log, and what a start makes of them (decision 46).
+
+use kunci_harness::log_store::{append, copy_of, entry, log_files, small_files, texts, vote};
+use kunci_replica::data_folder::FolderError;
+use kunci_replica::log_store::{LogOptions, LogStore};
+use openraft::storage::RaftLogStorage;
+use std::fs;
+use std::path::Path;
+
+fn lengths(folder: &Path) -> Vec<u64> {
+    log_files(folder).iter().map(|file| fs::metadata(file).unwrap().len()).collect()
+}
+
+#[tokio::test]
+async fn only_the_last_file_of_an_open_log_is_padded_and_a_start_cuts_that_without_a_word() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &small_files()).await.unwrap();
+    for index in 1..=12 {
+        append(&mut log, [entry(index, "text")]).await.unwrap();
+    }
+    let (killed, bytes) = (copy_of(folder.path()), log.bytes_on_disk().unwrap());
+    drop(log);
+    let closed = lengths(folder.path());
+    assert_eq!(closed.iter().sum::<u64>(), bytes);
+    assert_eq!(lengths(killed.path()), [closed[0], closed[1], 4096]);
+
+    let (mut log, cut) = LogStore::open(killed.path(), &small_files()).await.unwrap();
+
+    assert_eq!((cut, lengths(killed.path())), (vec![], closed));
+    assert_eq!((texts(&mut log).await.len(), log.lost_entry().unwrap()), (12, None));
+}
+
+/// What a killed node leaves whose last record is the first entry of `text` with `wanted` as the last byte of its checksum, or else a
+/// vote; and where that record begins and ends.
+async fn killed_after(wanted: Option<u8>, text: &str) -> (tempfile::TempDir, usize, usize) {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
+    for index in 1.. {
+        log.sync().await.unwrap();
+        let start = log.bytes_on_disk().unwrap() as usize;
+        match wanted {
+            Some(_) => append(&mut log, [entry(index, text)]).await.unwrap(),
+            None => log.save_vote(&vote(1)).await.unwrap(),
+        }
+        let end = log.bytes_on_disk().unwrap() as usize;
+        let content = fs::read(&log_files(folder.path())[0]).unwrap();
+        if content.len() > end + 4 && wanted.is_none_or(|wanted| content[end - 1] == wanted) {
+            return (copy_of(folder.path()), start, end);
+        }
+    }
+    unreachable!("some checksum ends with each byte")
+}
+
+/// Defends S4: the record may have been acknowledged, and the zeros behind it mustn't make it look unfinished.
+#[tokio::test]
+async fn a_flipped_bit_in_the_last_record_before_the_padding_refuses_to_open() {
+    // The scan doesn't try every bit of a long record: only the rest of its checksum shows the damage.
+    let long = "text".repeat(70);
+    for (wanted, text) in [(None, ""), (Some(0), "text"), (Some(0xff), "text"), (Some(0), &long)] {
+        let (folder, start, end) = killed_after(wanted, text).await;
+        // The mark may be older than the record.
+        fs::remove_file(folder.path().join("synced")).unwrap();
+        let file = log_files(folder.path()).remove(0);
+        let content = fs::read(&file).unwrap();
+        for bit in start * 8..end * 8 {
+            let mut flipped = content.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            fs::write(&file, &flipped).unwrap();
+            let refused = LogStore::open(folder.path(), &LogOptions::default()).await.err();
+            assert!(
+                matches!(refused, Some(FolderError::LogDamaged { .. })),
+                "{wanted:?}, bit {}: {refused:?}",
+                bit - start * 8
+            );
+        }
+    }
+}
+
+/// A sector may end at any byte of a record, and a power cut may leave the padding in place of the next one.
+#[tokio::test]
+async fn a_last_record_whose_next_sector_is_still_padding_is_cut() {
+    let mut lacks_one_bit = false;
+    // The first record of a file has 18 bytes, and an entry 38 beside its text.
+    let fills_sector = 512 - 18 - 38;
+    let ends_anywhere = (fills_sector - 2..fills_sector + 12).map(|length| (length, 0));
+    // Some of these lack a byte with a single bit, as if that had flipped.
+    let lacks_one_byte = (0..64).map(|index| (fills_sector + 1, index));
+    for (length, index) in ends_anywhere.chain(lacks_one_byte) {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
+        let start = log.bytes_on_disk().unwrap();
+        append(&mut log, [entry(index, &"x".repeat(length))]).await.unwrap();
+        let killed = copy_of(folder.path());
+        let file = log_files(killed.path()).remove(0);
+        let mut content = fs::read(&file).unwrap();
+        let lacking_bits: u32 = content[512..].iter().map(|byte| byte.count_ones()).sum();
+        lacks_one_bit |= lacking_bits == 1;
+        content[512..].fill(0);
+        fs::write(&file, content).unwrap();
+
+        let (_, cut) = LogStore::open(killed.path(), &LogOptions::default()).await.unwrap();
+
+        let expected = if lacking_bits > 0 { vec![start] } else { vec![] };
+        assert_eq!(cut.iter().map(|cut| cut.whole_bytes).collect::<Vec<_>>(), expected, "{length}, {index}");
+    }
+    assert!(lacks_one_bit, "no record lacked only one bit");
+}
