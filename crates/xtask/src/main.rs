@@ -224,7 +224,7 @@ enum Task {
     Release(release::ReleaseArgs),
     /// Check with cargo-semver-checks that programs written against the released crates still compile.
     ///
-    /// The pinned cargo-semver-checks is built into target/tools when it isn't there, which takes some minutes.
+    /// The pinned cargo-semver-checks is built into ~/.local/share/kunci when it isn't there, which takes some minutes.
     Semver,
     /// Check that no command, flag, setting, route, metric or public name of a library is gone: see tests/compatibility.
     ///

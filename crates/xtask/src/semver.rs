@@ -57,7 +57,9 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 
 /// The path of cargo-semver-checks, which is built first when it isn't there. conda-forge doesn't have it.
 fn provide_checker(repo: &Repo) -> anyhow::Result<PathBuf> {
-    let folder = repo.target().join(format!("tools/cargo-semver-checks-{CHECKER_VERSION}"));
+    // Its build takes minutes, so it is installed for the user and not for one checkout.
+    let home = std::env::home_dir().context("find the home directory")?;
+    let folder = home.join(format!(".local/share/kunci/cargo-semver-checks-{CHECKER_VERSION}"));
     let program = folder.join("bin/cargo-semver-checks");
     if program.exists() {
         return Ok(program);

@@ -89,7 +89,7 @@ impl Worker {
         let mut command = scene.world.command_inside(&std::env::current_exe().unwrap());
         command.args(["--exact", "cases::late_writer::the_worker_process", "--nocapture"]);
         command.env(WORK, format!("{} {store} {resource} {}", addresses.join(","), words.display()));
-        command.stdout(Stdio::null()).stderr(Stdio::null());
+        command.stdout(Stdio::null());
         Self { process: command.spawn().unwrap(), words }
     }
 
@@ -108,7 +108,7 @@ impl Worker {
     fn end(&mut self) -> String {
         let ended = wait_in_time(Duration::from_secs(10), || self.process.try_wait().unwrap());
         assert!(ended.is_some(), "A goes on writing");
-        let said = said(&self.words, "refused ").expect("A was refused before it ended");
+        let said = said(&self.words, "refused ").unwrap_or_else(|| panic!("A ended unrefused: {ended:?}"));
         format!("refused {said}")
     }
 }
