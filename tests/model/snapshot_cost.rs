@@ -7,6 +7,7 @@ use kunci_core::LockTable;
 use kunci_core::command::{Acquire, AskKeys, Command, Entry, Proof, Provenance, Release, RequestIdFrom};
 use kunci_core::key::{KeyLife, KeyOperation, KeyRequest, Put, Transaction};
 use kunci_core::reply::{AcquireReply, Reply};
+use kunci_harness::assert_latency;
 use kunci_types::{
     Attempt, Caller, ClusterTime, KeyValue, LeaseId, LockDelay, LockMode, LockSet, Metadata, Origin, Owner,
     RequestId, ResourceName, SessionId, Ttl, ValueForm, Wait,
@@ -128,8 +129,8 @@ fn a_snapshot_of_100_000_held_resources_never_holds_up_apply_for_5_ms() {
     let limit = Duration::from_millis(5);
     let taken = rounds.iter().map(|(taken, _)| *taken).min().unwrap();
     let slowest = rounds.iter().map(|(_, slowest)| *slowest).min().unwrap();
-    assert!(taken < limit, "a snapshot took {taken:?}: expected less than {limit:?}");
-    assert!(slowest < limit, "an apply took {slowest:?}: expected less than {limit:?}");
+    assert_latency!(taken < limit, "a snapshot took {taken:?}: expected less than {limit:?}");
+    assert_latency!(slowest < limit, "an apply took {slowest:?}: expected less than {limit:?}");
     table.check();
 }
 

@@ -4,7 +4,7 @@
 
 // The helpers of the product's own tests of its stores.
 
-use kunci_harness::commands as cluster_words;
+use kunci_harness::commands;
 use kunci_harness::log_store::{append, entry, membership, small_files, text_of, texts, vote};
 use kunci_process::files;
 use kunci_replica::data_folder::{DataFolder, Expected, FolderError, Stores};
@@ -314,9 +314,9 @@ async fn a_replica_keeps_what_it_granted_over_crashes_of_its_machine() {
     let mut token = 0;
     for life in 0..5 {
         let replica = replica(&disk).await;
-        assert_eq!(cluster_words::held(&replica).await.unwrap(), life * 20);
+        assert_eq!(commands::held(&replica).await.unwrap(), life * 20);
         for number in life * 20..(life + 1) * 20 {
-            let granted = cluster_words::grant(&replica, number).await.unwrap().token.get();
+            let granted = commands::grant(&replica, number).await.unwrap().token.get();
             assert!(granted > token);
             token = granted;
         }
