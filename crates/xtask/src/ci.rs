@@ -11,10 +11,11 @@ use std::time::{Duration, Instant};
 const FIRST: [&str; 3] = ["cargo xtask fmt --check", "cargo xtask tidy", "cargo xtask layers"];
 
 /// What every commit has to pass.
-const STEPS: [&str; 15] = [
+const STEPS: [&str; 16] = [
     "cargo test --locked --no-fail-fast",
     "cargo xtask clippy",
     "cargo xtask docs",
+    "cargo xtask site",
     "cargo xtask deny",
     "cargo xtask semver",
     "cargo xtask system tools",
@@ -30,7 +31,7 @@ const STEPS: [&str; 15] = [
 ];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 13] = [
+const FULL_STEPS: [&str; 12] = [
     sim::MORE_SEEDS,
     "cargo xtask system long-faults",
     "cargo xtask upgrade",
@@ -38,7 +39,6 @@ const FULL_STEPS: [&str; 13] = [
     "cargo xtask conformance soak",
     "cargo xtask foreign",
     "cargo xtask openapi",
-    "cargo xtask site",
     "cargo xtask recipes",
     "cargo xtask packages",
     "cargo xtask fuzz",
