@@ -17,7 +17,6 @@ const STEPS: [&str; 16] = [
     "cargo xtask docs",
     "cargo xtask site",
     "cargo xtask deny",
-    "cargo xtask semver",
     "cargo xtask system tools",
     "cargo xtask sim",
     "cargo xtask system model",
@@ -28,6 +27,7 @@ const STEPS: [&str; 16] = [
     "cargo xtask compatibility",
     "cargo xtask conformance",
     "cargo xtask ui",
+    "cargo xtask semver",
 ];
 
 /// What `--full` adds.

@@ -225,7 +225,11 @@ enum Task {
     /// Check with cargo-semver-checks that programs written against the released crates still compile.
     ///
     /// The pinned cargo-semver-checks is built into ~/.local/share/kunci when it isn't there, which takes some minutes.
-    Semver,
+    Semver {
+        /// Only build cargo-semver-checks.
+        #[arg(long)]
+        install: bool,
+    },
     /// Check that no command, flag, setting, route, metric or public name of a library is gone: see tests/compatibility.
     ///
     /// Run `cargo xtask sdk` first.
@@ -293,7 +297,8 @@ fn perform(task: &Task) -> anyhow::Result<()> {
         Task::Dist => dist::run(&repo),
         Task::Packages { program, parts } => packages::run(&repo, program.as_deref(), parts),
         Task::Release(args) => release::run(&repo, args),
-        Task::Semver => semver::run(&repo),
+        Task::Semver { install: true } => semver::provide_checker(&repo).map(drop),
+        Task::Semver { install: false } => semver::run(&repo),
         Task::Compatibility { write } => compatibility::run(&repo, &sim::kunci(&repo)?, *write),
         Task::Deny => deny::run(&repo),
     }

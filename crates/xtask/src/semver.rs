@@ -56,11 +56,16 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 }
 
 /// The path of cargo-semver-checks, which is built first when it isn't there. conda-forge doesn't have it.
-fn provide_checker(repo: &Repo) -> anyhow::Result<PathBuf> {
+pub(crate) fn provide_checker(repo: &Repo) -> anyhow::Result<PathBuf> {
     // Its build takes minutes, so it is installed for the user and not for one checkout.
     let home = std::env::home_dir().context("find the home directory")?;
     let folder = home.join(format!(".local/share/kunci/cargo-semver-checks-{CHECKER_VERSION}"));
     let program = folder.join("bin/cargo-semver-checks");
+    // Waits for a build that `.ci/run` has begun.
+    let _lock = fs::create_dir_all(&folder)
+        .and_then(|()| fs::File::open(&folder))
+        .and_then(|directory| directory.lock().map(|()| directory))
+        .with_context(|| format!("lock {}", folder.display()))?;
     if program.exists() {
         return Ok(program);
     }
