@@ -20,7 +20,7 @@ ROOT = "kunci-cli"
 LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice)", re.IGNORECASE)
 # Crates that carry another project's C code: its name, its folder in the crate, and its licence.
 CARRIED = {
-    "tikv-jemalloc-sys": ("jemalloc", "jemalloc", "BSD-2-Clause"),
+    "libmimalloc-sys": ("mimalloc", "mimalloc", "MIT"),
     "aws-lc-sys": ("aws-lc", "aws-lc", None),
 }
 
@@ -60,8 +60,8 @@ def foreign(name: str, version: str | None, licence: str) -> dict:
 
 
 def carried_version(name: str, crate_version: str, folder: Path) -> str:
-    if name == "jemalloc":
-        return crate_version.split("+")[1]
+    if name == "mimalloc":
+        return crate_version
     header = (folder / "include/openssl/base.h").read_text()
     return re.search(r'AWSLC_VERSION_NUMBER_STRING "(.+)"', header)[1]
 

@@ -97,7 +97,7 @@ fn between<const LEAST: u32, const MOST: u32>(text: &str) -> anyhow::Result<f64>
 
 /// For the clients of all systems alike.
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {

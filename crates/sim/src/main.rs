@@ -23,7 +23,7 @@ use std::process::ExitCode;
 
 /// With the system's allocator a tenth of a world's time goes into allocating.
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Runs the product's own replica, server and clients in a simulated world that follows from a seed.
 #[derive(Parser)]

@@ -42,8 +42,6 @@ pub(crate) fn build(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
     cargo.args(["build", "--profile", "dist", "--locked", "--target", TARGET, "--package", "kunci-cli"]);
     cargo.env("CARGO_ENCODED_RUSTFLAGS", for_rust.join("\x1f")).env("CFLAGS", for_c.join(" "));
     cargo.env("SOURCE_DATE_EPOCH", ask(&["git", "log", "-1", "--format=%ct"])?).env("CARGO_INCREMENTAL", "0");
-    // Undoes .cargo/config.toml: the symbols of a release include those of jemalloc.
-    cargo.env("EXTRA_CFLAGS", "");
     cargo.env("CARGO_TARGET_DIR", target).current_dir(source);
     run::shown(cargo)?;
 

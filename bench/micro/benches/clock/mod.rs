@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// The allocator of the program. Where records lie in memory decides much of the time on a large table.
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The processor time that `work` takes this thread, with dropping its result.
 pub(crate) fn timed<T>(work: impl FnOnce() -> T) -> Duration {
