@@ -90,7 +90,8 @@ impl Passages {
     }
 
     /// As [`Passages::new`], for a start after a process that may have left requests running. During the settle time,
-    /// a larger token waits as if the outcome of a request under the previous token had just become unknown.
+    /// requests for the resources that the gate knows wait. So do those under the kept token: it may have been waiting
+    /// for an older one when that process ended.
     pub fn in_doubt(gate: impl Into<AnyGate>, times: PassageTimes) -> Self {
         Self::beginning(gate.into(), times, Some(Instant::now() + times.settle))
     }
@@ -105,7 +106,7 @@ impl Passages {
     /// # Errors
     /// [`PassError`]. Nothing may be done then.
     pub async fn enter(&self, resource: &ResourceName, token: FencingToken) -> Result<Pass, PassError> {
-        self.doubt(resource, token);
+        self.doubt(resource);
         if let Err(error) = self.0.gate.admit(resource, token).await {
             return Err(self.refused(error));
         }
@@ -170,18 +171,20 @@ impl Passages {
         self.requests().by_resource.get(resource).and_then(|of_resource| of_resource.obstacle(token))
     }
 
-    /// Called before this process admits a larger token for a resource for the first time: requests of the previous
-    /// process, under the token before, may still be running.
-    fn doubt(&self, resource: &ResourceName, token: FencingToken) {
+    /// Before the first request for a resource, notes that requests of the previous process may still be running, under
+    /// the kept token or any older one.
+    fn doubt(&self, resource: &ResourceName) {
         let Some(until) = self.0.doubtful_until else { return };
         let mut requests = self.requests();
         if until <= Instant::now() {
-            requests.moved_up = HashSet::new();
+            requests.seen = HashSet::new();
             return;
         }
-        let before = self.0.gate.kept_of(resource);
-        if before.is_none_or(|before| before < token) && requests.moved_up.insert(resource.clone()) {
-            before.into_iter().for_each(|before| requests.lose(resource, before, until));
+        if requests.seen.insert(resource.clone())
+            && let Some(kept) = self.0.gate.kept_of(resource)
+        {
+            let older = FencingToken::presented(kept.get() - 1).ok();
+            older.into_iter().chain([kept]).for_each(|token| requests.lose(resource, token, until));
         }
     }
 
@@ -224,7 +227,8 @@ impl Passages {
     /// Whether no request is running, and none with an unknown outcome can still have an effect.
     pub fn is_quiet(&self) -> bool {
         let requests = self.requests();
-        requests.in_flight == 0 && requests.lost.is_empty()
+        let is_settled = self.0.doubtful_until.is_none_or(|until| until <= Instant::now());
+        is_settled && requests.in_flight == 0 && requests.lost.is_empty()
     }
 
     /// How many requests wait for older ones.
@@ -453,7 +457,7 @@ mod tests {
 
     /// A process that died may have left a write on its way to the protected side.
     #[tokio::test(start_paused = true)]
-    async fn after_a_crash_only_the_kept_token_goes_on_at_once() {
+    async fn after_a_crash_only_a_token_that_can_have_no_older_one_goes_on_at_once() {
         let gate = Gate::default();
         gate.admit(&name("r"), token(1)).unwrap();
         let passages = Passages::in_doubt(gate, TIMES);
@@ -475,6 +479,25 @@ mod tests {
         assert!(begun.elapsed() >= TIMES.settle);
         passages.enter(&name("r"), token(4)).await.unwrap().settle();
         assert!(begun.elapsed() < TIMES.settle + Duration::from_secs(1));
+    }
+
+    /// The gate keeps a token before that has waited for older requests.
+    #[tokio::test(start_paused = true)]
+    async fn after_a_crash_the_kept_token_waits_too() {
+        let gate = Gate::default();
+        gate.admit(&name("r"), token(34)).unwrap();
+        let (passages, begun) = (Passages::in_doubt(gate, TIMES), Instant::now());
+        passages.enter(&name("r"), token(34)).await.unwrap().settle();
+        assert!(begun.elapsed() >= TIMES.settle);
+    }
+
+    /// Otherwise a clean stop just after a crash would let the next process begin without a wait.
+    #[tokio::test(start_paused = true)]
+    async fn after_a_crash_it_is_not_quiet_until_the_settle_time_is_over() {
+        let passages = Passages::in_doubt(Gate::default(), TIMES);
+        assert!(!passages.is_quiet());
+        tokio::time::sleep(TIMES.settle).await;
+        assert!(passages.is_quiet());
     }
 
     /// With many writers of a few resources, no request begins while an older one is running, or after a newer one has

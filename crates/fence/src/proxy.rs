@@ -115,7 +115,7 @@ impl Proxy {
             let settle_ms = settings.times.settle.as_millis();
             tracing::warn!(
                 settle_ms,
-                "the proxy before this one didn't end cleanly: for so long, newer tokens wait for what it may have left on \
+                "the proxy before this one didn't end cleanly: for so long, writes wait for what it may have left on \
                  the way"
             );
             Passages::in_doubt(gate, times)

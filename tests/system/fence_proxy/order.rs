@@ -1,9 +1,10 @@
 //! A newer write waits until the older ones have ended for certain.
 
-use crate::fence_proxy::ask::{connect, put, rest, text};
+use crate::fence_proxy::ask::{connect, get, put, rest, text};
 use crate::fence_proxy::upstream::Upstream;
 use kunci_harness::assert_latency;
 use kunci_harness::fence_proxy::Proxy;
+use kunci_harness::processes::until;
 use std::io::Write as _;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -23,16 +24,20 @@ fn an_older_write_that_is_on_its_way_lands_before_a_newer_one_begins() {
     let (_folder, upstream, proxy) = start("");
     let to = proxy.address();
     std::thread::scope(|scope| {
-        let older = scope.spawn(|| put(to, "/slow/1000", "r", 1));
-        upstream.wait_came("/slow/1000");
-        let others = scope.spawn(|| put(to, "/other", "q", 1));
-        assert_eq!(others.join().unwrap().status, 200, "other resources don't wait");
-        assert_eq!(put(to, "/x", "r", 2).status, 200);
+        let older = scope.spawn(|| put(to, "/held", "r", 1));
+        upstream.wait_received("/held");
+        assert_eq!(put(to, "/other", "q", 1).status, 200, "other resources don't wait");
+        let newer = scope.spawn(|| put(to, "/x", "r", 2));
+        until("the newer write waits", || {
+            get(proxy.admin(), "/metrics").body.contains("kunci_fence_waiting 1\n")
+        });
+        upstream.release_held();
+        assert_eq!(newer.join().unwrap().status, 200);
         assert_eq!(older.join().unwrap().status, 200, "it isn't cut off");
     });
     assert_eq!(
         upstream.written().iter().map(|written| written.path.as_str()).collect::<Vec<_>>(),
-        ["/other", "/slow/1000", "/x"]
+        ["/other", "/held", "/x"]
     );
 }
 
@@ -42,7 +47,7 @@ fn an_older_write_whose_client_has_gone_is_waited_for_all_the_same() {
     let (_folder, upstream, proxy) = start("");
     let mut older = connect(proxy.address());
     older.write_all(text("PUT", "/slow/1000", "r", 1, "body").as_bytes()).unwrap();
-    upstream.wait_came("/slow/1000");
+    upstream.wait_received("/slow/1000");
     drop(older);
     let begun = Instant::now();
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
@@ -56,11 +61,11 @@ fn after_an_older_write_that_never_is_answered_a_newer_one_waits_for_the_settle_
     let (_folder, upstream, proxy) = start(TIMES);
     let to = proxy.address();
     std::thread::scope(|scope| {
-        let older = scope.spawn(|| put(to, "/slow/1400", "r", 1));
-        upstream.wait_came("/slow/1400");
         let begun = Instant::now();
+        let older = scope.spawn(|| put(to, "/slow/1400", "r", 1));
+        upstream.wait_received("/slow/1400");
         assert_eq!(put(to, "/x", "r", 2).status, 200);
-        assert!(begun.elapsed() >= Duration::from_millis(1_500), "{:?}", begun.elapsed());
+        assert!(begun.elapsed() >= Duration::from_millis(500 + 1_500), "{:?}", begun.elapsed());
         let older = older.join().unwrap();
         assert_eq!(older.refusal(), (504, "upstream_timeout".to_owned()));
         assert_eq!(older.problem()["applied"], "unknown");
@@ -129,13 +134,14 @@ fn the_upstream_has_no_more_requests_than_the_limit_says() {
     let (_folder, upstream, proxy) = start("[limits]\nrequests_max = 3\n");
     for number in 0..3 {
         let mut gone = connect(proxy.address());
-        let text = text("PUT", &format!("/slow/1500/{number}"), &format!("r/{number}"), 1, "body");
+        let text = text("PUT", &format!("/held/{number}"), &format!("r/{number}"), 1, "body");
         gone.write_all(text.as_bytes()).unwrap();
-        upstream.wait_came(&format!("/slow/1500/{number}"));
+        upstream.wait_received(&format!("/held/{number}"));
     }
     let refused = put(proxy.address(), "/x", "q", 1);
     assert_eq!(refused.refusal(), (503, "overloaded".to_owned()));
-    std::thread::sleep(Duration::from_millis(2_000));
+    upstream.release_held();
+    until("they have ended", || get(proxy.admin(), "/metrics").body.contains("kunci_fence_on_the_way 0\n"));
     assert_eq!(put(proxy.address(), "/x", "q", 2).status, 200, "the refused one isn't waited for");
     assert_eq!(upstream.written().len(), 4);
 }

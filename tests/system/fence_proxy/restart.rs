@@ -17,23 +17,25 @@ fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what
     let mut proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
     assert_eq!(put(proxy.address(), "/x", "q", 7).status, 200);
     let mut in_flight = connect(proxy.address());
-    in_flight.write_all(text("PUT", "/slow/2000", "r", 1, "body").as_bytes()).unwrap();
-    upstream.wait_came("/slow/2000");
+    in_flight.write_all(text("PUT", "/held", "r", 1, "body").as_bytes()).unwrap();
+    upstream.wait_received("/held");
     proxy.kill();
 
-    let proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
-    assert!(proxy.words().contains("didn't end cleanly"), "{}", proxy.words());
+    // A write that would have to wait is refused, so no outcome depends on the speed of this machine.
+    let mut proxy =
+        Proxy::start(folder.path(), upstream.address(), "[times]\nsettle_ms = 600000\ndrain_ms_max = 100\n");
+    assert!(proxy.wait_said("didn't end cleanly").is_some(), "{}", proxy.words());
     assert_eq!(put(proxy.address(), "/x", "q", 6).status, 409, "the gate is kept");
+    assert_eq!(put(proxy.address(), "/x", "new", 3).status, 200, "a new resource doesn't wait");
+    assert_eq!(put(proxy.address(), "/x", "r", 2).refusal(), (503, "undrained".to_owned()));
+    proxy.kill();
+
+    upstream.release_held();
     let begun = Instant::now();
-    assert_eq!(put(proxy.address(), "/x", "q", 7).status, 200, "the kept token goes on at once");
-    assert_eq!(put(proxy.address(), "/x", "new", 1).status, 200, "so does a new resource");
-    assert_latency!(begun.elapsed() < Duration::from_secs(2));
+    let proxy = Proxy::start(folder.path(), upstream.address(), TIMES);
     assert_eq!(put(proxy.address(), "/x", "r", 2).status, 200);
-    assert_eq!(
-        upstream.tokens(),
-        [7, 7, 1, 1, 2],
-        "the write that was on the way lands before the newer one"
-    );
+    assert!(begun.elapsed() >= Duration::from_millis(2_500), "the token that was waiting waits again");
+    assert_eq!(upstream.tokens(), [7, 3, 1, 2]);
 }
 
 #[test]
@@ -75,7 +77,7 @@ fn a_stop_that_can_not_wait_longer_leaves_doubt_and_a_second_signal_ends_it_at_o
     assert!(proxy.words().contains("may still have an effect"), "{}", proxy.words());
 
     let mut proxy = Proxy::start(folder.path(), upstream.address(), "");
-    assert!(proxy.words().contains("didn't end cleanly"), "{}", proxy.words());
+    assert!(proxy.wait_said("didn't end cleanly").is_some(), "{}", proxy.words());
     let mut in_flight = connect(proxy.address());
     in_flight.write_all(text("PUT", "/hang/2", "r", 1, "body").as_bytes()).unwrap();
     upstream.wait_came("/hang/2");

@@ -10,10 +10,12 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use kunci_harness::processes::until;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
 
 /// One write that took effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +37,11 @@ pub(crate) struct Upstream {
 struct State {
     /// Every request that arrived, also those without effect.
     came: Mutex<Vec<String>>,
+    /// The paths of the writes whose whole body has arrived.
+    received: Mutex<Vec<String>>,
     written: Mutex<Vec<Written>>,
+    /// Writes to `/held` wait for this.
+    released: CancellationToken,
 }
 
 impl Upstream {
@@ -80,11 +86,20 @@ impl Upstream {
 
     /// Waits until a request with these words came.
     pub(crate) fn wait_came(&self, words: &str) {
-        let came = (0..1_000).any(|_| {
-            std::thread::sleep(Duration::from_millis(5));
-            self.came().iter().any(|came| came.contains(words))
+        until(&format!("{words} came"), || self.came().iter().any(|came| came.contains(words)));
+    }
+
+    /// Waits for the whole body of a write. From then on it takes effect, whatever happens to its connection.
+    pub(crate) fn wait_received(&self, path: &str) {
+        until(&format!("{path} is received"), || {
+            self.state.received.lock().unwrap().iter().any(|one| one == path)
         });
-        assert!(came, "no request with {words:?} came: {:?}", self.came());
+    }
+
+    /// Lets the writes to `/held` take effect, and waits until they have.
+    pub(crate) fn release_held(&self) {
+        self.state.released.cancel();
+        until("all writes are done", || self.written().len() == self.state.received.lock().unwrap().len());
     }
 }
 
@@ -122,6 +137,10 @@ async fn answer(request: Request<Incoming>, state: Arc<State>) -> Answer {
     let written = Written { path: path.clone(), token, body };
     // This runs in a task of its own, so that it goes on if the connection ends.
     let writing = tokio::spawn(async move {
+        state.received.lock().unwrap().push(written.path.clone());
+        if written.path.starts_with("/held") {
+            state.released.cancelled().await;
+        }
         tokio::time::sleep(Duration::from_millis(after_ms)).await;
         state.written.lock().unwrap().push(written);
     });

@@ -16,8 +16,8 @@ pub(super) struct OpenRequests {
     pub(super) in_flight: usize,
     pub(super) waiting: usize,
     /// While requests of the previous process may still have an effect: the resources for which this process has
-    /// admitted a larger token.
-    pub(super) moved_up: HashSet<ResourceName>,
+    /// had a request.
+    pub(super) seen: HashSet<ResourceName>,
 }
 
 /// The requests of one resource.
