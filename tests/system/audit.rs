@@ -10,8 +10,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use tokio_util::sync::CancellationToken;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -57,7 +57,8 @@ fn text_of(folder: &Path) -> String {
     });
     // The older `audit-…` files sort before `audit.jsonl`.
     names.sort();
-    names.iter().map(|path| std::fs::read_to_string(path).unwrap()).collect()
+    // The node may have renamed a file since.
+    names.iter().filter_map(|path| std::fs::read_to_string(path).ok()).collect()
 }
 
 fn records(folder: &Path) -> Vec<Value> {
@@ -91,9 +92,9 @@ struct ReceivedAnswers {
     secrets: Vec<String>,
 }
 
-fn client(number: usize, http: SocketAddr, told: &Mutex<ReceivedAnswers>, stop: &AtomicBool) {
+fn client(number: usize, http: SocketAddr, told: &Mutex<ReceivedAnswers>, stop: &CancellationToken) {
     for turn in 0.. {
-        if stop.load(Ordering::Relaxed) {
+        if stop.is_cancelled() {
             return;
         }
         let (resource, id) = (format!("job-{number}-{turn}"), format!("request-{number}-{turn}"));
@@ -125,34 +126,40 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
     // Small files, so that the log is rotated.
     let flags = ["--audit-file-bytes-max", "65536"];
     let mut node = start(&data, port, &flags);
-    let (http, told, stop) = (node.http(), Mutex::new(ReceivedAnswers::default()), AtomicBool::new(false));
-    // The last node isn't killed: it has to record what it acknowledged.
-    let _node = std::thread::scope(|scope| {
+    let (http, told, stop) = (node.http(), Mutex::new(ReceivedAnswers::default()), CancellationToken::new());
+    // The last node lives until it has recorded what it acknowledged.
+    let node = std::thread::scope(|scope| {
+        // The clients stop after a panic too.
+        let _stop = stop.drop_guard_ref();
         for number in 0..6 {
             let (told, stop) = (&told, &stop);
             scope.spawn(move || client(number, http, told, stop));
         }
         for round in 0..5_u64 {
+            until("20 more grants", || {
+                (told.lock().unwrap().granted.len() as u64 > 20 * (round + 1)).then_some(())
+            });
             std::thread::sleep(Duration::from_millis(350 + 90 * round));
             node.kill();
             if round == 2 {
-                let mut file = std::fs::File::options().append(true).open(data.join("audit.jsonl")).unwrap();
+                let mut file = std::fs::File::options()
+                    .create(true)
+                    .append(true)
+                    .open(data.join("audit.jsonl"))
+                    .unwrap();
                 file.write_all(b"{\"kind\":\"granted\",\"wallTi").unwrap();
             }
             node = start(&data, port, &flags);
         }
-        stop.store(true, Ordering::Relaxed);
         node
     });
     let told = told.into_inner().unwrap();
     assert!(told.granted.len() > 100, "only {} grants", told.granted.len());
     let last = *told.granted.last_key_value().unwrap().0;
-    recorded(&data, "granted", &json!(last));
-    if let Some(last) = told.released.last() {
-        recorded(&data, "released", &json!(last));
-    }
-    // The last answers may not be the last in the log, so the log gets some time.
-    std::thread::sleep(Duration::from_secs(2));
+    // Records are written in order, so all others are there once this one is. Then no file may change while it is read.
+    let (_, marker) = acquire(http, "marker", "test", "marker").unwrap();
+    recorded(&data, "granted", &marker["fencingToken"]);
+    node.kill();
 
     let found = records(&data);
     let at = |record: &Value| {

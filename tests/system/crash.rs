@@ -4,6 +4,7 @@
 
 use kunci_harness::node;
 use kunci_harness::node::{Node, free_port};
+use kunci_harness::processes::until;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -80,6 +81,7 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
         })
         .collect();
     for round in 0..KILLS {
+        until("ten more grants", || told.lock().unwrap().grants.len() > 10 * (round + 1));
         // The pauses differ, so that the node is killed at different moments, also while it starts.
         std::thread::sleep(Duration::from_millis(40 + 97 * (round as u64 % 7)));
         node.kill();

@@ -156,7 +156,7 @@ fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right()
     let saved =
         json(&format!("backup save {} --endpoints {at} --patience 30s", folder.path().join("f").display()));
     assert_eq!(saved["leases"], 25_601);
-    assert!(node.words().contains("a backup was sent only in part"), "{}", node.words());
+    until("the node says so", || node.words().contains("a backup was sent only in part").then_some(()));
     until("one backup is counted", || {
         kunci_harness::node::metrics_text(at).contains("\nkunci_backups_total 1\n").then_some(())
     });

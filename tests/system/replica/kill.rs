@@ -105,14 +105,18 @@ async fn nothing_acknowledged_is_lost_at_any_kill() {
     let data = folder.path().join("data");
     let mut granted = BTreeMap::new();
     let mut released = BTreeMap::new();
-    for round in 0..KILLS {
+    for round in 0..10 * KILLS {
+        // A slow disk needs more rounds.
+        if round >= KILLS && granted.len() > 200 {
+            break;
+        }
         let from = granted.keys().last().map_or(0, |last| last + 1_000);
         for (what, number, token) in work_and_kill(&data, from, Duration::from_millis(600 + 53 * round)) {
             let earlier = if what == "granted" { &mut granted } else { &mut released }.insert(number, token);
             assert_eq!(earlier, None, "{what} {number} twice");
         }
     }
-    assert!(granted.len() > 200, "only {} grants in {KILLS} rounds", granted.len());
+    assert!(granted.len() > 200, "only {} grants", granted.len());
     let ordered: Vec<u64> = granted.values().copied().collect();
     assert!(ordered.is_sorted_by(|a, b| a < b), "a token went back: {ordered:?}");
     let snapshots = std::fs::read_dir(data.join("snapshots")).unwrap().count();
