@@ -19,7 +19,7 @@ const STEPS: [&str; 16] = [
     "cargo xtask deny",
     "cargo xtask system tools",
     "cargo xtask sim",
-    "cargo xtask system model",
+    "cargo xtask system model --skip exhaustive::",
     "cargo xtask system",
     "cargo xtask system faults",
     "cargo xtask examples",
@@ -31,7 +31,8 @@ const STEPS: [&str; 16] = [
 ];
 
 /// What `--full` adds.
-const FULL_STEPS: [&str; 12] = [
+const FULL_STEPS: [&str; 13] = [
+    "cargo xtask system model exhaustive::",
     sim::MORE_SEEDS,
     "cargo xtask system long-faults",
     "cargo xtask upgrade",
