@@ -96,3 +96,12 @@ fn after_a_blocked_acquire_the_lease_is_renewed_before_the_command_starts() {
     let verbs: Vec<String> = fake.state().log.iter().map(|(verb, _)| verb.clone()).collect();
     assert_eq!(verbs, ["acquire", "renew", "release"]);
 }
+
+/// An allocator may forbid them for its process, and a child inherits that.
+#[test]
+fn the_command_of_exec_may_use_huge_pages_if_its_caller_may() {
+    let setting =
+        |status: &str| status.lines().find(|line| line.starts_with("THP_enabled")).map(str::to_owned);
+    let status = run(&mut exec(&Fake::start(), "", "cat /proc/self/status")).stdout;
+    assert_eq!(setting(&status), setting(&std::fs::read_to_string("/proc/self/status").unwrap()));
+}

@@ -44,12 +44,3 @@ fn exec_leaves_no_core_and_its_command_keeps_the_limit() {
     assert_eq!(of("$PPID")[0], if own[1] == "0" { "0" } else { "1" });
     assert_eq!(of("self"), own);
 }
-
-/// An allocator may forbid them for its process, and a child inherits that.
-#[test]
-fn the_command_of_exec_may_use_huge_pages_if_its_caller_may() {
-    let setting =
-        |status: &str| status.lines().find(|line| line.starts_with("THP_enabled")).map(str::to_owned);
-    let status = run(&mut exec(&Fake::start(), "", "cat /proc/self/status")).stdout;
-    assert_eq!(setting(&status), setting(&fs::read_to_string("/proc/self/status").unwrap()));
-}
