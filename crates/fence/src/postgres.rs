@@ -10,7 +10,7 @@ use kunci_types::{FencingToken, ResourceName};
 pub const SQL: &str = include_str!("postgres/fence.sql");
 
 /// The version of [`SQL`], which `kunci.fence_version()` answers once it is installed.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 
 /// SQLSTATE: a newer token was admitted before. Final for the token that was found.
 pub const REJECTED: &str = "KF001";

@@ -6,6 +6,7 @@ mod admit;
 mod load;
 mod order;
 mod rights;
+mod snapshots;
 mod tables;
 mod upkeep;
 mod ways;

@@ -39,13 +39,13 @@ fn many_may_install_at_the_same_time() {
 fn a_newer_version_is_not_replaced() {
     let mut session = fenced("newer_version").session();
     session
-        .run("CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer LANGUAGE sql AS 'SELECT 3'");
+        .run("CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer LANGUAGE sql AS 'SELECT 4'");
 
     let refused = session.refused(SQL);
 
     assert_eq!(
         (refused.code.as_str(), refused.message.as_str()),
-        ("KF006", "version 3 of the fence is installed, and this is version 2")
+        ("KF006", "version 4 of the fence is installed, and this is version 3")
     );
 }
 

@@ -1,5 +1,5 @@
 -- The fence of kunci for PostgreSQL: turns away writers whose fencing token is older than one that was admitted.
--- Version 2. Written for PostgreSQL 13 and later, tested with 15.
+-- Version 3. Written for PostgreSQL 13 and later, tested with 15.
 --
 -- Install it, or install it again, with any client, as the role that shall own it: it is one transaction, it changes
 -- nothing that is there already, and it refuses to take the place of a newer version. How it is used, and what it
@@ -12,7 +12,7 @@
 --   KF004  what was given as a resource's name can't be one.
 --   KF005  the resource that was admitted or set isn't the one that this table is bound to.
 --   KF006  the fence can't be installed or changed like this.
--- Retriable are PostgreSQL's own 40001 (REPEATABLE READ and SERIALIZABLE: a newer token came in between) and 40P01.
+-- Retriable are PostgreSQL's own 40001 (REPEATABLE READ and SERIALIZABLE: another token came in between) and 40P01.
 -- The retry then gets KF001, or goes through.
 BEGIN;
 SET LOCAL search_path = pg_catalog, pg_temp;
@@ -34,8 +34,8 @@ BEGIN
       USING ERRCODE = 'KF006', HINT = format('install as its owner: SET ROLE %I', owner);
   ELSIF to_regprocedure('kunci.fence_version()') IS NOT NULL THEN
     EXECUTE 'SELECT kunci.fence_version()' INTO installed;
-    IF installed > 2 THEN
-      RAISE EXCEPTION 'version % of the fence is installed, and this is version 2', installed
+    IF installed > 3 THEN
+      RAISE EXCEPTION 'version % of the fence is installed, and this is version 3', installed
         USING ERRCODE = 'KF006', HINT = 'install with a kunci that is at least as new';
     END IF;
   END IF;
@@ -56,8 +56,22 @@ CREATE TABLE IF NOT EXISTS kunci.fence_floor (
 );
 INSERT INTO kunci.fence_floor (token) VALUES (0) ON CONFLICT DO NOTHING;
 
+-- The sessions that have used a resource's kept token. Such a transaction only locks the row of kunci.fence, and a newer
+-- token's snapshot can't tell that it has missed a lock. So each also writes a row here: its session's own, lest they
+-- wait for each other.
+CREATE TABLE IF NOT EXISTS kunci.fence_session (
+  resource text COLLATE "C",
+  session bigint,
+  used_at timestamptz NOT NULL DEFAULT now(),
+  PRIMARY KEY (resource, session),
+  -- Session 0 conflicts with all rows of its resource. These are ranges because GiST needs an extension for anything else.
+  EXCLUDE USING gist (
+    int8range(hashtextextended(resource, 0) >> 1, hashtextextended(resource, 0) >> 1, '[]') WITH &&,
+    int8range(nullif(session, 0), nullif(session, 0), '[]') WITH &&)
+) WITH (fillfactor = 50);
+
 CREATE OR REPLACE FUNCTION kunci.fence_version() RETURNS integer
-LANGUAGE sql IMMUTABLE AS 'SELECT 2';
+LANGUAGE sql IMMUTABLE AS 'SELECT 3';
 
 -- Refuses what no lock is called; never rewrites it. The rules are those of kunci's resource names.
 CREATE OR REPLACE FUNCTION kunci.assert_name(name text) RETURNS void
@@ -80,6 +94,31 @@ BEGIN
   END IF;
   RAISE EXCEPTION 'resource name % %', coalesce(quote_literal(left(name, 64)), 'NULL'), fault USING ERRCODE = 'KF004',
     HINT = 'a resource is the name of a lock in kunci, exactly as it was acquired';
+END
+$$;
+
+-- Records that this transaction uses the kept token.
+CREATE OR REPLACE FUNCTION kunci.record_session(name text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  -- A transaction that this session has prepared keeps the lock and the row. This one then takes a row of its own.
+  INSERT INTO kunci.fence_session (resource, session)
+    VALUES (name, CASE WHEN pg_try_advisory_xact_lock(7400, -pg_backend_pid()) THEN pg_backend_pid() ELSE -txid_current() END)
+    ON CONFLICT (resource, session) DO UPDATE SET used_at = excluded.used_at;
+END
+$$;
+
+-- Deletes the older token's sessions, and fails with 40001 if one of them has committed since this transaction's snapshot.
+CREATE OR REPLACE FUNCTION kunci.clear_sessions(name text) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  -- Fails for a row that was updated since.
+  DELETE FROM kunci.fence_session WHERE resource = name;
+  IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable') THEN
+    -- Fails for a row that was inserted since: a constraint sees what the snapshot hides.
+    INSERT INTO kunci.fence_session (resource, session) VALUES (name, 0) ON CONFLICT DO NOTHING;
+    DELETE FROM kunci.fence_session WHERE resource = name;
+  END IF;
 END
 $$;
 
@@ -108,8 +147,9 @@ BEGIN
       -- The same holder's transactions go side by side, and together hold off a newer token until they end.
       PERFORM pg_advisory_xact_lock_shared(queue);
       SELECT f.token INTO kept FROM kunci.fence f WHERE f.resource = compare_and_keep.resource FOR SHARE;
-      EXIT WHEN kept = compare_and_keep.token;
-      CONTINUE;
+      CONTINUE WHEN kept IS DISTINCT FROM compare_and_keep.token;
+      PERFORM kunci.record_session(compare_and_keep.resource);
+      RETURN;
     END IF;
     IF kept IS NULL THEN
       SELECT l.token INTO kept FROM kunci.fence_floor l FOR SHARE;
@@ -124,12 +164,15 @@ BEGIN
     END IF;
     -- Waits for every transaction that was admitted with an older token.
     PERFORM pg_advisory_xact_lock(queue);
+    -- Fails with 40001 if kunci.forget has deleted the row, and with it the sessions, since the snapshot.
+    PERFORM FROM kunci.fence f WHERE f.resource = compare_and_keep.resource FOR NO KEY UPDATE;
     INSERT INTO kunci.fence AS f (resource, token, raised_at)
       VALUES (compare_and_keep.resource, compare_and_keep.token, clock_timestamp())
       ON CONFLICT (resource) DO UPDATE SET token = excluded.token, raised_at = excluded.raised_at
       WHERE f.token < excluded.token;
     EXIT WHEN FOUND;
   END LOOP;
+  PERFORM kunci.clear_sessions(compare_and_keep.resource);
 END
 $$;
 
@@ -343,7 +386,9 @@ BEGIN
   WITH gone AS (
     DELETE FROM kunci.fence WHERE resource IN (
       SELECT f.resource FROM kunci.fence f WHERE f.raised_at < now() - idle FOR UPDATE SKIP LOCKED
-    ) RETURNING token
+    ) RETURNING resource, token
+  ), sessions AS (
+    DELETE FROM kunci.fence_session WHERE resource IN (SELECT resource FROM gone)
   )
   SELECT count(*), max(token) INTO forgotten, largest FROM gone;
   UPDATE kunci.fence_floor SET token = largest WHERE token < largest;

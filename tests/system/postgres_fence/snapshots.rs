@@ -1,0 +1,107 @@
+//! A transaction that is admitted sees all that older tokens wrote, in every isolation level.
+
+use super::{LEVELS, Pending, empty, fenced};
+use kunci_harness::postgres::Database;
+
+const PAYMENTS: &str = "CREATE TABLE payment (invoice int); SELECT kunci.protect('payment', 'r')";
+const PAY: &str = "INSERT INTO payment SELECT 1 WHERE NOT EXISTS (SELECT FROM payment)";
+
+fn by_admit(level: &str, token: usize) -> String {
+    format!("BEGIN ISOLATION LEVEL {level}; SELECT kunci.admit('r', {token})")
+}
+
+/// The guard admits the token at the first write, even at one of no rows.
+fn by_guard(level: &str, token: usize) -> String {
+    format!("BEGIN ISOLATION LEVEL {level}; SET LOCAL kunci.token = {token}; DELETE FROM payment WHERE false")
+}
+
+fn pays_once_in_all_nine_pairs(database: &Database, begin: fn(&str, usize) -> String) {
+    let mut observer = database.session();
+    let pairs = LEVELS.into_iter().flat_map(|older| LEVELS.map(|newer| (older, newer)));
+    for (number, (older_level, newer_level)) in pairs.enumerate() {
+        let token = 33 + 2 * number;
+        observer.run(&format!("SELECT kunci.admit('r', {token}); DELETE FROM payment"));
+        // Shared holders show the same token. The one that came last gives up.
+        let (mut older, mut sharing) = (database.session(), database.session());
+        older.run(&format!("{}; {PAY}", begin(older_level, token)));
+        sharing.run(&begin(older_level, token));
+        let pay = format!("{}; {PAY}; COMMIT", begin(newer_level, token + 1));
+
+        let pending = Pending::blocked(&mut observer, database.session(), &pay);
+        older.run("COMMIT");
+        sharing.run("ROLLBACK");
+        let (mut newer, result) = pending.end();
+
+        if let Err(refused) = result {
+            assert!(refused.code == "40001" && newer_level != "READ COMMITTED", "{newer_level}: {refused}");
+            newer.run("ROLLBACK");
+            newer.run(&pay);
+        }
+        assert_eq!(observer.value("SELECT count(*) FROM payment"), "1", "{older_level}, then {newer_level}");
+    }
+}
+
+#[test]
+fn an_invoice_is_paid_once_in_every_pair_of_isolation_levels() {
+    for (name, begin) in
+        [("paid_by_admit", by_admit as fn(&str, usize) -> String), ("paid_by_guard", by_guard)]
+    {
+        let database = fenced(name);
+        database.session().run(PAYMENTS);
+        pays_once_in_all_nine_pairs(&database, begin);
+    }
+}
+
+#[test]
+fn version_2_is_upgraded_in_place_with_its_tokens_and_guards() {
+    let database = empty("upgraded");
+    let mut session = database.session();
+    session.run(include_str!("version_2.sql"));
+    session.run(&format!("{PAYMENTS}; SELECT kunci.admit('r', 33)"));
+
+    session.run(kunci_fence::postgres::SQL);
+
+    assert_eq!(session.refused("SELECT kunci.admit('r', 32)").code, "KF001");
+    assert_eq!(session.value("SELECT count(*) FROM kunci.faults()"), "0");
+    pays_once_in_all_nine_pairs(&database, by_guard);
+}
+
+#[test]
+fn a_snapshot_from_before_an_older_commit_is_refused_without_any_wait() {
+    let database = fenced("stale_snapshot");
+    let (mut older, mut newer) = (database.session(), database.session());
+    older.run("SELECT kunci.admit('r', 33); UPDATE kunci.fence SET raised_at = now() - interval '31 days'");
+    // The older session's first row, a later version of that row, and a row that is gone again.
+    for then in ["", "", "SELECT kunci.forget()"] {
+        newer.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
+        older.run(&format!("SELECT kunci.admit('r', 33); {then}"));
+        assert_eq!(newer.refused("SELECT kunci.admit('r', 34)").code, "40001");
+        newer.run("ROLLBACK");
+    }
+    assert_eq!(older.value("SELECT count(*) FROM kunci.fence_session"), "0");
+}
+
+#[test]
+fn commits_of_the_same_token_or_of_another_resource_refuse_nobody() {
+    let database = fenced("no_conflict");
+    let (mut first, mut second) = (database.session(), database.session());
+    first.run("SELECT kunci.admit('r', 5)");
+    second.run("SET lock_timeout = '10s'");
+    for (number, level) in LEVELS.iter().enumerate() {
+        first.run(&by_admit(level, 5));
+        second.run(&format!("{}; COMMIT", by_admit(level, 5)));
+        first.run(&format!("SELECT kunci.admit('r', 5), kunci.admit('other {number}', 6); COMMIT"));
+    }
+    assert_eq!(first.value("SELECT count(*) FROM kunci.fence_session"), "2", "one row for each session");
+    first.run("SELECT kunci.admit('r', 7)");
+    assert_eq!(first.value("SELECT count(*) FROM kunci.fence_session"), "0");
+}
+
+#[test]
+fn a_session_does_not_wait_for_a_transaction_that_it_has_prepared() {
+    let mut session = fenced("prepared_session").session();
+    session.run("SELECT kunci.admit('r', 5); SET lock_timeout = '10s'");
+    session.run("BEGIN; SELECT kunci.admit('r', 5); PREPARE TRANSACTION 'own'");
+    assert_eq!(session.value("SELECT kunci.admit('r', 5)"), "5");
+    session.run("COMMIT PREPARED 'own'");
+}
