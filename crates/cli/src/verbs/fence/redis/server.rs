@@ -37,11 +37,12 @@ impl Server {
             Failure::usage(format!("--redis: {error}; expected redis://[user[:password]@]host[:port]"))
         })?;
         let mut first = Self::connect(&at)?;
-        if first.info()?.get("redis_mode").is_none_or(|mode| mode != "cluster") {
+        if !is_cluster(&first.info()?) {
             return Ok(vec![first]);
         }
         let nodes: String = first.ask(cmd("CLUSTER").arg("NODES"))?;
-        let ConnectionAddr::Tcp(host, _) = at.addr() else { return Ok(vec![first]) };
+        // A node that was reached by its Unix socket is on this machine.
+        let host = if let ConnectionAddr::Tcp(host, _) = at.addr() { host } else { "localhost" };
         primaries(&nodes, host)
             .into_iter()
             .map(|(host, port)| Self::connect(&at.clone().set_addr(ConnectionAddr::Tcp(host, port))))
@@ -137,6 +138,11 @@ impl Server {
     }
 }
 
+/// Whether the answer to `INFO` is from a node of a cluster. Valkey calls the field `server_mode`.
+fn is_cluster(info: &BTreeMap<String, String>) -> bool {
+    ["redis_mode", "server_mode"].into_iter().any(|name| info.get(name).is_some_and(|mode| mode == "cluster"))
+}
+
 fn failure(address: &str, what: &str, error: &redis::RedisError) -> Failure {
     // With a code the server itself has refused; without one it couldn't be reached.
     let exit = if error.code().is_some() { Exit::Refused } else { Exit::Unavailable };
@@ -182,6 +188,14 @@ fn code_in(answer: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cluster_is_recognised_by_the_field_of_redis_and_by_that_of_valkey() {
+        for name in ["redis_mode", "server_mode"] {
+            let info = |mode: &str| BTreeMap::from([(name.to_owned(), mode.to_owned())]);
+            assert!(is_cluster(&info("cluster")) && !is_cluster(&info("standalone")));
+        }
+    }
 
     #[test]
     fn primaries_are_found_in_what_a_cluster_says_of_itself() {
