@@ -20,7 +20,7 @@ import {
   specOfAll,
   type TryOptions,
 } from "./options.js";
-import { runUnder } from "./scope.js";
+import { refuseGenerator, runUnder } from "./scope.js";
 import type { Status } from "./status.js";
 import { grantOf, type Transferred } from "./transferred.js";
 import { checkResource } from "./validate.js";
@@ -105,6 +105,7 @@ export class Client implements AsyncDisposable {
    */
   async with<T>(resource: string, options: AcquireOptions, body: (lock: HeldLock) => T | PromiseLike<T>): Promise<T> {
     if (typeof body !== "function") throw invalid("the body is no function: expected with(resource, options, body)");
+    refuseGenerator(body);
     return runUnder(await this.#acquire(specOf(resource, options, this.owner), options), options.signal, body);
   }
 

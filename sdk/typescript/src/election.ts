@@ -6,7 +6,7 @@ import { hasKind, KunciError } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
 import type { Abortable } from "./options.js";
-import { runUnder } from "./scope.js";
+import { refuseGenerator, runUnder } from "./scope.js";
 import { PAUSE_MS } from "./wire/refusal.js";
 
 /** The candidate that leads. */
@@ -56,6 +56,7 @@ export class Election {
    * @throws The body's own error after resigning, or the error of {@link campaign}.
    */
   async run<T>(body: (lock: HeldLock) => T | PromiseLike<T>, { signal }: Abortable = {}): Promise<T | undefined> {
+    refuseGenerator(body);
     while (!signal?.aborted) {
       try {
         return await runUnder(await this.#campaign(signal), signal, body);

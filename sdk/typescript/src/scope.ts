@@ -1,10 +1,16 @@
 // Runs a body under a lock, and decides which result or error leaves the scope.
 
+import { isGeneratorFunction } from "node:util/types";
 import { onAbort } from "./cancellation.js";
-import { LockLostError } from "./errors.js";
+import { invalid, LockLostError } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
 import { keepAlive } from "./timers.js";
+
+export function refuseGenerator(body: unknown): void {
+  if (!isGeneratorFunction(body)) return;
+  throw invalid("a generator would run after its lock is released: take the lock around its loop");
+}
 
 /** JavaScript can't stop a function from outside, so the lock is kept until `body` has really ended. */
 export async function runUnder<T>(

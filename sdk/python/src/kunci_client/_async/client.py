@@ -1,9 +1,9 @@
 """The client for asyncio."""
 
 from collections.abc import AsyncIterator, Iterable
-from contextlib import asynccontextmanager
 from typing import Self, Unpack
 
+from .._blocks import async_block
 from .._core import Core
 from .._engine.refusals import unless_taken
 from .._options import (
@@ -50,7 +50,7 @@ class AsyncClient:
         await self._core.connect().wait_async()
         return self
 
-    @asynccontextmanager
+    @async_block
     async def lock(
         self,
         resource: str,
@@ -65,6 +65,8 @@ class AsyncClient:
         such as that of `asyncio.timeout`, passes through. As with a timeout, a generator must not
         yield inside the block. The end of the block releases the lock. An error of the block
         always wins, and a release that no server confirms is only logged.
+
+        As a decorator of an `async def` it holds the lock during each call.
 
         Raises:
             LockLost: The lock was lost before the block ended.
@@ -118,7 +120,7 @@ class AsyncClient:
             return await take(job)
         return None
 
-    @asynccontextmanager
+    @async_block
     async def lock_all(
         self,
         resources: Iterable[str],

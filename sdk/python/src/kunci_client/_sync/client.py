@@ -2,9 +2,9 @@
 
 import threading
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
 from typing import Self, Unpack
 
+from .._blocks import block
 from .._core import Core
 from .._engine.refusals import unless_taken
 from .._options import (
@@ -51,7 +51,7 @@ class Client:
         self._core.connect().wait()
         return self
 
-    @contextmanager
+    @block
     def lock(
         self,
         resource: str,
@@ -66,6 +66,9 @@ class Client:
         Python can't stop a thread, so the block has to call `HeldLock.check` or watch
         `HeldLock.lost`. Its end releases the lock. An error of the block always wins, and a
         release that no server confirms is only logged.
+
+        As a decorator it holds the lock during each call. It refuses an `async def` and a
+        generator with `TypeError`, because their bodies run after the call.
 
         Raises:
             LockLost: The lock was lost before the block ended.
@@ -120,7 +123,7 @@ class Client:
             return take(job)
         return None
 
-    @contextmanager
+    @block
     def lock_all(
         self,
         resources: Iterable[str],

@@ -4,6 +4,7 @@ import threading
 from collections.abc import Callable
 from typing import TypeVar
 
+from .._blocks import finished, refuse_deferred
 from .._core import Core
 from .._errors import Cancelled, LockInDoubt
 from .._options import Wanted
@@ -46,7 +47,9 @@ class Election:
 
         Raises:
             KunciError: As for `campaign`. The body's own errors pass through too.
+            TypeError: `body` is an `async def` or a generator.
         """
+        refuse_deferred(body)
         while True:
             try:
                 lock = self.campaign(stop=stop)
@@ -54,7 +57,7 @@ class Election:
                 return None
             try:
                 with lock:
-                    return body(lock)
+                    return finished(body, body(lock))
             except LockInDoubt as error:
                 if not lock._is_subject_of(error):
                     raise

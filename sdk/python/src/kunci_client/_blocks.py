@@ -1,0 +1,143 @@
+"""What `lock` and `lock_all` return: a context manager that is also a decorator."""
+
+import inspect
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    asynccontextmanager,
+    contextmanager,
+)
+from functools import partial, wraps
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
+
+P = ParamSpec("P")
+T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
+A = TypeVar("A", bound=Callable[..., Awaitable[Any]])
+
+_COROUTINE = "a coroutine would run after its lock is released: use AsyncClient"
+_GENERATOR = "a generator would run after its lock is released: take the lock around its loop"
+_LAZY = (Iterator, AsyncIterator, AbstractContextManager, AbstractAsyncContextManager)
+
+
+class _Block(Generic[T]):
+    def __init__(self, make: Callable[[], T]) -> None:
+        self._make = make
+        self._manager = make()
+        self._unused = [self._manager]
+
+    def _use_once(self) -> T:
+        try:
+            return self._unused.pop()
+        except IndexError:
+            raise RuntimeError("the result of lock() serves one block: call lock() again") from None
+
+    # A type checker would take this to mean that every attribute exists.
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> object:
+            raise AttributeError(
+                f"the result of lock() has no {name!r}: use it in a `with` block or as a "
+                "decorator, or call client.acquire(resource) for a lock that you release yourself"
+            )
+
+
+class LockBlock(_Block[AbstractContextManager[T]]):
+    """Holds a lock during one `with` block, or during each call of a function that it decorates."""
+
+    def __enter__(self) -> T:
+        return self._use_once().__enter__()
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> bool | None:
+        return self._manager.__exit__(kind, error, traceback)
+
+    def __call__(self, function: F) -> F:
+        refuse_deferred(function)
+
+        @wraps(function)
+        def locked(*args: object, **kwargs: object) -> object:
+            with self._make():
+                return finished(function, function(*args, **kwargs))
+
+        return cast(F, locked)
+
+
+class AsyncLockBlock(_Block[AbstractAsyncContextManager[T]]):
+    """The same for an `async with` block, or for each call of an `async def`."""
+
+    async def __aenter__(self) -> T:
+        return await self._use_once().__aenter__()
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> bool | None:
+        return await self._manager.__aexit__(kind, error, traceback)
+
+    def __call__(self, function: A) -> A:
+        if _is_generator(function):
+            raise TypeError(_GENERATOR)
+
+        @wraps(function)
+        async def locked(*args: object, **kwargs: object) -> object:
+            async with self._make():
+                return await function(*args, **kwargs)
+
+        return cast(A, locked)
+
+
+def block(method: Callable[P, Iterator[T]]) -> Callable[P, LockBlock[T]]:
+    """Like `contextmanager`, whose decorator would let a coroutine run without the lock."""
+    manager = contextmanager(method)
+
+    @wraps(method)
+    def make(*args: P.args, **kwargs: P.kwargs) -> LockBlock[T]:
+        return LockBlock(partial(manager, *args, **kwargs))
+
+    return make
+
+
+def async_block(method: Callable[P, AsyncIterator[T]]) -> Callable[P, AsyncLockBlock[T]]:
+    """Like `asynccontextmanager`."""
+    manager = asynccontextmanager(method)
+
+    @wraps(method)
+    def make(*args: P.args, **kwargs: P.kwargs) -> AsyncLockBlock[T]:
+        return AsyncLockBlock(partial(manager, *args, **kwargs))
+
+    return make
+
+
+def refuse_deferred(function: Callable[..., object]) -> None:
+    """Raises `TypeError` if a call of `function` returns before its body has run."""
+    if inspect.iscoroutinefunction(function):
+        raise TypeError(_COROUTINE)
+    if _is_generator(function):
+        raise TypeError(_GENERATOR)
+
+
+def finished(function: Callable[..., object], result: T) -> T:
+    """Returns the result of a call, unless it shows that a wrapper hid such a function."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(_COROUTINE)
+    # A wrapper may also run the body to its end, so the wrapped function alone proves nothing.
+    if inspect.isawaitable(result) or isinstance(result, _LAZY):
+        refuse_deferred(inspect.unwrap(function))
+    return result
+
+
+def _is_generator(function: Callable[..., object]) -> bool:
+    return any(
+        inspect.isgeneratorfunction(each) or inspect.isasyncgenfunction(each)
+        for each in (function, type(function).__call__)
+    )
