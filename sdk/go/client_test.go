@@ -18,7 +18,9 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 	here := []string{"127.0.0.1:1"}
 	for words, config := range map[string]kunci.Config{
 		"found no address":     {Endpoints: []string{" "}},
-		"native protocol only": {Endpoints: []string{"http://127.0.0.1:7400"}},
+		"native protocol only": {Endpoints: []string{"http://127.0.0.1:1/a"}},
+		"needs TLS":            {Endpoints: []string{"https://127.0.0.1:1"}},
+		"limit of 4 MiB":       {Endpoints: here, CAFile: "/dev/zero"},
 		"is no address":        {Endpoints: []string{"127.0.0.1"}},
 		"white space":          {Endpoints: here, Owner: "w "},
 		"patience of -1s":      {Endpoints: here, Patience: -time.Second},
@@ -31,6 +33,12 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 		says(t, is(t, errOf(kunci.Connect(background, config)), kunci.ErrInvalid), words)
 	}
 	is(t, errOf(kunci.Connect(background, kunci.Config{Endpoints: here, CAFile: "missing"})), fs.ErrNotExist)
+}
+
+func TestAnEndpointMayHaveAScheme(t *testing.T) {
+	t.Parallel()
+	config := kunci.Config{Endpoints: []string{"HTTP://127.0.0.1:1/"}}
+	says(t, is(t, errOf(kunci.Connect(background, config)), kunci.ErrUnreachable), "refused")
 }
 
 func TestOptionsThatCannotWorkAreRefusedBeforeAnythingIsSent(t *testing.T) {

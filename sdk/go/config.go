@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,10 +22,13 @@ import (
 
 const patienceDefault = 5 * time.Second
 
+var nodeURL = regexp.MustCompile(`^(?i)http(s)?://([^/@?#]+)/?$`)
+
 // A Config has the settings of a [Client]. Only Endpoints is required.
 type Config struct {
 	// Endpoints are addresses of nodes, each as host:port. One is enough to find the leader; several
-	// outlive the loss of one. The client speaks the native protocol only, and refuses URLs.
+	// outlive the loss of one. An address may begin with http://, or with https:// if CAFile is set;
+	// the client speaks the native protocol all the same.
 	Endpoints []string
 
 	// Owner names this client to people: 1 to 128 bytes. The default is the host name and process id.
@@ -103,12 +107,17 @@ func (c *Config) addresses() (addresses []string, err error) {
 	const expected = "expected host:port, such as 127.0.0.1:7400"
 	for _, endpoint := range c.Endpoints {
 		endpoint = strings.TrimSpace(endpoint)
-		switch scheme, _, isURL := strings.Cut(endpoint, "://"); {
+		if url := nodeURL.FindStringSubmatch(endpoint); url != nil {
+			if url[1] != "" && c.CAFile == "" {
+				return nil, errors.New("https:// needs TLS: name the cluster's authority in Config.CAFile")
+			}
+			endpoint = url[2]
+		}
+		switch {
 		case endpoint == "" || slices.Contains(addresses, endpoint):
 			// A list that a script made often ends in a comma.
-		case isURL:
-			return nil, fmt.Errorf("an endpoint begins with %s://, and this client speaks the native protocol only: %s",
-				scheme, expected)
+		case strings.Contains(endpoint, "://"):
+			return nil, errors.New("an endpoint is a URL, and this client speaks the native protocol only: " + expected)
 		case !isAddress(endpoint):
 			return nil, fmt.Errorf("endpoint %q is no address: %s", endpoint, expected)
 		default:

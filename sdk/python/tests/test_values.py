@@ -45,7 +45,7 @@ def test_a_name_that_breaks_the_rules_is_refused_before_anything_is_sent(name: s
         Client(NOWHERE).acquire(name)
 
 
-@pytest.mark.parametrize("wait", [0, -1, math.nan, math.inf, True, timedelta(days=400)])
+@pytest.mark.parametrize("wait", [0, -1, math.nan, math.inf, True, "30s", timedelta(days=400)])
 def test_a_wait_that_means_nothing_is_refused(wait: float) -> None:
     with pytest.raises(Invalid, match="wait is"):
         Client(NOWHERE).acquire("r", wait=wait)
@@ -58,7 +58,7 @@ def test_a_wait_that_means_nothing_is_refused(wait: float) -> None:
         ({"certificate": "a", "key": "b"}, "over TLS only"),
         ({"ca": __file__}, "expected a PEM file"),
         ({"access_token": "secret words"}, "a single word"),
-        ({"access_token_file": "/dev/zero"}, "a single word"),
+        ({"access_token_file": __file__}, "a single word"),
         ({"access_token_file": "missing"}, "read the access token"),
         ({"access_token": "secret", "access_token_file": "a"}, "use one of them"),
     ],

@@ -143,19 +143,54 @@ const PATIENCE_MS_DEFAULT = 5_000;
 const TTL_MS_DEFAULT = 30_000;
 const PERMITS_MAX = 1_000_000;
 
+/** The compiler checks that such a table has every option. */
+type Names<Options> = Record<keyof Options, true>;
+
+const CLIENT_NAMES: Names<ClientOptions & Abortable> = {
+  endpoints: true,
+  owner: true,
+  patienceMs: true,
+  throughOutagesMs: true,
+  bestEffort: true,
+  ca: true,
+  certificate: true,
+  key: true,
+  accessToken: true,
+  accessTokenFile: true,
+  renewOn: true,
+  clock: true,
+  signal: true,
+};
+
+const LOCK_NAMES: Names<AcquireOptions> = {
+  ttlMs: true,
+  waitMs: true,
+  renewEveryMs: true,
+  lockDelayMs: true,
+  owner: true,
+  requestId: true,
+  shared: true,
+  permits: true,
+  signal: true,
+};
+
 /** @internal */
 export function settingsOf(options: ClientOptions): Settings {
   // An address in place of the options would otherwise connect to the default cluster.
   if (typeof options !== "object" || Array.isArray(options)) {
     throw invalid('the options of the client are no object: expected { endpoints: "host:port" }');
   }
+  checkObject("the client", options, CLIENT_NAMES);
   const { accessToken, accessTokenFile, renewOn = "loop" } = options;
   if (accessToken !== undefined && accessTokenFile !== undefined) {
     throw invalid("both accessToken and accessTokenFile are set: use one of them");
   }
   if (renewOn !== "loop" && renewOn !== "worker") throw invalid(`renewOn is ${renewOn}: expected loop or worker`);
   return {
-    addresses: parseEndpoints(options.endpoints ?? (process.env.KUNCI_ENDPOINTS || ENDPOINTS_DEFAULT)),
+    addresses: parseEndpoints(
+      options.endpoints ?? (process.env.KUNCI_ENDPOINTS || ENDPOINTS_DEFAULT),
+      options.ca !== undefined,
+    ),
     owner: checkName("the owner", options.owner ?? defaultOwner(), LABEL_BYTES_MAX),
     patienceMs: checkMs("patienceMs", options.patienceMs ?? PATIENCE_MS_DEFAULT),
     outageMs: checkMs("throughOutagesMs", options.throughOutagesMs ?? 0),
@@ -168,7 +203,7 @@ export function settingsOf(options: ClientOptions): Settings {
 
 /** @internal */
 export function specOf(resource: string, options: AcquireOptions, clientOwner: string): LockSpec {
-  checkObject("the lock", options, "ttlMs, signal");
+  checkObject("the lock", options, LOCK_NAMES);
   const { ttlMs = TTL_MS_DEFAULT, waitMs = Infinity, lockDelayMs = 0, renewEveryMs, owner, requestId } = options;
   if (waitMs < 1) throw invalid(`waitMs is ${waitMs}: expected at least 1; use tryAcquire to not wait at all`);
   return {
@@ -198,13 +233,13 @@ export function specOfAll(resources: Iterable<string>, options: AcquireOptions, 
 
 /** @internal */
 export function closeMsOf(options: ReleaseOptions): number {
-  checkObject("the release", options, "closeMs");
+  checkObject("the release", options, { closeMs: true });
   return checkMs("closeMs", options.closeMs ?? 0);
 }
 
 /** @internal */
 export function recipientOf(owner: string, options: TransferOptions): Recipient {
-  checkObject("the transfer", options, "ttlMs, caller");
+  checkObject("the transfer", options, { ttlMs: true, caller: true });
   const { caller, ttlMs } = options;
   return {
     owner: checkName("the owner", owner, LABEL_BYTES_MAX),
@@ -215,10 +250,14 @@ export function recipientOf(owner: string, options: TransferOptions): Recipient 
   };
 }
 
-/** Other libraries take a time or a signal in the place of options, and here it would have no effect. */
-function checkObject(what: string, options: object, example: string): void {
-  if (typeof options === "object" && options !== null && !(options instanceof AbortSignal)) return;
-  throw invalid(`the options of ${what} are a single value: expected an object, such as { ${example} }`);
+/** Other libraries take a time or a signal in the place of options, or other names. Here those would have no effect. */
+function checkObject<Options extends object>(what: string, options: Options, names: Names<Options>): void {
+  const known = () => Object.keys(names).join(", ");
+  if (typeof options !== "object" || options === null || options instanceof AbortSignal) {
+    throw invalid(`the options of ${what} are a single value: expected an object, such as { ${known()} }`);
+  }
+  const unknown = Object.keys(options).find((name) => !Object.hasOwn(names, name));
+  if (unknown !== undefined) throw invalid(`${what} has no option ${JSON.stringify(unknown)}: expected ${known()}`);
 }
 
 function modeOf({ shared = false, permits }: ModeOptions): Mode | undefined {

@@ -1,6 +1,8 @@
 // What is refused before anything is sent, and what is never shown.
 
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { Client } from "../src/index.js";
@@ -13,6 +15,8 @@ test("options of a client that can't work are refused with the reason, and witho
   const cases: [unknown, RegExp][] = [
     ["10.0.0.1:7400", /no object/],
     [{ endpoints: "http://me:secret@a:1" }, /speaks no HTTP/],
+    [{ endpoints: "https://127.0.0.1:1" }, /needs TLS/],
+    [{ endpoint: "127.0.0.1:1" }, /no option "endpoint": expected endpoints/],
     [{ endpoints: " , " }, /no address/],
     ...["a", "a:0", "a:65536", "::1:7400", "[a]:1"].map((endpoints): [unknown, RegExp] => [{ endpoints }, /host:port/]),
     [{ patienceMs: NaN }, /patienceMs is NaN/],
@@ -109,3 +113,26 @@ for (const renewOn of ENGINES) {
     assert.equal(lock.leaseId, LEASE_ID);
   });
 }
+
+test("an option that would be ignored, and a body that would run too late, are refused", async (t) => {
+  const node = await fakeNode(t);
+  const client = await node.client();
+  await assert.rejects(client.acquire("r", { wait: 100 } as never), { ...INVALID, message: /"wait".*waitMs/ });
+  await assert.rejects(client.tryAcquire("r", { ttl: 5_000 } as never), { ...INVALID, message: /"ttl".*ttlMs/ });
+  for (const body of [function* () {}, async function* () {}]) {
+    await assert.rejects(client.with<unknown>("r", {}, body), INVALID);
+    await assert.rejects(client.election("r").run<unknown>(body), INVALID);
+  }
+  assert.deepEqual(node.heard("A"), []);
+});
+
+test("an address may have a scheme and a file a byte order mark, and UTF-16 is named", async (t) => {
+  const node = await fakeNode(t);
+  const folder = mkdtempSync(`${tmpdir()}/kunci-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+  const options = { endpoints: `HTTP://${node.endpoint}/`, accessTokenFile: `${folder}/token` };
+  writeFileSync(options.accessTokenFile, "\ufeffsecret\r\n");
+  await assert.doesNotReject(node.client(options));
+  writeFileSync(options.accessTokenFile, "\ufeffsecret", "utf16le");
+  await assert.rejects(node.client(options), { ...INVALID, message: /is UTF-16/ });
+});

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"sync/atomic"
 )
 
@@ -23,7 +22,7 @@ type TLS struct {
 // Load reads the files. It has to succeed once before a pool uses t.
 func (t *TLS) Load() error {
 	config := &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{"kunci/1"}, RootCAs: x509.NewCertPool()}
-	authorities, err := os.ReadFile(t.CAFile)
+	authorities, err := readTextFile(t.CAFile)
 	if err != nil {
 		return fmt.Errorf("read the authority: %w", err)
 	}
@@ -31,7 +30,7 @@ func (t *TLS) Load() error {
 		return fmt.Errorf("%s has no certificate: expected PEM, such as the ca.pem of `kunci cert ca`", t.CAFile)
 	}
 	if t.CertFile != "" {
-		cert, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
+		cert, err := t.keyPair()
 		if err != nil {
 			return fmt.Errorf("read the certificate %s with the key %s: %w", t.CertFile, t.KeyFile, err)
 		}
@@ -42,6 +41,15 @@ func (t *TLS) Load() error {
 	}
 	t.loaded.Store(config)
 	return nil
+}
+
+func (t *TLS) keyPair() (tls.Certificate, error) {
+	cert, certErr := readTextFile(t.CertFile)
+	key, keyErr := readTextFile(t.KeyFile)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // secure shakes hands with the files as they are now. While they can't be read, as between the

@@ -5,8 +5,6 @@ package links
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 	"sync"
 )
@@ -61,12 +59,7 @@ func (t *AccessToken) replaced(refused string) bool {
 }
 
 func readToken(name string) (string, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return "", fmt.Errorf("read the access token: %w", err)
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, 2*tokenBytesMax))
+	content, err := readTextFile(name)
 	if err != nil {
 		return "", fmt.Errorf("read the access token: %w", err)
 	}

@@ -9,7 +9,8 @@ from ._log import warn
 
 # No access token is longer, so a file that was named by mistake isn't sent to a server.
 _TOKEN = re.compile(r"[!-~]{1,1024}")
-_TOKEN_FILE_BYTES_MAX = 4_096
+# This has room for a bundle of all public authorities.
+_FILE_BYTES_MAX = 4 << 20
 
 _ADVICE = {
     "CERTIFICATE_VERIFY_FAILED": "check `ca`, and use an address that the certificate names",
@@ -43,12 +44,23 @@ class AccessToken:
         return self.current != refused
 
 
-def _read_token(file: Path) -> str:
+def _read_text(what: str, file: Path) -> str:
+    """Returns a file's text without byte order marks. No error shows its content."""
     try:
         with file.open("rb") as stream:
-            return _check_token(stream.read(_TOKEN_FILE_BYTES_MAX).decode("latin-1"), str(file))
+            content = stream.read(_FILE_BYTES_MAX + 1)
     except OSError as error:
-        raise Invalid(f"read the access token in {file}: {error.strerror}") from None
+        raise Invalid(f"read {what} in {file}: {error.strerror}") from None
+    if len(content) > _FILE_BYTES_MAX:
+        raise Invalid(f"read {what} in {file}: it is larger than the limit of 4 MiB")
+    # With or without a byte order mark, the second unit is a character of ASCII.
+    if content[2:4].count(0) == 1:
+        raise Invalid(f"read {what} in {file}: it is UTF-16: save the file as UTF-8")
+    return content.decode(errors="replace").replace("\ufeff", "")
+
+
+def _read_token(file: Path) -> str:
+    return _check_token(_read_text("the access token", file), str(file))
 
 
 def _check_token(text: str, source: str) -> str:
@@ -74,9 +86,15 @@ class Tls:
         return self._context
 
     def _load(self) -> ssl.SSLContext:
+        # OpenSSL reads the files itself, without a limit. A pipe can be read only once.
+        for file in filter(None, (self._ca, self._certificate, self._key)):
+            if not file.is_fifo():
+                _read_text("PEM", file)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.hostname_checks_common_name = False
+        # So `ca` may be an intermediate certificate.
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         context.set_alpn_protocols(["kunci/1"])
         try:
             context.load_verify_locations(self._ca)

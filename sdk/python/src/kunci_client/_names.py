@@ -15,6 +15,7 @@ _RESOURCES_MAX = 16
 _REQUEST_ID_BYTES = 16
 _CONTROL_OR_SURROGATE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
 _ADDRESS = re.compile(r"(?:\[([0-9a-fA-F:.]+)\]|([\w.-]{1,253})):(\d{1,5})", re.ASCII)
+_URL = re.compile(r"http(s)?://([^/@?#]+)/?", re.IGNORECASE)
 _EXPECTED = "expected host:port, such as 127.0.0.1:7400 or [::1]:7400"
 
 
@@ -57,11 +58,9 @@ def new_request_id() -> str:
 def split_address(address: str) -> tuple[str, int]:
     """Returns the host and the port, or raises `Invalid`."""
     if "://" in address:
-        # The rest of a URL may hold a password.
-        scheme = address.partition("://")[0]
+        # A URL may hold a password, so it isn't repeated.
         raise Invalid(
-            f"an endpoint begins with {scheme}://, and this library speaks only the native "
-            f"protocol: {_EXPECTED}"
+            f"an endpoint is a URL, and this library speaks only the native protocol: {_EXPECTED}"
         )
     found = _ADDRESS.fullmatch(address)
     if found is None or not 0 < int(found[3]) < 1 << 16:
@@ -69,13 +68,22 @@ def split_address(address: str) -> tuple[str, int]:
     return found[1] or found[2], int(found[3])
 
 
-def check_endpoints(endpoints: str | Iterable[str]) -> list[str]:
+def check_endpoints(endpoints: str | Iterable[str], *, has_tls: bool) -> list[str]:
     """Returns the distinct addresses in their order, or raises `Invalid`."""
     given = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+    bare = (_without_scheme(text.strip(), has_tls) for text in given)
     # A list that a script made often ends in a comma.
-    addresses = list(dict.fromkeys(filter(None, map(str.strip, given))))
+    addresses = list(dict.fromkeys(filter(None, bare)))
     if not addresses:
         raise Invalid(f"found no endpoint: {_EXPECTED}")
     for address in addresses:
         split_address(address)
     return addresses
+
+
+def _without_scheme(text: str, has_tls: bool) -> str:
+    if (url := _URL.fullmatch(text)) is None:
+        return text
+    if url[1] and not has_tls:
+        raise Invalid("https:// needs TLS: name the cluster's authority with the option ca")
+    return url[2]

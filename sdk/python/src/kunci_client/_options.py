@@ -72,7 +72,7 @@ class Settings:
 
     def __init__(self, endpoints: str | Iterable[str], options: ClientOptions) -> None:
         _refuse_unknown(options, ClientOptions.__optional_keys__)
-        self.addresses = check_endpoints(endpoints)
+        self.addresses = check_endpoints(endpoints, has_tls=options.get("ca") is not None)
         self.owner = _optional_id("the owner", options.get("owner"))
         self.patience = nanoseconds("patience", options.get("patience", _PATIENCE_DEFAULT)) / SECOND
         self.best_effort = options.get("best_effort", False)
@@ -184,8 +184,8 @@ def nanoseconds(what: str, duration: Duration) -> int:
     """Checks a caller's time, and rounds it to the milliseconds that a line can carry."""
     found = seconds(duration)
     # `wait=True` would otherwise mean one second.
-    if isinstance(found, bool) or not 0 <= found <= _SECONDS_MAX:
-        raise Invalid(f"{what} is {found}: expected seconds, from 0 to {_SECONDS_MAX}")
+    if isinstance(found, bool) or not hasattr(found, "__float__") or not 0 <= found <= _SECONDS_MAX:
+        raise Invalid(f"{what} is {found!r}: expected seconds, from 0 to {_SECONDS_MAX}")
     return round(found * 1_000) * MS
 
 

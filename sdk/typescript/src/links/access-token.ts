@@ -38,7 +38,7 @@ export class AccessToken {
 }
 
 function read(path: string): string {
-  return check(`the access token in ${path}`, readSmallFile("the access token", path).toString());
+  return check(`the access token in ${path}`, readSmallFile("the access token", path));
 }
 
 /** The bounds keep a file that was named by mistake from being sent to a server. */

@@ -14,11 +14,11 @@ export interface Address {
 const EXPECTED = "expected host:port, such as 127.0.0.1:7400";
 
 /** Returns the distinct addresses of a list. */
-export function parseEndpoints(endpoints: string | readonly string[]): Address[] {
+export function parseEndpoints(endpoints: string | readonly string[], hasTls: boolean): Address[] {
   const texts = new Set(
     String(endpoints)
       .split(",")
-      .map((text) => text.trim()),
+      .map((text) => withoutScheme(text.trim(), hasTls)),
   );
   // A list that a script made often ends in a comma.
   texts.delete("");
@@ -30,6 +30,12 @@ export function parseEndpoints(endpoints: string | readonly string[]): Address[]
     if (!address) throw invalid(`${JSON.stringify(text)} is no address: ${EXPECTED}`);
     return address;
   });
+}
+
+function withoutScheme(text: string, hasTls: boolean): string {
+  const [, secure, address] = /^http(s)?:\/\/([^/@?#]+)\/?$/i.exec(text) ?? [];
+  if (secure && !hasTls) throw invalid("https:// needs TLS: name the cluster's authority with the option ca");
+  return address ?? text;
 }
 
 export function parseAddress(text: string): Address | undefined {

@@ -7,9 +7,17 @@ import { readFileSync, statSync } from "node:fs";
 import { invalid, messageOf } from "../errors.js";
 
 /** This has room for a system's whole list of authorities. */
-const FILE_BYTES_MAX = 1024 * 1024;
+const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
-export function readSmallFile(what: string, path: string): Buffer {
+/** Returns the text without byte order marks. */
+export function readSmallFile(what: string, path: string): string {
+  const bytes = readBytes(what, path);
+  // With or without a byte order mark, the second unit is a character of ASCII.
+  if ((bytes[2] === 0) !== (bytes[3] === 0)) throw invalid(`${what} in ${path} is UTF-16: save the file as UTF-8`);
+  return bytes.toString().replaceAll("\ufeff", "");
+}
+
+function readBytes(what: string, path: string): Buffer {
   try {
     const stats = statSync(path);
     // A pipe or a device could block the event loop, and can't be read again.
@@ -17,5 +25,5 @@ export function readSmallFile(what: string, path: string): Buffer {
   } catch (error) {
     throw invalid(`read ${what} in ${path}: ${messageOf(error)}`);
   }
-  throw invalid(`read ${what} in ${path}: expected a regular file of at most 1 MiB`);
+  throw invalid(`read ${what} in ${path}: expected a regular file of at most 4 MiB`);
 }

@@ -49,7 +49,12 @@ export class Tls {
 }
 
 function load({ ca, own }: TlsFiles): SecureContext {
-  const options = { minVersion: "TLSv1.3", ca: readCertificates("the authority", ca) } as const;
+  // From Node 20.18 and 22.9 on, `ca` may be an intermediate certificate.
+  const options = {
+    minVersion: "TLSv1.3",
+    allowPartialTrustChain: true,
+    ca: readCertificates("the authority", ca),
+  } as const;
   if (!own) return createSecureContext(options);
   const cert = readCertificates("the certificate", own.certificate);
   const key = readSmallFile("the key", own.key);
@@ -63,7 +68,7 @@ function load({ ca, own }: TlsFiles): SecureContext {
 }
 
 /** Node itself ignores a file of authorities that has no certificate in it. */
-function readCertificates(what: string, path: string): Buffer {
+function readCertificates(what: string, path: string): string {
   const pem = readSmallFile(what, path);
   try {
     new X509Certificate(pem);

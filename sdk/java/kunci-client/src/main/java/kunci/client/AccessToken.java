@@ -1,11 +1,7 @@
 package kunci.client;
 
-import static java.nio.charset.StandardCharsets.US_ASCII;
-
 import java.io.IOException;
-import java.io.InputStream;
 import java.lang.System.Logger.Level;
-import java.nio.file.Files;
 import java.nio.file.Path;
 
 /** The access token that a client shows, and the file in which a newer one may be. */
@@ -58,9 +54,8 @@ final class AccessToken {
   }
 
   private static Secret read(Path file) {
-    try (InputStream in = Files.newInputStream(file)) {
-      return check(
-          "the access token in " + file, new String(in.readNBytes(4 * BYTES_MAX), US_ASCII));
+    try {
+      return check("the access token in " + file, TextFile.read(file));
     } catch (IOException e) {
       throw Errors.invalid("read the access token in " + file + ": " + e);
     }

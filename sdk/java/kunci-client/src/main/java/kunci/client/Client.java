@@ -231,7 +231,7 @@ public final class Client implements AutoCloseable {
      * @throws KunciException when an option is invalid
      */
     public Client build(String... endpoints) {
-      List<Endpoint> nodes = Endpoint.parseAll(endpoints);
+      List<Endpoint> nodes = Endpoint.parseAll(ca != null, endpoints);
       String name = owner == null ? Names.defaultOwner() : Names.owner(owner);
       if (certificate != null && ca == null) {
         throw Errors.invalid("a certificate is shown over TLS only: name the authority with ca()");

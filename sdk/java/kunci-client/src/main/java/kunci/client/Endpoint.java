@@ -12,6 +12,7 @@ import java.util.regex.Pattern;
 record Endpoint(String host, int port) {
   private static final Pattern FORM =
       Pattern.compile("(?:([\\w.-]{1,253})|\\[([\\p{XDigit}.]*:[\\p{XDigit}:.]+)]):(\\d{1,5})");
+  private static final Pattern URL = Pattern.compile("(?i)http(s)?://([^/@?#]+)/?");
   private static final String EXPECTED = "expected host:port, such as 127.0.0.1:7400";
 
   static Optional<Endpoint> parse(String text) {
@@ -24,18 +25,23 @@ record Endpoint(String host, int port) {
     return port < 1 || port > 65_535 ? Optional.empty() : Optional.of(new Endpoint(host, port));
   }
 
-  static List<Endpoint> parseAll(String... lists) {
+  static List<Endpoint> parseAll(boolean hasTls, String... lists) {
     Set<Endpoint> all = new LinkedHashSet<>();
     for (String text : String.join(",", List.of(lists)).split(",")) {
-      if (text.contains("://")) {
+      Matcher url = URL.matcher(text.strip());
+      if (url.matches()) {
+        if (url.group(1) != null && !hasTls) {
+          throw Errors.invalid("https:// needs TLS: name the cluster's authority with ca()");
+        }
+        text = url.group(2);
+      } else if (text.contains("://")) {
         throw Errors.invalid(
             "an endpoint is a URL, and this library speaks only the native protocol: " + EXPECTED);
       }
       // A list that a script made often ends in a comma.
       if (!text.isBlank()) {
-        all.add(
-            parse(text.strip())
-                .orElseThrow(() -> Errors.invalid("`" + text + "` is no address: " + EXPECTED)));
+        String fault = "`" + text + "` is no address: " + EXPECTED;
+        all.add(parse(text.strip()).orElseThrow(() -> Errors.invalid(fault)));
       }
     }
     if (all.isEmpty()) {

@@ -1,11 +1,7 @@
 package kunci.client;
 
-import static java.nio.charset.StandardCharsets.US_ASCII;
-
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
-import java.io.InputStream;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
@@ -22,9 +18,6 @@ import java.util.regex.Pattern;
 
 /** Reads certificates and keys from PEM files. Its errors never show a file's content. */
 final class Pem {
-  /** A bundle of all public authorities is smaller. */
-  private static final int FILE_BYTES_MAX = 4 << 20;
-
   private Pem() {}
 
   static X509Certificate[] certificates(Path file) {
@@ -85,10 +78,10 @@ final class Pem {
   private static List<byte[]> blocks(Path file, String label, String advice) {
     Pattern block =
         Pattern.compile("-----BEGIN " + label + "-----([^-]*)-----END " + label + "-----");
-    try (InputStream in = Files.newInputStream(file)) {
+    try {
       List<byte[]> found =
           block
-              .matcher(new String(in.readNBytes(FILE_BYTES_MAX), US_ASCII))
+              .matcher(TextFile.read(file))
               .results()
               .map(match -> Base64.getMimeDecoder().decode(match.group(1)))
               .toList();

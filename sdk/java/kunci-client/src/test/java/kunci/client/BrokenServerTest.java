@@ -71,7 +71,7 @@ class BrokenServerTest {
   void endlessNewLeadersLeaveABoundedNumberOfLinks() throws Exception {
     var settings =
         new Core.Settings(
-            Endpoint.parseAll("127.0.0.1:1"),
+            Endpoint.parseAll(false, "127.0.0.1:1"),
             "me",
             0,
             false,

@@ -5,6 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
@@ -12,6 +14,7 @@ import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.api.io.TempDir;
 
 /** What is refused before anything is sent. */
 class OptionsTest {
@@ -20,11 +23,26 @@ class OptionsTest {
   @Test
   void endpointsAreHostsWithPorts() {
     assertEquals(
-        "[a.b:1, [::1]:7400]", Endpoint.parseAll("a.b:1, [::1]:7400,", "a.b:1").toString());
+        "[a.b:1, [::1]:7400]", Endpoint.parseAll(false, "a.b:1, [::1]:7400,", "a.b:1").toString());
     for (String bad : List.of("", "host", "host:0", "host:65536", "::1:7400", "a b:1")) {
       invalid(() -> Client.connect(bad));
     }
-    assertTrue(invalid(() -> Client.connect("http://host:7400")).contains("native protocol"));
+    assertTrue(invalid(() -> Client.connect("http://host:7400/a")).contains("native protocol"));
+  }
+
+  @Test
+  void anEndpointMayHaveASchemeAndHttpsNeverMeansPlainText() {
+    assertEquals("[a:1, b:2]", Endpoint.parseAll(true, "HTTP://a:1, https://b:2/").toString());
+    assertTrue(invalid(() -> Client.connect("https://" + NOBODY)).contains("needs TLS"));
+  }
+
+  @Test
+  void aFileIsReadAsItWasSavedOrRefusedWithTheCause(@TempDir Path folder) throws Exception {
+    Path file = Files.writeString(folder.resolve("token"), "\ufeffsecret\r\n");
+    assertEquals(new Secret("secret"), AccessToken.inFile(file).current());
+    Files.writeString(file, "secret", StandardCharsets.UTF_16);
+    assertTrue(invalid(() -> AccessToken.inFile(file)).contains("UTF-16"));
+    assertTrue(invalid(() -> Pem.certificates(Path.of("/dev/zero"))).contains("4 MiB"));
   }
 
   @Test
