@@ -13,14 +13,24 @@ impl FromStr for RuleBody {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const EXPECTED: &str =
             "expected RIGHTS, RIGHTS prefix TEXT or RIGHTS resource NAME, such as `lock,read prefix orders/`";
-        let (rights, scope) = text.trim().split_once(' ').unwrap_or((text.trim(), "everywhere"));
+        let text = text.trim();
+        // The rights end at the first space that isn't beside a comma.
+        let (rights, scope) = text
+            .match_indices(' ')
+            .map(|(at, _)| text.split_at(at))
+            .find(|(before, after)| !before.trim_end().ends_with(',') && !after.trim_start().starts_with(','))
+            .unwrap_or((text, "everywhere"));
         let (prefix, resource) = match scope.trim_start().split_once(' ') {
             Some(("prefix", prefix)) => (Some(prefix.to_owned()), None),
             Some(("resource", name)) => (None, Some(name.to_owned())),
             None if !rights.is_empty() && scope.trim_start() == "everywhere" => (Some(String::new()), None),
             _ => return Err(EXPECTED),
         };
-        Ok(Self { rights: rights.split(',').map(str::to_owned).collect(), prefix, resource })
+        Ok(Self {
+            rights: rights.split(',').map(|right| right.trim().to_owned()).collect(),
+            prefix,
+            resource,
+        })
     }
 }
 
@@ -50,6 +60,13 @@ mod tests {
             assert_eq!(RuleBody::from_str(text).unwrap().to_string(), text);
         }
         assert_eq!(RuleBody::from_str("policy"), RuleBody::from_str("policy everywhere"));
+    }
+
+    #[test]
+    fn spaces_between_rights_are_ignored_and_those_in_a_name_are_kept() {
+        for text in ["lock, read prefix a, b", "lock ,  read prefix a, b"] {
+            assert_eq!(RuleBody::from_str(text).unwrap().to_string(), "lock,read prefix a, b");
+        }
     }
 
     /// As in `--rule "lock prefix $UNSET"`.

@@ -2,7 +2,7 @@
 //!
 //! Owns: reading and writing texts such as `30s`. Never: a limit of an option; each has its own.
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Span, SpanRelativeTo};
 use std::time::Duration;
 
 /// Why a text can't be read as a duration.
@@ -22,13 +22,15 @@ pub(crate) enum InvalidDuration {
 /// No policy allows more, so a longer duration is a mistake.
 const LONGEST: Duration = Duration::from_secs(1000 * 3600);
 
-/// Reads a duration with units from `ms` to `h`: `500ms`, `30s`, `1h30m`.
+/// Reads a duration with units from `ms` to `w`, in either case: `500ms`, `30s`, `1h30m`. A day has 24 hours.
 pub(crate) fn parse(text: &str) -> Result<Duration, InvalidDuration> {
     if text.parse::<f64>().is_ok() {
         return Err(InvalidDuration::NoUnit(text.to_owned()));
     }
     let malformed = || InvalidDuration::Malformed(text.to_owned());
-    let found: SignedDuration = text.parse().map_err(|_| malformed())?;
+    let lower = text.to_ascii_lowercase();
+    let with_days = |_| lower.parse::<Span>()?.to_duration(SpanRelativeTo::days_are_24_hours());
+    let found = lower.parse::<SignedDuration>().or_else(with_days).map_err(|_| malformed())?;
     match Duration::try_from(found) {
         Ok(duration) if duration > LONGEST => Err(InvalidDuration::TooLong(text.to_owned())),
         // Calls carry whole milliseconds; the rest would be lost.
@@ -86,7 +88,8 @@ mod tests {
     fn a_duration_is_numbers_with_units() {
         let simple = [("500ms", 500), ("30s", 30_000), ("1m", 60_000), ("1h", 3_600_000), ("0s", 0)];
         let compound = [("1h30m", 5_400_000), ("2m5s", 125_000), ("1h 30m", 5_400_000), ("1.5s", 1_500)];
-        for (text, ms) in simple.into_iter().chain(compound) {
+        let others = [("1d", 86_400_000), ("1d 1h", 90_000_000), ("30S", 30_000), ("PT1M", 60_000)];
+        for (text, ms) in simple.into_iter().chain(compound).chain(others) {
             assert_eq!(parse(text), Ok(Duration::from_millis(ms)), "{text}");
         }
     }
@@ -99,7 +102,8 @@ mod tests {
 
     #[test]
     fn what_cannot_be_a_duration_is_refused() {
-        let malformed = ["", "s", "-1s", "1s ago", "1d", "1h30", "30m1h", "5us", "99999999999999999999s"];
+        let malformed =
+            ["", "s", "-1s", "1s ago", "1mo", "1y", "42d", "1h30", "30m1h", "5us", "99999999999999999999s"];
         for text in malformed.into_iter().chain(["1001h", "999h61m"]) {
             assert!(parse(text).is_err(), "{text}");
         }

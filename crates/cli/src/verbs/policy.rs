@@ -39,7 +39,7 @@ pub(crate) async fn run(args: &PolicyArgs, output: &Output) -> Result<Exit, Fail
     Ok(Exit::Done)
 }
 
-/// Reads an argument such as `ttlMsMax=10m`. The server checks the name.
+/// Reads an argument such as `ttlMsMax=10m`.
 fn change(argument: &str) -> Result<(String, Value), String> {
     let Some((name, value)) = argument.split_once('=') else {
         return Err("expected LIMIT=VALUE, such as ttlMsMax=10m".to_owned());
@@ -52,6 +52,10 @@ fn change(argument: &str) -> Result<(String, Value), String> {
         (_, Ok(flag), _) => flag.into(),
         (_, _, Ok(duration)) if is_interval(name) => as_ms(duration).into(),
         _ => {
+            // Every limit takes one of these two values, so what refuses both is the name.
+            let with =
+                |value: Value| PolicyChangeRequest::new(0, [(name.to_owned(), value)].into_iter().collect());
+            with(1.into()).or_else(|_| with(true.into())).map_err(|error| error.to_string())?;
             return Err(format!(
                 "found `{value}`, expected a number, an interval such as 10m, bytes such as 2GiB, true or false"
             ));
@@ -60,10 +64,22 @@ fn change(argument: &str) -> Result<(String, Value), String> {
     Ok((name.to_owned(), value))
 }
 
-/// The bytes of a value such as `2GiB`.
+/// The bytes of a value such as `2GB` or `1.5 GiB`, rounded down.
 fn with_unit(value: &str) -> Option<u64> {
-    let bytes = |(unit, factor)| value.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(factor);
-    [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)].into_iter().find_map(bytes)
+    let (number, unit) = value.split_at(value.find(char::is_alphabetic)?);
+    let factor: u64 = match unit.to_ascii_lowercase().as_str() {
+        "b" => 1,
+        "kb" => 1_000,
+        "mb" => 1_000_000,
+        "gb" => 1_000_000_000,
+        "kib" => 1 << 10,
+        "mib" => 1 << 20,
+        "gib" => 1 << 30,
+        _ => return None,
+    };
+    let (whole, fraction) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
+    let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
+    Some(digits.checked_mul(factor)? / 10_u64.checked_pow(fraction.len().try_into().ok()?)?)
 }
 
 fn is_interval(name: &str) -> bool {
@@ -91,6 +107,18 @@ fn human_form(answer: &PolicyAnswer) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bytes_have_decimal_or_binary_units_in_either_case() {
+        assert_eq!(["2GB", "1.5GiB", "64 mib"].map(with_unit), [2_000_000_000, 3 << 29, 64 << 20].map(Some));
+        assert_eq!(["2G", "1,5GiB", "-1GB", "GB"].map(with_unit), [None; 4]);
+    }
+
+    #[test]
+    fn a_wrong_name_is_blamed_and_not_its_value() {
+        let error = change("ttlMax=1h").unwrap_err();
+        assert!(error.contains("`ttlMax`") && error.contains("ttlMsMax"), "{error}");
+    }
 
     #[test]
     fn a_change_is_a_name_and_a_value_with_its_unit() {

@@ -124,7 +124,7 @@ pub(super) enum RoleVerb {
         /// Its name.
         role: String,
         /// What it allows: `RIGHTS prefix TEXT`, `RIGHTS resource NAME`, or just `RIGHTS` for everything; may be given again.
-        #[arg(long = "rule", value_name = "RULE", required = true)]
+        #[arg(long = "rule", value_name = "RULE", required = true, value_parser = rule)]
         rules: Vec<RuleBody>,
         #[command(flatten)]
         ask: AskArgs,
@@ -279,4 +279,14 @@ impl AccessArgs {
             AccessVerb::Token { verb: TokenVerb::Ls { ask } | TokenVerb::Remove { ask, .. } } => ask.form(),
         }
     }
+}
+
+fn rule(text: &str) -> Result<RuleBody, &'static str> {
+    let rule: RuleBody = text.parse()?;
+    if rule.prefix.iter().chain(&rule.resource).any(|name| name.ends_with('*')) {
+        return Err(
+            "* is no wildcard here: `prefix a/` covers all names that begin with a/, and `everywhere` all",
+        );
+    }
+    Ok(rule)
 }
