@@ -16,6 +16,7 @@ use std::marker::PhantomData;
 /// Names the field at fault where there is one. A field that nobody knows is never ignored: a misspelt
 /// `leaseDurationMs` would otherwise give a lease of another length.
 pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Invalid> {
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
     if bytes.is_empty() {
         return Err(Invalid::NoBody);
     }
@@ -71,5 +72,14 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Fields<T> {
 
     fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<T, A::Error> {
         T::deserialize(MapAccessDeserializer::new(fields))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_body_may_begin_with_a_byte_order_mark() {
+        let body: serde_json::Value = super::parse("\u{feff}{\"a\":1}".as_bytes()).unwrap();
+        assert_eq!(body["a"], 1);
     }
 }

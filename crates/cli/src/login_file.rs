@@ -49,7 +49,7 @@ impl Logins {
     /// Keeps a token, and a copy of the authority, for each of these addresses.
     pub(crate) fn keep(&self, endpoints: &Endpoints, ca: Option<&Path>, token: &str) -> io::Result<()> {
         // Read first: it may be the copy of the login before.
-        let authority = ca.map(fs::read_to_string).transpose()?;
+        let authority = ca.map(kunci_process::text_file::read_pem).transpose()?;
         DirBuilder::new().recursive(true).mode(PRIVATE).create(&self.folder)?;
         fs::set_permissions(&self.folder, Permissions::from_mode(PRIVATE))?;
         let token = format!("{token}\n");

@@ -61,7 +61,7 @@ impl AccessSecret {
 }
 
 fn read(file: &Path) -> Result<Secret, String> {
-    let text = std::fs::read_to_string(file)
+    let text = kunci_process::text_file::read(file)
         .map_err(|error| format!("read the access token in {}: {error}", file.display()))?;
     check(&text).map_err(|why| format!("the access token in {} {why}", file.display()))
 }

@@ -9,6 +9,7 @@
 //! process.
 
 pub mod files;
+pub mod text_file;
 
 mod boot;
 mod clock;

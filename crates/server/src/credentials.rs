@@ -4,13 +4,25 @@
 
 use kunci_api::AccessToken;
 use kunci_types::{CallerName, Credentials, Identity, ShownToken};
+use std::io;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A node token has at least this many bytes, so that nobody guesses one.
 const NODE_TOKEN_BYTES_MIN: usize = 32;
-/// And at most this many, so that a file given by mistake isn't read whole.
+/// And at most this many: a longer file was named by mistake.
 const NODE_TOKEN_BYTES_MAX: usize = 4_096;
+
+/// The node token in a file, if it is one that a node accepts.
+pub(crate) fn read_node_token(file: &Path) -> io::Result<String> {
+    let token = kunci_process::text_file::read(file)?.trim().to_owned();
+    match token.len() {
+        NODE_TOKEN_BYTES_MIN..=NODE_TOKEN_BYTES_MAX => Ok(token),
+        found => Err(io::Error::other(format!(
+            "it has {found} bytes: expected {NODE_TOKEN_BYTES_MIN} to {NODE_TOKEN_BYTES_MAX}"
+        ))),
+    }
+}
 
 /// How a node knows its clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,17 +48,15 @@ impl ProofSettings {
     /// is removed.
     pub(crate) async fn is_node_token(&self, text: &str) -> bool {
         let Some(file) = self.node_token_file.clone() else { return false };
-        let read = kunci_process::blocking(move || {
-            let length = std::fs::metadata(&file).ok()?.len();
-            (length <= NODE_TOKEN_BYTES_MAX as u64).then(|| std::fs::read_to_string(&file).ok()).flatten()
-        });
-        let Ok(Some(kept)) = read.await else { return false };
-        let kept = kept.trim();
-        if kept.len() < NODE_TOKEN_BYTES_MIN {
-            tracing::warn!("the node token isn't used: expected at least {NODE_TOKEN_BYTES_MIN} bytes");
-            return false;
-        }
-        let is_it = AccessToken::hash_of(kept) == AccessToken::hash_of(text);
+        let kept = match kunci_process::blocking(move || read_node_token(&file)).await {
+            Ok(Ok(kept)) => kept,
+            Ok(Err(error)) if error.kind() != io::ErrorKind::NotFound => {
+                tracing::warn!("the node token isn't used: {error}");
+                return false;
+            }
+            _ => return false,
+        };
+        let is_it = AccessToken::hash_of(&kept) == AccessToken::hash_of(text);
         if is_it {
             // The file may have been written after the start.
             self.look_at_node_token().await;

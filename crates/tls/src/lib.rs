@@ -50,9 +50,8 @@ impl PemFile<'_> {
     /// # Errors
     /// When the file can't be read, isn't PEM, or holds no certificate.
     pub fn certificates(self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        let found = CertificateDer::pem_file_iter(self.file)
-            .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-            .map_err(|error| self.not_pem(error))?;
+        let found = CertificateDer::pem_slice_iter(self.text()?.as_bytes()).collect::<Result<Vec<_>, _>>();
+        let found = found.map_err(|error| self.not_pem(&error))?;
         if found.is_empty() {
             return Err(self.without_certificate());
         }
@@ -78,11 +77,11 @@ impl PemFile<'_> {
     /// # Errors
     /// When the file can't be read, isn't PEM, or holds no key without a passphrase.
     pub fn private_key(self) -> Result<PrivateKeyDer<'static>, TlsError> {
-        PrivateKeyDer::from_pem_file(self.file).map_err(|error| match error {
+        PrivateKeyDer::from_pem_slice(self.text()?.as_bytes()).map_err(|error| match error {
             pem::Error::NoItemsFound => {
                 self.unfit("it holds no private key: expected one in PEM, without a passphrase".to_owned())
             }
-            other => self.not_pem(other),
+            other => self.not_pem(&other),
         })
     }
 
@@ -96,11 +95,23 @@ impl PemFile<'_> {
         TlsError::Unfit { what: self.what, file: self.file.to_owned(), found }
     }
 
-    fn not_pem(self, error: pem::Error) -> TlsError {
-        match error {
-            pem::Error::Io(error) => TlsError::Read { what: self.what, file: self.file.to_owned(), error },
-            other => self.unfit(format!("it isn't PEM: {other}")),
-        }
+    fn text(self) -> Result<String, TlsError> {
+        kunci_process::text_file::read_pem(self.file).map_err(|error| TlsError::Read {
+            what: self.what,
+            file: self.file.to_owned(),
+            error,
+        })
+    }
+
+    /// The parser's own messages quote the file, which may hold a key.
+    fn not_pem(self, error: &pem::Error) -> TlsError {
+        let found = match error {
+            pem::Error::IllegalSectionStart { .. } | pem::Error::MissingSectionEnd { .. } => {
+                r"expected -----BEGIN …----- and -----END …----- on lines of their own; if it was pasted, replace each \n by a line break"
+            }
+            _ => "expected only Base64 between BEGIN and END, and no passphrase",
+        };
+        self.unfit(format!("it isn't PEM: {found}"))
     }
 }
 
@@ -164,6 +175,29 @@ mod tests {
         let made = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
         assert_eq!(ends_at(made.der()), Some(1_893_456_000));
         assert_eq!(ends_at(&CertificateDer::from(vec![7; 30])), None);
+    }
+
+    #[test]
+    fn the_error_for_a_damaged_key_does_not_depend_on_the_key() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for line_break in [r"\n", " ", "", "\n!"] {
+            let errors = || {
+                let key = rcgen::KeyPair::generate().unwrap().serialize_pem();
+                std::fs::write(&file, key.replace('\n', line_break)).unwrap();
+                let pem = PemFile { what: "key", file: file.path() };
+                format!("{} {}", pem.private_key().unwrap_err(), pem.certificates().unwrap_err())
+            };
+            assert_eq!(errors(), errors());
+            assert!(errors().contains("it isn't PEM"), "{}", errors());
+        }
+    }
+
+    #[test]
+    fn no_certificate_is_lost_from_files_that_were_saved_on_windows_and_joined() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let pem = rcgen::generate_simple_self_signed([]).unwrap().cert.pem().replace('\n', "\r\n");
+        std::fs::write(&file, [format!("\u{feff}{pem}").repeat(2).as_bytes(), b"caf\xe9"].concat()).unwrap();
+        assert_eq!(PemFile { what: "authority", file: file.path() }.certificates().unwrap().len(), 2);
     }
 
     #[test]

@@ -14,7 +14,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
-    ("kunci-tls", &[]),
+    ("kunci-tls", &["kunci-process"]),
     ("kunci-transport", &["kunci-types", "kunci-process", "kunci-core", "kunci-tls"]),
     ("kunci-replica", &["kunci-types", "kunci-process", "kunci-core", "kunci-transport"]),
     ("kunci-api", &["kunci-types"]),

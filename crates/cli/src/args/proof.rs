@@ -7,12 +7,10 @@ use crate::exit::Failure;
 use crate::names;
 use clap::Args;
 use kunci_api::{Invalid, Proof, parse_lease_id};
+use kunci_process::text_file;
 use kunci_types::{FencingToken, LeaseId, Owner};
-use std::io::{self, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
-
-/// More than a lease id with white space around it.
-const FILE_BYTES_MAX: u64 = 4_096;
 
 /// The id of a lease. Without any of these: the one in KUNCI_LEASE_ID.
 #[derive(Debug, Args)]
@@ -106,14 +104,9 @@ impl LeaseIdArgs {
 }
 
 fn read(file: &Path) -> Result<String, Failure> {
-    let mut text = String::new();
-    let read = if file == Path::new("-") {
-        io::stdin().lock().take(FILE_BYTES_MAX).read_to_string(&mut text)
-    } else {
-        std::fs::File::open(file).and_then(|file| file.take(FILE_BYTES_MAX).read_to_string(&mut text))
-    };
+    let read = if file == Path::new("-") { text_file::read_from(io::stdin()) } else { text_file::read(file) };
     let name = file.display();
-    read.map_err(|error| Failure::usage(format!("--lease-file {name}: {error}")))?;
+    let text = read.map_err(|error| Failure::usage(format!("--lease-file {name}: {error}")))?;
     match text.trim() {
         "" => Err(Failure::usage(format!("--lease-file {name}: found nothing, expected the lease id"))),
         lease => Ok(lease.to_owned()),

@@ -208,7 +208,7 @@ fn file_in(folder: &Path, name: &str) -> PathBuf {
 
 fn read(folder: &Path, name: &str) -> Result<String, Failure> {
     let file = file_in(folder, name);
-    std::fs::read_to_string(&file).map_err(|error| {
+    kunci_process::text_file::read_pem(&file).map_err(|error| {
         refused(format!(
             "read {}: {error}; `kunci cert ca` makes it, and --folder says where it is",
             file.display()

@@ -9,7 +9,7 @@ use crate::output::Output;
 use clap::Args;
 use kunci_api::WhoAmIBody;
 use kunci_client::unstable::Calls;
-use std::io::{IsTerminal as _, Read as _};
+use std::io::IsTerminal as _;
 
 /// `kunci login`.
 #[derive(Debug, Args)]
@@ -60,9 +60,7 @@ fn read_token() -> std::io::Result<String> {
     if std::io::stdin().is_terminal() {
         return rpassword::prompt_password("access token: ");
     }
-    let mut text = String::new();
-    std::io::stdin().read_to_string(&mut text)?;
-    Ok(text)
+    kunci_process::text_file::read_from(std::io::stdin())
 }
 
 /// Forgets the access token of a cluster. It stays good: `kunci access token remove` ends it.

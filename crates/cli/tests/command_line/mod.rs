@@ -7,6 +7,7 @@ mod acquire;
 mod exec_codes;
 mod exec_signals;
 mod exec_terminal;
+mod mistakes;
 mod secrets;
 mod verbs;
 mod watch;

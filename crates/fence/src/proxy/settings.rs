@@ -218,7 +218,7 @@ impl ProxySettings {
     /// # Errors
     /// [`SettingsError`], with the key at fault and what was expected.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
-        let text = std::fs::read_to_string(path)
+        let text = kunci_process::text_file::read(path)
             .map_err(|source| SettingsError::Unreadable { path: path.to_owned(), source })?;
         let file: File = toml::from_str(&text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);

@@ -11,7 +11,7 @@ use toml::de::{DeTable, DeValue};
 
 /// Reads every value of a file.
 pub(super) fn read(path: &Path) -> Result<BTreeMap<Setting, GivenValue>, ConfigError> {
-    let text = std::fs::read_to_string(path)
+    let text = kunci_process::text_file::read(path)
         .map_err(|source| ConfigError::Unreadable { path: path.to_owned(), source })?;
     let line_at = |byte: usize| text.bytes().take(byte).filter(|byte| *byte == b'\n').count() + 1;
     let table = DeTable::parse(&text).map_err(|error| ConfigError::NotToml {
@@ -59,6 +59,10 @@ fn text_of(kind: ValueKind, value: &DeValue<'_>) -> Option<OsString> {
             let number = value.as_integer()?;
             i64::from_str_radix(number.as_str(), number.radix()).ok().map(|number| number.to_string().into())
         }
+        ValueKind::Hosts | ValueKind::Peers | ValueKind::Doors if value.is_array() => {
+            let items = value.as_array()?.iter().map(|item| item.get_ref().as_str());
+            Some(items.collect::<Option<Vec<_>>>()?.join(",").into())
+        }
         ValueKind::Folder
         | ValueKind::File
         | ValueKind::Address
@@ -93,6 +97,14 @@ mod tests {
         let text = |setting| all[&setting].text.to_str().unwrap();
         assert_eq!((text(Setting::Data), text(Setting::WithoutTls)), ("d", "true"));
         assert_eq!(text(Setting::HttpBodyBytesMax), "65536");
+    }
+
+    #[test]
+    fn a_list_may_be_an_array_of_strings() {
+        let all = read_text("doors = ['http', 'redis']\npeers = ['a:1', 'b:1']").unwrap();
+        assert_eq!(all[&Setting::Doors].text, "http,redis");
+        assert_eq!(all[&Setting::Peers].text, "a:1,b:1");
+        assert!(read_text("doors = ['http', 1]").is_err());
     }
 
     #[test]

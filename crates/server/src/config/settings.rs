@@ -14,9 +14,9 @@ use crate::http::HttpLimits;
 use crate::native::NativeLimits;
 use kunci_replica::AgreementSettings;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::{EnvFilter, LevelFilter};
 
 /// How log lines look.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +89,7 @@ impl Settings {
     /// # Errors
     /// For the first value that can't be used.
     pub fn check(layers: &Layers) -> Result<Self, ConfigError> {
+        refuse_tildes(layers)?;
         let without_tls = switch(layers, Setting::WithoutTls)?;
         let peer_tls = peer_files(layers)?;
         let client_tls = client_tls(layers)?;
@@ -120,9 +121,7 @@ impl Settings {
                 "json" => Some(LogFormat::Json),
                 _ => None,
             })?,
-            log_levels: parse(layers, Setting::LogLevel, |text| {
-                EnvFilter::try_new(text).is_ok().then(|| text.to_owned())
-            })?,
+            log_levels: parse(layers, Setting::LogLevel, log_levels)?,
             otlp: optional(layers, Setting::Otlp, address::advertised)?,
             audit: audit(layers)?,
             doors: doors(layers)?,
@@ -147,6 +146,36 @@ impl Settings {
     pub fn peer_address(&self, peer: SocketAddr) -> String {
         reached(self.advertise_peer.as_deref(), peer)
     }
+}
+
+/// A path that exists is accepted, since a node may have its data there.
+fn refuse_tildes(layers: &Layers) -> Result<(), ConfigError> {
+    for (setting, given) in layers.iter() {
+        if let (ValueKind::Folder | ValueKind::File, Some(given)) = (setting.kind(), given)
+            && given.text.as_encoded_bytes().starts_with(b"~")
+            && !Path::new(&given.text).exists()
+        {
+            return Err(ConfigError::BadValue {
+                setting,
+                origin: given.origin.clone(),
+                found: format!("{:?}", given.text),
+                expected: "the whole path: only a shell expands ~".to_owned(),
+            });
+        }
+    }
+    Ok(())
+}
+
+/// `EnvFilter` takes a misspelt level for the name of a crate, and then shows only the lines of that crate.
+fn log_levels(text: &str) -> Option<String> {
+    const CRATES: [&str; 9] =
+        ["axum", "h2", "hyper", "kunci", "openraft", "rustls", "tokio", "tonic", "tower"];
+    let is_meant = |directive: &str| {
+        directive.parse::<LevelFilter>().is_ok()
+            || directive.contains(['=', '[', ':', '_'])
+            || CRATES.contains(&directive)
+    };
+    (text.split(',').all(is_meant) && EnvFilter::try_new(text).is_ok()).then(|| text.to_owned())
 }
 
 fn reached(advertised: Option<&str>, listening: SocketAddr) -> String {

@@ -13,7 +13,8 @@ pub fn check_files(settings: &Settings) -> Result<(), String> {
     listening::client_tls(settings).map_err(|error| error.to_string())?;
     listening::security(settings).map_err(|error| error.to_string())?;
     if let Some(file) = &settings.http_limits.proof.node_token_file {
-        std::fs::read(file).map_err(|error| format!("read --node-token-file {}: {error}", file.display()))?;
+        crate::credentials::read_node_token(file)
+            .map_err(|error| format!("read --node-token-file {}: {error}", file.display()))?;
     }
     beginning::check_has_data(settings)
 }

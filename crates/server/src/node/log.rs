@@ -6,6 +6,7 @@ use crate::config::LogFormat;
 use crate::stderr::{self, Stderr};
 use std::io::IsTerminal as _;
 use std::time::Duration;
+use tracing_subscriber::filter::{FilterExt as _, LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
@@ -65,6 +66,8 @@ pub(super) fn begin(
     node: &str,
 ) -> Result<Logs, LogError> {
     let (filter, handle) = reload::Layer::new(filter(levels));
+    // Why a node ends is written at every level.
+    let filter = filter.or(Targets::new().with_target("kunci_server::node", LevelFilter::ERROR));
     let lines = tracing_subscriber::fmt::layer().with_writer(Stderr).log_internal_errors(false);
     let lines = lines.with_ansi(std::io::stderr().is_terminal());
     let lines: AnyLayer = match format {
@@ -94,8 +97,6 @@ fn filter(levels: &str) -> EnvFilter {
 
 #[cfg(feature = "otlp")]
 fn collected(collector: &str, node: &str, logs: Logs) -> Result<(Vec<AnyLayer>, Logs), LogError> {
-    use tracing_subscriber::filter::{LevelFilter, Targets};
-
     let (layer, exporting) = crate::otlp::layer(collector, node).map_err(LogError::Unusable)?;
     // Only what is about a request that is followed, whatever the log shows.
     let requests = Targets::new().with_target("kunci::request", LevelFilter::DEBUG);

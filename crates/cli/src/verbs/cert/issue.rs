@@ -81,7 +81,9 @@ impl Authority {
     /// # Errors
     /// When a text isn't PEM of what it should be.
     pub(super) fn read(certificate: &str, key: &str) -> Result<Self, rcgen::Error> {
-        Issuer::from_ca_cert_pem(certificate, KeyPair::from_pem(key)?).map(Self)
+        // The parser's own message may quote the key.
+        let key = KeyPair::from_pem(key).map_err(|_| rcgen::Error::CouldNotParseKeyPair)?;
+        Issuer::from_ca_cert_pem(certificate, key).map(Self)
     }
 
     /// Makes a certificate that serves as a server's and as a client's.

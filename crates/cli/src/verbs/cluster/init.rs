@@ -72,7 +72,7 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
 
 /// The one in the file, or a new one. A command that is repeated has the same.
 pub(super) fn admin_token(file: &Path) -> Result<AccessToken, Failure> {
-    match std::fs::read_to_string(file) {
+    match kunci_process::text_file::read(file) {
         Ok(text) => AccessToken::parse(text.trim())
             .map_err(|error| Failure::usage(format!("--admin-token-file {}: {error}", file.display()))),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {

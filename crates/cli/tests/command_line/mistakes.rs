@@ -1,0 +1,72 @@
+//! Files and settings as people get them wrong: each works as meant, or is refused with its cause.
+
+use kunci_harness::node::free_port;
+use kunci_harness::processes::{Ran, kunci, run};
+use std::fs;
+use std::path::Path;
+
+fn run_in(directory: &Path, words: &str) -> Ran {
+    run(kunci(Some(&format!("127.0.0.1:{}", free_port())), words).current_dir(directory))
+}
+
+fn assert_refused(directory: &Path, words: &str, cause: &str) {
+    let ran = run_in(directory, words);
+    assert!(ran.code != Some(0) && ran.stderr.contains(cause), "kunci {words}: {ran:?}");
+}
+
+#[test]
+fn every_file_without_end_or_in_utf_16_is_refused_as_that() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("wide"), b"\xff\xfea\0").unwrap();
+    for command in [
+        "ls --ca",
+        "ls --access-token-file",
+        "release r --lease-file",
+        "config check --config",
+        "config check --node-token-file",
+        "fence proxy --config",
+    ] {
+        assert_refused(directory.path(), &format!("{command} /dev/zero"), "limit of 4 MiB");
+        assert_refused(directory.path(), &format!("{command} wide"), "it is UTF-16");
+    }
+}
+
+#[test]
+fn settings_that_would_do_something_else_in_silence_are_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("short"), "secret").unwrap();
+    for (flag, cause) in [
+        ("--log-level warning", "expected error, warn, info"),
+        ("--log-level inof,kunci_server=debug", "expected error, warn, info"),
+        ("--data ~/kunci", "only a shell expands ~"),
+        ("--audit-folder ~ops", "only a shell expands ~"),
+        ("--node-token-file short", "expected 32 to 4096"),
+    ] {
+        assert_refused(directory.path(), &format!("config check {flag}"), cause);
+    }
+}
+
+#[test]
+fn a_directory_named_tilde_that_exists_and_a_bare_log_target_are_accepted() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::create_dir_all(directory.path().join("~/kunci")).unwrap();
+    let ran = run_in(directory.path(), "config check --data ~/kunci --log-level WARN,kunci_server,openraft");
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+}
+
+#[test]
+fn a_node_says_why_it_ends_at_every_log_level() {
+    let directory = tempfile::tempdir().unwrap();
+    for level in ["off", "kunci_replica=debug"] {
+        let words = format!("server --log-level {level} --tls-cert missing.pem --tls-key missing.key");
+        assert_refused(directory.path(), &words, "missing.");
+    }
+}
+
+#[test]
+fn a_wildcard_in_a_rule_is_refused() {
+    for rule in ["lock,read prefix a/*", "lock resource *"] {
+        let ran = run(kunci(Some("127.0.0.1:1"), "access role put r --rule").arg(rule));
+        assert!(ran.code == Some(2) && ran.stderr.contains("no wildcard"), "{ran:?}");
+    }
+}
