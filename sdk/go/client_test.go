@@ -5,6 +5,7 @@ package kunci_test
 import (
 	"io/fs"
 	"math"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,27 @@ func TestAnEndpointMayHaveAScheme(t *testing.T) {
 	t.Parallel()
 	config := kunci.Config{Endpoints: []string{"HTTP://127.0.0.1:1/"}}
 	says(t, is(t, errOf(kunci.Connect(background, config)), kunci.ErrUnreachable), "refused")
+}
+
+func TestAListWithCommasASlashAndATildeAreTakenAsMeant(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	equal(t, os.WriteFile(home+"/token", []byte("word"), 0o600), nil)
+	config := kunci.Config{Endpoints: []string{"127.0.0.1:1/ , 127.0.0.1:1"}, AccessTokenFile: "~/token"}
+	is(t, errOf(kunci.Connect(background, config)), kunci.ErrUnreachable)
+}
+
+func TestASecretInThePlaceOfAPathOrAnAddressIsNotShown(t *testing.T) {
+	t.Parallel()
+	here := []string{"127.0.0.1:1"}
+	for _, config := range []kunci.Config{
+		{Endpoints: []string{"me:hunter2@127.0.0.1:1"}},
+		{Endpoints: here, AccessTokenFile: "kunci_0123456789abcdef_hunter2"},
+		{Endpoints: here, CAFile: "-----BEGIN hunter2"},
+	} {
+		err := is(t, errOf(kunci.Connect(background, config)), kunci.ErrInvalid)
+		equal(t, strings.Contains(err.Error(), "hunter2"), false)
+	}
 }
 
 func TestOptionsThatCannotWorkAreRefusedBeforeAnythingIsSent(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,13 +23,16 @@ import (
 
 const patienceDefault = 5 * time.Second
 
-var nodeURL = regexp.MustCompile(`^(?i)http(s)?://([^/@?#]+)/?$`)
+var (
+	nodeURL     = regexp.MustCompile(`^(?i)http(s)?://([^/@?#]+)/?$`)
+	fileContent = regexp.MustCompile(`-----BEGIN|^\s*kunci_[0-9a-f]{16}_`)
+)
 
 // A Config has the settings of a [Client]. Only Endpoints is required.
 type Config struct {
 	// Endpoints are addresses of nodes, each as host:port. One is enough to find the leader; several
 	// outlive the loss of one. An address may begin with http://, or with https:// if CAFile is set;
-	// the client speaks the native protocol all the same.
+	// the client speaks the native protocol all the same. One entry may have several with commas.
 	Endpoints []string
 
 	// Owner names this client to people: 1 to 128 bytes. The default is the host name and process id.
@@ -95,6 +99,9 @@ func (c *Config) complete() (config links.Config, err error) {
 	if config.Addresses, err = c.addresses(); err != nil {
 		return config, err
 	}
+	if err := c.resolvePaths(); err != nil {
+		return config, err
+	}
 	if config.TLS, err = c.tls(); err != nil {
 		return config, err
 	}
@@ -105,7 +112,7 @@ func (c *Config) complete() (config links.Config, err error) {
 
 func (c *Config) addresses() (addresses []string, err error) {
 	const expected = "expected host:port, such as 127.0.0.1:7400"
-	for _, endpoint := range c.Endpoints {
+	for _, endpoint := range strings.Split(strings.Join(c.Endpoints, ","), ",") {
 		endpoint = strings.TrimSpace(endpoint)
 		if url := nodeURL.FindStringSubmatch(endpoint); url != nil {
 			if url[1] != "" && c.CAFile == "" {
@@ -113,10 +120,12 @@ func (c *Config) addresses() (addresses []string, err error) {
 			}
 			endpoint = url[2]
 		}
+		endpoint = strings.TrimSuffix(endpoint, "/")
 		switch {
 		case endpoint == "" || slices.Contains(addresses, endpoint):
 			// A list that a script made often ends in a comma.
-		case strings.Contains(endpoint, "://"):
+		case strings.Contains(endpoint, "://") || strings.Contains(endpoint, "@"):
+			// A URL may have a password in it, so it isn't repeated.
 			return nil, errors.New("an endpoint is a URL, and this client speaks the native protocol only: " + expected)
 		case !isAddress(endpoint):
 			return nil, fmt.Errorf("endpoint %q is no address: %s", endpoint, expected)
@@ -137,6 +146,25 @@ func isAddress(endpoint string) bool {
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	return err == nil && number > 0
+}
+
+// resolvePaths expands ~/, which no shell has done for a path from a file of settings. It refuses a
+// secret in the place of a path, because the error for a missing file would repeat it.
+func (c *Config) resolvePaths() error {
+	for name, path := range map[string]*string{
+		"CAFile": &c.CAFile, "CertFile": &c.CertFile, "KeyFile": &c.KeyFile, "AccessTokenFile": &c.AccessTokenFile,
+	} {
+		if fileContent.MatchString(*path) {
+			return fmt.Errorf("Config.%s is no path: expected the name of a file, not its content", name)
+		}
+		if rest, ok := strings.CutPrefix(*path, "~/"); ok {
+			_, missing := os.Lstat(*path)
+			if home, err := os.UserHomeDir(); err == nil && missing != nil {
+				*path = filepath.Join(home, rest)
+			}
+		}
+	}
+	return nil
 }
 
 func (c *Config) tls() (*links.TLS, error) {

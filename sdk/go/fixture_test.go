@@ -188,6 +188,12 @@ func TestOnlyTheAccessTokenOfTheServerIsAccepted(t *testing.T) {
 	equal(t, is(t, errOf(stranger.Status(background, "r")), kunci.ErrRefused).Code, "unauthenticated")
 }
 
+func TestAWrongAccessTokenIsNamedAsTheCause(t *testing.T) {
+	t.Parallel()
+	stranger := kuncitest.Start(t, kuncitest.RequireAccess()).ClientWith(kunci.Config{AccessToken: "guessed"})
+	says(t, is(t, errOf(stranger.Status(background, "r")), kunci.ErrRefused), "this client's access token")
+}
+
 func TestClosingTheFixtureEndsItsClientsAndTheirLocks(t *testing.T) {
 	server, client := fixture(t)
 	lock := acquire(t, client, "r")

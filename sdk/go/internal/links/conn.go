@@ -154,6 +154,11 @@ func (c *conn) read() error {
 		if answer.Code == "unauthenticated" && c.pool.config.Token.replaced(c.shown) {
 			return errTokenReplaced
 		}
+		if answer.Code == "unauthenticated" && c.shown != "" {
+			// A node gives a caller with a bad token the same answer as one without any.
+			answer.Detail = "the node refused this client's access token, which is wrong, revoked or expired: " +
+				"`kunci access token new` makes a new one"
+		}
 		if err := c.deliver(answer); err != nil {
 			return err
 		}

@@ -15,6 +15,8 @@ import (
 )
 
 const (
+	// lookupWithin has room for a resolver's second try, which usually comes after 5 s.
+	lookupWithin  = 10 * time.Second
 	connectWithin = time.Second
 	// staggerMax is how long one address is tried alone before the next one is tried too.
 	staggerMax = 250 * time.Millisecond
@@ -22,23 +24,37 @@ const (
 
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
+type lookupFunc func(ctx context.Context, host string) ([]net.IPAddr, error)
+
 // dial returns a connection with TCP_NODELAY, as package net makes all of them.
-func dial(ctx context.Context, address string) (conn net.Conn, err error) {
+func dial(ctx context.Context, address string, lookUp lookupFunc) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectWithin)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupIPAddr(ctx, host)
-	if err == nil {
-		conn, err = dialFirst(ctx, alternate(ips, port), new(net.Dialer).DialContext)
+	ips, err := within(ctx, lookupWithin, "no address for its name", func(ctx context.Context) ([]net.IPAddr, error) {
+		return lookUp(ctx, host)
+	})
+	if err != nil {
+		return nil, err
 	}
+	return within(ctx, connectWithin, "no connection", func(ctx context.Context) (net.Conn, error) {
+		return dialFirst(ctx, alternate(ips, port), new(net.Dialer).DialContext)
+	})
+}
+
+// within gives one step its own time limit.
+func within[T any](
+	ctx context.Context, limit time.Duration, missing string, step func(context.Context) (T, error),
+) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	result, err := step(ctx)
 	// This error isn't wrapped, or a caller would take the deadline for that of its own context.
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return nil, fmt.Errorf("no connection within %v", connectWithin)
+		err = fmt.Errorf("%s within %v", missing, limit)
 	}
-	return conn, err
+	return result, err
 }
 
 // alternate orders addresses so that IPv6 and IPv4 take turns, the family of the first one first.

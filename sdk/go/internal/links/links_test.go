@@ -39,6 +39,23 @@ func TestAnAddressThatHangsIsOvertakenAndItsLateConnectionClosed(t *testing.T) {
 	}
 }
 
+func TestASlowLookupDoesNotCountAgainstTheLimitOfTheConnection(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	conn, err := dial(context.Background(), listener.Addr().String(), func(ctx context.Context, _ string) ([]net.IPAddr, error) {
+		time.Sleep(connectWithin * 3 / 2)
+		return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 1)}}, ctx.Err()
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
+}
+
 func TestTheFamiliesOfAddressesTakeTurns(t *testing.T) {
 	var ips []net.IPAddr
 	for _, ip := range strings.Fields("::1 ::2 ::3 ::4 127.0.0.1") {

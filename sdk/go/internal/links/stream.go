@@ -38,7 +38,7 @@ type stream struct {
 }
 
 func handshake(ctx context.Context, address string, config *Config) (*stream, error) {
-	socket, err := dial(ctx, address)
+	socket, err := dial(ctx, address, net.DefaultResolver.LookupIPAddr)
 	if err != nil {
 		return nil, err
 	}
