@@ -16,6 +16,7 @@ import {
   type LeaseOptions,
   type ModeOptions,
   settingsOf,
+  signalOf,
   specOf,
   specOfAll,
   type TryOptions,
@@ -144,7 +145,8 @@ export class Client implements AsyncDisposable {
    * @throws {@link KunciError} of the kind `lease_ended` when the lease has ended, or of another when the value is
    * malformed, the server refuses, or none decides.
    */
-  async adopt(transferred: Transferred, { signal }: Abortable = {}): Promise<HeldLock> {
+  async adopt(transferred: Transferred, options: Abortable = {}): Promise<HeldLock> {
+    const signal = signalOf(options);
     const grant = grantOf(transferred);
     const spec = specOfAll(transferred.resources, { ttlMs: transferred.ttlMs }, this.owner);
     const holding = await this.#core.call(signal, (cancellation) => this.#core.adopt(spec, grant, cancellation));
@@ -156,8 +158,8 @@ export class Client implements AsyncDisposable {
    *
    * @throws {@link KunciError} when the server refuses, or none decides within 5 s.
    */
-  async status(resource: string, { signal }: Abortable = {}): Promise<Status> {
-    return this.#core.status(checkResource(resource), signal);
+  async status(resource: string, options: Abortable = {}): Promise<Status> {
+    return this.#core.status(checkResource(resource), signalOf(options));
   }
 
   /**

@@ -2,10 +2,10 @@
 
 import type { Core } from "./core.js";
 import type { LockSpec } from "./engine/engine.js";
-import { hasKind, KunciError } from "./errors.js";
+import { hasKind, invalid, KunciError } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
-import type { Abortable } from "./options.js";
+import { type Abortable, signalOf } from "./options.js";
 import { refuseGenerator, runUnder } from "./scope.js";
 import { PAUSE_MS } from "./wire/refusal.js";
 
@@ -34,8 +34,8 @@ export class Election {
    *
    * @throws {@link KunciError} whose `retry` is `never`, as for a closed client or a missing right.
    */
-  async campaign({ signal }: Abortable = {}): Promise<HeldLock> {
-    return new HeldLock(await this.#campaign(signal), "program");
+  async campaign(options: Abortable = {}): Promise<HeldLock> {
+    return new HeldLock(await this.#campaign(signalOf(options)), "program");
   }
 
   /**
@@ -43,8 +43,8 @@ export class Election {
    *
    * @throws {@link KunciError} as {@link Client.status} does.
    */
-  async leader({ signal }: Abortable = {}): Promise<Leader | null> {
-    const status = await this.#core.status(this.#spec.resource, signal);
+  async leader(options: Abortable = {}): Promise<Leader | null> {
+    const status = await this.#core.status(this.#spec.resource, signalOf(options));
     return status.held ? { owner: status.holder, token: status.token } : null;
   }
 
@@ -55,7 +55,9 @@ export class Election {
    * @returns After resigning: what `body` returned, or `undefined` if `signal` stopped the campaign or `body`.
    * @throws The body's own error after resigning, or the error of {@link campaign}.
    */
-  async run<T>(body: (lock: HeldLock) => T | PromiseLike<T>, { signal }: Abortable = {}): Promise<T | undefined> {
+  async run<T>(body: (lock: HeldLock) => T | PromiseLike<T>, options: Abortable = {}): Promise<T | undefined> {
+    if (typeof body !== "function") throw invalid("the body is no function: expected run(body, options)");
+    const signal = signalOf(options);
     refuseGenerator(body);
     while (!signal?.aborted) {
       try {

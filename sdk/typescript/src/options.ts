@@ -1,7 +1,8 @@
 // The options of clients and locks, their defaults, and their checked forms.
 
-import { hostname } from "node:os";
-import { resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { homedir, hostname } from "node:os";
+import { join, resolve } from "node:path";
 import { CLOCK_STEP_MS } from "./clock.js";
 import type { LockSpec, Settings } from "./engine/engine.js";
 import { invalid } from "./errors.js";
@@ -181,6 +182,7 @@ export function settingsOf(options: ClientOptions): Settings {
     throw invalid('the options of the client are no object: expected { endpoints: "host:port" }');
   }
   checkObject("the client", options, CLIENT_NAMES);
+  if (options.clock != null && typeof options.clock.now !== "function") throw invalid("clock is no TestClock");
   const { accessToken, accessTokenFile, renewOn = "loop" } = options;
   if (accessToken !== undefined && accessTokenFile !== undefined) {
     throw invalid("both accessToken and accessTokenFile are set: use one of them");
@@ -205,7 +207,8 @@ export function settingsOf(options: ClientOptions): Settings {
 export function specOf(resource: string, options: AcquireOptions, clientOwner: string): LockSpec {
   checkObject("the lock", options, LOCK_NAMES);
   const { ttlMs = TTL_MS_DEFAULT, waitMs = Infinity, lockDelayMs = 0, renewEveryMs, owner, requestId } = options;
-  if (waitMs < 1) throw invalid(`waitMs is ${waitMs}: expected at least 1; use tryAcquire to not wait at all`);
+  if (typeof waitMs === "number" && waitMs < 1)
+    throw invalid(`waitMs is ${waitMs}: expected at least 1; use tryAcquire to not wait at all`);
   return {
     resource: checkResource(resource),
     owner: owner === undefined ? clientOwner : checkName("the owner", owner, LABEL_BYTES_MAX),
@@ -250,14 +253,30 @@ export function recipientOf(owner: string, options: TransferOptions): Recipient 
   };
 }
 
+/** @internal */
+export function signalOf(options: Abortable): AbortSignal | undefined {
+  // A call that has only this option may get the options of an acquire, of which it needs no other.
+  checkObject<Abortable>("the call", options, LOCK_NAMES, { signal: true });
+  return options.signal;
+}
+
 /** Other libraries take a time or a signal in the place of options, or other names. Here those would have no effect. */
-function checkObject<Options extends object>(what: string, options: Options, names: Names<Options>): void {
-  const known = () => Object.keys(names).join(", ");
+function checkObject<Options extends object>(
+  what: string,
+  options: Options,
+  names: Names<Options>,
+  shown = names,
+): void {
+  const known = () => Object.keys(shown).join(", ");
   if (typeof options !== "object" || options === null || options instanceof AbortSignal) {
     throw invalid(`the options of ${what} are a single value: expected an object, such as { ${known()} }`);
   }
   const unknown = Object.keys(options).find((name) => !Object.hasOwn(names, name));
   if (unknown !== undefined) throw invalid(`${what} has no option ${JSON.stringify(unknown)}: expected ${known()}`);
+  const { signal }: Abortable = options;
+  if (signal != null && typeof signal.throwIfAborted !== "function") {
+    throw invalid("signal is no AbortSignal: expected controller.signal or AbortSignal.timeout(ms)");
+  }
 }
 
 function modeOf({ shared = false, permits }: ModeOptions): Mode | undefined {
@@ -273,7 +292,7 @@ function bestEffortOf({ bestEffort }: ClientOptions): boolean {
   if (typeof bestEffort === "boolean") return bestEffort;
   // A string such as "false" would otherwise turn it on.
   if (bestEffort !== undefined) throw invalid(`bestEffort is of type ${typeof bestEffort}: expected true or false`);
-  const word = process.env.KUNCI_BEST_EFFORT || "0";
+  const word = process.env.KUNCI_BEST_EFFORT?.trim().toLowerCase() || "0";
   if (word === "1" || word === "true") return true;
   if (word === "0" || word === "false") return false;
   throw invalid(`KUNCI_BEST_EFFORT is ${JSON.stringify(word)}: expected 1, true, 0 or false`);
@@ -289,10 +308,11 @@ function tlsFilesOf({ ca, certificate, key }: ClientOptions): TlsFiles | undefin
 /** Makes a path absolute, because the file is read again when the working directory may be another. */
 function pathOf(option: string, path: string): string {
   // `node:tls` takes the content under the same names, and the error for a missing file would repeat it.
-  if (typeof path !== "string" || /-----BEGIN|^kunci_[0-9a-f]{16}_/.test(path)) {
+  if (typeof path !== "string" || /-----BEGIN|^\s*kunci_[0-9a-f]{16}_/.test(path)) {
     throw invalid(`${option} is no path: expected the name of a file, not its content`);
   }
-  return resolve(path);
+  // No shell has expanded a path from a file of settings.
+  return resolve(path.startsWith("~/") && !existsSync(path) ? join(homedir(), path.slice(2)) : path);
 }
 
 function defaultOwner(): string {

@@ -1,14 +1,16 @@
 // Runs a body under a lock, and decides which result or error leaves the scope.
 
-import { isGeneratorFunction } from "node:util/types";
 import { onAbort } from "./cancellation.js";
 import { invalid, LockLostError } from "./errors.js";
 import { HeldLock } from "./held-lock.js";
 import type { Holding } from "./holding.js";
 import { keepAlive } from "./timers.js";
 
+/** A generator's function is refused, also a bound one, and so is an async generator that a body returns. */
+const LAZY = /^\[object (GeneratorFunction|AsyncGeneratorFunction|AsyncGenerator)\]$/;
+
 export function refuseGenerator(body: unknown): void {
-  if (!isGeneratorFunction(body)) return;
+  if (!LAZY.test(Object.prototype.toString.call(body))) return;
   throw invalid("a generator would run after its lock is released: take the lock around its loop");
 }
 
@@ -25,6 +27,7 @@ export async function runUnder<T>(
     signal?.throwIfAborted();
     throwIfLost(holding);
     value = await keepAlive(body(new HeldLock(holding, "scope")));
+    if (typeof value !== "function") refuseGenerator(value);
     throwIfLost(holding);
   } catch (error) {
     throw unwrap(error, holding.signal);

@@ -22,6 +22,9 @@ export function checkResource(name: string): string {
 export function checkResources(resources: Iterable<string>): [string, ...string[]] {
   // A string is iterable too, and would lock each of its characters.
   if (typeof resources === "string") throw invalid("the resources are one string: expected an array of names");
+  if (typeof resources?.[Symbol.iterator] !== "function") {
+    throw invalid(`the resources are of type ${typeof resources}: expected an array of names`);
+  }
   const names = [...resources].map(checkResource);
   const [first, ...others] = names.sort((one, other) => Buffer.compare(Buffer.from(one), Buffer.from(other)));
   if (first === undefined || names.length > RESOURCES_MAX) {
@@ -50,7 +53,7 @@ export function checkName(what: string, name: string, bytesMax: number): string 
 export function checkMs(what: string, ms: number): number {
   if (typeof ms === "number" && ms >= 0 && ms <= Number.MAX_SAFE_INTEGER) return Math.floor(ms);
   const found = typeof ms === "number" ? ms : `of type ${typeof ms}`;
-  throw invalid(`${what} is ${found}: expected a number of milliseconds from 0 to 2^53 - 1`);
+  throw invalid(`${what} is ${found}: expected a number of milliseconds from 0 to 2^53 - 1, such as 30_000`);
 }
 
 export function isLeaseId(text: string): boolean {

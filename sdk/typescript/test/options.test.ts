@@ -1,13 +1,16 @@
 // What is refused before anything is sent, and what is never shown.
 
 import assert from "node:assert/strict";
+import dns from "node:dns/promises";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { inspect } from "node:util";
 import { Client } from "../src/index.js";
 import { fakeNode, LEASE_ID } from "./support/fake-node.js";
-import { ENGINES } from "./support/helpers.js";
+import { ENGINES, temporaryFolder } from "./support/helpers.js";
 
 const INVALID = { name: "KunciError", kind: "invalid", certainty: "not_applied", retry: "never" };
 
@@ -135,4 +138,50 @@ test("an address may have a scheme and a file a byte order mark, and UTF-16 is n
   await assert.doesNotReject(node.client(options));
   writeFileSync(options.accessTokenFile, "\ufeffsecret", "utf16le");
   await assert.rejects(node.client(options), { ...INVALID, message: /is UTF-16/ });
+});
+
+test("an argument of a wrong type is named, and no secret is shown", async (t) => {
+  const node = await fakeNode(t);
+  const client = await node.client();
+  const cases: [() => Promise<unknown>, RegExp][] = [
+    [() => client.acquire("r", { ttlMs: "30s" as never }), /ttlMs is of type string.*30_000/],
+    [() => client.acquire("r", { signal: new AbortController() as never }), /signal is no AbortSignal/],
+    [() => client.acquireAll(undefined as never), /resources are of type undefined/],
+    [() => client.status("r", { timeout: 5 } as never), /no option "timeout": expected signal$/],
+    [() => client.election("r").campaign(AbortSignal.abort() as never), /single value/],
+    [() => client.election("r").run({} as never), /no function/],
+    [() => node.client({ accessToken: null as never }), /access token is no string/],
+    [() => node.client({ clock: Date.now as never }), /clock is no TestClock/],
+    [() => node.client({ endpoints: "me:secret@a:1" }), /^(?!.*secret).*host:port/],
+  ];
+  for (const [call, message] of cases) await assert.rejects(call(), { ...INVALID, message });
+  assert.deepEqual(node.heard("A"), []);
+});
+
+test("a generator behind bind or an arrow function is refused", async (t) => {
+  const client = await (await fakeNode(t)).client();
+  async function* work() {}
+  for (const body of [work.bind(null), () => work()]) {
+    await assert.rejects(client.with("r", {}, body), { ...INVALID, message: /after its lock is released/ });
+  }
+});
+
+test("a path may begin with a tilde, and an address end in a slash", async (t) => {
+  const node = await fakeNode(t);
+  const { HOME } = process.env;
+  t.after(() => Object.assign(process.env, { HOME }));
+  process.env.HOME = temporaryFolder(t);
+  writeFileSync(`${process.env.HOME}/token`, "secret");
+  await assert.doesNotReject(node.client({ endpoints: ` ${node.endpoint}/ `, accessTokenFile: "~/token" }));
+});
+
+test("a slow name lookup doesn't count against the limit of the connection", async (t) => {
+  const node = await fakeNode(t);
+  const lookup = t.mock.method(dns, "lookup", () => setTimeout(1_500, [{ address: "127.0.0.1" }]));
+  syncBuiltinESMExports();
+  t.after(() => {
+    lookup.mock.restore();
+    syncBuiltinESMExports();
+  });
+  await assert.doesNotReject(node.client({ endpoints: node.endpoint.replace("127.0.0.1", "slow.invalid") }));
 });

@@ -120,10 +120,12 @@ test("reset ends leases and empties the journal, and tokens go on growing", asyn
   assert.ok((await server.hold("r")) > lock.token);
 });
 
-test("with access, only the fixture's clients are let in", async () => {
+test("with access, only the fixture's clients are let in, and a wrong token is named as the cause", async () => {
   await using server = await TestServer.start({ access: true });
   await using stranger = await Client.connect({ endpoints: server.endpoint });
-  await assert.rejects(stranger.status("r"), { code: "unauthenticated" });
+  await assert.rejects(stranger.status("r"), { code: "unauthenticated", message: /^(?!.*this client's access token)/ });
+  await using guesser = await Client.connect({ endpoints: server.endpoint, accessToken: "guessed" });
+  await assert.rejects(guesser.status("r"), { code: "unauthenticated", message: /this client's access token/ });
   assert.equal((await (await server.client()).status("r")).held, false);
 });
 

@@ -43,6 +43,8 @@ function read(path: string): string {
 
 /** The bounds keep a file that was named by mistake from being sent to a server. */
 function check(what: string, text: string): string {
+  // `null` or `false` would otherwise be shown as that word.
+  if (typeof text !== "string" && !Buffer.isBuffer(text)) throw invalid(`${what} is no string: expected its text`);
   const token = String(text).trim();
   if (/^[!-~]{1,1024}$/.test(token)) return token;
   throw invalid(`${what} isn't one: expected a single word, as \`kunci access token new\` prints it`);

@@ -10,23 +10,27 @@ import type { Cancellation } from "../cancellation.js";
 import { startTimer, TimeLimit } from "../timers.js";
 import type { Address } from "./endpoints.js";
 
+/** A resolver usually repeats an unanswered question after 5 s. */
+const LOOKUP_WITHIN_MS = 10_000;
 const CONNECT_WITHIN_MS = 1_000;
 /** The next address is tried after this time, or sooner if not all would get their turn. */
 const NEXT_AFTER_MS = 250;
 
 export async function dial({ host, port }: Address, cancellation: Cancellation): Promise<Socket> {
-  const limit = new TimeLimit(CONNECT_WITHIN_MS, () => {
-    cancellation.cancel(new Error(`no connection within ${CONNECT_WITHIN_MS} ms`));
+  const within = async <T>(ms: number, missing: string, work: Promise<T>): Promise<T> => {
+    const limit = new TimeLimit(ms, () => cancellation.cancel(new Error(`${missing} within ${ms} ms`)));
+    try {
+      return await work;
+    } finally {
+      limit.clear();
+    }
+  };
+  const lookingUp = cancellation.wait<{ address: string }[]>((resolve, reject) => {
+    lookup(host, { all: true }).then(resolve, reject);
   });
-  try {
-    const found = await cancellation.wait<{ address: string }[]>((resolve, reject) => {
-      lookup(host, { all: true }).then(resolve, reject);
-    });
-    const ips = found.map(({ address }) => address);
-    return await firstToAnswer(familiesInTurn(ips), port, cancellation);
-  } finally {
-    limit.clear();
-  }
+  const found = await within(LOOKUP_WITHIN_MS, "no address for its name", lookingUp);
+  const ips = familiesInTurn(found.map(({ address }) => address));
+  return within(CONNECT_WITHIN_MS, "no connection", firstToAnswer(ips, port, cancellation));
 }
 
 export async function firstToAnswer(ips: string[], port: number, cancellation: Cancellation): Promise<Socket> {

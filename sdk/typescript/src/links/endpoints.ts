@@ -25,7 +25,7 @@ export function parseEndpoints(endpoints: string | readonly string[], hasTls: bo
   if (texts.size === 0) throw invalid(`the endpoints have no address: ${EXPECTED}`);
   return [...texts].map((text) => {
     // A URL may have a password in it, so it isn't repeated.
-    if (text.includes("://")) throw invalid(`an endpoint is a URL, and this client speaks no HTTP: ${EXPECTED}`);
+    if (/:\/\/|@/.test(text)) throw invalid(`an endpoint is a URL, and this client speaks no HTTP: ${EXPECTED}`);
     const address = parseAddress(text);
     if (!address) throw invalid(`${JSON.stringify(text)} is no address: ${EXPECTED}`);
     return address;
@@ -35,7 +35,7 @@ export function parseEndpoints(endpoints: string | readonly string[], hasTls: bo
 function withoutScheme(text: string, hasTls: boolean): string {
   const [, secure, address] = /^http(s)?:\/\/([^/@?#]+)\/?$/i.exec(text) ?? [];
   if (secure && !hasTls) throw invalid("https:// needs TLS: name the cluster's authority with the option ca");
-  return address ?? text;
+  return address ?? text.replace(/\/$/, "");
 }
 
 export function parseAddress(text: string): Address | undefined {
