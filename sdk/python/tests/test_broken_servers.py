@@ -176,6 +176,20 @@ def test_a_dead_address_of_a_name_and_a_hanging_look_up_are_passed_over(
             over.set()
 
 
+def test_a_slow_name_lookup_uses_up_no_other_limit(
+    kunci: TestServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    look_up = socket.getaddrinfo
+
+    def slowly(_: str, port: int, **options: Any) -> list[Any]:
+        threading.Event().wait(1.5)
+        return look_up("127.0.0.1", port, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", slowly)
+    with Client(kunci.endpoint.replace("127.0.0.1", "slow")) as client:
+        client.acquire("r").release()
+
+
 def test_a_token_that_was_replaced_before_the_first_use_costs_no_request(tmp_path: Path) -> None:
     file = tmp_path / "token"
     file.write_text("old")

@@ -44,3 +44,12 @@ def test_an_http_address_works_and_https_never_means_plain_text(kunci: TestServe
         assert client.status("r").holder is None
     with pytest.raises(Invalid, match="name the cluster's authority"):
         Client(f"https://{kunci.endpoint}")
+
+
+def test_a_path_may_begin_with_a_tilde_and_an_address_end_in_a_slash(
+    tls_node: TlsNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(tls_node.folder))
+    options: Any = {option: f"~/{name}" for option, name in FILES.items()}
+    with Client([f" {tls_node.endpoint}/ , "], **options) as client:
+        assert client.status("unused").holder is None

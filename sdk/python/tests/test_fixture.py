@@ -111,6 +111,14 @@ def test_with_access_only_the_token_lets_a_client_in() -> None:
             kunci.client(access_token=None).acquire("r")
 
 
+def test_only_a_client_with_a_token_is_told_that_its_token_is_wrong() -> None:
+    with TestServer(access=True) as kunci:
+        for token in ("guessed", None):
+            with pytest.raises(Refused) as caught:
+                kunci.client(access_token=token).acquire("r")
+            assert ("this client's access token" in str(caught.value)) == (token is not None)
+
+
 def test_closing_ends_the_locks_the_clients_and_the_server(kunci: TestServer) -> None:
     client = kunci.client()
     lock = client.acquire("r", ttl=HOUR)

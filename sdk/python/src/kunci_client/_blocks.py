@@ -12,6 +12,8 @@ from functools import partial, wraps
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast
 
+from ._names import wrong_type
+
 P = ParamSpec("P")
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -58,6 +60,13 @@ class LockBlock(_Block[AbstractContextManager[T]]):
     ) -> bool | None:
         return self._manager.__exit__(kind, error, traceback)
 
+    if not TYPE_CHECKING:
+
+        def __aenter__(self, *_: object) -> None:
+            raise TypeError("Client.lock() needs a plain `with`: use AsyncClient for `async with`")
+
+        __aexit__ = __aenter__
+
     def __call__(self, function: F) -> F:
         refuse_deferred(function)
 
@@ -83,14 +92,20 @@ class AsyncLockBlock(_Block[AbstractAsyncContextManager[T]]):
     ) -> bool | None:
         return await self._manager.__aexit__(kind, error, traceback)
 
+    if not TYPE_CHECKING:
+
+        def __enter__(self, *_: object) -> None:
+            raise TypeError("AsyncClient.lock() needs `async with`: use Client for a plain `with`")
+
+        __exit__ = __enter__
+
     def __call__(self, function: A) -> A:
-        if _is_generator(function):
-            raise TypeError(_GENERATOR)
+        refuse_generator(function)
 
         @wraps(function)
         async def locked(*args: object, **kwargs: object) -> object:
             async with self._make():
-                return await function(*args, **kwargs)
+                return await finished_async(function(*args, **kwargs))
 
         return cast(A, locked)
 
@@ -101,6 +116,7 @@ def block(method: Callable[P, Iterator[T]]) -> Callable[P, LockBlock[T]]:
 
     @wraps(method)
     def make(*args: P.args, **kwargs: P.kwargs) -> LockBlock[T]:
+        _refuse_bare_decorator(args)
         return LockBlock(partial(manager, *args, **kwargs))
 
     return make
@@ -112,17 +128,37 @@ def async_block(method: Callable[P, AsyncIterator[T]]) -> Callable[P, AsyncLockB
 
     @wraps(method)
     def make(*args: P.args, **kwargs: P.kwargs) -> AsyncLockBlock[T]:
+        _refuse_bare_decorator(args)
         return AsyncLockBlock(partial(manager, *args, **kwargs))
 
     return make
+
+
+def _refuse_bare_decorator(args: tuple[object, ...]) -> None:
+    if any(inspect.isroutine(each) for each in args):
+        raise TypeError('the decorator needs the name of a resource: write @client.lock("name")')
+
+
+def check_callback(callback: Callable[..., object]) -> None:
+    """Raises `TypeError` for a callback whose body a call wouldn't run."""
+    if not callable(callback):
+        raise wrong_type("the callback", callback, "a function")
+    if inspect.iscoroutinefunction(callback) or _is_generator(callback):
+        raise TypeError("nothing would await or iterate the callback: pass a plain function")
+
+
+def refuse_generator(function: Callable[..., object]) -> None:
+    if not callable(function):
+        raise wrong_type("the body", function, "a function")
+    if _is_generator(function):
+        raise TypeError(_GENERATOR)
 
 
 def refuse_deferred(function: Callable[..., object]) -> None:
     """Raises `TypeError` if a call of `function` returns before its body has run."""
     if inspect.iscoroutinefunction(function):
         raise TypeError(_COROUTINE)
-    if _is_generator(function):
-        raise TypeError(_GENERATOR)
+    refuse_generator(function)
 
 
 def finished(function: Callable[..., object], result: T) -> T:
@@ -130,10 +166,24 @@ def finished(function: Callable[..., object], result: T) -> T:
     if inspect.iscoroutine(result):
         result.close()
         raise TypeError(_COROUTINE)
+    if inspect.isasyncgen(result):
+        raise TypeError(_GENERATOR)
     # A wrapper may also run the body to its end, so the wrapped function alone proves nothing.
     if inspect.isawaitable(result) or isinstance(result, _LAZY):
         refuse_deferred(inspect.unwrap(function))
     return result
+
+
+async def finished_async(result: Awaitable[T]) -> T:
+    """Awaits the result of a call, and refuses a coroutine that the body forgot to await."""
+    if inspect.isasyncgen(result):
+        raise TypeError(_GENERATOR)
+    if not inspect.isawaitable(result):
+        raise wrong_type("the body's result", result, "an awaitable: use `async def`, or Client")
+    if inspect.iscoroutine(value := await result):
+        value.close()
+        raise TypeError("a coroutine would run after its lock is released: await it in the body")
+    return value
 
 
 def _is_generator(function: Callable[..., object]) -> bool:

@@ -13,7 +13,7 @@ from ._errors import Closed
 from ._names import check_resource
 from ._options import Settings, Wait, Wanted, want_all
 from ._status import Status
-from ._transferred import Transferred
+from ._transferred import Transferred, check_transferred
 
 
 class Core:
@@ -44,6 +44,7 @@ class Core:
         return RequestJob(engine, partial(campaign, wanted), engine.discard)
 
     def adopt(self, transferred: Transferred) -> Job[Lease]:
+        check_transferred(transferred)
         wanted = want_all(transferred.resources, Wait.TRY, {"ttl": transferred.ttl})
         engine = self._open_engine()
         return RequestJob(engine, partial(adopt, wanted, transferred), engine.discard)
@@ -60,7 +61,7 @@ class Core:
         if self._is_closed or sys.is_finalizing():
             raise Closed
         if self.engine is None or self.engine.reactor.is_inherited():
-            with reactor.running:
+            with reactor.running().held():
                 if self.engine is None or self.engine.reactor.is_inherited():
                     self.engine = Engine(self._settings)
             # Another thread may have closed the client while there was no engine to tell.

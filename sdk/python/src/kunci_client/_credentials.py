@@ -6,6 +6,7 @@ from pathlib import Path
 
 from ._errors import Invalid
 from ._log import warn
+from ._names import wrong_type
 
 # No access token is longer, so a file that was named by mistake isn't sent to a server.
 _TOKEN = re.compile(r"[!-~]{1,1024}")
@@ -32,6 +33,8 @@ class AccessToken:
         if file is not None:
             self.current = _read_token(file)
         elif given is not None:
+            if not isinstance(given, str):
+                raise wrong_type("access_token", given, "a str")
             self.current = _check_token(given, "access_token")
 
     def has_replaced(self, refused: str | None) -> bool:

@@ -19,8 +19,15 @@ _URL = re.compile(r"http(s)?://([^/@?#]+)/?", re.IGNORECASE)
 _EXPECTED = "expected host:port, such as 127.0.0.1:7400 or [::1]:7400"
 
 
+def wrong_type(what: str, found: object, expected: str) -> TypeError:
+    """Returns the error for an argument. It names the type alone, as the value may be a secret."""
+    return TypeError(f"{what} is of type {type(found).__name__}: expected {expected}")
+
+
 def check_name(what: str, text: str, bytes_max: int) -> str:
     """Returns a resource name, an owner or a request id, or raises `Invalid`."""
+    if not isinstance(text, str):
+        raise wrong_type(what, text, "a str")
     if found := _CONTROL_OR_SURROGATE.search(text):
         raise Invalid(f"{what} has the character {found[0]!r} at index {found.start()}: remove it")
     if not 1 <= (size := len(text.encode())) <= bytes_max:
@@ -40,6 +47,8 @@ def check_resources(resources: Iterable[str]) -> tuple[str, ...]:
     """Returns the names of one request in their order, or raises `Invalid`."""
     if isinstance(resources, str):
         raise TypeError("resources is one string: expected a collection of names")
+    if isinstance(resources, bytes) or not _is_iterable(resources):
+        raise wrong_type("resources", resources, "a collection of names")
     # The order of code points is the order of their UTF-8 bytes.
     names = sorted(map(check_resource, islice(resources, _RESOURCES_MAX + 1)))
     if not 1 <= len(names) <= _RESOURCES_MAX:
@@ -51,13 +60,17 @@ def check_resources(resources: Iterable[str]) -> tuple[str, ...]:
     return tuple(names)
 
 
+def _is_iterable(given: object) -> bool:
+    return isinstance(given, Iterable) or hasattr(given, "__getitem__")
+
+
 def new_request_id() -> str:
     return os.urandom(_REQUEST_ID_BYTES).hex()
 
 
 def split_address(address: str) -> tuple[str, int]:
     """Returns the host and the port, or raises `Invalid`."""
-    if "://" in address:
+    if "://" in address or "@" in address:
         # A URL may hold a password, so it isn't repeated.
         raise Invalid(
             f"an endpoint is a URL, and this library speaks only the native protocol: {_EXPECTED}"
@@ -70,7 +83,13 @@ def split_address(address: str) -> tuple[str, int]:
 
 def check_endpoints(endpoints: str | Iterable[str], *, has_tls: bool) -> list[str]:
     """Returns the distinct addresses in their order, or raises `Invalid`."""
-    given = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+    if isinstance(endpoints, bytes) or not _is_iterable(endpoints):
+        raise wrong_type("endpoints", endpoints, 'a str such as "host:7400", or a list of them')
+    given: list[str] = []
+    for each in [endpoints] if isinstance(endpoints, str) else endpoints:
+        if not isinstance(each, str):
+            raise wrong_type("an endpoint", each, 'a str such as "host:7400"')
+        given += each.split(",")
     bare = (_without_scheme(text.strip(), has_tls) for text in given)
     # A list that a script made often ends in a comma.
     addresses = list(dict.fromkeys(filter(None, bare)))
@@ -83,7 +102,7 @@ def check_endpoints(endpoints: str | Iterable[str], *, has_tls: bool) -> list[st
 
 def _without_scheme(text: str, has_tls: bool) -> str:
     if (url := _URL.fullmatch(text)) is None:
-        return text
+        return text.removesuffix("/")
     if url[1] and not has_tls:
         raise Invalid("https:// needs TLS: name the cluster's authority with the option ca")
     return url[2]

@@ -1,6 +1,7 @@
 """The options of a client and of a lock: their meaning, their defaults, and their checks."""
 
 import os
+import re
 from collections.abc import Callable, Iterable, Mapping
 from datetime import timedelta
 from enum import Enum, auto
@@ -10,7 +11,14 @@ from typing import Literal, NamedTuple, TypeAlias, TypedDict
 from ._clock import MS, SECOND, system_clock
 from ._credentials import AccessToken, Tls
 from ._errors import Invalid
-from ._names import ID_BYTES_MAX, check_endpoints, check_name, check_resource, check_resources
+from ._names import (
+    ID_BYTES_MAX,
+    check_endpoints,
+    check_name,
+    check_resource,
+    check_resources,
+    wrong_type,
+)
 from ._timing import Timing, timing_of
 
 Duration: TypeAlias = float | timedelta
@@ -21,6 +29,7 @@ _PATIENCE_DEFAULT = 5.0
 # No policy allows a longer time.
 _SECONDS_MAX = 366 * 24 * 3_600
 _PERMITS_MAX = 1_000_000
+_FILE_CONTENT = re.compile(r"-----BEGIN|^\s*kunci_[0-9a-f]{16}_")
 
 
 class ClientOptions(TypedDict, total=False):
@@ -80,10 +89,12 @@ class Settings:
         if not isinstance(self.best_effort, bool):
             raise Invalid(f"best_effort is {self.best_effort!r}: expected True or False")
         self.clock = options.get("clock") or system_clock()
-        token_file = _path(options.get("access_token_file"))
+        if not callable(self.clock):
+            raise wrong_type("clock", self.clock, "a function that returns nanoseconds")
+        token_file = _path(options, "access_token_file")
         self.access_token = AccessToken(options.get("access_token"), token_file)
-        ca = _path(options.get("ca"))
-        certificate, key = _path(options.get("certificate")), _path(options.get("key"))
+        ca = _path(options, "ca")
+        certificate, key = _path(options, "certificate"), _path(options, "key")
         if (certificate is None) != (key is None):
             raise Invalid("found only one of certificate and key: name both")
         if certificate and not ca:
@@ -184,7 +195,10 @@ def nanoseconds(what: str, duration: Duration) -> int:
     """Checks a caller's time, and rounds it to the milliseconds that a line can carry."""
     found = seconds(duration)
     # `wait=True` would otherwise mean one second.
-    if isinstance(found, bool) or not hasattr(found, "__float__") or not 0 <= found <= _SECONDS_MAX:
+    if isinstance(found, bool) or not hasattr(found, "__float__"):
+        expected = "expected seconds as a number, such as 30 or 0.5, or a timedelta"
+        raise Invalid(f"{what} is {found!r}: {expected}")
+    if not 0 <= float(found) <= _SECONDS_MAX:
         raise Invalid(f"{what} is {found!r}: expected seconds, from 0 to {_SECONDS_MAX}")
     return round(found * 1_000) * MS
 
@@ -200,6 +214,9 @@ def _check_wait(wait: Wait | Duration | None) -> Wait | int:
 
 
 def _check_mode(options: LockOptions) -> Mode:
+    # A text such as "false" would otherwise give a reader's lock to a writer.
+    if options.get("shared") not in (None, False, True):
+        raise Invalid(f"shared is {options['shared']!r}: expected True or False")
     match options.get("permits"):
         case None:
             return "shared" if options.get("shared") else "exclusive"
@@ -208,16 +225,26 @@ def _check_mode(options: LockOptions) -> Mode:
         case (int(k), int(n)) if 1 <= k <= n <= _PERMITS_MAX:
             return k, n
         case found:
-            raise Invalid(f"permits is {found}: expected (k, n), 1 <= k <= n <= {_PERMITS_MAX}")
+            raise Invalid(f"permits is {found!r}: expected (k, n), 1 <= k <= n <= {_PERMITS_MAX}")
 
 
 def _optional_id(what: str, text: str | None) -> str | None:
     return None if text is None else check_name(what, text, ID_BYTES_MAX)
 
 
-def _path(given: str | os.PathLike[str] | None) -> Path | None:
+def _path(options: Mapping[str, object], name: str) -> Path | None:
+    if (given := options.get(name)) is None:
+        return None
+    if not isinstance(given, str | os.PathLike) or not isinstance(text := os.fspath(given), str):
+        raise wrong_type(name, given, "the name of a file, as a str or a Path")
+    # The error for a missing file would repeat the secret.
+    if _FILE_CONTENT.search(text) or "\0" in text:
+        raise Invalid(f"{name} is no path: expected the name of a file, not its content")
+    # No shell has expanded a path from a file of settings.
+    if text.startswith("~/") and not os.path.lexists(text):
+        text = os.path.expanduser(text)  # noqa: PTH111  # `Path` raises without a home.
     # The file is read again later, when the process may have another working directory.
-    return None if given is None else Path(given).absolute()
+    return Path(text).absolute()
 
 
 def _refuse_unknown(options: Mapping[str, object], known: frozenset[str]) -> None:

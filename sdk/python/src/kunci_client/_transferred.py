@@ -3,6 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from ._errors import Invalid
+from ._names import wrong_type
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Transferred:
@@ -21,3 +24,12 @@ class Transferred:
     """The fencing token."""
     ttl: float
     """The lease's TTL in seconds. It has to be adopted within that time."""
+
+
+def check_transferred(given: Transferred) -> None:
+    """Checks the types of a value that has come from another process."""
+    if not hasattr(given, "lease_id"):
+        raise wrong_type("the lease", given, "a Transferred, such as Transferred(**fields)")
+    tokens = (given.token, given.grant_token)
+    if not isinstance(given.lease_id, str) or not all(isinstance(each, int) for each in tokens):
+        raise Invalid("the lease id or a token is malformed: expected a str and two int")

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
+from .._blocks import finished_async, refuse_generator
 from .._core import Core
 from .._errors import LockInDoubt
 from .._options import Wanted
@@ -44,13 +45,14 @@ class AsyncElection:
         Raises:
             KunciError: As for `campaign`. The body's own errors pass through too.
         """
+        refuse_generator(body)
         task = asyncio.current_task()
         cancelling_before = task.cancelling() if task else 0
         while True:
             lock = await self.campaign()
             try:
                 async with lock:
-                    return await body(lock)
+                    return await finished_async(body(lock))
             except LockInDoubt as error:
                 if not lock._is_subject_of(error):
                     raise

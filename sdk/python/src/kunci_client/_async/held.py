@@ -7,6 +7,7 @@ from functools import partial
 from types import TracebackType
 from typing import Self
 
+from .._blocks import check_callback
 from .._engine.job import Job, TransferJob
 from .._engine.lease import PASSED_ON, Lease
 from .._engine.reactor import call_on
@@ -96,6 +97,7 @@ class AsyncHeldLock(Holding):
         Returns:
             A function that takes the callback back, unless the loop has it already.
         """
+        check_callback(callback)
         loop, context = asyncio.get_running_loop(), contextvars.copy_context()
         return self._at_loss(lambda loss: call_on(loop, partial(context.run, callback, loss)))
 

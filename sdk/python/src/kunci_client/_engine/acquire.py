@@ -39,6 +39,7 @@ async def adopt(wanted: Wanted, transferred: Transferred, engine: Engine) -> Lea
     if not grant.is_usable():
         raise Invalid("the lease id or a token is malformed: expected the values of a transfer")
     request = wire.renew(wanted.resource, grant.lease_id, ttl_ms)
+    await engine.links.first_lookup()
     sent_at = engine.clock()
     # Unlike an acquirer, this caller may lack the right to renew, and has to be told so.
     outcome = await insist(engine.links, request)
@@ -65,6 +66,7 @@ async def campaign(wanted: Wanted, engine: Engine) -> Lease:
 async def acquire(wanted: Wanted, engine: Engine) -> Lease:
     """Acquires a lock, as soon as the client may ask for it."""
     if wanted.wait is Wait.TRY:
+        await engine.links.first_lookup()
         return await _ask(wanted, engine)
     waited = 0
     if engine.waits.locked() and isinstance(wanted.wait, int):

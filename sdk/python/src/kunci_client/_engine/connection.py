@@ -25,6 +25,11 @@ _UNANSWERED_MAX = 4_096
 _OWN_TAG = 0
 # The most bytes to read in one turn of the loop, so that a flood delays no other connection.
 _READ_BYTES = 16 * 1_024
+# A node gives a caller with a bad token the same answer as one without any.
+_TOKEN_REFUSED = (
+    "the node refused this client's access token, which is wrong, revoked or expired: "
+    "`kunci access token new` makes a new one"
+)
 
 
 class Connection(asyncio.BufferedProtocol):
@@ -144,6 +149,8 @@ class Connection(asyncio.BufferedProtocol):
     def _receive(self, answer: wire.Answer) -> None:
         outcome = answer.outcome
         is_stranger = isinstance(outcome, wire.Refusal) and outcome.code == "unauthenticated"
+        if isinstance(outcome, wire.Refusal) and is_stranger and self._shown is not None:
+            outcome.detail = _TOKEN_REFUSED
         if is_stranger and self._token.has_replaced(self._shown):
             # Nothing was applied, and a new connection shows the newer token.
             self.close("its access token was replaced")

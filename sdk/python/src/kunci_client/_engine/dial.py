@@ -3,13 +3,15 @@
 import asyncio
 import ipaddress
 import socket
-import threading
 from functools import partial
 from itertools import chain, zip_longest
 from typing import Any, TypeAlias
 
+from .._threads import original, start_system_thread
 from .reactor import Reactor, call_on
 
+# A resolver usually repeats an unanswered question after 5 s.
+LOOKUP_WITHIN = 10.0
 CONNECT_WITHIN = 1.0
 # The next address is tried after this time, without giving up the earlier ones.
 _NEXT_AFTER = 0.25
@@ -25,9 +27,9 @@ class Dialer:
         # A look-up can't be stopped. So the next try goes on with it, and threads don't pile up.
         self._lookup: asyncio.Future[list[_Target] | Exception] | None = None
 
-    async def dial(self, host: str, port: int) -> socket.socket:
+    async def dial(self, targets: list[_Target]) -> socket.socket:
         """Returns the socket that connects first, or raises `OSError`."""
-        targets = await self._targets(host, port)
+        targets = targets.copy()
         next_after = min(_NEXT_AFTER, CONNECT_WITHIN / max(len(targets), 1))
         tries: set[asyncio.Task[socket.socket]] = set()
         failure: BaseException = OSError("the name has no address")
@@ -53,7 +55,7 @@ class Dialer:
 
     async def _connect(self, target: _Target) -> socket.socket:
         family, address = target
-        sock = socket.socket(family, socket.SOCK_STREAM)
+        sock: socket.socket = original(socket, "socket")(family, socket.SOCK_STREAM)
         self._reactor.sockets.add(sock)
         try:
             sock.setblocking(False)
@@ -64,7 +66,8 @@ class Dialer:
             raise
         return sock
 
-    async def _targets(self, host: str, port: int) -> list[_Target]:
+    async def look_up(self, host: str, port: int) -> list[_Target]:
+        """Returns the addresses of a host in the order to try them, or raises `OSError`."""
         try:
             version = ipaddress.ip_address(host).version
         except ValueError:
@@ -75,7 +78,7 @@ class Dialer:
             # The loop's executor isn't used, because the end of the program would wait for it.
             lookup = self._reactor.loop.create_future()
             look_up = partial(_look_up, host, port, lookup)
-            threading.Thread(target=look_up, name="kunci-lookup", daemon=True).start()
+            start_system_thread(look_up, "kunci-lookup")
             self._lookup = lookup
         found = await asyncio.shield(self._lookup)
         self._lookup = None
@@ -88,7 +91,8 @@ def _look_up(host: str, port: int, result: asyncio.Future[list[_Target] | Except
     found: list[_Target] | Exception
     try:
         by_family: dict[int, list[_Target]] = {}
-        for family, *_, address in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
+        getaddrinfo = original(socket, "getaddrinfo")
+        for family, *_, address in getaddrinfo(host, port, type=socket.SOCK_STREAM):
             by_family.setdefault(family, []).append((family, address))
         # IPv6 and IPv4 take turns.
         found = [target for target in chain(*zip_longest(*by_family.values())) if target]

@@ -12,7 +12,9 @@ from functools import partial
 from typing import Any, Generic, TypeVar
 
 from .._errors import Cancelled, Certainty, Closed, KunciError, LockLost, Retry
+from .._names import wrong_type
 from .._options import Recipient
+from .._threads import Wakeup
 from .._transferred import Transferred
 from .engine import Engine
 from .lease import GIVEN_BACK, PASSED_ON, Lease
@@ -38,14 +40,16 @@ class Job(ABC, Generic[T]):
     def wait(self, stop: threading.Event | None = None) -> T:
         """Runs the job, and blocks until it is done or `stop` is set."""
         reactor = self._engine.reactor
-        done = threading.Lock()
-        done.acquire()
-        self._wake = done.release
+        if stop is not None and not hasattr(stop, "is_set"):
+            raise wrong_type("stop", stop, "a threading.Event")
+        is_needed = reactor.needs_this_thread()
+        done = Wakeup(may_yield=not is_needed)
+        self._wake = done.wake
         try:
             _raise_if_set(stop, Certainty.NOT_APPLIED)
-            if not reactor.post(self._start) or reactor.needs_this_thread():
+            if not reactor.post(self._start) or is_needed:
                 return self.result_unawaited()
-            while not done.acquire(timeout=SIGNALS_EVERY if stop is None else _STOP_EVERY):
+            while not done.wait(SIGNALS_EVERY if stop is None else _STOP_EVERY):
                 _raise_if_set(stop, Certainty.UNKNOWN)
                 if reactor.is_inherited():
                     return self.result_unawaited()
@@ -228,7 +232,7 @@ class CloseJob(Job[None]):
     def result(self) -> None:
         # The thread has nothing left to wait for, so this doesn't hold up an event loop.
         if self._engine.reactor.is_stopped:
-            self._engine.reactor.thread.join()
+            self._engine.reactor.join()
 
     def result_unawaited(self) -> None:
         pass

@@ -13,7 +13,7 @@ from .._names import split_address
 from .._options import Settings
 from .call import Call, Fate, NoAnswer
 from .connection import Connection
-from .dial import CONNECT_WITHIN, Dialer
+from .dial import CONNECT_WITHIN, LOOKUP_WITHIN, Dialer
 from .reactor import Reactor
 from .view import ClusterView
 
@@ -42,6 +42,7 @@ class Link:
         self.address = address
         self.tags = itertools.count(1)
         self.why_down = f"{address} isn't connected"
+        self.is_before_first_lookup = True
         self._settings, self._view, self._loop = settings, view, reactor.loop
         self._dialer = Dialer(reactor)
         self._queue: OrderedDict[int, Call] = OrderedDict()
@@ -166,8 +167,14 @@ class Link:
 
     async def _greet(self, connection: Connection) -> None:
         host, port = split_address(self.address)
+        try:
+            async with _within(LOOKUP_WITHIN, "no address for its name"):
+                targets = await self._dialer.look_up(host, port)
+        finally:
+            self.is_before_first_lookup = False
+            self._view.link_settled.set()
         async with _within(CONNECT_WITHIN, "no connection"):
-            sock = await self._dialer.dial(host, port)
+            sock = await self._dialer.dial(targets)
         tls = self._settings.tls
         async with _within(_WELCOME_WITHIN, "connected, and no welcome"):
             await self._loop.create_connection(

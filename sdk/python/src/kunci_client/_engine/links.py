@@ -48,6 +48,14 @@ class Links:
                 return
         raise unreachable("; ".join(sorted({link.why_down for link in self._links})))
 
+    async def first_lookup(self) -> None:
+        """Waits for a new client's name lookups, so that they don't use up a request's time."""
+        while any(link.is_before_first_lookup for link in self.all()):
+            if self.view.links_up:
+                return
+            self.view.link_settled.clear()
+            await self.view.link_settled.wait()
+
     def pick(self, tried: list[Link]) -> Link | None:
         """Returns the best untried link: the leader's, working ones in turn, a broken one last."""
         ranked: dict[tuple[Health, bool], list[Link]] = {}

@@ -3,23 +3,31 @@
 All clients of a process share one reactor. It starts with the first engine and ends with the last.
 """
 
+import _thread
 import asyncio
 import atexit
 import os
 import selectors
 import socket
 import sys
-import threading
 import time
 import traceback
 from collections import deque
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from functools import partial
 from typing import Any, ClassVar, TypeAlias, TypeVar
 from weakref import WeakSet
 
 from .._log import warn
+from .._threads import (
+    SystemSelector,
+    Wakeup,
+    is_patched,
+    original,
+    start_system_thread,
+    unpatched_socket,
+)
 
 T = TypeVar("T")
 _Events: TypeAlias = list[tuple[selectors.SelectorKey, int]]
@@ -32,9 +40,38 @@ _PAUSE_WITHIN = 5.0
 # away, and a thread that computes keeps that for 5 ms.
 _POLL_EVERY = 0.001
 
-# The thread holds this lock except while it waits for events. A fork takes it, so the child
-# inherits no half-made socket, and no lock of OpenSSL that the thread held.
-running = threading.RLock()
+
+class _Running:
+    """A reentrant lock of the system. Eventlet replaces each one that it finds in an attribute."""
+
+    def __init__(self) -> None:
+        lock = original(_thread, "RLock")()
+        self.acquire, self.release = lock.acquire, lock.release
+        # `Condition` and `logging` use these two private methods as well.
+        self.is_owned: Callable[[], bool] = lock._is_owned
+        self.held: Callable[[], AbstractContextManager[object]] = lambda: lock
+        if sys.platform != "win32":
+            # The parent's hooks run no Python code, so no signal handler can keep the lock from
+            # release.
+            os.register_at_fork(
+                before=partial(lock.acquire, timeout=_PAUSE_WITHIN),
+                after_in_parent=lock.release,
+                after_in_child=lock._at_fork_reinit,
+            )
+
+
+_running: list[_Running] = []
+
+
+def running() -> _Running:
+    """Returns the lock that the thread holds except while it waits for events.
+
+    A fork takes it, so the child inherits no half-made socket, and no lock of OpenSSL that the
+    thread held. It is made at its first use, because eventlet complains about earlier locks.
+    """
+    if not _running:
+        _running.append(_Running())
+    return _running[0]
 
 
 class Reactor:
@@ -63,8 +100,19 @@ class Reactor:
         self._selector = _Selector(self._select)
         self.loop = asyncio.SelectorEventLoop(self._selector)
         self.loop.set_debug(False)
-        self.thread = threading.Thread(target=self._run, name="kunci", daemon=True)
-        self.thread.start()
+        if is_patched():
+            # The loop has made the two sockets that wake it, and offers no way to choose them.
+            for name in ("_ssock", "_csock"):
+                setattr(self.loop, name, unpatched_socket(getattr(self.loop, name)))
+        self._running = running()
+        self._get_ident: Callable[[], int] = original(_thread, "get_ident")
+        self._ident: int | None = None
+        self._thread = start_system_thread(self._run, "kunci")
+
+    def join(self) -> None:
+        """Waits for the end of a stopped reactor's thread, if `threading` can. Any other thread."""
+        if self._thread is not None and not is_patched():
+            self._thread.join()
 
     def detach(self, user: object) -> None:
         self._users.remove(user)
@@ -82,8 +130,7 @@ class Reactor:
 
         A program's finalizer may run on the library's own thread, or on one that holds `running`.
         """
-        is_owned: bool = running._is_owned()  # type: ignore[attr-defined]  # As `Condition` asks.
-        return is_owned or threading.current_thread() is self.thread
+        return self._running.is_owned() or self._get_ident() == self._ident
 
     def post(self, order: Callable[[], object]) -> bool:
         """Has the thread call `order`. Returns `False` if the thread may never do so.
@@ -119,13 +166,13 @@ class Reactor:
 
         def begin() -> None:
             if self.is_stopped:
-                done.set()
+                done.wake()
             else:
                 # The loop must not stop before it has answered.
                 self._users.add(done)
-                self.loop.create_task(finish()).add_done_callback(lambda _: done.set())
+                self.loop.create_task(finish()).add_done_callback(lambda _: done.wake())
 
-        done = threading.Event()
+        done = Wakeup(may_yield=False)
         if self.post(begin):
             done.wait(_EXIT_WITHIN)
 
@@ -137,11 +184,14 @@ class Reactor:
                 close()
 
     def _run(self) -> None:
-        with running:
+        self._ident = self._get_ident()
+        with self._running.held():
             self.loop.run_forever()
             self._take_orders()
             self.loop.close()
             self._wake_callers()
+        # A later thread may get the same number.
+        self._ident = None
 
     def _select(self, select: Callable[[float | None], _Events], timeout: float | None) -> _Events:
         if timeout == 0 and time.monotonic() - self._polled_at < _POLL_EVERY:
@@ -150,12 +200,12 @@ class Reactor:
         # `post` appends and then reads the flag; this sets the flag and then reads the inbox. So
         # one of the two sees the other.
         self._is_waiting = timeout != 0
-        running.release()
+        self._running.release()
         try:
             events = select(0 if self._inbox else timeout)
         finally:
             self._is_waiting = False
-            running.acquire()
+            self._running.acquire()
         self._polled_at = time.monotonic()
         self._take_orders()
         return events
@@ -174,7 +224,7 @@ class Reactor:
             call_on(loop, partial(resolve, *futures))
 
 
-class _Selector(selectors.DefaultSelector):
+class _Selector(SystemSelector):  # type: ignore[misc]  # The base is chosen at the import.
     """Lets the reactor act before and after each wait of its loop."""
 
     def __init__(
@@ -208,7 +258,6 @@ _inherited: list[Reactor] = []
 
 
 def _after_fork_in_child() -> None:
-    running._at_fork_reinit()  # type: ignore[attr-defined]  # `logging` resets its locks so too.
     if Reactor.current is not None:
         _inherited.append(Reactor.current)
         Reactor.current.disown()
@@ -222,9 +271,4 @@ def _before_exit() -> None:
 
 
 if sys.platform != "win32":
-    # The parent's hooks run no Python code, so no signal handler can keep the lock from release.
-    os.register_at_fork(
-        before=partial(running.acquire, timeout=_PAUSE_WITHIN),
-        after_in_parent=running.release,
-        after_in_child=_after_fork_in_child,
-    )
+    os.register_at_fork(after_in_child=_after_fork_in_child)

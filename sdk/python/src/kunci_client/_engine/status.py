@@ -9,6 +9,7 @@ from .refusals import astray, error_of
 
 
 async def status(resource: str, engine: Engine) -> Status:
+    await engine.links.first_lookup()
     try:
         return _read(await insist(engine.links, wire.status(resource)))
     except KunciError as error:

@@ -4,19 +4,20 @@ import math
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
-from queue import Empty, SimpleQueue
 from types import TracebackType
 from typing import Self
 
+from .._blocks import check_callback
 from .._engine.job import SIGNALS_EVERY, Job, TransferJob
-from .._engine.lease import PASSED_ON, Lease
+from .._engine.lease import GIVEN_BACK, PASSED_ON, Lease
 from .._errors import Certainty, KunciError
 from .._held import BaseFlag, Holding
 from .._log import warn
+from .._names import wrong_type
 from .._options import Duration, nanoseconds, recipient, seconds
 from .._state import Loss, State
+from .._threads import Wakeup, threads_are_greenlets
 from .._transferred import Transferred
 
 
@@ -28,12 +29,13 @@ class Flag(BaseFlag):
 
         Returns `False` after `timeout`, or when the lock is lost and the condition can't come.
         """
+        if timeout is not None and not hasattr(seconds(timeout), "__float__"):
+            raise wrong_type("timeout", timeout, "a number of seconds, a timedelta or None")
         until = math.inf if timeout is None else time.monotonic() + seconds(timeout)
-        changes: SimpleQueue[None] = SimpleQueue()
-        with self._holding._lease.watching(partial(changes.put, None)):
+        changes = Wakeup()
+        with self._holding._lease.watching(changes.wake):
             while (verdict := self._verdict()) is None and (left := until - time.monotonic()) > 0:
-                with suppress(Empty):
-                    changes.get(timeout=min(left, SIGNALS_EVERY))
+                changes.wait(min(left, SIGNALS_EVERY))
         return bool(verdict)
 
 
@@ -73,7 +75,15 @@ class HeldLock(Holding):
         Returns:
             A function that takes the callback back.
         """
-        return self._at_loss(partial(_call_on_new_thread, callback))
+        check_callback(callback)
+        if not threads_are_greenlets() or self._lease.ending():
+            return self._at_loss(partial(_call_on_new_thread, callback))
+        # The library's thread can't start a greenlet here. And while this one waits, gevent knows
+        # that the program isn't stuck.
+        pending = [callback]
+        wait = partial(_call_after_loss, self._lease, pending)
+        threading.Thread(target=wait, name="kunci-on-lost", daemon=True).start()
+        return pending.clear
 
     def release(self, *, close_for: Duration = 0) -> None:
         """Releases the lock, and waits up to 5 s for the server. A second release sends nothing.
@@ -148,6 +158,15 @@ def take(job: Job[Lease], stop: threading.Event | None = None) -> HeldLock:
     except BaseException:
         job.abandon()
         raise
+
+
+def _call_after_loss(lease: Lease, pending: list[Callable[[Loss], object]]) -> None:
+    changes = Wakeup()
+    with lease.watching(changes.wake):
+        while (end := lease.ending()) is None and pending:
+            changes.wait(SIGNALS_EVERY)
+    if end and end is not GIVEN_BACK and pending and not lease.engine.reactor.is_inherited():
+        pending.pop()(end.reason)
 
 
 def _call_on_new_thread(callback: Callable[[Loss], object], loss: Loss) -> None:
