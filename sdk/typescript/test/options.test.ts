@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { inspect } from "node:util";
 import { Client } from "../src/index.js";
+import { certificates } from "./support/certificates.js";
 import { fakeNode, LEASE_ID } from "./support/fake-node.js";
 import { ENGINES, temporaryFolder } from "./support/helpers.js";
 
@@ -184,4 +185,11 @@ test("a slow name lookup doesn't count against the limit of the connection", asy
     syncBuiltinESMExports();
   });
   await assert.doesNotReject(node.client({ endpoints: node.endpoint.replace("127.0.0.1", "slow.invalid") }));
+});
+
+test("an empty key file is refused", async (t) => {
+  const { folder, ca } = certificates(t, "127.0.0.1");
+  const options = { endpoints: "127.0.0.1:1", ca, certificate: `${folder}/client-report.pem`, key: `${folder}/empty` };
+  writeFileSync(options.key, "");
+  await assert.rejects(Client.connect(options), { ...INVALID, message: /is empty/ });
 });

@@ -58,6 +58,8 @@ function load({ ca, own }: TlsFiles): SecureContext {
   if (!own) return createSecureContext(options);
   const cert = readCertificates("the certificate", own.certificate);
   const key = readSmallFile("the key", own.key);
+  // Node itself would take this for no key, and show no certificate.
+  if (key === "") throw invalid(`the key in ${own.key} is empty: expected PEM, as \`kunci cert\` writes it`);
   try {
     return createSecureContext({ ...options, cert, key });
   } catch (error) {
