@@ -56,6 +56,14 @@ sealed interface Answer {
       };
     }
 
+    /** Names the cause, since a node answers a caller with a bad token like one without any. */
+    Refused ofAccessToken() {
+      String detail =
+          "the node refused this client's access token, which is wrong, revoked or expired: "
+              + "`kunci access token new` makes a new one";
+      return new Refused(code, certainty, Map.of("detail", detail), numbers);
+    }
+
     /** Returns a field of milliseconds, in nanoseconds. */
     OptionalLong time(String name) {
       Long millis = numbers.get(name);

@@ -195,7 +195,7 @@ public final class Client implements AutoCloseable {
      */
     public Builder accessTokenFile(Path file) {
       Objects.requireNonNull(file, "file");
-      accessToken = () -> AccessToken.inFile(file);
+      accessToken = () -> AccessToken.inFile(TextFile.locate("accessTokenFile", file));
       return this;
     }
 
@@ -236,7 +236,13 @@ public final class Client implements AutoCloseable {
       if (certificate != null && ca == null) {
         throw Errors.invalid("a certificate is shown over TLS only: name the authority with ca()");
       }
-      Tls tls = ca == null ? null : new Tls(ca, certificate, key);
+      Tls tls =
+          ca == null
+              ? null
+              : new Tls(
+                  TextFile.locate("ca", ca),
+                  TextFile.locate("certificate", certificate),
+                  TextFile.locate("key", key));
       return new Client(
           Core.start(
               new Core.Settings(

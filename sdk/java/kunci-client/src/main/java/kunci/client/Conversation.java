@@ -172,7 +172,7 @@ final class Conversation implements Connection.Listener {
             this::tokenRead,
             error -> broke(Errors.words(error)));
       }
-      unauthenticated.put(tag, answer);
+      unauthenticated.put(tag, shown == null ? answer : ((Answer.Refused) answer).ofAccessToken());
     } else {
       deliver(tag, answer);
     }

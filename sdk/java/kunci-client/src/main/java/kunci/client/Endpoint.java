@@ -34,14 +34,15 @@ record Endpoint(String host, int port) {
           throw Errors.invalid("https:// needs TLS: name the cluster's authority with ca()");
         }
         text = url.group(2);
-      } else if (text.contains("://")) {
+      } else if (text.contains("://") || text.contains("@")) {
         throw Errors.invalid(
             "an endpoint is a URL, and this library speaks only the native protocol: " + EXPECTED);
       }
       // A list that a script made often ends in a comma.
       if (!text.isBlank()) {
         String fault = "`" + text + "` is no address: " + EXPECTED;
-        all.add(parse(text.strip()).orElseThrow(() -> Errors.invalid(fault)));
+        all.add(
+            parse(text.strip().replaceFirst("/$", "")).orElseThrow(() -> Errors.invalid(fault)));
       }
     }
     if (all.isEmpty()) {

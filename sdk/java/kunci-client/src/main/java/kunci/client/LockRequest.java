@@ -142,6 +142,11 @@ public final class LockRequest {
    * <p>A thread has one interrupt status, so an interrupt from elsewhere at the moment of a loss
    * can be taken for that loss.
    *
+   * <p>When the body returns an unfinished {@code Future} or {@code CompletionStage}, this call
+   * returns it at once, and the lock is held until it completes. That work has to call {@link
+   * HeldLock#check} itself. A returned stream of up to a million elements is evaluated under the
+   * lock. A longer one, or a reactive type such as {@code Mono}, is {@link ErrorKind#INVALID}.
+   *
    * @return what the body returned, also when no server confirmed the release
    * @throws E the body's own error, with a loss among its suppressed exceptions
    * @throws LockLostException when the lock was lost before the body ended
@@ -153,7 +158,10 @@ public final class LockRequest {
     return new Scope(acquire()).call(body);
   }
 
-  /** Does the same as {@link #call} for a body without a result. */
+  /**
+   * Does the same as {@link #call} for a body without a result. It can't see a future that the body
+   * drops, so use {@link #call} for asynchronous work.
+   */
   public <E extends Exception> void run(LockedTask<E> body) throws E, InterruptedException {
     Objects.requireNonNull(body, "body");
     new Scope(acquire()).run(body);

@@ -12,7 +12,8 @@ import javax.net.ssl.SSLEngine;
  * loop.
  */
 final class Opening implements Connection.Listener {
-  private static final long LOOKUP_WITHIN = 5 * Nanos.SECOND;
+  /** A resolver usually repeats an unanswered question after 5 s. */
+  private static final long LOOKUP_WITHIN = 10 * Nanos.SECOND;
 
   /** A server that only accepts doesn't count as one. */
   private static final long WELCOME_WITHIN = 2_500 * Nanos.MILLI;

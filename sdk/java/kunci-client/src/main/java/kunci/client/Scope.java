@@ -28,6 +28,18 @@ final class Scope {
   /** The scope in whose body this one runs, or null. */
   private Scope enclosing;
 
+  /** Releases the lock at the end of the body, unless the end of a future does that. */
+  private final class Release implements AutoCloseable {
+    private boolean isLater;
+
+    @Override
+    public void close() {
+      if (!isLater) {
+        lock.close();
+      }
+    }
+  }
+
   Scope(HeldLock lock) {
     this.lock = lock;
   }
@@ -41,13 +53,15 @@ final class Scope {
   }
 
   <T, E extends Exception> T call(LockedFunction<T, E> body) throws E, InterruptedException {
-    try (lock) {
+    try (var release = new Release()) {
       lock.onLost(this::lost);
       enclosing = INNERMOST.get();
       INNERMOST.set(this);
       try {
         lock.holding.checkNotLost();
-        return body.call(lock);
+        T result = Unfinished.evaluate(body.call(lock));
+        release.isLater = Unfinished.releasesLater(result, lock);
+        return result;
       } catch (Exception e) {
         if (leave(e) && comesFromInterrupt(e)) {
           stoppedWith.addSuppressed(e);

@@ -6,13 +6,34 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.regex.Pattern;
 
 /** Reads the files with certificates, keys and access tokens. No error shows their content. */
 final class TextFile {
   /** A bundle of all public authorities is smaller. */
   private static final int BYTES_MAX = 4 << 20;
 
+  private static final Pattern CONTENT = Pattern.compile("-----BEGIN|^\\s*kunci_[0-9a-f]{16}_");
+
   private TextFile() {}
+
+  /**
+   * Expands {@code ~/}, which no shell has done for a path from a file of settings. It refuses a
+   * secret in the place of a path, because the error for a missing file would repeat it.
+   */
+  static Path locate(String option, Path given) {
+    if (given == null) {
+      return null;
+    }
+    if (CONTENT.matcher(given.toString()).find()) {
+      throw Errors.invalid(option + " is no path: expected the name of a file, not its content");
+    }
+    if (given.startsWith("~") && given.getNameCount() > 1 && !Files.exists(given)) {
+      Path home = given.getFileSystem().getPath(System.getProperty("user.home"));
+      return home.resolve(given.subpath(1, given.getNameCount()));
+    }
+    return given;
+  }
 
   /** Returns the text without byte order marks. */
   static String read(Path file) throws IOException {

@@ -95,6 +95,26 @@ class OptionsTest {
   }
 
   @Test
+  void aSecretInThePlaceOfAPathOrAnAddressIsNotShown() {
+    Path token = Path.of("kunci_0123456789abcdef_hunter2");
+    for (Executable call :
+        List.<Executable>of(
+            () -> Client.builder().accessTokenFile(token).build(NOBODY),
+            () -> Client.builder().ca(Path.of("-----BEGIN hunter2")).build(NOBODY),
+            () -> Client.connect("me:hunter2@" + NOBODY))) {
+      assertFalse(invalid(call).contains("hunter2"));
+    }
+  }
+
+  @Test
+  void aPathMayBeginWithATildeAndAnAddressEndInASlash() {
+    assertEquals("[a:1]", Endpoint.parseAll(false, " a:1/ ").toString());
+    assertTrue(
+        invalid(() -> Client.builder().ca(Path.of("~/no-such.pem")).build(NOBODY))
+            .contains(Path.of(System.getProperty("user.home"), "no-such.pem").toString()));
+  }
+
+  @Test
   void aCertificateNeedsAnAuthority() {
     invalid(() -> Client.builder().certificate(Path.of("a"), Path.of("b")).build(NOBODY));
   }

@@ -4,14 +4,21 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.ClosedByInterruptException;
 import java.util.List;
 import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Flow;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import kunci.client.HeldLock;
+import kunci.client.KunciException;
 import kunci.client.LockLostException;
 import kunci.client.Loss;
 import org.junit.jupiter.api.Test;
@@ -90,6 +97,36 @@ class ScopeTest extends WithServer {
     assertEquals(Loss.EXPIRED, locks.lost().get());
     assertThrows(LockLostException.class, locks::check);
     assertThrows(LockLostException.class, locks::close);
+    assertFalse(isHeld());
+  }
+
+  @Test
+  void theLockIsHeldUntilAReturnedFutureCompletes() throws Exception {
+    var stage = new CompletableFuture<Void>();
+    request.call(lock -> stage.minimalCompletionStage());
+    assertTrue(isHeld());
+    stage.completeExceptionally(new IOException());
+    FutureTask<Boolean> task = request.call(lock -> new FutureTask<>(this::isHeld));
+    task.run();
+    assertTrue(task.get());
+    request.call(lock -> CompletableFuture.completedFuture(1));
+    assertFalse(isHeld());
+  }
+
+  @Test
+  void theStepsOfAReturnedStreamRunUnderTheLock() throws Exception {
+    assertEquals(List.of(true), request.call(lock -> Stream.of(1).map(i -> isHeld())).toList());
+    assertEquals(1, request.call(lock -> IntStream.of(1).filter(i -> isHeld())).sum());
+    assertFalse(isHeld());
+  }
+
+  @Test
+  void aReactiveResultAndAnEndlessStreamAreRefused() {
+    Flow.Publisher<Object> publisher = subscriber -> {};
+    for (Object lazy : List.of(publisher, Stream.generate(() -> 1))) {
+      var error = assertThrows(KunciException.class, () -> request.call(lock -> lazy));
+      assertTrue(error.getMessage().contains("after its lock is released"));
+    }
     assertFalse(isHeld());
   }
 

@@ -1,0 +1,131 @@
+package kunci.client;
+
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.SubmissionPublisher;
+import java.util.stream.BaseStream;
+import java.util.stream.DoubleStream;
+import java.util.stream.IntStream;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
+
+/** Handles the results of a body that stand for work which isn't done when the body returns. */
+final class Unfinished {
+  /** This keeps an endless stream from using up the memory. */
+  private static final int ELEMENTS_MAX = 1_000_000;
+
+  /** The types that begin their work at a subscription. The library depends on none of them. */
+  private static final Set<String> REACTIVE =
+      Set.of(
+          "java.util.concurrent.Flow$Publisher",
+          "org.reactivestreams.Publisher",
+          "io.reactivex.rxjava3.core.CompletableSource",
+          "io.reactivex.rxjava3.core.MaybeSource",
+          "io.reactivex.rxjava3.core.ObservableSource",
+          "io.reactivex.rxjava3.core.SingleSource",
+          "io.smallrye.mutiny.Uni",
+          "kotlinx.coroutines.flow.Flow");
+
+  /** The reactive types that only wrap a finished value, such as that of {@code Mono.just}. */
+  private static final Set<String> CONSTANT =
+      Set.of(
+          "reactor.core.Fuseable$ScalarCallable",
+          "io.reactivex.rxjava3.operators.ScalarSupplier",
+          "io.reactivex.rxjava3.internal.operators.single.SingleJust",
+          "io.smallrye.mutiny.operators.uni.builders.UniCreateFromKnownItem");
+
+  private Unfinished() {}
+
+  /** Runs the steps of a stream now, and refuses a reactive type. Other results pass. */
+  @SuppressWarnings("unchecked")
+  static <T> T evaluate(T result) {
+    if (result instanceof BaseStream<?, ?> stream) {
+      try {
+        BaseStream<?, ?> copy = copyOf(stream).onClose(stream::close);
+        return (T) (stream.isParallel() ? copy.parallel() : copy);
+      } catch (RuntimeException e) {
+        stream.close();
+        throw e;
+      }
+    }
+    if (result != null
+        && !(result instanceof SubmissionPublisher)
+        && isAny(result.getClass(), REACTIVE)
+        && !isAny(result.getClass(), CONSTANT)) {
+      throw Errors.invalid(
+          "the body returned a reactive type, whose work would run after its lock is released:"
+              + " wait for it in the body, or return it as a CompletableFuture");
+    }
+    return result;
+  }
+
+  /** Has the lock released at the end of a future. Returns false if there is none to wait for. */
+  static boolean releasesLater(Object result, HeldLock lock) {
+    if (lock.state() == LockState.LOST || isDone(result)) {
+      return false;
+    }
+    if (result instanceof CompletionStage<?> stage) {
+      stage.whenComplete((value, error) -> lock.releaseAsync());
+      return true;
+    }
+    if (result instanceof Future<?> future) {
+      lock.core.workers.execute(() -> releaseAfter(future, lock));
+      return true;
+    }
+    return false;
+  }
+
+  private static boolean isDone(Object result) {
+    try {
+      return result instanceof Future<?> future && future.isDone();
+    } catch (UnsupportedOperationException minimalStage) {
+      return false;
+    }
+  }
+
+  private static void releaseAfter(Future<?> future, HeldLock lock) {
+    try {
+      future.get();
+    } catch (ExecutionException | CancellationException | InterruptedException e) {
+      // The program learns of a failure from the future itself.
+    } finally {
+      lock.releaseAsync();
+    }
+  }
+
+  private static BaseStream<?, ?> copyOf(BaseStream<?, ?> stream) {
+    if (stream instanceof IntStream ints) {
+      return listOf(ints.boxed()).stream().mapToInt(Integer::intValue);
+    }
+    if (stream instanceof LongStream longs) {
+      return listOf(longs.boxed()).stream().mapToLong(Long::longValue);
+    }
+    if (stream instanceof DoubleStream doubles) {
+      return listOf(doubles.boxed()).stream().mapToDouble(Double::doubleValue);
+    }
+    return listOf((Stream<?>) stream).stream();
+  }
+
+  private static <T> List<T> listOf(Stream<T> stream) {
+    List<T> elements = stream.limit(ELEMENTS_MAX + 1).toList();
+    if (elements.size() > ELEMENTS_MAX) {
+      throw Errors.invalid(
+          "the body returned a stream of more than a million elements, whose steps would run after"
+              + " its lock is released: consume it in the body");
+    }
+    return elements;
+  }
+
+  private static boolean isAny(Class<?> type, Set<String> names) {
+    return names.contains(type.getName())
+        || Stream.concat(Stream.of(type.getSuperclass()), Arrays.stream(type.getInterfaces()))
+            .filter(Objects::nonNull)
+            .anyMatch(parent -> isAny(parent, names));
+  }
+}
