@@ -22,8 +22,6 @@ pub(crate) async fn next_stop(signals: &mut Signals, output: &Output) -> i32 {
 
 /// Lets this process write to its terminal from the background even after `stty tostop`: a log line mustn't stop a
 /// server.
-#[expect(unsafe_code, reason = "there is no safe way to ignore a signal")]
 pub(crate) fn ignore_terminal_output_stop() {
-    // SAFETY: ignoring a signal runs none of our code.
-    let _ = unsafe { libc::signal(libc::SIGTTOU, libc::SIG_IGN) };
+    crate::signals::ignore(rustix::process::Signal::TTOU);
 }

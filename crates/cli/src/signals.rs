@@ -119,6 +119,13 @@ pub(crate) fn is_from_terminal(signal: Signal) -> bool {
     is_given_to_all && FROM_KERNEL.load(Ordering::Relaxed) & bit(signal) != 0
 }
 
+/// Ignores a signal from now on.
+#[expect(unsafe_code, reason = "there is no safe way to ignore a signal")]
+pub(crate) fn ignore(signal: Signal) {
+    // SAFETY: ignoring a signal runs no code.
+    let _ = unsafe { libc::signal(signal.as_raw(), libc::SIG_IGN) };
+}
+
 fn bit(signal: Signal) -> u32 {
     1 << signal.as_raw()
 }

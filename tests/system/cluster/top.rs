@@ -117,6 +117,19 @@ fn a_hot_queue_and_a_stopped_holder_are_seen_within_five_seconds() {
 }
 
 #[test]
+fn a_key_that_comes_with_a_new_size_is_not_lost() {
+    let mut top = OnTerminal::start("top --endpoints http://127.0.0.1:1", 100, 30);
+    contains(&mut top, &["NO NODE ANSWERS"]);
+    top.press("/");
+
+    for round in 0..40 {
+        top.resize(100 + round % 2, 30);
+        top.press("x");
+        contains(&mut top, &[&"x".repeat(usize::from(round) + 1)]);
+    }
+}
+
+#[test]
 fn a_signal_leaves_the_terminal_as_it_was() {
     let mut top = OnTerminal::start("top --endpoints http://127.0.0.1:1", 100, 30);
     contains(&mut top, &["NO NODE ANSWERS"]);

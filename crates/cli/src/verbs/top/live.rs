@@ -8,13 +8,14 @@ use super::keys::{KeyAction, Screen, Tab};
 use super::model::Model;
 use super::{wanted, words};
 use crate::exit::{Exit, Failure};
-use crate::signals::{Signals, stop_self};
+use crate::signals::{Signals, ignore, stop_self};
 use crate::target::Target;
 use kunci_process::boot_now;
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::cursor;
 use ratatui::crossterm::event::{self, Event};
 use ratatui::crossterm::execute;
+use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
@@ -95,7 +96,7 @@ struct Top {
 
 impl Top {
     async fn go_on(&mut self, mut news: mpsc::Receiver<Learned>) -> Result<Exit, Failure> {
-        let mut keys = read_keys();
+        let mut keys = read_keys().map_err(|error| broken(&error))?;
         let mut frames = interval(FRAME);
         frames.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -179,8 +180,12 @@ impl Top {
     }
 }
 
-/// Keys and changes of the terminal's size. A thread waits for them, and ends when the receiver is gone.
-fn read_keys() -> mpsc::Receiver<io::Result<Event>> {
+/// Reads keys on a thread that ends when the receiver is gone.
+fn read_keys() -> io::Result<mpsc::Receiver<io::Result<Event>>> {
+    // crossterm catches WINCH from its first poll on, and overlooks a key that is ready together with that signal. Each
+    // frame asks for the terminal's size, so the signal isn't needed.
+    event::poll(Duration::ZERO)?;
+    ignore(Signal::WINCH);
     let (keys, pressed) = mpsc::channel(64);
     std::thread::spawn(move || {
         while !keys.is_closed() {
@@ -195,5 +200,5 @@ fn read_keys() -> mpsc::Receiver<io::Result<Event>> {
             }
         }
     });
-    pressed
+    Ok(pressed)
 }
