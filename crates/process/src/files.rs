@@ -146,6 +146,14 @@ pub trait OpenFile: fmt::Debug + Send + Sync {
     /// # Errors
     /// As the system's.
     fn write_at_start(&self, bytes: &[u8]) -> io::Result<()>;
+    /// Writes bytes that it has at `offset` once more, so that the next sync takes them to the disk.
+    ///
+    /// # Errors
+    /// As the system's; `Unsupported` if these files don't implement it.
+    fn write_again(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        let _ = (bytes, offset);
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Cuts it to a length.
     ///
     /// # Errors

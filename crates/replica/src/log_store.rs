@@ -79,7 +79,7 @@ impl LogStore {
         let files = &files::current();
         let scan = LogScan::of(&**files, folder)?;
         scan.cut_unfinished(&**files, folder).await?;
-        scan::settle(&**files, folder).await?;
+        scan.make_durable(&**files, folder).await?;
         scan.tell();
         let lost_end = scan.lost_end();
         let log = Log::open(files, folder, options, lost_end).await?;

@@ -60,6 +60,8 @@ pub enum Bug {
     VoteForgotten,
     /// All nodes but the first say that an entry is on their disks before it is.
     AcknowledgedBeforeSync,
+    /// A node that starts after a failed sync only syncs the end of its log, and doesn't write it again.
+    PageCacheTrusted,
     /// Due leases end only when the time is committed anyway.
     ExpiryLate,
     /// A new leader doesn't serve for a while.

@@ -10,7 +10,8 @@
 //! - of a folder, its changes up to some point, in their order; different folders are independent, and so are a file's
 //!   name and its bytes.
 //!
-//! When only a process dies, the page cache stays: everything that it wrote is still there, synced or not.
+//! When only a process dies, the page cache stays: everything that it wrote is still there, synced or not. After a
+//! failed sync the unsynced bytes are gone, or can be read although no later sync writes them.
 
 mod content;
 mod damage;

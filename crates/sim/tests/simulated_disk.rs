@@ -289,6 +289,27 @@ async fn after_a_failed_sync_or_write_the_log_takes_nothing_more() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn what_a_node_finds_in_its_log_after_a_failed_sync_outlives_a_power_cut() {
+    let mut found_the_entry = 0;
+    for seed in 0..20 {
+        let disk = with_nine_entries(seed).await;
+        let (_data, mut stores) = open(&disk).await.unwrap();
+        disk.set_failing(true);
+        append(&mut stores.log, [entry(10, "failed")]).await.unwrap_err();
+        disk.set_failing(false);
+        let (_data, mut stores) = open(&disk).await.unwrap();
+        let found = texts(&mut stores.log).await;
+        found_the_entry += usize::from(found.len() == 10);
+
+        disk.lose_power(Loss::All);
+
+        let (_data, mut stores) = open(&disk).await.unwrap();
+        assert_eq!(texts(&mut stores.log).await, found, "seed {seed}");
+    }
+    assert!(found_the_entry > 0);
+}
+
 /// The node that lives on the disk, or a new one.
 async fn replica(disk: &Disk) -> Replica {
     let config =

@@ -182,6 +182,10 @@ impl OpenFile for SystemFile {
         self.0.write_all_at(bytes, 0)
     }
 
+    fn write_again(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.0.write_all_at(bytes, offset)
+    }
+
     fn cut(&self, bytes: u64) -> io::Result<()> {
         self.0.set_len(bytes)?;
         (&self.0).seek(SeekFrom::End(0)).map(drop)

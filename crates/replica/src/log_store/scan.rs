@@ -21,6 +21,8 @@
 use super::record::{Record, is_short_entry, may_be_record};
 use super::synced_mark::{SyncedEnd, SyncedMark};
 use crate::data_folder::{FolderError, doing, sync_folder};
+#[cfg(kunci_plants)]
+use crate::planted;
 use kunci_process::files::{Access, Files};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -185,19 +187,29 @@ impl LogScan {
         }
         if self.unfinished.is_empty() { Ok(()) } else { sync_folder(disk, folder).await }
     }
-}
 
-/// Makes everything that can be read of a log durable.
-///
-/// A process that is killed between a write and its sync leaves records that only the page cache holds. The next one
-/// finds them, and relies on them: it doesn't vote again, and doesn't ask for an entry again. Without this a power cut
-/// soon after would take them away. Older files were synced before the newest got a record.
-pub(crate) async fn settle(disk: &dyn Files, folder: &Path) -> Result<(), FolderError> {
-    if let Some(LogFile { path, .. }) = log_files(disk, folder)?.pop() {
-        let file = disk.open(&path, Access::Append).map_err(doing("open log file", &path))?;
-        file.sync_all().await.map_err(doing("sync log file", &path))?;
+    /// Makes every record of the log durable. To be called after [`Self::cut_unfinished`].
+    ///
+    /// A process that ends between a write and its sync leaves records that only the page cache has. The next one relies on
+    /// them: it doesn't vote again, and doesn't ask for those entries again. A sync alone isn't enough, because after a failed
+    /// sync Linux may mark pages as clean that never reached the disk. So the records behind the mark are written again.
+    /// Older files were synced before the newest was made.
+    pub(crate) async fn make_durable(&self, disk: &dyn Files, folder: &Path) -> Result<(), FolderError> {
+        if let Some(LogFile { path, start }) = log_files(disk, folder)?.pop() {
+            let file = disk.open(&path, Access::Append).map_err(doing("open log file", &path))?;
+            let synced = self.synced.map_or(start, |synced| synced.position.max(start));
+            #[cfg(kunci_plants)]
+            let synced = if planted::is(planted::Bug::PageCacheTrusted) { self.end } else { synced };
+            if synced < self.end {
+                let bytes = disk.read(&path).map_err(doing("read log file", &path))?;
+                let offset = synced - start;
+                let tail = usize::try_from(offset).ok().and_then(|at| bytes.get(at..)).unwrap_or_default();
+                file.write_again(tail, offset).map_err(doing("write log file", &path))?;
+            }
+            file.sync_all().await.map_err(doing("sync log file", &path))?;
+        }
+        sync_folder(disk, folder).await
     }
-    sync_folder(disk, folder).await
 }
 
 /// The files of the log in `folder`, oldest first.

@@ -119,6 +119,10 @@ impl OpenFile for MemoryFile {
         io::Cursor::new(&mut *locked(&self.0)).write_all(bytes)
     }
 
+    fn write_again(&self, _: &[u8], _: u64) -> io::Result<()> {
+        Ok(())
+    }
+
     fn cut(&self, bytes: u64) -> io::Result<()> {
         locked(&self.0).resize(usize::try_from(bytes).map_err(io::Error::other)?, 0);
         Ok(())

@@ -21,6 +21,8 @@ pub(super) struct Content {
     bytes: Vec<u8>,
     /// The number of bytes at the beginning that are on the disk.
     synced: usize,
+    /// The bytes from `synced` to here can be read, but no sync writes them until they are written again.
+    marked_clean_to: usize,
     /// The length of the file, if it is more than its bytes: zeros follow them.
     padded_to: usize,
     /// The same on the disk.
@@ -120,6 +122,7 @@ impl Content {
         self.bytes.truncate(length);
         self.padded_to = 0;
         self.synced = self.synced.min(length);
+        self.marked_clean_to = self.marked_clean_to.min(length);
         self.last_write = self.last_write.min(length);
         self.is_torn = false;
         self.damaged_at = self.damaged_at.filter(|at| *at < length);
@@ -128,13 +131,30 @@ impl Content {
 
     /// The first `length` bytes have reached the disk, and so has every cut.
     pub(super) fn sync(&mut self, length: usize) {
-        self.synced = self.synced.max(length.min(self.bytes.len()));
+        // What lies behind a gap is of no use after a crash, so it doesn't count as synced either.
+        if self.marked_clean_to <= self.synced {
+            self.synced = self.synced.max(length.min(self.bytes.len()));
+        }
         self.before_cut = None;
         self.synced_padded_to = self.padded_to;
     }
 
+    /// Keeps the unsynced bytes in memory as if they were on the disk, as ext4 and XFS do after a failed sync.
+    pub(super) fn mark_unsynced_clean(&mut self) {
+        self.marked_clean_to = self.bytes.len();
+    }
+
+    pub(super) fn write_again(&mut self, bytes: &[u8], offset: usize) {
+        let end = offset + bytes.len();
+        assert_eq!(self.bytes.get(offset..end), Some(bytes), "expected the bytes that the file has");
+        if offset <= self.synced && end >= self.marked_clean_to {
+            self.marked_clean_to = 0;
+        }
+    }
+
     /// Drops the unsynced bytes from memory too, as some file systems do after a failed sync.
     pub(super) fn forget_unsynced(&mut self) {
+        self.marked_clean_to = 0;
         self.rewrites += 1;
         self.bytes.truncate(self.synced);
         self.last_write = self.last_write.min(self.synced);
@@ -148,6 +168,10 @@ impl Content {
 
     /// Crashes the machine. Returns a description of the remaining data.
     pub(super) fn crash(&mut self, loss: Loss, random: &mut Seeded) -> String {
+        if self.marked_clean_to > self.synced {
+            self.forget_unsynced();
+        }
+        self.marked_clean_to = 0;
         self.rewrites += 1;
         self.forget_writes();
         let mut is_lost = || loss == Loss::All || loss != Loss::Nothing && random.hits_ppm(500_000);

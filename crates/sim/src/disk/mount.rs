@@ -69,11 +69,13 @@ impl Mount {
         state.counts.syncs += 1;
         if state.fails {
             state.counts.failed_syncs += u64::from(part != DataPart::Snapshots);
-            // After a failed sync, some file systems keep the data in memory, and others drop it.
-            if let SyncTarget::Content(content, _) = wanted
-                && state.random.hits_ppm(500_000)
-            {
-                content::lock(&content).forget_unsynced();
+            // After a failed sync, some file systems drop the data, and others keep it in memory only.
+            if let SyncTarget::Content(content, _) = wanted {
+                if state.random.hits_ppm(500_000) {
+                    content::lock(&content).forget_unsynced();
+                } else {
+                    content::lock(&content).mark_unsynced_clean();
+                }
             }
             return Err(io::Error::from_raw_os_error(libc::EIO));
         }
@@ -260,6 +262,12 @@ impl OpenFile for MountedFile {
     fn write_at_start(&self, bytes: &[u8]) -> io::Result<()> {
         drop(self.mount.state()?);
         content::lock(&self.content).write_at_start(bytes);
+        Ok(())
+    }
+
+    fn write_again(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        drop(self.mount.state()?);
+        content::lock(&self.content).write_again(bytes, usize::try_from(offset).map_err(io::Error::other)?);
         Ok(())
     }
 

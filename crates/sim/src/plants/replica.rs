@@ -13,6 +13,13 @@ pub(super) static ALL: &[Plant] = &[
         begin: || plant_bug(Bug::AcknowledgedBeforeSync),
     },
     Plant {
+        name: "page_cache_trusted",
+        what: "a node that starts after a failed sync takes all that it can read of its log for durable",
+        breaks: &["s4_quorum"],
+        aim: |plan| plan.fault_every = Duration::from_millis(500),
+        begin: || plant_bug(Bug::PageCacheTrusted),
+    },
+    Plant {
         name: "vote_not_durable",
         what: "a vote is kept in memory alone, so that a node that died gives another one in the same term",
         breaks: &["one_leader"],
