@@ -10,6 +10,7 @@
 //! no store compares one object and writes another in one step.
 
 mod header;
+mod history;
 mod probe;
 
 pub use probe::{Unfit, probe};
@@ -17,9 +18,13 @@ pub use probe::{Unfit, probe};
 use crate::gate::{Admitted, Rejected};
 use bytes::Bytes;
 use header::{ContentKind, Header};
+use history::{History, Landed};
 use kunci_types::{FencingToken, ResourceName};
 use object_store::path::Path;
-use object_store::{Error, GetOptions, GetResult, ObjectStore, PutMode, PutPayload, UpdateVersion};
+use object_store::{
+    Attributes, Error, GetOptions, GetResult, ObjectStore, PutMode, PutOptions, PutPayload, PutResult,
+    UpdateVersion,
+};
 use std::sync::Arc;
 
 /// The largest value, in bytes. Write larger data to a separate object once, and store that object's name here.
@@ -125,7 +130,14 @@ pub struct FencedObject {
 /// The object as a write found it.
 enum Before {
     Nothing,
-    Object { header: Header, value: Bytes, version: UpdateVersion },
+    Object { header: Header, value: Bytes, version: UpdateVersion, history: History },
+}
+
+/// What it does to make a change a second time.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Repeat {
+    IsHarmless,
+    Harms,
 }
 
 impl FencedObject {
@@ -154,7 +166,7 @@ impl FencedObject {
     /// [`WriteError::Rejected`] when a larger token was admitted before; the lease of this one has ended.
     pub async fn put(&self, token: FencingToken, value: impl Into<Bytes>) -> Result<Admitted, WriteError> {
         let value = value.into();
-        self.update(token, |_| Some(value.clone())).await
+        self.write(token, |_| Some(value.clone()), Repeat::IsHarmless).await
     }
 
     /// Deletes the value under a token. The token stays, or a late writer would take the object for a new one.
@@ -162,7 +174,7 @@ impl FencedObject {
     /// # Errors
     /// As [`FencedObject::put`].
     pub async fn delete(&self, token: FencingToken) -> Result<Admitted, WriteError> {
-        self.update(token, |_| None).await
+        self.write(token, |_| None, Repeat::IsHarmless).await
     }
 
     /// Replaces the value by the result of `change` in one step, where `None` means no value. Concurrent updates are
@@ -173,24 +185,37 @@ impl FencedObject {
     pub async fn update(
         &self,
         token: FencingToken,
+        change: impl FnMut(Option<Bytes>) -> Option<Bytes>,
+    ) -> Result<Admitted, WriteError> {
+        self.write(token, change, Repeat::Harms).await
+    }
+
+    async fn write(
+        &self,
+        token: FencingToken,
         mut change: impl FnMut(Option<Bytes>) -> Option<Bytes>,
+        repeat: Repeat,
     ) -> Result<Admitted, WriteError> {
         let name = kunci_process::random_u64().map_err(WriteError::Random)?;
+        // What the last try was based on, and how it would have been admitted.
+        let mut tried: Option<(History, Admitted)> = None;
         for _ in 0..TRIES_MAX {
-            let (before, mode, admitted) = match self.find().await.map_err(WriteError::from)? {
-                Before::Nothing => (None, PutMode::Create, Admitted::Newer),
-                // An earlier try was written, and only its answer was lost.
-                Before::Object { header, .. } if header.token == token && header.name == name => {
-                    return Ok(Admitted::Equal);
-                }
-                Before::Object { header, .. } if header.token > token => {
-                    return Err(self.rejected(token, header.token).into());
-                }
-                Before::Object { header, value, version } => {
-                    let admitted = if header.token == token { Admitted::Equal } else { Admitted::Newer };
-                    ((header.kind == ContentKind::Value).then_some(value), PutMode::Update(version), admitted)
+            let (before, mode, kept, history) = match self.find().await.map_err(WriteError::from)? {
+                Before::Nothing => (None, PutMode::Create, None, History::of_nothing()),
+                Before::Object { header, value, version, history } => {
+                    let value = (header.kind == ContentKind::Value).then_some(value);
+                    (value, PutMode::Update(version), Some(header.token), history)
                 }
             };
+            match (tried.map(|(base, admitted)| (history.has(name, &base), admitted)), kept) {
+                (Some((Landed::Yes, admitted)), _) => return Ok(admitted),
+                (_, Some(kept)) if kept > token => return Err(self.rejected(token, kept).into()),
+                (Some((Landed::Unknown, _)), _) if repeat == Repeat::Harms => {
+                    return Err(self.outcome_unknown());
+                }
+                _ => {}
+            }
+            let admitted = if kept == Some(token) { Admitted::Equal } else { Admitted::Newer };
             let after = change(before);
             if let Some(bytes) =
                 after.as_ref().map(Bytes::len).filter(|bytes| *bytes as u64 > VALUE_BYTES_MAX)
@@ -199,15 +224,48 @@ impl FencedObject {
             }
             let kind = if after.is_some() { ContentKind::Value } else { ContentKind::Deleted };
             let header = Header { token, name, kind }.to_string();
-            let parts = [Some(Bytes::from(header)), after];
-            let content: PutPayload = parts.into_iter().flatten().collect();
-            match self.store.put_opts(&self.path, content, mode.into()).await {
+            let content = [Some(Bytes::from(header)), after].into_iter().flatten().collect();
+            match self.put_with(content, mode, history.followed_by(name)).await {
                 Ok(_) => return Ok(admitted),
-                Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {}
+                Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {
+                    tried = Some((history, admitted))
+                }
                 Err(error) => return Err(error.into()),
             }
         }
-        Err(WriteError::Contended { path: self.path.clone() })
+        // The last try may have landed like any other.
+        match (self.find().await.map_err(WriteError::from)?, tried) {
+            (Before::Object { history, .. }, Some((base, admitted))) => match history.has(name, &base) {
+                Landed::Yes => Ok(admitted),
+                Landed::No => Err(WriteError::Contended { path: self.path.clone() }),
+                Landed::Unknown => Err(self.outcome_unknown()),
+            },
+            _ => Err(self.outcome_unknown()),
+        }
+    }
+
+    /// Writes with metadata, or without in a store that has none.
+    async fn put_with(
+        &self,
+        content: PutPayload,
+        mode: PutMode,
+        attributes: Attributes,
+    ) -> Result<PutResult, Error> {
+        let options = PutOptions { attributes, ..mode.clone().into() };
+        match self.store.put_opts(&self.path, content.clone(), options).await {
+            Err(Error::NotImplemented { .. } | Error::NotSupported { .. }) => {
+                self.store.put_opts(&self.path, content, mode.into()).await
+            }
+            written => written,
+        }
+    }
+
+    fn outcome_unknown(&self) -> WriteError {
+        let why = format!(
+            "others wrote {} meanwhile, and it no longer shows whether this write came before: read it before you repeat the change",
+            self.path
+        );
+        Error::Generic { store: "fenced", source: why.into() }.into()
     }
 
     fn rejected(&self, found: FencingToken, kept: FencingToken) -> Rejected {
@@ -228,12 +286,14 @@ impl FencedObject {
         if e_tag.is_none() && version.is_none() {
             return Err(not_fenced("has neither ETag nor version from its store").into());
         }
+        let attributes = found.attributes.clone();
         let content = found.bytes().await?;
         let Some((header, value_at)) = Header::read(&content) else {
             return Err(not_fenced("doesn't begin with a line `kunci-fence …`").into());
         };
         let version = UpdateVersion { e_tag, version };
-        Ok(Before::Object { header, value: content.slice(value_at..), version })
+        let history = History::read(header.name, &attributes);
+        Ok(Before::Object { header, value: content.slice(value_at..), version, history })
     }
 }
 

@@ -151,6 +151,30 @@ async fn a_change_whose_answer_was_lost_is_made_once() {
     assert_eq!(server.lost_answers(), 2);
 }
 
+#[tokio::test]
+async fn a_change_whose_answer_was_lost_is_made_once_though_another_write_follows_it() {
+    for next_token in [7, 8] {
+        let server = S3Server::start(Faults { loses_answers_of_puts: 1, ..Faults::default() }).await;
+        let object = object(&server.store());
+        let append = |word: &'static [u8]| {
+            move |before: Option<Bytes>| Some(Bytes::from([&before.unwrap_or_default(), word].concat()))
+        };
+        let held = server.hold_lost_answers().await;
+        let other = async {
+            while server.lost_answers() == 0 {
+                tokio::task::yield_now().await;
+            }
+            object.update(token(next_token), append(b"b")).await.unwrap();
+            drop(held);
+        };
+
+        let (written, ()) = tokio::join!(object.update(token(7), append(b"a")), other);
+
+        assert_eq!(written.unwrap(), Admitted::Newer);
+        assert_eq!(value(&object).await.unwrap(), "ab");
+    }
+}
+
 /// An object that we can't read isn't overwritten, because its token can't be compared.
 #[tokio::test]
 async fn an_object_that_was_not_written_through_the_fence_stays() {

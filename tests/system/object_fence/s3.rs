@@ -46,6 +46,8 @@ struct FaultyS3 {
     s3: Mutex<S3Service>,
     faults: Faults,
     lost: AtomicU32,
+    /// Locked by a test to hold the answers of 500 back.
+    late: Mutex<()>,
 }
 
 /// A running server; it ends when it is dropped.
@@ -65,7 +67,12 @@ impl S3Server {
         if faults.ignores.is_none() {
             builder.set_auth(SimpleAuth::from_single(KEY, SECRET));
         }
-        let front = Arc::new(FaultyS3 { s3: Mutex::new(builder.build()), faults, lost: AtomicU32::new(0) });
+        let front = Arc::new(FaultyS3 {
+            s3: Mutex::new(builder.build()),
+            faults,
+            lost: AtomicU32::new(0),
+            late: Mutex::default(),
+        });
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let at = listener.local_addr().unwrap();
         let serving = tokio::spawn(serve(listener, Arc::clone(&front))).abort_handle();
@@ -84,6 +91,11 @@ impl S3Server {
             .with_skip_signature(self.front.faults.ignores.is_some())
             .with_http_connector(Connector);
         Arc::new(builder.build().unwrap())
+    }
+
+    /// Holds back the answers of 500 until the result is dropped.
+    pub(crate) async fn hold_lost_answers(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.front.late.lock().await
     }
 
     /// How many answers were lost so far.
@@ -121,6 +133,7 @@ async fn pass(
     let loses = front.faults.loses_answers_of_puts;
     if is_put && answer.status().is_success() && front.lost.load(Ordering::Relaxed) < loses {
         front.lost.fetch_add(1, Ordering::Relaxed);
+        drop(front.late.lock().await);
         let mut lost = Response::new(s3s::Body::from(String::new()));
         *lost.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
         return Ok(lost);
