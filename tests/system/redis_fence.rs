@@ -195,6 +195,27 @@ fn a_command_that_fails_writes_nothing_and_keeps_the_token() {
     });
 }
 
+#[test]
+fn a_counter_beyond_the_exact_numbers_of_lua_is_answered_exactly() {
+    by_both(|writer| {
+        let (fence, large) = ("kunci:fence:{r}", 1_700_000_000_000_000_000_i64);
+        writer.plain::<()>(&["SET", "{r}n", &large.to_string()]).unwrap();
+        writer.plain::<()>(&["HSET", "{r}h", "f", &large.to_string()]).unwrap();
+        assert_eq!(writer.write::<i64>(fence, "{r}n", "5", &["incr"]).unwrap(), large + 1);
+        assert_eq!(writer.write::<i64>(fence, "{r}h", "5", &["HINCRBY", "f", "-3"]).unwrap(), large - 3);
+    });
+}
+
+#[test]
+fn a_command_with_more_arguments_than_lua_can_pass_is_refused_with_the_limit() {
+    by_both(|writer| {
+        let push = |count| [vec!["RPUSH"], vec!["v"; count]].concat();
+        assert_eq!(writer.write::<i64>("kunci:fence:{r}", "{r}", "5", &push(7_990)).unwrap(), 7_990);
+        let refused = writer.write::<i64>("kunci:fence:{r}", "{r}", "5", &push(7_991)).unwrap_err();
+        assert!(text(&refused).contains("expected at most 7990"), "{refused}");
+    });
+}
+
 /// S9: what makes a fence key expire is undone by the next write, also by one that has nothing new to keep.
 #[test]
 fn a_fence_key_stays_although_somebody_gave_it_an_end() {

@@ -106,18 +106,39 @@ local function refuse_other_keys(data_key, command, arguments)
     return nil
 end
 
+-- Lua can't pass 8,000 values to a function.
+local ARGUMENTS_MAX = 7990
+-- Lua's numbers are doubles, which round larger integers.
+local EXACT_MAX = 2 ^ 53 - 1
+local COUNTERS = { INCR = true, INCRBY = true, DECR = true, DECRBY = true }
+
+-- The answer of a counter, as text where a number would be rounded.
+local function exact(answer, command, key, field)
+    if type(answer) ~= 'number' or math.abs(answer) <= EXACT_MAX then
+        return answer
+    elseif COUNTERS[string.upper(command)] then
+        return redis.call('GET', key)
+    elseif string.upper(command) == 'HINCRBY' then
+        return redis.call('HGET', key, field)
+    end
+    return answer
+end
+
 -- Admits, and only then does a command to the data key. The token is kept first: should the command fail, nothing was
 -- written, and older writers stay out.
 local function admit_and_do(keys, found, command, arguments)
     if is_fence(keys[2]) then
         return invalid('the data key ' .. shown(keys[2]) .. ' is a fence key: only tokens are kept there')
     end
+    if #arguments > ARGUMENTS_MAX then
+        return invalid('the command has ' .. #arguments .. ' arguments: expected at most ' .. ARGUMENTS_MAX)
+    end
     -- SET has one key whatever follows, and a user needs no right to ask.
     local refused = command ~= 'SET' and refuse_other_keys(keys[2], command, arguments) or admit(keys[1], found)
     if refused then
         return refused
     end
-    return redis.call(command, keys[2], unpack(arguments))
+    return exact(redis.call(command, keys[2], unpack(arguments)), command, keys[2], arguments[1])
 end
 
 local function rest_of(args, first)

@@ -13,6 +13,8 @@ pub(super) struct ServerFacts {
     /// The settings `appendfsync` and `min-replicas-to-write`; `None` if the server doesn't let us read them.
     pub(super) sync: Option<String>,
     pub(super) replicas_min: Option<String>,
+    /// The setting `no-appendfsync-on-rewrite`.
+    pub(super) skips_sync_on_rewrite: bool,
     /// The library `kunci`.
     pub(super) library: Library,
     /// Why its function couldn't be called.
@@ -191,6 +193,11 @@ fn of_durability(facts: &ServerFacts, findings: &mut Vec<Finding>) {
         )
     } else {
         match facts.sync.as_deref() {
+            Some("always") if facts.skips_sync_on_rewrite => {
+                let text = "nothing is synced while the server saves, so a crash of the machine may forget the newest tokens: set \
+                            no-appendfsync-on-rewrite no";
+                ("synced_late", text.to_owned())
+            }
             Some("always") => return,
             Some(sync) => {
                 let text = format!(
@@ -215,7 +222,7 @@ fn of_replicas(facts: &ServerFacts, findings: &mut Vec<Finding>) {
     }
     let text = format!(
         "{replicas} replicas follow behind: one that takes over may not have heard of the newest tokens; set \
-         min-replicas-to-write 1, and call WAIT after a write that has to survive"
+         min-replicas-to-write 1 with a min-replicas-max-lag above 0, and call WAIT after a write that has to survive"
     );
     findings.push(Finding { level: Level::Warning, code: "replicas_lag", text });
 }
@@ -237,6 +244,7 @@ mod tests {
             info: info.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
             sync: Some("always".to_owned()),
             replicas_min: Some("0".to_owned()),
+            skips_sync_on_rewrite: false,
             library: Library::Current,
             call_error: None,
             other_cluster: None,
@@ -266,6 +274,7 @@ mod tests {
         assert_eq!(with("role", "slave"), [("replica", Level::Error)]);
         assert_eq!(with("aof_enabled", "0"), [("no_append_only_file", Level::Warning)]);
         assert_eq!(with("connected_slaves", "2"), [("replicas_lag", Level::Warning)]);
+        assert_eq!(codes(|facts| facts.skips_sync_on_rewrite = true), [("synced_late", Level::Warning)]);
         assert_eq!(codes(|facts| facts.sync = None), [("sync_unknown", Level::Warning)]);
         assert_eq!(
             codes(|facts| facts.sync = Some("everysec".to_owned())),

@@ -83,6 +83,9 @@ impl Server {
             found.and_then(|mut found| found.remove(name))
         };
         let (sync, replicas_min) = (setting("appendfsync"), setting("min-replicas-to-write"));
+        let skips_sync_on_rewrite = setting("no-appendfsync-on-rewrite").is_some_and(|skips| skips == "yes");
+        // Either setting at 0 switches the wait for replicas off.
+        let replicas_min = setting("min-replicas-max-lag").filter(|lag| lag == "0").or(replicas_min);
         let library = self.library();
         let call =
             cmd("FCALL_RO").arg(&["kunci_kept", "1", "kunci:fence:{kunci}"]).query(&mut self.connection);
@@ -93,7 +96,15 @@ impl Server {
             Err(error) if error.code() == Some("MOVED") => None,
             Err(error) => Some(error.to_string()),
         };
-        Ok(ServerFacts { info, sync, replicas_min, library, call_error, other_cluster: None })
+        Ok(ServerFacts {
+            info,
+            sync,
+            replicas_min,
+            skips_sync_on_rewrite,
+            library,
+            call_error,
+            other_cluster: None,
+        })
     }
 
     /// The largest token in any fence key; 0 if there is none.
