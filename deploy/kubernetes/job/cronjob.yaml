@@ -6,7 +6,7 @@ metadata:
 spec:
   schedule: "0 2 * * *"
   timeZone: Etc/UTC
-  # Less than --at-least: a later start would find the lock open again.
+  # This bounds only when the Job is made. Its pod may start much later, so --at-least covers most of the day.
   startingDeadlineSeconds: 120
   jobTemplate:
     spec:
@@ -26,7 +26,7 @@ spec:
             - name: report
               # Your image, with kunci in it: see the Dockerfile beside this file.
               image: report:1
-              command: [/usr/bin/kunci, exec, jobs/report, --try, --skip-ok, --at-least=10m, --]
+              command: [/usr/bin/kunci, exec, jobs/report, --try, --skip-ok, --at-least=23h, --]
               args: [/usr/bin/printenv, KUNCI_FENCING_TOKEN]
               env:
                 - { name: KUNCI_ENDPOINTS, value: "kunci.kunci.svc:7400" }

@@ -74,7 +74,7 @@ What can't be promised:
   on after the lease has ended, until this process goes on.
 - When this process gets KILL, the kernel kills the command itself, but not what the command
   started; and the lock stays taken until its TTL is over.
-- A process that leaves for a session of its own (setsid, a daemon) isn't followed.
+- A daemon isn't followed: a process in a session of its own (setsid) whose parent has ended.
 - A command that takes other rights (sudo, set-user-ID) can be out of reach for our signals. That is
   said as soon as it is so; when the lock is lost, such a command may run on beside the next holder."
 );

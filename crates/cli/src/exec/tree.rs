@@ -18,6 +18,7 @@ use rustix::process::{
     Pid, Resource, Signal, WaitOptions, WaitStatus, getpid, kill_process, kill_process_group,
     set_child_subreaper, setrlimit, test_kill_process, wait,
 };
+use std::cell::RefCell;
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::CommandExt as _;
@@ -60,6 +61,8 @@ pub(super) struct Tree {
     /// Children that we had before the command, such as `tee` in `exec kunci exec … > >(tee log)`. They don't belong to
     /// the command.
     others: Vec<Pid>,
+    /// Sessions that living processes of the command had started when it was signalled, as `su -c` does.
+    sessions: RefCell<Vec<Pid>>,
     has_children: bool,
 }
 
@@ -105,7 +108,7 @@ impl Tree {
         let child = child.spawn()?;
         let id = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
         let id = id.ok_or_else(|| io::Error::other("the system gave a process id of 0"))?;
-        Ok(Self { command: id, place, ended: None, others, has_children: true })
+        Ok(Self { command: id, place, ended: None, others, sessions: RefCell::default(), has_children: true })
     }
 
     /// Whether it shares a terminal with us.
@@ -125,6 +128,10 @@ impl Tree {
 
     /// Sends a signal to every process. Returns the system's error if it refused to signal any of them.
     pub(super) fn signal(&self, signal: Signal) -> Result<(), Errno> {
+        // Before the signal ends their parents, after which they would look like daemons.
+        if !matches!(signal, Signal::USR1 | Signal::USR2 | Signal::WINCH) {
+            self.follow_new_sessions();
+        }
         // The group's id stays reserved until the command was waited for. A signal to the group also reaches processes
         // that are just starting.
         let group = (self.place == ProcessGroup::OwnGroup && self.ended.is_none()).then_some(self.command);
@@ -179,8 +186,25 @@ impl Tree {
         }
     }
 
-    /// The processes that run: the command and its descendants, except those that started a session of their own, as
-    /// daemons do.
+    /// Adds the sessions that children of the command's living processes have started.
+    fn follow_new_sessions(&self) {
+        while let (Ok(alive), Ok(all)) = (self.alive(), proc::all()) {
+            let is_in = |id| alive.iter().any(|process| Some(process.id) == id);
+            let mut sessions = self.sessions.borrow_mut();
+            let outside = all
+                .iter()
+                .filter(|process| process.is_alive && is_in(process.parent) && !is_in(Some(process.id)));
+            // A child that was started between the two lists may be in a session that counts already.
+            let is_new = |session: &Pid| {
+                !sessions.contains(session) && alive.iter().all(|process| process.session != Some(*session))
+            };
+            let Some(session) = outside.filter_map(|process| process.session).find(is_new) else { return };
+            sessions.push(session);
+        }
+    }
+
+    /// The processes that run: the command and its descendants, except those in a session that isn't followed, such as
+    /// daemons.
     fn alive(&self) -> io::Result<Vec<Process>> {
         let (all, own) = (proc::all()?, proc::own()?);
         let mut family = vec![own];
@@ -189,7 +213,9 @@ impl Tree {
             let is_child = |process: &&Process| {
                 process.parent == Some(parent)
                     && !self.others.contains(&process.id)
-                    && (process.session == own.session || process.session == Some(self.command))
+                    && (process.session == own.session
+                        || process.session == Some(self.command)
+                        || process.session.is_some_and(|session| self.sessions.borrow().contains(&session)))
             };
             family.extend(all.iter().filter(is_child));
             at += 1;

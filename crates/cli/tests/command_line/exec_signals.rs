@@ -6,6 +6,24 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// `su -c` and `runuser -c` run their command like this.
+#[test]
+fn a_job_in_a_session_of_its_own_has_ended_before_the_lock_is_released() {
+    let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
+    let file = folder.path().join("pids");
+    let script = format!(
+        "setsid --wait sh -c 'sleep 60 & echo $! >> {0}; echo $$ >> {0}; wait'; true",
+        file.display()
+    );
+    let mut wrapper = exec(&fake, "", &script).spawn().unwrap();
+    let job = pids(&file, 2);
+
+    signal(wrapper.id(), "TERM");
+
+    assert_eq!(wrapper.wait().unwrap().code(), Some(143));
+    assert!(!job.into_iter().any(is_alive));
+}
+
 /// C88
 #[test]
 fn a_signal_to_the_wrapper_reaches_the_whole_group_and_the_lock_is_released_after_its_end() {
