@@ -26,7 +26,7 @@ use hyper_util::client::legacy::Client as Pool;
 use hyper_util::rt::TokioTimer;
 use kunci_api::native::{Secret, WaitFor};
 use kunci_api::{Code, Problem};
-use kunci_process::{sleep, timeout};
+use kunci_process::{sleep, timeout, timeout_after_lookup};
 use kunci_types::AgreementName;
 use serde::Serialize;
 use std::error::Error as StdError;
@@ -186,7 +186,7 @@ impl HttpServer {
     /// Whether the server answers that it is alive.
     pub(crate) async fn lives(&self) -> bool {
         // A refusal is a sign of life too, and a dead server's connections break.
-        timeout(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None))
+        timeout_after_lookup(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None))
             .await
             .is_ok_and(|answered| answered.is_ok())
     }
@@ -198,7 +198,10 @@ impl HttpServer {
         loop {
             sleep(pause).await;
             pause = (pause * 2).min(ASK_EVERY_MAX);
-            if timeout(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None)).await.is_err() {
+            if timeout_after_lookup(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None))
+                .await
+                .is_err()
+            {
                 let why = "the server accepts and says nothing";
                 return if has_lived { self.no_answer(why) } else { CallError::Silence(self.of_us(why)) };
             }
@@ -215,7 +218,7 @@ impl HttpServer {
     ) -> Result<Response<Incoming>, CallError> {
         tokio::select! {
             biased;
-            answered = timeout(call.answer_within, self.exchange(call, last_event_id)) => {
+            answered = timeout_after_lookup(call.answer_within, self.exchange(call, last_event_id)) => {
                 answered.unwrap_or_else(|_| Err(self.no_answer(&format!("none within {:?}", call.answer_within))))
             }
             silent = self.falls_silent(ASK_AFTER), if !call.outlasts_silence => Err(silent),

@@ -16,6 +16,7 @@ mod clock;
 mod current;
 mod host;
 mod inline;
+mod log_throttle;
 mod moment;
 mod network;
 mod process;
@@ -27,10 +28,11 @@ mod time;
 pub use boot::{Alarm, BootClock, boot_now};
 pub use host::Host;
 pub use inline::{poll_tasks_inline, wake_inline};
+pub use log_throttle::LogThrottle;
 pub use moment::Moment;
 pub use network::{
     Arrivals, BoxedStream, ByteStream, Keepalive, Listener, Network, Readiness, SimulatedNetwork,
-    SimulatedStream, Stream, listen,
+    SimulatedStream, Stream, listen, timeout_after_lookup,
 };
 pub use process::{Killed, Process};
 pub use random::{Randomness, fill_random, random_u64};

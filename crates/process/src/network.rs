@@ -6,6 +6,7 @@
 mod dial;
 mod host_names;
 mod listener;
+mod lookup;
 mod stream;
 
 use crate::current;
@@ -17,6 +18,7 @@ use std::{fmt, io};
 use tokio::net::lookup_host;
 
 pub use listener::{Arrivals, Listener};
+pub use lookup::timeout_after_lookup;
 pub use stream::{BoxedStream, ByteStream, Keepalive, Readiness, SimulatedStream, Stream};
 
 /// Listens at `address` on the network of the caller's process. Call it inside a runtime.
@@ -99,8 +101,10 @@ impl Network {
     pub async fn connect(&self, address: &str) -> io::Result<Stream> {
         let addresses = match &self.0 {
             NetworkKind::Simulated(network) => return network.connect(address).await,
-            NetworkKind::System(Some(names)) => names.addresses(address).await?,
-            NetworkKind::System(None) => lookup_host(address).await?.collect(),
+            NetworkKind::System(Some(names)) => lookup::look_up(address, names.addresses(address)).await?,
+            NetworkKind::System(None) => {
+                lookup::look_up(address, async { Ok(lookup_host(address).await?.collect()) }).await?
+            }
         };
         let stream = dial::connect(addresses).await?;
         let peer = stream.peer_addr().ok();

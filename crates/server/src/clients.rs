@@ -15,12 +15,13 @@ use crate::streams::{ClientStream, end};
 use crate::tcp::Accepting;
 use futures::future::BoxFuture;
 use kunci_api::Protocol;
-use kunci_process::{Listener, SharedSlots, Stream, sleep, timeout};
+use kunci_process::{Listener, LogThrottle, SharedSlots, Stream, sleep, timeout};
 use kunci_types::ClientAddress;
 use recognized::Recognized;
 use refusal::Unserved;
 use secured::Secured;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -65,6 +66,7 @@ pub fn serve(
             stopping: CancellationToken::new(),
             places: SharedSlots::new(connections_max.into_iter().fold(0, usize::saturating_add)),
             tls,
+            failed_handshakes: LogThrottle::default(),
         };
         let stopping = http.stopping();
         tokio::join!(
@@ -91,6 +93,7 @@ struct Dispatcher<S> {
     /// peers of one address leave places to others.
     places: Arc<SharedSlots>,
     tls: Option<ClientTls>,
+    failed_handshakes: LogThrottle,
 }
 
 /// Takes connections until the servers stop, and those that had come by then.
@@ -147,12 +150,38 @@ impl<S: ClientStream> Dispatcher<S> {
         let mut stream = Recognized::new(Secured::plain(stream));
         let Some(protocol) = stream.read_first().await? else { return Ok(None) };
         match (protocol, &self.tls) {
-            (Protocol::Tls, Some(tls)) => stream.secure(tls).await,
+            (Protocol::Tls, Some(tls)) => {
+                let client = stream.peer_address();
+                stream.secure(tls).await.inspect_err(|error| self.warn_of_handshake(client, error))
+            }
             (Protocol::Http | Protocol::Native | Protocol::Redis | Protocol::Http2, Some(_)) => {
                 refuse(&refusal::without_tls(protocol), &stream).await;
                 Ok(None)
             }
             _ => Ok(Some((protocol, stream))),
+        }
+    }
+
+    /// Logs a handshake that TLS itself ended. A probe that just closes its connection isn't logged.
+    fn warn_of_handshake(&self, client: Option<SocketAddr>, error: &io::Error) {
+        let Some(error) = error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>()) else {
+            return;
+        };
+        let advice = match error {
+            rustls::Error::PeerIncompatible(_) => {
+                "it needs TLS 1.3, or without --tls13-required TLS 1.2 with ECDHE and AES-GCM or ChaCha20"
+            }
+            rustls::Error::NoCertificatesPresented | rustls::Error::InvalidCertificate(_) => {
+                "it needs a valid certificate from an authority in --client-ca"
+            }
+            rustls::Error::AlertReceived(_) => {
+                "check that it trusts the authority of --tls-cert, and uses a name in it"
+            }
+            _ => "check its settings for TLS",
+        };
+        if let Some(times) = self.failed_handshakes.times(advice) {
+            let client = client.map(tracing::field::display);
+            tracing::warn!(client, times, "a client's TLS handshake failed: {error}; {advice}");
         }
     }
 

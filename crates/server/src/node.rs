@@ -236,7 +236,13 @@ mod tests {
     async fn a_node_that_waits_for_a_cluster_takes_up_a_new_certificate() {
         let folder = tempfile::tempdir().unwrap();
         let [cert, key, data] = ["cert", "key", "data"].map(|name| folder.path().join(name));
-        let files = ClientTlsFiles { cert, key, client_ca: None, is_client_cert_required: false };
+        let files = ClientTlsFiles {
+            cert,
+            key,
+            client_ca: None,
+            is_client_cert_required: false,
+            is_tls13_required: false,
+        };
         let issue = || {
             let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();
             std::fs::write(&files.cert, made.cert.pem()).unwrap();

@@ -92,7 +92,13 @@ async fn silent_handshakes_hold_up_no_other() {
     let (cert, key) = (folder.path().join("cert"), folder.path().join("key"));
     std::fs::write(&cert, made.cert.pem()).unwrap();
     std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
-    let tls = ClientTls::load(ClientTlsFiles { cert, key, client_ca: None, is_client_cert_required: false });
+    let tls = ClientTls::load(ClientTlsFiles {
+        cert,
+        key,
+        client_ca: None,
+        is_client_cert_required: false,
+        is_tls13_required: false,
+    });
     let listener = kunci_process::listen(([127, 0, 0, 1], 0).into()).unwrap();
     let address = listener.address();
     let http = HttpServer::new(HttpLimits::default(), Member::default(), AgreementName::Quorum);

@@ -12,7 +12,7 @@ use crate::member::Member;
 use crate::roster::{LocalNode, Roster};
 use crate::streams;
 use crate::tls::PeerSecurity;
-use kunci_process::{BoxedStream, Network, timeout_at};
+use kunci_process::{BoxedStream, Network, timeout_after_lookup, timeout_at};
 use kunci_types::NodeId;
 use std::fmt;
 use std::io;
@@ -159,7 +159,7 @@ impl Dialer {
         address: &str,
         purpose: Purpose,
     ) -> Result<PeerConnection, DialError> {
-        let call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
+        let mut call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
         let (stream, welcome) =
             call.shake(self.roster.id_in_certificate(to), &self.hello(Some(to), purpose)).await?;
         let expected = NodeIdentity { cluster_id: self.me.cluster_id, node_id: to };
@@ -194,7 +194,7 @@ impl Dialer {
     /// # Errors
     /// When that can't be told.
     pub async fn who(&self, address: &str, named: NodeId) -> Result<NodeAtAddress, DialError> {
-        let call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
+        let mut call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
         let (_, welcome) = call.shake(named, &self.hello(None, Purpose::Identify)).await?;
         match (welcome.place, welcome.member) {
             (None, Some(member)) => Ok(NodeAtAddress::New { member }),
@@ -239,12 +239,15 @@ struct DialAttempt<'a> {
 impl DialAttempt<'_> {
     /// Connects, says `hello`, and waits for the welcome. With TLS, the other's certificate must name the id `named`.
     async fn shake(
-        &self,
+        &mut self,
         named: NodeId,
         hello: &Hello,
     ) -> Result<(BoxedStream, HandshakeWelcome), DialError> {
         let connecting = streams::connect(&self.dialer.network, self.address);
-        let plain = self.in_time(DialStep::Connect, connecting).await?;
+        let connected = timeout_after_lookup(CONNECT_WITHIN, connecting).await;
+        let plain = connected.map_err(|_| self.slow(DialStep::Connect))?;
+        // A slow lookup of the name leaves time for the handshake all the same.
+        self.until = self.until.max(kunci_process::now() + CONNECT_WITHIN / 2);
         let plain = plain.map_err(|error| self.broken(DialStep::Connect, error))?;
         let mut stream = match &self.dialer.security {
             PeerSecurity::Plain => plain,
@@ -289,9 +292,11 @@ impl DialAttempt<'_> {
     }
 
     async fn in_time<T>(&self, doing: DialStep, future: impl Future<Output = T>) -> Result<T, DialError> {
-        timeout_at(self.until, future)
-            .await
-            .map_err(|_| DialError::Slow { address: self.address.to_owned(), doing })
+        timeout_at(self.until, future).await.map_err(|_| self.slow(doing))
+    }
+
+    fn slow(&self, doing: DialStep) -> DialError {
+        DialError::Slow { address: self.address.to_owned(), doing }
     }
 
     fn broken(&self, doing: DialStep, error: io::Error) -> DialError {

@@ -6,6 +6,7 @@
 mod files;
 #[cfg(test)]
 mod tests;
+mod trusted;
 mod words;
 
 use files::TlsFiles;
@@ -19,8 +20,10 @@ use rustls::{CertificateError, ClientConfig, ServerConfig};
 use std::fmt;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
+use tokio::sync::watch;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
+use trusted::{Trust, Trusted};
 
 pub use kunci_tls::TlsError;
 
@@ -45,6 +48,14 @@ impl PeerSecurity {
         }
     }
 
+    /// Whether this node could form a cluster, whose first member has the id 1.
+    pub fn can_be_first_node(&self) -> bool {
+        match self {
+            Self::Plain => true,
+            Self::Tls(tls) => tls.inner().files.check_is_for(&name_of(NodeId::new(1))).is_ok(),
+        }
+    }
+
     /// The id that this node's certificate names, once that was checked.
     pub(crate) fn id_in_certificate(&self) -> Option<NodeId> {
         match self {
@@ -53,7 +64,7 @@ impl PeerSecurity {
         }
     }
 
-    /// Reads the files of TLS again; whether they have changed. Connections made from now on go by them. When they can't be
+    /// Reads the files of TLS again; whether they have changed. A connection whose authority is gone ends. When they can't be
     /// used, what was read before stays in force.
     ///
     /// # Errors
@@ -82,7 +93,7 @@ pub struct PeerTls {
 }
 
 struct PeerTlsState {
-    current: RwLock<Arc<LoadedTls>>,
+    current: watch::Sender<Arc<LoadedTls>>,
     /// The id that the certificate must name, once that is known.
     node_id: OnceLock<NodeId>,
 }
@@ -113,13 +124,13 @@ impl PeerTls {
     }
 
     fn new(inner: LoadedTls) -> Self {
-        let current = RwLock::new(Arc::new(inner));
+        let current = watch::Sender::new(Arc::new(inner));
         Self { shared: Arc::new(PeerTlsState { current, node_id: OnceLock::new() }) }
     }
 
     /// What the files said when they were last read.
     fn inner(&self) -> Arc<LoadedTls> {
-        Arc::clone(&self.shared.current.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.shared.current.borrow())
     }
 
     fn check_is_for(&self, node_id: NodeId) -> Result<(), TlsError> {
@@ -138,7 +149,7 @@ impl PeerTls {
         if let Some(node_id) = self.shared.node_id.get() {
             read.files.check_is_for(&name_of(*node_id))?;
         }
-        *self.shared.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(read);
+        self.shared.current.send_replace(Arc::new(read));
         Ok(true)
     }
 
@@ -152,8 +163,10 @@ impl PeerTls {
     /// The calling side. The other must show a certificate for node `to`.
     pub(crate) async fn connect(&self, stream: BoxedStream, to: NodeId) -> io::Result<BoxedStream> {
         let name = ServerName::try_from(name_of(to)).map_err(io::Error::other)?;
-        let stream = self.inner().connector.connect(name, stream).await?;
-        Ok(Box::new(stream))
+        let (current, loaded) = (self.shared.current.subscribe(), self.inner());
+        let stream = loaded.connector.connect(name, stream).await?;
+        let trust = Trust::new(stream.get_ref().1, loaded, current);
+        Ok(Box::new(Trusted { stream, trust }))
     }
 
     /// The side that is called. Gives the stream back when there is no agreement, so that the other side can read
@@ -162,9 +175,11 @@ impl PeerTls {
         &self,
         stream: BoxedStream,
     ) -> Result<(BoxedStream, ShownCertificate), (io::Error, BoxedStream)> {
-        let stream = self.inner().acceptor.accept(stream).into_fallible().await?;
+        let (current, loaded) = (self.shared.current.subscribe(), self.inner());
+        let stream = loaded.acceptor.accept(stream).into_fallible().await?;
         let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned();
-        Ok((Box::new(stream), ShownCertificate { certificate }))
+        let trust = Trust::new(stream.get_ref().1, loaded, current);
+        Ok((Box::new(Trusted { stream, trust }), ShownCertificate { certificate }))
     }
 
     /// What a broken TLS connection that this node made means, if it broke over TLS.

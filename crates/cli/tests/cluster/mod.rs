@@ -12,4 +12,5 @@ mod exec;
 mod kept;
 mod secrets;
 mod systemd;
+mod tls;
 mod tracing;

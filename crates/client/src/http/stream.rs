@@ -45,7 +45,8 @@ impl Service<Uri> for Dialer {
             let late = |what, within: Duration| {
                 io::Error::new(io::ErrorKind::TimedOut, format!("no {what} within {within:?}"))
             };
-            let connected = timeout(CONNECT_WITHIN, connector.connect(&address)).await;
+            let connected =
+                kunci_process::timeout_after_lookup(CONNECT_WITHIN, connector.connect(&address)).await;
             let stream = connected.map_err(|_| late("connection", CONNECT_WITHIN))??;
             let secured = timeout(SECURE_WITHIN, connector.secure(&address, stream)).await;
             Ok(TokioIo::new(HttpStream(secured.map_err(|_| late("TLS", SECURE_WITHIN))??)))

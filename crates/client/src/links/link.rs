@@ -336,7 +336,8 @@ impl LinkKeeper {
     }
 
     async fn open(&self) -> Result<Conversation, String> {
-        let connecting = timeout(CONNECT_WITHIN, self.connector.connect(&self.address)).await;
+        let connecting =
+            kunci_process::timeout_after_lookup(CONNECT_WITHIN, self.connector.connect(&self.address)).await;
         let stream = match connecting {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(error.to_string()),

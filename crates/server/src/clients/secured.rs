@@ -2,12 +2,15 @@
 //!
 //! Owns: that a reader and a writer that never wait see plain bytes. Never: whom to believe; `tls` says that.
 
-use super::tls::{ClientTls, asked_for};
+use super::tls::{ClientTls, TlsChanges, asked_for};
 use super::{Protocol, REFUSAL_WITHIN};
 use crate::streams::{ClientStream, end};
-use kunci_process::{Sleep, sleep, timeout};
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, MaybeDone, maybe_done};
+use kunci_process::{sleep, timeout};
 use kunci_tls::{ends_at, identities};
 use rustls::ServerConnection;
+use rustls::pki_types::CertificateDer;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::SocketAddr;
@@ -31,8 +34,8 @@ struct TlsState {
     /// Bytes that a writer gave, that are encrypted and not whole in the socket yet. The writer is told of them once they are,
     /// and gives the same again until then.
     under_way: usize,
-    /// The end of the client's certificate, if it showed one. The connection ends with it.
-    ends: Option<Pin<Box<Sleep>>>,
+    /// Says why the client's certificate is no longer good, if it showed one. The connection ends then.
+    ends: Option<Pin<Box<MaybeDone<BoxFuture<'static, &'static str>>>>>,
 }
 
 impl<S: ClientStream> Secured<S> {
@@ -50,6 +53,7 @@ impl<S: ClientStream> Secured<S> {
         tls: &ClientTls,
         first: &[u8],
     ) -> io::Result<(Self, Option<Protocol>)> {
+        let changes = tls.changes();
         let session = tls.session().map_err(io::Error::other)?;
         let mut state = TlsState { session, unread: 0, under_way: 0, ends: None };
         let mut first = first;
@@ -62,25 +66,34 @@ impl<S: ClientStream> Secured<S> {
         let protocol = asked_for(state.session.alpn_protocol());
         let certificate = state.session.peer_certificates().and_then(<[_]>::first);
         let identities = certificate.map(identities).unwrap_or_default();
-        if let Some(ends_at) = certificate.and_then(ends_at) {
-            let left = ends_at.saturating_sub(kunci_process::since_1970().as_secs());
-            state.ends = Some(Box::pin(sleep(Duration::from_secs(left))));
-        }
+        let chain = state.session.peer_certificates().map(<[_]>::to_vec);
+        state.ends = chain.map(|chain| Box::pin(maybe_done(certificate_ends(chain, changes).boxed())));
         Ok((Self { stream: self.stream, tls: Some(Mutex::new(state)), identities }, protocol))
     }
 
     /// Fails once the client's certificate has ended.
     fn poll_certificate(&self, cx: &mut Context<'_>) -> io::Result<()> {
-        match self.tls().and_then(|mut tls| Some(tls.ends.as_mut()?.as_mut().poll(cx))) {
-            Some(Poll::Ready(())) => {
-                Err(io::Error::new(ErrorKind::TimedOut, "the client's certificate has expired"))
-            }
-            Some(Poll::Pending) | None => Ok(()),
-        }
+        let mut tls = self.tls();
+        let Some(ends) = tls.as_mut().and_then(|tls| tls.ends.as_mut()) else { return Ok(()) };
+        let _ = ends.as_mut().poll(cx);
+        ends.as_mut().output_mut().map_or(Ok(()), |why| Err(io::Error::new(ErrorKind::TimedOut, *why)))
     }
 
     fn tls(&self) -> Option<MutexGuard<'_, TlsState>> {
         self.tls.as_ref().map(|tls| tls.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+/// Waits until a client's certificate expires or its authority is removed, and says which.
+async fn certificate_ends(chain: Vec<CertificateDer<'static>>, changes: TlsChanges) -> &'static str {
+    let expires = async {
+        let Some(ends_at) = chain.first().and_then(ends_at) else { return std::future::pending().await };
+        sleep(Duration::from_secs(ends_at.saturating_sub(kunci_process::since_1970().as_secs()))).await;
+    };
+    tokio::select! {
+        biased;
+        () = expires => "the client's certificate has expired",
+        () = changes.distrust(&chain) => "the authority of the client's certificate was removed",
     }
 }
 
@@ -277,6 +290,7 @@ mod tests {
             key: path("key"),
             client_ca: Some(path("ca")),
             is_client_cert_required: true,
+            is_tls13_required: false,
         })
         .unwrap();
 

@@ -3,12 +3,16 @@
 //! Owns: the files, and that they are taken up together or not at all. Never: a byte of a connection.
 
 use kunci_tls::{PemFile, TlsError, ends_at, lasting};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::version::{TLS12, TLS13};
 use rustls::{Error, RootCertStore, ServerConfig, ServerConnection};
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
+use tokio::sync::watch;
 
 /// The names that a client may ask for in the handshake (RFC 7301): HTTP, the native protocol, and gRPC.
 const HTTP: &[u8] = b"http/1.1";
@@ -26,6 +30,8 @@ pub struct ClientTlsFiles {
     pub client_ca: Option<PathBuf>,
     /// Whether every client has to.
     pub is_client_cert_required: bool,
+    /// Whether clients that offer only TLS 1.2 are refused.
+    pub is_tls13_required: bool,
 }
 
 /// TLS with clients, as the files say. A clone is another handle to the same.
@@ -34,13 +40,14 @@ pub struct ClientTls(Arc<State>);
 
 struct State {
     files: ClientTlsFiles,
-    current: RwLock<Arc<Loaded>>,
+    current: watch::Sender<Arc<Loaded>>,
 }
 
 /// What was read from the files at one time.
 struct Loaded {
     chain: Vec<CertificateDer<'static>>,
     clients: Option<Arc<RootCertStore>>,
+    verifier: Arc<dyn ClientCertVerifier>,
     config: Arc<ServerConfig>,
 }
 
@@ -56,7 +63,7 @@ impl ClientTls {
     /// # Errors
     /// Says which file, what is wrong with it, and what is expected.
     pub fn load(files: ClientTlsFiles) -> Result<Self, TlsError> {
-        let current = RwLock::new(Arc::new(Loaded::read(&files)?));
+        let current = watch::Sender::new(Arc::new(Loaded::read(&files)?));
         Ok(Self(Arc::new(State { files, current })))
     }
 
@@ -67,10 +74,9 @@ impl ClientTls {
     /// As [`Self::load`].
     pub fn read_again(&self) -> Result<bool, TlsError> {
         let read = Loaded::read(&self.0.files)?;
-        let mut current = self.0.current.write().unwrap_or_else(PoisonError::into_inner);
-        let is_new = !read.is_as(&current);
+        let is_new = !read.is_as(&self.current());
         if is_new {
-            *current = Arc::new(read);
+            self.0.current.send_replace(Arc::new(read));
         }
         Ok(is_new)
     }
@@ -85,8 +91,28 @@ impl ClientTls {
         ServerConnection::new(Arc::clone(&self.current().config))
     }
 
+    /// Follows the changes of the files from now on.
+    pub(super) fn changes(&self) -> TlsChanges {
+        TlsChanges(self.0.current.subscribe())
+    }
+
     fn current(&self) -> Arc<Loaded> {
-        Arc::clone(&self.0.current.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.0.current.borrow())
+    }
+}
+
+/// The changes of the files since a connection began.
+pub(super) struct TlsChanges(watch::Receiver<Arc<Loaded>>);
+
+impl TlsChanges {
+    /// Ends when a change leaves no authority that vouches for a client's certificates.
+    pub(super) async fn distrust(mut self, chain: &[CertificateDer<'static>]) {
+        while self.0.changed().await.is_ok() {
+            if !self.0.borrow_and_update().trusts(chain) {
+                return;
+            }
+        }
+        std::future::pending().await
     }
 }
 
@@ -105,8 +131,17 @@ impl Loaded {
             Some(file) => Some(Arc::new(PemFile { what: "authority of clients", file }.authorities()?)),
             None => None,
         };
-        let config = config(files, chain.clone(), key, clients.clone())?;
-        Ok(Self { chain, clients, config: Arc::new(config) })
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let verifier = verifier(files, clients.clone(), Arc::clone(&provider))?;
+        let config = config(files, (chain.clone(), key), Arc::clone(&verifier), provider)?;
+        Ok(Self { chain, clients, verifier, config: Arc::new(config) })
+    }
+
+    fn trusts(&self, chain: &[CertificateDer<'static>]) -> bool {
+        let now = UnixTime::since_unix_epoch(kunci_process::since_1970());
+        chain
+            .split_first()
+            .is_some_and(|(own, between)| self.verifier.verify_client_cert(own, between, now).is_ok())
     }
 
     /// Whether the files said the same before. A key that fits the same certificate is the same key.
@@ -116,29 +151,33 @@ impl Loaded {
     }
 }
 
+fn verifier(
+    files: &ClientTlsFiles,
+    clients: Option<Arc<RootCertStore>>,
+    provider: Arc<CryptoProvider>,
+) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+    let Some(roots) = clients else { return Ok(WebPkiClientVerifier::no_client_auth()) };
+    let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider);
+    let verifier = if files.is_client_cert_required { verifier } else { verifier.allow_unauthenticated() };
+    verifier.build().map_err(|error| {
+        let file = files.client_ca.as_deref().unwrap_or(&files.cert);
+        PemFile { what: "authority of clients", file }.unfit(format!("it can't be used: {error}"))
+    })
+}
+
 fn config(
     files: &ClientTlsFiles,
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-    clients: Option<Arc<RootCertStore>>,
+    (chain, key): (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>),
+    verifier: Arc<dyn ClientCertVerifier>,
+    provider: Arc<CryptoProvider>,
 ) -> Result<ServerConfig, TlsError> {
     let cert = PemFile { what: "certificate", file: &files.cert };
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
-        .with_protocol_versions(&[&rustls::version::TLS13])
-        .map_err(|error| cert.unfit(error.to_string()))?;
-    let builder = match clients {
-        None => builder.with_no_client_auth(),
-        Some(roots) => {
-            let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider);
-            let verifier =
-                if files.is_client_cert_required { verifier } else { verifier.allow_unauthenticated() };
-            builder.with_client_cert_verifier(verifier.build().map_err(|error| {
-                let file = files.client_ca.as_deref().unwrap_or(&files.cert);
-                PemFile { what: "authority of clients", file }.unfit(format!("it can't be used: {error}"))
-            })?)
-        }
-    };
+    // All of rustls' suites for TLS 1.2 have forward secrecy and authenticated encryption.
+    let versions: &[_] = if files.is_tls13_required { &[&TLS13] } else { &[&TLS13, &TLS12] };
+    let builder = ServerConfig::builder_with_provider(provider)
+        .with_protocol_versions(versions)
+        .map_err(|error| cert.unfit(error.to_string()))?
+        .with_client_cert_verifier(verifier);
     let mut config = builder.with_single_cert(chain, key).map_err(|error| match error {
         Error::InconsistentKeys(_) => PemFile { what: "key", file: &files.key }
             .unfit(format!("it isn't the key of the certificate in {}", files.cert.display())),

@@ -30,6 +30,8 @@ pub enum Setting {
     ClientCa,
     /// Whether every client has to show one.
     ClientCertRequired,
+    /// Whether clients that offer only TLS 1.2 are refused.
+    Tls13Required,
     /// How the nodes agree.
     Agreement,
     /// The nodes of a priority cluster, in their order.
@@ -114,7 +116,7 @@ pub enum Setting {
 
 impl Setting {
     /// Every setting, in the order in which they are shown.
-    pub const ALL: [Self; 50] = [
+    pub const ALL: [Self; 51] = [
         Self::Data,
         Self::Listen,
         Self::Peer,
@@ -125,6 +127,7 @@ impl Setting {
         Self::TlsKey,
         Self::ClientCa,
         Self::ClientCertRequired,
+        Self::Tls13Required,
         Self::Agreement,
         Self::Peers,
         Self::PreemptMs,

@@ -265,14 +265,16 @@ fn client_tls(layers: &Layers) -> Result<Option<ClientTlsFiles>, ConfigError> {
     let path = |setting| layers.of(setting).map(|given| PathBuf::from(&given.text));
     let needs = |given, missing| Err(ConfigError::Missing { given, missing });
     let is_client_cert_required = switch(layers, Setting::ClientCertRequired)?;
+    let is_tls13_required = switch(layers, Setting::Tls13Required)?;
     match (path(Setting::TlsCert), path(Setting::TlsKey), path(Setting::ClientCa)) {
         (Some(_), None, _) => needs(Setting::TlsCert, Setting::TlsKey),
         (None, Some(_), _) => needs(Setting::TlsKey, Setting::TlsCert),
         (None, None, Some(_)) => needs(Setting::ClientCa, Setting::TlsCert),
         (_, _, None) if is_client_cert_required => needs(Setting::ClientCertRequired, Setting::ClientCa),
+        (None, None, None) if is_tls13_required => needs(Setting::Tls13Required, Setting::TlsCert),
         (None, None, None) => Ok(None),
         (Some(cert), Some(key), client_ca) => {
-            Ok(Some(ClientTlsFiles { cert, key, client_ca, is_client_cert_required }))
+            Ok(Some(ClientTlsFiles { cert, key, client_ca, is_client_cert_required, is_tls13_required }))
         }
     }
 }

@@ -55,6 +55,9 @@ pub(super) fn open(
     let refused = |source| ListenError::Clients { address: settings.listen, source };
     let listener = kunci_process::listen(settings.listen).map_err(refused)?;
     let listen = listener.address();
+    // A secured cluster that is rehearsed on loopback addresses must begin as it does on real ones.
+    let awaits_operator = !security.can_be_first_node()
+        || (settings.peer_tls.is_some() && settings.http_limits.proof.node_token_file.is_some());
     let peers = kunci_process::listen(settings.peer)
         .map(|listener| PeerEndpoint::new(listener, security))
         .map_err(|source| ListenError::Peers { address: settings.peer, source })?;
@@ -81,7 +84,7 @@ pub(super) fn open(
         doors: settings.doors,
         http_limits: settings.http_limits.clone(),
         native_limits: settings.native_limits.clone(),
-        founding: match (settings.wait_for_cluster, settings.is_on_loopback()) {
+        founding: match (settings.wait_for_cluster || awaits_operator, settings.is_on_loopback()) {
             // Such a node has others, which may have given out the tokens that it would begin with.
             _ if settings.agreement.peers().is_some() => Founding::WhenAsked,
             (true, _) => Founding::WhenAsked,

@@ -4,10 +4,13 @@
 
 use crate::config::LogFormat;
 use crate::stderr::{self, Stderr};
+use kunci_process::LogThrottle;
 use std::io::IsTerminal as _;
 use std::time::Duration;
+use tracing::subscriber::Interest;
+use tracing::{Event, Level, Metadata};
 use tracing_subscriber::filter::{FilterExt as _, LevelFilter, Targets};
-use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::layer::{Context, Filter, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
@@ -68,6 +71,7 @@ pub(super) fn begin(
     let (filter, handle) = reload::Layer::new(filter(levels));
     // Why a node ends is written at every level.
     let filter = filter.or(Targets::new().with_target("kunci_server::node", LevelFilter::ERROR));
+    let filter = filter.and(ConsensusThrottle::default());
     let lines = tracing_subscriber::fmt::layer().with_writer(Stderr).log_internal_errors(false);
     let lines = lines.with_ansi(std::io::stderr().is_terminal());
     let lines: AnyLayer = match format {
@@ -88,6 +92,33 @@ pub(super) fn begin(
         .with([vec![lines], spans].into_iter().flatten().collect::<Vec<_>>())
         .try_init();
     Ok(logs)
+}
+
+/// Lets each warning and error of the consensus library through once in a while. While a member doesn't answer, the
+/// library logs one for every heartbeat and every read.
+#[derive(Default)]
+struct ConsensusThrottle(LogThrottle);
+
+impl<S> Filter<S> for ConsensusThrottle {
+    fn enabled(&self, _: &Metadata<'_>, _: &Context<'_, S>) -> bool {
+        true
+    }
+
+    fn callsite_enabled(&self, _: &'static Metadata<'static>) -> Interest {
+        Interest::always()
+    }
+
+    fn max_level_hint(&self) -> Option<LevelFilter> {
+        Some(LevelFilter::TRACE)
+    }
+
+    fn event_enabled(&self, event: &Event<'_>, _: &Context<'_, S>) -> bool {
+        let about = event.metadata();
+        // An event's name is its file and line.
+        *about.level() > Level::WARN
+            || !about.target().starts_with("openraft")
+            || self.0.times(about.name()).is_some()
+    }
 }
 
 fn filter(levels: &str) -> EnvFilter {

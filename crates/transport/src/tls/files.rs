@@ -52,6 +52,18 @@ impl TlsFiles {
         self.chain == other.chain && self.roots.roots == other.roots.roots
     }
 
+    /// Whether one of the authorities vouches for another node's certificates.
+    pub(super) fn vouch_for(&self, chain: &[CertificateDer<'static>]) -> bool {
+        let Some((Ok(own), between)) =
+            chain.split_first().map(|(own, rest)| (ParsedCertificate::try_from(own), rest))
+        else {
+            return false;
+        };
+        let now = UnixTime::since_unix_epoch(kunci_process::since_1970());
+        let algorithms = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms.all;
+        verify_server_cert_signed_by_trust_anchor(&own, &self.roots, between, now, algorithms).is_ok()
+    }
+
     /// Checks this node's certificate as the other nodes will.
     pub(super) fn check(&self, provider: &Arc<CryptoProvider>) -> Result<(), TlsError> {
         let Some((own, between)) = self.chain.split_first() else {

@@ -46,6 +46,42 @@ fn files_that_are_read_again_count_if_they_can_be_used_by_this_node() {
     assert!(!PeerSecurity::Plain.read_again().unwrap());
 }
 
+#[tokio::test]
+async fn a_connection_outlives_a_new_authority_and_ends_when_its_own_is_removed() {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    let (old, new, folder) = (Ca::new(), Ca::new(), tempfile::tempdir().unwrap());
+    let bundle = folder.path().join("ca.pem");
+    let trust = |all: &[&Ca]| {
+        let text: String = all.iter().map(|ca| std::fs::read_to_string(ca.file()).unwrap()).collect();
+        std::fs::write(&bundle, text).unwrap();
+    };
+    trust(&[&old, &new]);
+    let ours = new.load_believing(&bundle, Made::for_node(NodeId::new(1))).unwrap();
+    let theirs = old.load_believing(&bundle, Made::for_node(NodeId::new(2))).unwrap();
+    let connect = async |from: &PeerTls, to: &PeerTls, id| {
+        let (calling, called) = tokio::io::duplex(1 << 16);
+        let (made, taken) =
+            tokio::join!(from.connect(Box::new(calling), NodeId::new(id)), to.accept(Box::new(called)));
+        (made.unwrap(), taken.ok().unwrap().0)
+    };
+    let ((mut made, _far), (mut incoming, mut taken)) =
+        (connect(&ours, &theirs, 2).await, connect(&theirs, &ours, 1).await);
+    incoming.write_all(b"ab").await.unwrap();
+
+    trust(&[&old, &new, &Ca::new()]);
+    assert!(ours.read_again().unwrap());
+    assert!(made.write_all(b"x").await.is_ok() && taken.read_u8().await.is_ok());
+
+    trust(&[&new]);
+    assert!(ours.read_again().unwrap());
+    assert!(words_of(made.write_all(b"x").await).contains("was removed"));
+    assert!(words_of(taken.read_u8().await).contains("was removed"));
+}
+
+fn words_of<T: fmt::Debug>(result: io::Result<T>) -> String {
+    result.unwrap_err().to_string()
+}
+
 #[test]
 fn a_missing_file_and_one_of_something_else_are_named() {
     let ca = Ca::new();

@@ -281,7 +281,7 @@ async fn follow(
 }
 
 async fn in_time<T>(reading: impl Future<Output = Result<T, Error>>) -> Result<T, String> {
-    match timeout(ANSWER_WITHIN, reading).await {
+    match kunci_process::timeout_after_lookup(ANSWER_WITHIN, reading).await {
         Ok(read) => read.map_err(words),
         Err(_) => Err(format!("no answer within {ANSWER_WITHIN:?}")),
     }

@@ -69,6 +69,9 @@ impl Setting {
                 ValueKind::Switch,
                 "Take no client without a certificate of --client-ca",
             ),
+            Self::Tls13Required => {
+                ("tls13_required", Some("false"), ValueKind::Switch, "Refuse clients that offer only TLS 1.2")
+            }
             Self::Agreement => (
                 "agreement",
                 Some(AgreementName::Quorum.as_str()),
