@@ -92,14 +92,17 @@ impl<T: Weighted> FairQueue<T> {
         Self { waiting: Mutex::new(waiting), weight_max, more: Notify::new() }
     }
 
-    /// Adds an item, or gives it back. One source may take as much room as it leaves for all others.
+    /// Adds an item, or gives it back. One source may take as much room as it leaves for all others. Clients that
+    /// prove no caller leave a quarter of the queue to proven callers and to the node's own commands.
     pub(crate) fn push(&self, origin: &Origin, item: T) -> Result<(), (NotQueued, T)> {
         let source = CommandSource::of(origin);
         let mut waiting = self.lock();
         if waiting.is_closed {
             return Err((NotQueued::Closed, item));
         }
-        let left = self.weight_max.saturating_sub(waiting.weight);
+        let is_unproven = origin.caller.is_none() && origin.address.is_some();
+        let reserved = if is_unproven { self.weight_max / 4 } else { 0 };
+        let left = self.weight_max.saturating_sub(waiting.weight + reserved);
         let of_source = waiting.sources.get(&source).map_or(0, |backlog| backlog.weight);
         if left == 0 || (source != CommandSource::Here && of_source >= left) {
             return Err((NotQueued::Full, item));
@@ -247,6 +250,17 @@ mod tests {
         assert_eq!((0..20).filter(|item| here.push(&Origin::UNKNOWN, *item).is_ok()).count(), 10);
         assert_eq!(here.close().len(), 10);
         assert_eq!(here.push(&Origin::UNKNOWN, 1), Err((NotQueued::Closed, 1)));
+    }
+
+    #[test]
+    fn clients_that_prove_no_caller_cannot_fill_the_queue_from_this_machine_or_from_many() {
+        for first_byte in [127, 10] {
+            let queue = FairQueue::<u32>::new(100);
+            let from =
+                |host| Origin::at(Some(std::net::SocketAddr::from(([first_byte, 0, 0, host], 1)).into()));
+            assert_eq!((0..200).filter(|host| queue.push(&from(*host), 0).is_ok()).count(), 75);
+            assert!(queue.push(&of("proven"), 0).is_ok() && queue.push(&Origin::UNKNOWN, 0).is_ok());
+        }
     }
 
     #[test]

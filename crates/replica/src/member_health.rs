@@ -36,6 +36,15 @@ impl MemberHealth {
         self.known().reports.insert(from, (report, kunci_process::now()));
     }
 
+    /// Drops the reports about a member whose process has ended.
+    pub(crate) fn forget(&self, node_id: NodeId) {
+        let mut known = self.known();
+        known.reports.remove(&node_id);
+        if let Some((reports, _)) = &mut known.from_leader {
+            reports.members.remove(&node_id);
+        }
+    }
+
     /// What a member told this node lately.
     pub(crate) fn lately(&self, node_id: NodeId) -> Option<MemberReport> {
         let known = self.known();

@@ -79,6 +79,7 @@ impl Quorum {
             raft.clone(),
             parts.snapshots.clone(),
             parts.dialer.clone(),
+            Arc::clone(&parts.member_health),
             abstention.clone(),
             on_report,
         );

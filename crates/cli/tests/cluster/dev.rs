@@ -43,6 +43,24 @@ fn three_nodes_from_one_command_go_on_without_their_leader() {
     }
 }
 
+/// Of two nodes the one that is left can't elect a leader, whose reports would replace those of the dead one.
+#[test]
+fn a_leader_whose_process_has_ended_is_not_shown_as_healthy() {
+    let folder = tempfile::tempdir().unwrap();
+    let dev = Dev::start(folder.path(), free_base_port(), 2);
+    let leader = dev.leader(&[0, 1]);
+    let is_healthy =
+        || cluster(dev.http(1 - leader)).unwrap()["nodes"][usize::from(leader)]["healthy"] == true;
+    until("the follower has the leader's report", || is_healthy().then_some(()));
+
+    signal(dev.pid(leader).unwrap(), "KILL");
+
+    until("the follower notices", || {
+        dev.log(1 - leader).contains("the process of the leader has ended").then_some(())
+    });
+    assert!(!is_healthy());
+}
+
 /// Case C50: all nodes are stopped and started again, and locks and tokens are as they were.
 #[test]
 fn a_second_start_goes_on_with_the_data() {

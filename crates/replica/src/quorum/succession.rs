@@ -12,6 +12,7 @@
 
 use super::Raft;
 use super::abstention::Abstention;
+use crate::member_health::MemberHealth;
 use crate::raft_types::Vote;
 use kunci_transport::Dialer;
 use kunci_types::NodeId;
@@ -36,13 +37,14 @@ pub(crate) struct Succession {
     raft: Raft,
     dialer: Dialer,
     abstention: Abstention,
+    health: Arc<MemberHealth>,
     /// Held during a check: a leader has several connections, and they all end with it.
     looking: Arc<Mutex<()>>,
 }
 
 impl Succession {
-    pub(crate) fn new(raft: Raft, dialer: Dialer, abstention: Abstention) -> Self {
-        Self { raft, dialer, abstention, looking: Arc::default() }
+    pub(crate) fn new(raft: Raft, dialer: Dialer, abstention: Abstention, health: Arc<MemberHealth>) -> Self {
+        Self { raft, dialer, abstention, health, looking: Arc::default() }
     }
 
     /// Handles the end of a member's connection. If that member leads and its process has ended too, this node stands
@@ -54,6 +56,7 @@ impl Succession {
         if !self.is_gone(from).await {
             return;
         }
+        self.health.forget(from);
         tracing::warn!(
             leader = from.get(),
             "the process of the leader has ended; electing another without waiting for it"

@@ -11,6 +11,7 @@ mod answers;
 mod appends;
 
 use super::snapshot_link::{self, PartialSnapshot};
+use crate::member_health::MemberHealth;
 use crate::member_report::{MemberReport, MemberReports};
 use crate::quorum::Raft;
 use crate::quorum::abstention::Abstention;
@@ -42,11 +43,12 @@ impl RaftServer {
         raft: Raft,
         snapshots: SnapshotStore,
         dialer: Dialer,
+        health: Arc<MemberHealth>,
         abstention: Abstention,
         on_report: OnReport,
     ) -> Self {
         let (roster, half_received) = (dialer.roster().clone(), PartialSnapshot::default());
-        let succession = Succession::new(raft.clone(), dialer, abstention.clone());
+        let succession = Succession::new(raft.clone(), dialer, abstention.clone(), health);
         Self { raft, snapshots, roster, succession, abstention, on_report, half_received }
     }
 }

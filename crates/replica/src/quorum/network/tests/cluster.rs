@@ -76,7 +76,14 @@ impl Node {
         let raft =
             Raft::new(id, Arc::new(settings(election_ms)), networks, log, state_machine).await.unwrap();
         let on_report = Arc::new(|from, _| MemberReports { leader: Some(from), ..MemberReports::default() });
-        let host = RaftServer::new(raft.clone(), snapshots, dialer.clone(), Abstention::default(), on_report);
+        let host = RaftServer::new(
+            raft.clone(),
+            snapshots,
+            dialer.clone(),
+            Arc::default(),
+            Abstention::default(),
+            on_report,
+        );
         let host = RaftServer { half_received, ..host };
         let (incoming, taken) = mpsc::channel(16);
         let guard = endpoint.open(me(id), dialer.roster().clone(), member(id.get()), incoming);
