@@ -15,6 +15,8 @@ use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, Origin, Resou
 /// For each byte of remembered cancels of unknown requests the policy must allow this many of state. A cancel rarely overtakes
 /// its own acquire, and cancels of requests that never come cost their sender nothing.
 const STATE_PER_CANCELS: u64 = 64;
+/// Below this feature level a transfer may fill the whole limit of its recipient.
+const LEVEL_OF_TRANSFER_SHARE: u32 = 2;
 
 impl LockTable {
     pub(crate) fn check_room_for_lease(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
@@ -62,17 +64,39 @@ impl LockTable {
     }
 
     /// Only the limit of a caller that authentication proved.
-    pub(crate) fn check_leases_of(
+    fn check_leases_of(
         &self,
         caller: Option<&CallerName>,
         resources: &[ResourceName],
     ) -> Result<(), OverLimit> {
-        let Some((limits, used)) = self.of_caller_with(caller, &self.books.index().usage.leases, resources)
-        else {
-            return Ok(());
-        };
-        let max = limits.leases_max.unwrap_or(self.head.policy.leases_per_caller_max);
+        let Some((used, max)) = self.leases_of_caller_with(caller, resources) else { return Ok(()) };
         require(used <= max, OverLimit::LeasesOfCaller { max })
+    }
+
+    /// A recipient isn't asked, so a transfer may fill only half of its limit, rounded up.
+    pub(crate) fn check_room_for_transfer(
+        &self,
+        to: Option<&CallerName>,
+        resources: &[ResourceName],
+    ) -> Result<(), OverLimit> {
+        let may_fill_all = self.feature_level() < LEVEL_OF_TRANSFER_SHARE;
+        #[cfg(kunci_plants)]
+        let may_fill_all = may_fill_all || crate::planted::is(crate::planted::Bug::TransfersFillLimit);
+        if may_fill_all {
+            return self.check_leases_of(to, resources);
+        }
+        let Some((used, max)) = self.leases_of_caller_with(to, resources) else { return Ok(()) };
+        require(used <= max.div_ceil(2), OverLimit::TransfersToCaller { max })
+    }
+
+    /// How many leases a proven caller would have with `resources`, and its limit.
+    fn leases_of_caller_with(
+        &self,
+        caller: Option<&CallerName>,
+        resources: &[ResourceName],
+    ) -> Option<(u64, u64)> {
+        let (limits, used) = self.of_caller_with(caller, &self.books.index().usage.leases, resources)?;
+        Some((used, limits.leases_max.unwrap_or(self.head.policy.leases_per_caller_max)))
     }
 
     pub(crate) fn check_room_for_waiter(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {

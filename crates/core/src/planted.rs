@@ -40,6 +40,8 @@ pub enum Bug {
     CallersShareRequests,
     /// A lease that expires still counts for its caller's limit.
     ExpiredLeasesCount,
+    /// Transfers may fill the whole limit of their recipient.
+    TransfersFillLimit,
     /// A merge keeps the lease with the smaller token.
     SmallerTokenStays,
     /// A reader joins other readers although a writer waits.

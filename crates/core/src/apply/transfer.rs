@@ -101,7 +101,8 @@ impl LockTable {
         {
             return Some(TransferReply::Forbidden(resource.clone()));
         }
-        let of_caller = if is_to_other { self.check_leases_of(to.proven(), resources) } else { Ok(()) };
+        let of_caller =
+            if is_to_other { self.check_room_for_transfer(to.proven(), resources) } else { Ok(()) };
         let limit =
             of_caller.and_then(|()| self.check_bytes_of(terms, state_bytes::of_lease(terms))).err()?;
         Some(TransferReply::Refused(AcquireRefusal::OverLimit(limit)))

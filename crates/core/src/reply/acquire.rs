@@ -143,6 +143,11 @@ pub enum OverLimit {
         /// The policy's limit.
         max: u64,
     },
+    /// Held leases of a transfer's recipient, of whose limit transfers may fill half.
+    TransfersToCaller {
+        /// The recipient's limit, or else the policy's.
+        max: u64,
+    },
     /// Held leases of the caller.
     LeasesOfCaller {
         /// The caller's limit, or else the policy's.

@@ -82,7 +82,7 @@ fn a_backup_of_an_older_or_a_newer_release_names_that_release() {
     for (found, wanted) in [
         (with(1, format - 1), format!("in format {}", format - 1)),
         (with(1, format + 1), format!("in format {}", format + 1)),
-        (with(9, 2), "at feature level 2".to_owned()),
+        (with(9, 200), "at feature level 200".to_owned()),
     ] {
         assert!(found.starts_with("another release") && found.contains("version 9.9.9"), "{found}");
         assert!(found.contains(&wanted), "{found}");

@@ -228,6 +228,7 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
         }
         OverLimit::Leases { max } => (LimitName::Leases, "leases in all", max),
         OverLimit::LeasesOfCaller { max } => (LimitName::LeasesPerCaller, "leases of the caller", max),
+        OverLimit::TransfersToCaller { max } => (LimitName::LeasesPerCaller, "leases of the recipient", max),
         OverLimit::WaitersOfCaller { max } => (LimitName::WaitersPerCaller, "waiters of the caller", max),
         OverLimit::Sessions { max } => (LimitName::Sessions, "sessions", max),
         OverLimit::KeysOfSession { max } => (LimitName::KeysPerSession, "keys of the session", max),
@@ -248,6 +249,11 @@ pub(super) fn over_limit(limit: OverLimit) -> Problem {
         | OverLimit::LeasesOfCaller { .. }
         | OverLimit::WaitersOfCaller { .. } => {
             format!("there are {max} {what}, which is its limit")
+        }
+        OverLimit::TransfersToCaller { .. } => {
+            format!(
+                "a transfer may fill only half of the limit of {max} {what}: raise its limit, or let it acquire the lock"
+            )
         }
         OverLimit::Waiters { .. }
         | OverLimit::Leases { .. }

@@ -1,4 +1,5 @@
-//! A caller has at most as many leases as its limit allows, and is refused another one only when it has that many.
+//! A caller has at most as many leases as its limit allows, and is refused another one only when it has that many. A
+//! transfer fills at most half of the limit.
 //!
 //! All requests of the limited caller have an owner of their own, so the committed events show the number of its leases at
 //! each revision.
@@ -23,7 +24,17 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
             )
         })
     });
-    too_many.chain(refused).map(|text| Violation::new(text, &[])).collect()
+    let transfers = case.committed.iter().filter(
+        |(_, happened)| matches!(&happened.change, ResourceChange::Transferred { to, .. } if to.as_str() == LIMITED),
+    );
+    // The grant follows the end of the old lease.
+    let filled = transfers.filter_map(|(revision, _)| {
+        let count = *counts.get(&(revision + 1)).filter(|_| is_known(revision + 1))?;
+        (count > LEASES_MAX.div_ceil(2)).then(|| {
+            format!("a transfer gives {LIMITED} {count} leases at revision {revision}: expected at most half of {LEASES_MAX}")
+        })
+    });
+    too_many.chain(refused).chain(filled).map(|text| Violation::new(text, &[])).collect()
 }
 
 /// The number of the limited caller's leases, by the revision since which it has them.

@@ -44,6 +44,13 @@ pub(super) static ALL: &[Plant] = &[
         aim: require_access,
         begin: || kunci_core::planted::plant(TableBug::ExpiredLeasesCount),
     },
+    Plant {
+        name: "transfers_fill_limit",
+        what: "transfers may fill the whole limit of their recipient",
+        breaks: &["caller_limits"],
+        aim: require_access,
+        begin: || kunci_core::planted::plant(TableBug::TransfersFillLimit),
+    },
 ];
 
 fn require_access(plan: &mut Plan) {

@@ -210,6 +210,7 @@ pub(crate) fn over_limit(limit: OverLimit) -> String {
         OverLimit::Waiters { max } => ("waiters", max),
         OverLimit::LeasesOfNamespace { max } => ("leases of the namespace", max),
         OverLimit::Leases { max } => ("leases", max),
+        OverLimit::TransfersToCaller { max } => ("half of the recipient's leases", max),
         OverLimit::LeasesOfCaller { max } => ("leases of the caller", max),
         OverLimit::WaitersOfCaller { max } => ("waiters of the caller", max),
         OverLimit::Sessions { max } => ("sessions", max),

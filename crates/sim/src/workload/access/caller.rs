@@ -90,7 +90,11 @@ impl CallerWork {
         // The others expire, perhaps after the caller has lost its right.
         if self.random.below(2) == 0 {
             self.pause(0, 800).await;
-            drop(self.send(SentCall { shown, scope, content: CallContent::Release(lease) }).await);
+            let content = match self.random.below(3) {
+                0 => CallContent::TransferToLimited(lease),
+                _ => CallContent::Release(lease),
+            };
+            drop(self.send(SentCall { shown, scope, content }).await);
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Owns: the forms of each call, and which answers show a decision of the rules. Never: judges one.
 
-use super::{AccessHistory, token_of};
+use super::{AccessHistory, LIMITED, token_of};
 use crate::http::{self, CallFrom};
 use crate::native;
 use crate::network::{CLIENTS, HostNetwork};
@@ -46,6 +46,8 @@ pub(super) enum CallContent {
     Acquire { owner: &'static str, request: String, ttl_ms: u64, wait_ms: u64 },
     /// Release the lease with this id.
     Release(String),
+    /// Transfer the lease with this id to the limited caller; over HTTP only.
+    TransferToLimited(String),
     /// Read the resource's status.
     Status,
     /// List the resources with the prefix; over HTTP only.
@@ -70,7 +72,7 @@ pub(super) struct CallerAnswer {
 impl CallContent {
     fn right(&self) -> &'static str {
         match self {
-            Self::Acquire { .. } | Self::Release(_) => "lock",
+            Self::Acquire { .. } | Self::Release(_) | Self::TransferToLimited(_) => "lock",
             Self::Status | Self::List => "read",
             Self::ReadAccess => "access",
         }
@@ -80,7 +82,9 @@ impl CallContent {
     fn within(&self) -> Duration {
         match self {
             Self::Acquire { wait_ms, .. } => ANSWER_WITHIN + Duration::from_millis(*wait_ms),
-            Self::Release(_) | Self::Status | Self::List | Self::ReadAccess => ANSWER_WITHIN,
+            Self::Release(_) | Self::TransferToLimited(_) | Self::Status | Self::List | Self::ReadAccess => {
+                ANSWER_WITHIN
+            }
         }
     }
 }
@@ -161,6 +165,10 @@ impl SentCall {
             CallContent::Release(lease) => {
                 (Method::DELETE, format!("/locks/{name}"), Some(json!({ "leaseId": lease })))
             }
+            CallContent::TransferToLimited(lease) => {
+                let body = json!({ "leaseId": lease, "toClientId": LIMITED, "toCaller": LIMITED });
+                (Method::POST, format!("/locks/{name}/transfer"), Some(body))
+            }
             CallContent::Status => (Method::GET, format!("/locks/{name}"), None),
             CallContent::List => (Method::GET, format!("/locks?prefix={name}"), None),
             CallContent::ReadAccess => (Method::GET, "/access".to_owned(), None),
@@ -186,7 +194,7 @@ impl SentCall {
                 close_for: None,
             }),
             CallContent::Status => Some(Request::Status { key }),
-            CallContent::List | CallContent::ReadAccess => None,
+            CallContent::TransferToLimited(_) | CallContent::List | CallContent::ReadAccess => None,
         }
     }
 }
