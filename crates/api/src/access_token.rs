@@ -9,6 +9,9 @@ use kunci_types::{AccessTokenHash, AccessTokenId};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 
+/// How the text of `unauthenticated` begins when the client did show an access token.
+pub const TOKEN_NOT_IN_FORCE: &str = "the access token isn't in force";
+
 /// By this beginning, scanners find tokens that were committed by mistake.
 const BEGINNING: &str = "kunci_";
 /// 32 random bytes in unpadded base64url.

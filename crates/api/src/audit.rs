@@ -1,7 +1,16 @@
 //! One line of the audit log. Never: a lease id, a request id, metadata or the value of a key.
 
+use kunci_types::AuditKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+/// The kind of the record of a backup that a leader has begun to send. [`AuditKind`] has the other kinds.
+pub const AUDIT_BACKUP: &str = "backup";
+
+/// Every kind of record that this release writes.
+pub fn audit_kinds() -> Vec<&'static str> {
+    AuditKind::ALL.map(AuditKind::as_str).into_iter().chain([AUDIT_BACKUP]).collect()
+}
 
 macro_rules! record {
     ($($(#[doc = $doc:literal])+ $field:ident: $type:ty;)*) => {
@@ -10,7 +19,7 @@ macro_rules! record {
         #[serde(rename_all = "camelCase")]
         pub struct AuditRecord {
             /// What happened: `granted`, `renewed`, `released`, `expired`, `forced`, `abandoned`, `transferred`, `closed`,
-            /// `opened`, `denied`, `policy_changed`, `access_changed`, `revision_raised`, `members_changed`, `level_raised`; and about
+            /// `opened`, `denied`, `policy_changed`, `access_changed`, `revision_raised`, `members_changed`, `level_raised`, `backup`; and about
             /// the log itself: `log` (a file begins), `gap` (something isn't recorded), `covered` (everything up to `toIndex` is
             /// recorded).
             pub kind: String,

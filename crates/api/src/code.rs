@@ -125,7 +125,7 @@ codes! {
     Compacted = "compacted", 410, "events are no longer kept", "Read the locks with `GET /locks`, then watch from that answer's `revision`.";
     /// The call names another cluster, or a revision that this cluster hasn't reached. A new cluster was probably formed at the same address. The header `Kunci-Cluster` has this cluster's id, and `revision` its newest revision.
     OtherHistory = "other_history", 410, "another history", "Forget the tokens, revisions and leases of the other cluster, and read the locks with `GET /locks`.";
-    /// The body or the list in it is too large.
+    /// The body or a list in it is too large, such as the rules of a role.
     TooLarge = "too_large", 413, "request too large", "Send less, or in several requests.";
     /// The body isn't declared as JSON. A web page of another site can't declare that without the node's permission, so it can't touch the locks of the person who opens it.
     UnsupportedMediaType = "unsupported_media_type", 415, "not JSON", "Send `Content-Type: application/json`.";

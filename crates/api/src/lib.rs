@@ -38,13 +38,13 @@ pub use access::{
     RoleRequest, RuleBody, access_right, access_scope, access_token_id, caller_name, prefix_or_resource,
     role_name,
 };
-pub use access_token::AccessToken;
+pub use access_token::{AccessToken, TOKEN_NOT_IN_FORCE};
 pub use access_view::{
     AccessBody, AccessChangeBody, AccessCheckBody, AccessTokenBody, CallerBody, RoleBody, WhoAmIBody,
 };
 pub use acquire::{AcquireArguments, AcquireRequest, AcquireSeveralRequest};
 pub use agreement::{BEST_EFFORT, BEST_EFFORT_FIX, is_best_effort};
-pub use audit::{AuditBody, AuditRecord};
+pub use audit::{AUDIT_BACKUP, AuditBody, AuditRecord, audit_kinds};
 pub use body::parse;
 pub use closure::{
     CloseArguments, CloseRequest, ClosedBody, ClosureBody, ClosuresBody, OpenedBody, closure_id,

@@ -4,7 +4,7 @@
 
 use crate::args::BEST_EFFORT_VARIABLE;
 use crate::exit::Exit;
-use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem};
+use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem, TOKEN_NOT_IN_FORCE};
 
 /// The exit code for this refusal.
 pub(crate) fn exit(problem: &Problem) -> Exit {
@@ -28,6 +28,7 @@ pub(crate) fn with_fix(code: Code, fact: &str) -> String {
         _ if code == Code::BestEffort => {
             format!("{fact}; {BEST_EFFORT_FIX} --best-effort or {BEST_EFFORT_VARIABLE}=1")
         }
+        _ if code == Code::Unauthenticated && fact.contains(TOKEN_NOT_IN_FORCE) => fact.to_owned(),
         // The server's text may end in the same advice.
         Some(fix) if !fact.contains(fix) => format!("{fact}; {fix}"),
         _ => fact.to_owned(),

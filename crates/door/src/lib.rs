@@ -41,8 +41,8 @@ pub trait Keys: Send + Sync {
     /// `closed` or `waiters_ahead`, with its `resource`.
     fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>>;
 
-    /// What this node knows of a name, at no cost. It may be stale and no right is checked, so it is only good as a guess
-    /// for the compares of a transaction: a client must learn nothing from it.
+    /// What this node knows of a name that the client may lock, without asking the leader. It may be stale, so it is only
+    /// good as a guess for the compares of a transaction.
     fn guess(&self, name: &ResourceName) -> Option<KeyView>;
 
     /// Watches the changes of keys after a revision, or from now on.
@@ -57,6 +57,11 @@ pub trait Keys: Send + Sync {
     /// # Errors
     /// `unauthenticated` when it doesn't.
     fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>>;
+
+    /// Whether the client proves a caller, or needn't, by this node's state. No denial is counted or recorded.
+    fn is_admitted(&self) -> bool {
+        self.cluster().is_ok()
+    }
 
     /// The cluster as this node knows it.
     ///
@@ -80,6 +85,8 @@ pub struct KeyWatch {
     pub revision: Revision,
     /// The changes, in order of revision.
     pub events: BoxStream<'static, DoorResult<KeyEvent>>,
+    /// Revisions up to which `events` has given every change. One comes when many events of other keys have passed.
+    pub progress: BoxStream<'static, Revision>,
 }
 
 /// What protocols tell of the cluster beside their answers.
@@ -95,6 +102,8 @@ pub struct ClusterFacts {
     pub term: RaftTerm,
     /// The revision of this node's state.
     pub revision: Revision,
+    /// The size of this node's state, in bytes.
+    pub state_bytes: u64,
     /// Each member with the URL at which clients reach it.
     pub members: Vec<(NodeId, String)>,
 }

@@ -130,7 +130,9 @@ impl EtcdCall {
         let mut header =
             ResponseHeader { revision: revision.get().cast_signed(), ..ResponseHeader::default() };
         // The leader may know a token that this node doesn't know yet. Its answer stands all the same.
-        if let Ok(facts) = self.keys.cluster() {
+        if self.keys.is_admitted()
+            && let Ok(facts) = self.keys.cluster()
+        {
             header.cluster_id = facts.cluster_id;
             header.member_id = facts.node_id.get();
             header.raft_term = facts.term.get();

@@ -33,7 +33,11 @@ impl EtcdCall {
     /// `Status`.
     pub(crate) fn status(&self) -> Result<StatusResponse, Status> {
         let facts = self.facts()?;
+        let db_size = facts.state_bytes.max(1).cast_signed();
         Ok(StatusResponse {
+            db_size,
+            db_size_in_use: db_size,
+            raft_applied_index: facts.revision.get(),
             header: self.header(facts.revision),
             version: ETCD_VERSION.to_owned(),
             leader: facts.leader.map_or(0, NodeId::get),

@@ -28,6 +28,18 @@ pub fn is_gateway_path(path: &str) -> bool {
     path == VERSION_PATH || path.starts_with("/v3/")
 }
 
+/// The largest body that the gateway takes.
+pub const GATEWAY_BYTES_MAX: usize = REQUEST_BYTES_MAX;
+
+/// The answer to a larger body.
+pub fn gateway_too_large() -> Response<UnsyncBoxBody<Bytes, Infallible>> {
+    refused(&TOO_LARGE.into())
+}
+
+fn refused(status: &Status) -> Response<GatewayBody> {
+    response(http_status(status.code()), whole(&error(status)))
+}
+
 /// Serves one request.
 pub(crate) async fn serve(call: EtcdCall, request: Request<Bytes>) -> Response<GatewayBody> {
     let (head, body) = request.into_parts();
@@ -51,18 +63,17 @@ pub(crate) async fn serve(call: EtcdCall, request: Request<Bytes>) -> Response<G
         }
         EtcdMethod::of_gateway(head.uri.path())?.serve(&call, GatewayRequest(body)).await
     };
-    let refused = |status: Status| response(http_status(status.code()), whole(&error(&status)));
     match served.await {
         Ok(GatewayAnswer::One(json)) => response(StatusCode::OK, whole(&json)),
         // As on etcd the head waits for the first message, so that a refusal has its status.
         Ok(GatewayAnswer::Stream(answers)) => match answers.into_future().await {
-            (Some(Err(status)), _) => refused(status),
+            (Some(Err(status)), _) => refused(&status),
             (first, rest) => {
                 let lines = stream::iter(first).chain(rest).map(|answer| Ok(Frame::data(line(answer))));
                 response(StatusCode::OK, StreamBody::new(lines).boxed_unsync())
             }
         },
-        Err(status) => refused(status),
+        Err(status) => refused(&status),
     }
 }
 

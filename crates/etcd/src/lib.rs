@@ -24,7 +24,7 @@ mod tests;
 mod watch;
 pub mod wire;
 
-pub use gateway::is_gateway_path;
+pub use gateway::{GATEWAY_BYTES_MAX, gateway_too_large, is_gateway_path};
 
 use bytes::Bytes;
 use call::EtcdCall;

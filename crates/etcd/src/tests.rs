@@ -8,9 +8,9 @@ mod streams;
 
 use crate::EtcdDoor;
 use client::Client;
-use futures::StreamExt as _;
 use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
 use futures::future::BoxFuture;
+use futures::{FutureExt as _, StreamExt as _};
 use kunci_api::{Code, Problem};
 use kunci_core::key::{
     KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView, OperationResult, Transaction, TransactionOutcome,
@@ -32,6 +32,8 @@ struct ScriptedNode {
     asked: UnboundedSender<Asked>,
     watched: UnboundedSender<Watched>,
     leaderless: CancellationToken,
+    /// Lets every watch report progress.
+    far_ahead: CancellationToken,
 }
 
 impl DoorNode for ScriptedNode {
@@ -58,7 +60,9 @@ impl Keys for ScriptedNode {
     fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
         let (events, told) = unbounded();
         drop(self.watched.unbounded_send((keys, after, events)));
-        Box::pin(async { Ok(KeyWatch { revision: revision(10), events: told.boxed() }) })
+        let progress =
+            self.far_ahead.clone().cancelled_owned().map(|()| revision(9_000)).into_stream().boxed();
+        Box::pin(async { Ok(KeyWatch { revision: revision(10), events: told.boxed(), progress }) })
     }
 
     fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
@@ -77,6 +81,7 @@ struct Scene {
     asked: UnboundedReceiver<Asked>,
     watched: UnboundedReceiver<Watched>,
     leaderless: CancellationToken,
+    far_ahead: CancellationToken,
     stop: CancellationToken,
     connection: JoinHandle<()>,
 }
@@ -87,18 +92,28 @@ const LONG: Duration = Duration::from_secs(60);
 impl Scene {
     async fn new() -> Self {
         let ((ask, asked), (watch, watched)) = (unbounded(), unbounded());
-        let (leaderless, stop) = (CancellationToken::new(), CancellationToken::new());
+        let [leaderless, far_ahead, stop] = <[CancellationToken; 3]>::default();
         let door = EtcdDoor::new(Arc::new(ScriptedNode {
             asked: ask,
             watched: watch,
             leaderless: leaderless.clone(),
+            far_ahead: far_ahead.clone(),
         }));
         let ((near, far), stopped) = (tokio::io::duplex(64 << 10), stop.clone());
         let serving = door.clone();
         let connection = kunci_process::spawn(async move {
             serving.serve(Box::new(far), DoorClient::default(), stopped).await;
         });
-        Self { door, client: Client::over(near).await, asked, watched, leaderless, stop, connection }
+        Self {
+            door,
+            client: Client::over(near).await,
+            asked,
+            watched,
+            leaderless,
+            far_ahead,
+            stop,
+            connection,
+        }
     }
 
     async fn request(&mut self) -> Asked {

@@ -12,7 +12,7 @@ use futures::StreamExt as _;
 use futures::stream::{self, AbortHandle, BoxStream, SelectAll};
 use kunci_api::{Code, Problem};
 use kunci_core::key::KeyEvent;
-use kunci_door::DoorResult;
+use kunci_door::{DoorResult, KeyWatch};
 use kunci_types::Revision;
 use std::collections::{BTreeMap, VecDeque};
 use tonic::Status;
@@ -22,14 +22,21 @@ const NO_WATCH: i64 = -1;
 /// etcd's text for an id that the stream has already.
 const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream";
 
-/// What one watch has to say: its id, and an event or its end.
-type Heard = (i64, Option<DoorResult<KeyEvent>>);
+/// What the node says about one watch.
+enum Heard {
+    Event(DoorResult<KeyEvent>),
+    Progress(Revision),
+    Stopped,
+}
 
 /// One watch of a stream.
 struct OpenWatch {
     wants_puts: bool,
     wants_deletes: bool,
     wants_previous: bool,
+    /// A client resumes a watch behind the last revision that it heard of, and the node must still have those events. Lock
+    /// recipes name a start revision and ask for no progress, so they get it unasked.
+    wants_progress: bool,
     /// The client has been told every event up to this revision.
     told: Revision,
     end: AbortHandle,
@@ -42,7 +49,7 @@ struct WatchStream {
     /// None once the client has closed its half. Its watches go on.
     requests: Option<Messages<WatchRequest>>,
     open: BTreeMap<i64, OpenWatch>,
-    heard: SelectAll<BoxStream<'static, Heard>>,
+    heard: SelectAll<BoxStream<'static, (i64, Heard)>>,
     /// The answers to the last request or event.
     answers: VecDeque<WatchResponse>,
     next_id: i64,
@@ -81,7 +88,11 @@ impl WatchStream {
                     Some(request) => self.serve(request?).await?,
                     None => self.requests = None,
                 },
-                Some((id, heard)) = self.heard.next() => self.tell(id, heard.ok_or(STOPPED)?)?,
+                Some((id, heard)) = self.heard.next() => match heard {
+                    Heard::Event(event) => self.tell(id, event)?,
+                    Heard::Progress(revision) => self.notify_progress(id, revision),
+                    Heard::Stopped => return Err(STOPPED.into()),
+                },
                 else => return Ok(None),
             }
             // Requests that get no answer and events that are left out may come without a pause.
@@ -113,25 +124,29 @@ impl WatchStream {
         let Some(id) = self.id_for(request.watch_id) else { return self.refuse(DUPLICATE_ID) };
         let start = u64::try_from(request.start_revision).ok().filter(|start| *start > 0);
         let after = start.map(|start| Revision::new(start - 1).unwrap_or(Revision::MAX));
-        let (revision, events) = match self.call.keys.watch(keys, after).await {
-            Ok(watch) => (watch.revision, watch.events),
+        let KeyWatch { revision, events, progress } = match self.call.keys.watch(keys, after).await {
+            Ok(watch) => watch,
             // etcd creates such a watch, and then ends it.
-            Err(problem) if problem.code == Code::Compacted => {
-                (self.revision(), stream::iter([Err(problem)]).boxed())
-            }
+            Err(problem) if problem.code == Code::Compacted => KeyWatch {
+                revision: self.revision(),
+                events: stream::iter([Err(problem)]).boxed(),
+                progress: stream::empty().boxed(),
+            },
             // The node has too many watches. The others of this stream go on.
             Err(problem) if problem.code == Code::Overloaded => return self.refuse(&self.reason(&problem)),
             // Clients begin their watches anew on another stream after these; a watch that is cancelled is lost.
             Err(problem) if refusal::passes(&problem) => return Err(unavailable(&problem)),
             Err(problem) => return self.refuse(&self.reason(&problem)),
         };
-        let (heard, end) = stream::abortable(events.map(Some).chain(stream::iter([None])));
+        let events = events.map(Heard::Event).chain(stream::iter([Heard::Stopped]));
+        let (heard, end) = stream::abortable(stream::select(events, progress.map(Heard::Progress)));
         self.heard.push(heard.map(move |heard| (id, heard)).boxed());
         let wants = |filter: WatchFilter| !request.filters.contains(&(filter as i32));
         let watch = OpenWatch {
             wants_puts: wants(WatchFilter::NoPut),
             wants_deletes: wants(WatchFilter::NoDelete),
             wants_previous: request.prev_kv,
+            wants_progress: request.progress_notify || start.is_some(),
             told: after.unwrap_or(revision),
             end,
             _place: place,
@@ -164,6 +179,14 @@ impl WatchStream {
         watch.end.abort();
         let header = self.call.header(self.revision());
         self.answers.push_back(WatchResponse { header, watch_id: id, canceled: true, ..why });
+    }
+
+    fn notify_progress(&mut self, id: i64, revision: Revision) {
+        let Some(watch) = self.open.get_mut(&id).filter(|watch| watch.told < revision) else { return };
+        watch.told = revision;
+        if watch.wants_progress {
+            self.answers.push_back(answer(&self.call, id, revision));
+        }
     }
 
     fn tell(&mut self, id: i64, heard: DoorResult<KeyEvent>) -> Result<(), Status> {

@@ -141,9 +141,9 @@ impl RedisConnection {
     /// Answers every command that has arrived, and waits for more.
     async fn turn(&mut self) -> Result<(), Hangup> {
         loop {
-            let admission = self.admit();
-            match self.wire.next_command(if admission.is_ok() { COMMAND } else { STRANGERS_COMMAND }) {
-                Ok(Some(words)) => self.take(words, admission).await?,
+            let limits = if self.is_admitted() { COMMAND } else { STRANGERS_COMMAND };
+            match self.wire.next_command(limits) {
+                Ok(Some(words)) => self.take(words).await?,
                 Ok(None) => break,
                 Err(bad) => {
                     self.decide_jobs().await?;
@@ -178,21 +178,28 @@ impl RedisConnection {
     }
 
     /// Whether the client may send more than a greeting. The node checks each request on keys again.
+    fn is_admitted(&mut self) -> bool {
+        self.stranger_until.take_if(|_| self.user.keys.is_admitted());
+        self.stranger_until.is_none()
+    }
+
+    /// Refuses a command of a client that isn't admitted. The node records the denial, unless a wrong token was recorded:
+    /// clients send their first commands right behind `AUTH`.
     fn admit(&mut self) -> CommandResult<()> {
-        if self.stranger_until.is_some() {
-            if let Err(problem) = self.user.keys.cluster() {
-                return Err(CommandFault::of(&problem).unwrap_or_else(CommandFault::unauthenticated));
-            }
-            self.stranger_until = None;
+        if self.is_admitted() {
+            return Ok(());
         }
-        Ok(())
+        let refusal = (self.wrong_tokens == 0).then(|| self.user.keys.cluster().err()).flatten();
+        Err(refusal
+            .and_then(|problem| CommandFault::of(&problem))
+            .unwrap_or_else(CommandFault::unauthenticated))
     }
 
     /// Queues a command on keys, or carries out one of the connection after those before it.
-    async fn take(&mut self, mut words: Vec<Bytes>, admission: CommandResult<()>) -> Result<(), Hangup> {
+    async fn take(&mut self, mut words: Vec<Bytes>) -> Result<(), Hangup> {
         let name = words.remove(0).to_ascii_lowercase();
         let bytes = words.iter().map(|word| size_of::<Bytes>() + word.len()).sum();
-        let job = match self.check(&name, admission) {
+        let job = match self.check(&name) {
             Ok(()) => self.job(&name, &mut words),
             Err(fault) => Some(Err(fault)),
         };
@@ -217,9 +224,9 @@ impl RedisConnection {
     }
 
     /// Whether the command is allowed in this state of the connection.
-    fn check(&self, name: &[u8], admission: CommandResult<()>) -> CommandResult<()> {
+    fn check(&mut self, name: &[u8]) -> CommandResult<()> {
         if !matches!(name, b"auth" | b"hello" | b"quit" | b"reset") {
-            admission?;
+            self.admit()?;
         }
         if self.only_listens()
             && !matches!(name, b"subscribe" | b"unsubscribe" | b"ping" | b"quit" | b"reset")

@@ -152,6 +152,11 @@ impl Audit {
         self.queue.push_refused_try(denied);
     }
 
+    /// Records that a backup of this revision is given out.
+    pub(crate) fn backup(&self, origin: Origin, revision: u64) {
+        self.queue.push_backup(origin, revision);
+    }
+
     fn queue_denied(&self, denied: Option<Denied>) {
         if let Some(denied) = denied {
             self.queue.push_denied(denied);

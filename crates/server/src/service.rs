@@ -34,6 +34,7 @@ pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
 pub(crate) use key_intent::KeyIntent;
 pub use refusal::Refused;
+pub(crate) use refusal::code_of_limit;
 pub use view::event_body;
 
 use crate::audit::Audit;
@@ -63,6 +64,7 @@ pub struct Service {
     rates: Arc<RequestRates>,
     /// One permit for each backup that may be under way.
     backups: Arc<Semaphore>,
+    refusals: Arc<Semaphore>,
 }
 
 /// An answer, and its place in the order that histories are checked against.
@@ -86,7 +88,8 @@ impl Service {
     /// The same, with the audit log that the replica shows what it applies.
     pub fn audited(replica: Replica, audit: Option<Audit>) -> Self {
         let backups = Arc::new(Semaphore::new(backup::BACKUPS_AT_ONCE));
-        Self { replica, counters: Arc::default(), audit, rates: Arc::default(), backups }
+        let refusals = Arc::new(Semaphore::new(admission::REFUSALS_AT_ONCE));
+        Self { replica, counters: Arc::default(), audit, rates: Arc::default(), backups, refusals }
     }
 
     /// This node's audit log, if it keeps one.

@@ -12,7 +12,6 @@ use crate::output::{Form, Output};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use kunci_server::audit::{Backward, Forward, SearchFilter, files_of, now_ms, time_ms};
-use kunci_types::AuditKind;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -43,7 +42,7 @@ pub(crate) struct AuditArgs {
     #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
     owner: Option<String>,
     /// Only records of this kind, such as granted, released, expired, forced, transferred, closed, denied; may be given again.
-    #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(AuditKind::ALL.map(AuditKind::as_str)), hide_possible_values = true)]
+    #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(kunci_api::audit_kinds()), hide_possible_values = true)]
     kind: Vec<String>,
     /// Only records of the lease with this fencing token.
     #[arg(long, value_name = "N")]

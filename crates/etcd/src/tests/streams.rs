@@ -56,6 +56,27 @@ async fn a_cancelled_watch_is_given_back_and_its_id_is_free_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn progress_is_sent_to_a_watch_that_asks_for_it_or_has_a_start_revision() {
+    let mut scene = Scene::new().await;
+    let (requests, mut answers) = scene.client.open("Watch/Watch", create(|_| {})).await.unwrap();
+    requests.unbounded_send(create(|w| w.start_revision = 3)).unwrap();
+    requests.unbounded_send(create(|w| w.progress_notify = true)).unwrap();
+    let watches = [scene.watch().await, scene.watch().await, scene.watch().await];
+    for _ in &watches {
+        assert!(next(&mut answers).await.created);
+    }
+
+    scene.far_ahead.cancel();
+
+    let told = [next(&mut answers).await, next(&mut answers).await];
+    let mut told = told.map(|told| (told.watch_id, told.header.unwrap().revision, told.events.len()));
+    told.sort_unstable();
+    assert_eq!(told, [(1, 9_000, 0), (2, 9_000, 0)]);
+    watches[0].2.unbounded_send(deleted(&key(1, 4, 4), 9_001)).unwrap();
+    assert_eq!(next(&mut answers).await.events.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn progress_counts_events_that_a_filter_left_out_and_none_that_are_still_to_come() {
     let mut scene = Scene::new().await;
     let first = create(|w| (w.start_revision, w.filters) = (3, vec![WatchFilter::NoDelete as i32]));

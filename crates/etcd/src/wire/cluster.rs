@@ -20,12 +20,18 @@ messages! {
         [message, optional, tag = 1] header: Option<ResponseHeader>,
         /// The version of etcd whose API this is.
         [string, tag = 2] version: String,
+        /// The size of the node's state in bytes; never 0, since etcdctl divides by it.
+        [int64, tag = 3] db_size = "dbSize": i64,
         /// The leader, or 0.
         [uint64, tag = 4] leader: u64,
         /// The revision of the node's state.
         [uint64, tag = 5] raft_index = "raftIndex": u64,
         /// The leader's term.
         [uint64, tag = 6] raft_term = "raftTerm": u64,
+        /// As `raft_index`.
+        [uint64, tag = 7] raft_applied_index = "raftAppliedIndex": u64,
+        /// As `db_size`.
+        [int64, tag = 9] db_size_in_use = "dbSizeInUse": i64,
     }
 
     /// The members of the cluster.

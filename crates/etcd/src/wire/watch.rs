@@ -28,6 +28,8 @@ messages! {
         [bytes = "vec", tag = 2] range_end: Vec<u8>,
         /// The first revision to report; 0 for what happens from now on.
         [int64, tag = 3] start_revision: i64,
+        /// Say now and then how far the watch is, also without events.
+        [bool, tag = 4] progress_notify: bool,
         /// The kinds of events to leave out.
         [int32, repeated, tag = 5] filters: Vec<i32> as WatchFilter,
         /// Report each key as it was, too.

@@ -66,7 +66,10 @@ impl RedisConnection {
         if let Some(token) = token {
             self.authenticate(token).await?;
         }
-        self.admit()?;
+        // Some clients try `HELLO` without a token first, and then send `AUTH`. That is no denial.
+        if !self.is_admitted() {
+            return Err(CommandFault::unauthenticated().into());
+        }
         if let Some(name) = name {
             self.set_name(name)?;
         }

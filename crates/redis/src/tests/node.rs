@@ -156,7 +156,12 @@ impl Keys for FakeNode {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         self.world().watches.push((keys, sender));
         let events = futures::stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok).boxed();
-        std::future::ready(Ok(KeyWatch { revision: Revision::ZERO, events })).boxed()
+        std::future::ready(Ok(KeyWatch {
+            revision: Revision::ZERO,
+            events,
+            progress: futures::stream::empty().boxed(),
+        }))
+        .boxed()
     }
 
     fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
@@ -171,6 +176,7 @@ impl Keys for FakeNode {
             leader: None,
             term,
             revision: Revision::ZERO,
+            state_bytes: 0,
             members: vec![],
         };
         self.admit().map(|()| facts)

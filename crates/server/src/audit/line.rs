@@ -48,8 +48,13 @@ pub(super) struct Line<'a> {
 impl<'a> Line<'a> {
     /// Begins one.
     pub(super) fn begin(into: &'a mut Vec<u8>, times: &mut TimeText, kind: AuditKind, wall_ms: u64) -> Self {
+        Self::of_kind(into, times, kind.as_str(), wall_ms)
+    }
+
+    /// Begins one whose kind is given as its word.
+    pub(super) fn of_kind(into: &'a mut Vec<u8>, times: &mut TimeText, kind: &str, wall_ms: u64) -> Self {
         into.extend_from_slice(b"{\"kind\":\"");
-        into.extend_from_slice(kind.as_str().as_bytes());
+        into.extend_from_slice(kind.as_bytes());
         into.extend_from_slice(b"\",\"wallTime\":\"");
         into.extend_from_slice(times.text(wall_ms / 1_000).as_bytes());
         let ms = wall_ms % 1_000;

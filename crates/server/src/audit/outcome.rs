@@ -173,7 +173,7 @@ pub(super) fn change_access(reply: &ChangeAccessReply) -> Option<DenialReason> {
         ChangeAccessRefusal::OtherRevision { .. } => Code::AccessChanged,
         ChangeAccessRefusal::SessionWithoutToken => Code::Unauthenticated,
         ChangeAccessRefusal::LastAdmin => Code::LastAdmin,
-        ChangeAccessRefusal::OverLimit { .. } => Code::OverLimit,
+        ChangeAccessRefusal::OverLimit { limit, .. } => crate::service::code_of_limit(*limit),
         ChangeAccessRefusal::UnknownRole { .. }
         | ChangeAccessRefusal::UnknownCaller { .. }
         | ChangeAccessRefusal::BuiltInRole { .. }

@@ -84,6 +84,15 @@ impl Projector {
         line.end();
     }
 
+    /// The line of a backup that this node has begun to send.
+    pub(super) fn backup(&mut self, into: &mut Vec<u8>, node_id: NodeId, origin: &Origin, revision: u64) {
+        let mut line = Line::of_kind(into, &mut self.times, kunci_api::AUDIT_BACKUP, now_ms());
+        line.number("revision", revision);
+        from(&mut line, origin);
+        line.number("nodeId", node_id.get());
+        line.end();
+    }
+
     /// The lines of an applied entry; says how many there are.
     pub(super) fn seen(&mut self, into: &mut Vec<u8>, seen: &ObservedEntry) -> u64 {
         if self.after.is_some_and(|(index, number)| (seen.index, u32::MAX) <= (index, number)) {

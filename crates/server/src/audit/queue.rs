@@ -6,7 +6,7 @@
 use super::denial_budget::DenialBudget;
 use super::denied::Denied;
 use kunci_replica::{ObservedContent, ObservedEntry};
-use kunci_types::{LogIndex, NodeId};
+use kunci_types::{LogIndex, NodeId, Origin};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -29,6 +29,7 @@ pub(super) enum AuditInput {
     Skipped { index: LogIndex },
     Follows { index: LogIndex },
     Denied(Box<Denied>),
+    Backup { origin: Origin, revision: u64 },
 }
 
 /// The records that are missing at one place.
@@ -121,7 +122,7 @@ impl Queue {
     /// Takes what is said seldom, whether there is room or not.
     pub(super) fn push_always(&self, said: AuditInput) {
         debug_assert!(
-            !matches!(said, AuditInput::Seen(_) | AuditInput::Denied(_)),
+            !matches!(said, AuditInput::Seen(_) | AuditInput::Denied(_) | AuditInput::Backup { .. }),
             "a record passes the bound"
         );
         self.push(said, 0);
@@ -178,6 +179,10 @@ impl Queue {
         }
     }
 
+    pub(super) fn push_backup(&self, origin: Origin, revision: u64) {
+        self.push(AuditInput::Backup { origin, revision }, 1);
+    }
+
     fn push(&self, said: AuditInput, weight: usize) {
         let mut waiting = self.waiting();
         if waiting.phase != QueuePhase::Open {
@@ -209,7 +214,7 @@ impl Queue {
         if let Some((missing, said)) = waiting.said.pop_front() {
             if let AuditInput::Seen(seen) = &said {
                 waiting.weight = waiting.weight.saturating_sub(weight_of(seen));
-            } else if let AuditInput::Denied(_) = &said {
+            } else if let AuditInput::Denied(_) | AuditInput::Backup { .. } = &said {
                 waiting.weight = waiting.weight.saturating_sub(1);
             }
             return QueueItem::Said(missing, said);

@@ -150,6 +150,10 @@ impl Writer {
                 line.end();
                 self.count += 1;
             }
+            AuditInput::Backup { origin, revision } => {
+                self.projector.backup(&mut self.lines, self.node_id, &origin, revision);
+                self.count += 1;
+            }
             AuditInput::Denied(denied) => {
                 self.projector.denied(&mut self.lines, self.node_id, &denied);
                 self.count += 1;

@@ -8,6 +8,7 @@ use crate::http::KeyRoute;
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use crate::service::{CallSource, KeyIntent};
 use futures::future::BoxFuture;
+use kunci_core::access::AccessNeed;
 use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView, Transaction};
 use kunci_door::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
 use kunci_types::{Owner, ResourceName, Revision};
@@ -65,7 +66,8 @@ impl Keys for ClientKeys {
     }
 
     fn guess(&self, name: &ResourceName) -> Option<KeyView> {
-        self.node.route.service().ok()?.guess_key(name)
+        let service = self.node.route.service().ok()?;
+        service.guess_key(name).filter(|_| service.may_read_key(&self.source, name))
     }
 
     fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
@@ -74,13 +76,19 @@ impl Keys for ClientKeys {
             let place = watchers.take_place(self.source.address)?;
             let revision = self.admitted(Some(keys.clone())).await?;
             let wanted = watch::WantedWatch { keys, after: after.unwrap_or(revision), admitted_at: revision };
-            let events = watch::begin(wanted, route, watchers, self.source.clone(), place)?;
-            Ok(KeyWatch { revision, events })
+            watch::begin(wanted, route, watchers, self.source.clone(), place)
         })
     }
 
     fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
         Box::pin(async move { self.admitted(None).await.map(drop) })
+    }
+
+    fn is_admitted(&self) -> bool {
+        self.node
+            .route
+            .service()
+            .is_ok_and(|service| service.allows_here(&self.source, &AccessNeed::AnyCaller))
     }
 
     fn cluster(&self) -> DoorResult<ClusterFacts> {

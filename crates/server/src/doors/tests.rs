@@ -112,6 +112,49 @@ impl ArcWake for CountedWakes {
 }
 
 #[tokio::test]
+async fn a_watch_without_changes_reports_its_progress_before_the_node_forgets_its_revision() {
+    let node = WatchedNode::start(1).await;
+    let mut quiet = node.keys.watch(one("quiet"), None).await.unwrap();
+    let names: Vec<_> = (0..64).map(|number| format!("busy/{number}")).collect();
+    let names: Vec<_> = names.iter().map(String::as_str).collect();
+    while node.put(&names).await <= super::watchers::PROGRESS_EVERY {}
+
+    let progress = tokio::select! {
+        event = quiet.events.next() => panic!("{event:?}"),
+        progress = tokio::time::timeout(SOON, quiet.progress.next()) => progress.unwrap().unwrap(),
+    };
+
+    assert!(progress.get() >= super::watchers::PROGRESS_EVERY);
+    let changed = node.put(&["quiet"]).await;
+    assert!(progress.get() < changed && next(&mut quiet).await == changed);
+    node.replica.stop().await;
+}
+
+#[tokio::test]
+async fn a_client_without_the_right_gets_no_guess() {
+    let node = WatchedNode::start(1).await;
+    node.put(&["job"]).await;
+    let name = ResourceName::from_log("job");
+    assert!(node.keys.guess(&name).is_some());
+
+    let proof = crate::credentials::ProofSettings { must_prove: true, node_token_file: None };
+    let http = HttpServer::new(
+        HttpLimits { proof, ..HttpLimits::default() },
+        Member::default(),
+        AgreementName::Quorum,
+    );
+    http.enter(Service::new(node.replica.clone()));
+    let closed = NodeBehindDoor::new(
+        http.key_route(),
+        KeyWatchers::new(1),
+        ProtocolMeasures::new(&SharedSlots::new(1)),
+    );
+
+    assert!(closed.keys_for(&DoorClient::default(), None).guess(&name).is_none());
+    node.replica.stop().await;
+}
+
+#[tokio::test]
 async fn an_event_wakes_no_watch_of_another_name() {
     let node = WatchedNode::start(1_001).await;
     let mut own = node.keys.watch(one("job"), None).await.unwrap();

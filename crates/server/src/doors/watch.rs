@@ -3,12 +3,12 @@
 //! Owns: that it misses no change and repeats none, and that it ends with its client's right. Never: asks the leader;
 //! at a node that is behind it waits.
 
-use super::watchers::{KeyWatchers, WaitingWatch};
+use super::watchers::{KeyWatchers, WaitingWatch, is_progress_due};
 use crate::http::KeyRoute;
 use crate::service::{CallSource, Service};
-use futures::stream::{BoxStream, unfold};
+use futures::stream::unfold;
 use kunci_core::key::{KeyEvent, KeySelection};
-use kunci_door::DoorResult;
+use kunci_door::{DoorResult, KeyWatch};
 use kunci_process::Slot;
 use kunci_replica::{AccessInForce, Compacted};
 use kunci_types::Revision;
@@ -34,6 +34,8 @@ struct KeyWatcher {
     /// Whether the client's right was found in the rules as `access` saw them last.
     is_checked: bool,
     stop: CancellationToken,
+    /// The last revision that was reported as progress.
+    progress: watch::Sender<Revision>,
     _place: Slot,
 }
 
@@ -44,11 +46,13 @@ pub(super) fn begin(
     watchers: &Arc<KeyWatchers>,
     source: CallSource,
     place: Slot,
-) -> DoorResult<BoxStream<'static, DoorResult<KeyEvent>>> {
+) -> DoorResult<KeyWatch> {
     let service = route.service()?.clone();
     service.watch_here(wanted.after).map_err(|compacted| service.compacted(compacted))?;
+    let (revision, (progress, reported)) = (wanted.admitted_at, watch::channel(wanted.after));
     let watcher = KeyWatcher {
         wanted,
+        progress,
         access: service.access_in_force(),
         service,
         watchers: Arc::clone(watchers),
@@ -57,12 +61,18 @@ pub(super) fn begin(
         stop: route.stopping().clone(),
         _place: place,
     };
-    Ok(Box::pin(unfold(Some(watcher), |watcher| async {
+    let events = Box::pin(unfold(Some(watcher), |watcher| async {
         let mut watcher = watcher?;
         let next = watcher.next().await.transpose()?;
         let goes_on = next.is_ok().then_some(watcher);
         Some((next, goes_on))
-    })))
+    }));
+    let progress = Box::pin(unfold(reported, |mut reported| async {
+        reported.changed().await.ok()?;
+        let revision = *reported.borrow_and_update();
+        Some((revision, reported))
+    }));
+    Ok(KeyWatch { revision, events, progress })
 }
 
 impl KeyWatcher {
@@ -87,6 +97,9 @@ impl KeyWatcher {
     async fn wait(&mut self, mut waiting: WaitingWatch) -> DoorResult<()> {
         loop {
             self.check_right()?;
+            if is_progress_due(*self.progress.borrow(), self.wanted.after) {
+                self.progress.send_replace(self.wanted.after);
+            }
             tokio::select! {
                 biased;
                 () = self.stop.cancelled() => return Ok(()),

@@ -14,6 +14,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 
+/// Every watch reports its progress once in this many revisions: an eighth of the events that a node keeps.
+pub(super) const PROGRESS_EVERY: u64 = 8_192;
+
+/// Whether a multiple of [`PROGRESS_EVERY`] has passed between two revisions.
+pub(super) fn is_progress_due(before: Revision, now: Revision) -> bool {
+    before.get() / PROGRESS_EVERY < now.get() / PROGRESS_EVERY
+}
+
 /// The watches of one node.
 pub(super) struct KeyWatchers {
     /// One for each open watch.
@@ -130,6 +138,9 @@ impl WaitingWatches {
     }
 
     fn wake(&mut self, event: &Event) {
+        if is_progress_due(self.dispatched, event.revision) {
+            return self.begin_at(event.revision);
+        }
         let before = std::mem::replace(&mut self.dispatched, event.revision);
         let EventKind::Resource { resource, .. } = &event.kind else { return };
         let name = resource.as_str();

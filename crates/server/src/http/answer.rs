@@ -26,6 +26,10 @@ pub(super) type Answer = Result<Response, HttpRefusal>;
 pub(super) struct HttpRefusal(Box<Refused>);
 
 impl HttpRefusal {
+    pub(super) fn code(&self) -> kunci_api::Code {
+        self.0.problem.code
+    }
+
     pub(super) fn into_refused(self) -> Refused {
         *self.0
     }

@@ -8,8 +8,8 @@ use super::query::{number, parameters};
 use crate::audit::{Search, SearchFilter, time_ms};
 use crate::service::{CallKind, CallSource, Stamped};
 use axum::extract::RawQuery;
-use kunci_api::{AuditBody, Code, Invalid, Problem};
-use kunci_types::{AuditKind, Owner, ResourceName, ResourceScope};
+use kunci_api::{AuditBody, Code, Invalid, Problem, audit_kinds};
+use kunci_types::{Owner, ResourceName, ResourceScope};
 
 /// A page of this many when nothing is said.
 const PAGE_DEFAULT: u64 = 100;
@@ -98,12 +98,8 @@ fn search(query: Option<&str>) -> Result<Search, Invalid> {
     }
     let kinds: Vec<String> =
         kind.map(|kinds| kinds.split(',').map(str::to_owned).collect()).unwrap_or_default();
-    if let Some(other) = kinds.iter().find(|kind| AuditKind::parse(kind).is_none()) {
-        return Err(invalid(
-            "kind",
-            other,
-            &format!("one of {}", AuditKind::ALL.map(AuditKind::as_str).join(", ")),
-        ));
+    if let Some(other) = kinds.iter().find(|kind| !audit_kinds().contains(&kind.as_str())) {
+        return Err(invalid("kind", other, &format!("one of {}", audit_kinds().join(", "))));
     }
     let sought = SearchFilter {
         resource,

@@ -142,6 +142,7 @@ pub(super) fn complete(shared: &HttpConnections, response: &mut Response) {
         headers.insert(AGREEMENT, HeaderValue::from_static(word));
     }
     headers.entry(http::header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    headers.insert(http::header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
 }
 
 fn add(headers: &mut HeaderMap, name: HeaderName, value: String) {

@@ -17,7 +17,7 @@ use http::header::{CONNECTION, CONTENT_TYPE, ORIGIN};
 use http::{HeaderValue, StatusCode};
 use kunci_api::{Code, Problem};
 use kunci_door::DoorClient;
-use kunci_etcd::{EtcdDoor, is_gateway_path};
+use kunci_etcd::{EtcdDoor, GATEWAY_BYTES_MAX, gateway_too_large, is_gateway_path};
 use std::sync::Arc;
 
 /// The first segments of the paths that stay when the door `http` is closed: a cluster can't be run without them.
@@ -65,8 +65,9 @@ async fn to_gateway(shared: &HttpConnections, door: &EtcdDoor, request: Request)
     {
         return shared.refuse(problem).into_response();
     }
-    let body = match shared.read(&parts, body, shared.limits.body_bytes_max).await {
+    let body = match shared.read(&parts, body, GATEWAY_BYTES_MAX).await {
         Ok(body) => body,
+        Err(refusal) if refusal.code() == Code::TooLarge => return gateway_too_large().map(Body::new),
         Err(refusal) => return refusal.into_response(),
     };
     let PeerClosed(gone) = parts.extensions.get().cloned().unwrap_or_default();

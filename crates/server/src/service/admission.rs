@@ -16,6 +16,9 @@ use kunci_types::{
 };
 use tokio::sync::watch;
 
+/// How many refused calls may wait for a quorum's confirmation at a time.
+pub(super) const REFUSALS_AT_ONCE: usize = 64;
+
 /// Where a call comes from, and what its client showed to prove who it is.
 #[derive(Clone, Debug, Default)]
 pub struct CallSource {
@@ -83,7 +86,7 @@ impl AdmittedCall {
             let AccessDecision { caller, verdict, elsewhere } =
                 AccessDecision::of(access, &self.source, need);
             let AccessVerdict::Refused(refusal) = verdict else { return None };
-            Some(refusal::not_admitted(refusal, need, caller.as_ref(), &elsewhere))
+            Some(refusal::not_admitted(refusal, &self.source.credentials, need, caller.as_ref(), &elsewhere))
         })
     }
 
@@ -183,8 +186,14 @@ impl Service {
         source: &CallSource,
         need: &AccessNeed,
     ) -> Result<AccessDecision, Box<Refused>> {
-        let proved =
-            self.replica.read(|view| AccessDecision::of(&AccessInForce::of(view), source, need)).await;
+        self.read_rules(|access| AccessDecision::of(access, source, need)).await
+    }
+
+    /// A linearizable read of the rules, for a call that is about to be refused. Anybody can cause one, so only a few at a time
+    /// reach the replica.
+    async fn read_rules<T>(&self, read: impl FnOnce(&AccessInForce) -> T) -> Result<T, Box<Refused>> {
+        let _place = self.refusals.acquire().await;
+        let proved = self.replica.read(|view| read(&AccessInForce::of(view))).await;
         Ok(proved.map_err(|refusal| self.undecided(refusal))?.value)
     }
 
@@ -230,19 +239,18 @@ impl Service {
         let (mut caller, mut verdicts) = decide(&self.replica.access().borrow());
         if verdicts.iter().any(is_refused) {
             // Boxed, since it is rare: every call would carry its room otherwise.
-            let proved = Box::pin(self.replica.read(|view| decide(&AccessInForce::of(view)))).await;
-            (caller, verdicts) = proved.map_err(|refusal| self.undecided(refusal))?.value;
+            (caller, verdicts) = Box::pin(self.read_rules(decide)).await?;
         }
         if let Some(AccessVerdict::Refused(AccessRefusal::Unauthenticated)) = verdicts.first() {
             // So it is for all of them.
             self.record_denied(source, kind, &AccessNeed::AnyCaller, None, (Code::Unauthenticated, None));
-            return Err(self.counted(Refused::without_state(refusal::unauthenticated())));
+            return Err(self.counted(Refused::without_state(refusal::not_proven(&source.credentials))));
         }
         let refused = resources.iter().zip(verdicts).map(|(resource, verdict)| {
             let need = kind.need(ResourceScope::Resource(resource.clone()));
             self.over_rate(source, kind, &need, caller.as_ref()).or_else(|| {
                 let refusal = self.judged(source, kind, &need, caller.as_ref(), verdict)?;
-                Some(refusal::not_admitted(refusal, &need, caller.as_ref(), &[]))
+                Some(refusal::not_admitted(refusal, &source.credentials, &need, caller.as_ref(), &[]))
             })
         });
         let refused: Vec<Option<Problem>> = refused.collect();
@@ -294,7 +302,8 @@ impl Service {
     ) -> Result<AdmittedCall, Box<Refused>> {
         let AccessDecision { caller, verdict, elsewhere } = decision;
         if let Some(refusal) = self.judged(source, kind, &need, caller.as_ref(), verdict) {
-            let problem = refusal::not_admitted(refusal, &need, caller.as_ref(), &elsewhere);
+            let problem =
+                refusal::not_admitted(refusal, &source.credentials, &need, caller.as_ref(), &elsewhere);
             return Err(match refusal {
                 // A client that proves no caller learns nothing, not even how much happens here.
                 AccessRefusal::Unauthenticated => self.counted(Refused::without_state(problem)),

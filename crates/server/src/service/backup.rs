@@ -36,6 +36,10 @@ impl Service {
             self.refuse(Problem::new(Code::Overloaded, detail))
         })?;
         let frozen = self.read(&admitted, |table| table.snapshot().without_outcomes()).await?;
+        // Before the first byte: a part of a backup has lease ids too.
+        if let Some(audit) = &self.audit {
+            audit.backup(admitted.origin(), frozen.revision.get());
+        }
         let (position, service) = (frozen.position, self.clone());
         let (to, pieces) = mpsc::channel(1);
         let sending = kunci_process::spawn(async move {

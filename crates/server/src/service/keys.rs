@@ -86,6 +86,7 @@ impl Service {
             leader: status.leader,
             term: self.readings().term,
             revision: status.revision,
+            state_bytes: self.state_bytes(),
             members: members.collect(),
         })
     }

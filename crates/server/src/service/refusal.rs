@@ -2,7 +2,7 @@
 //!
 //! Owns: the one way from each refusal of the log to its code and fields. Never: decides a refusal.
 
-use kunci_api::{Code, ModeFields, PolicyBody, Problem};
+use kunci_api::{Code, ModeFields, PolicyBody, Problem, TOKEN_NOT_IN_FORCE};
 use kunci_core::access::{AccessNeed, AccessRefusal, CallerProof, ProvenCaller};
 use kunci_core::reply::{
     AccessLimit, AcquireRefusal, ChangeAccessRefusal, HeldBy, LeaseEnd, NotHolder, Obstacle, OverLimit,
@@ -10,8 +10,8 @@ use kunci_core::reply::{
 };
 use kunci_replica::{LogAnswer, Position, Refusal};
 use kunci_types::{
-    AccessRight, FencingToken, InvalidPolicy, LimitName, LockMode, OutOfPolicy, ProofFault, Quoted,
-    ResourceName, ResourceScope, Revision,
+    AccessRight, Credentials, FencingToken, InvalidPolicy, LimitName, LockMode, OutOfPolicy, ProofFault,
+    Quoted, ResourceName, ResourceScope, Revision,
 };
 
 /// A refusal, and its place in the order that histories are checked against.
@@ -294,16 +294,29 @@ pub(super) fn unauthenticated() -> Problem {
     Problem::new(Code::Unauthenticated, detail)
 }
 
+/// Says whether an access token was shown. It doesn't say what is wrong with one: that would help to guess.
+pub(super) fn not_proven(shown: &Credentials) -> Problem {
+    if shown.token.is_none() {
+        return unauthenticated();
+    }
+    let detail = format!(
+        "{TOKEN_NOT_IN_FORCE}: it was removed, has expired, or isn't of this cluster; an administrator makes a new one \
+         with `kunci access token new`"
+    );
+    Problem::new(Code::Unauthenticated, detail)
+}
+
 /// A call that isn't admitted; `elsewhere` is where its caller has the right.
 pub(super) fn not_admitted(
     refusal: AccessRefusal,
+    shown: &Credentials,
     need: &AccessNeed,
     caller: Option<&ProvenCaller>,
     elsewhere: &[ResourceScope],
 ) -> Problem {
     let (AccessNeed::Rule(right, scope), AccessRefusal::Forbidden, Some(proven)) = (need, refusal, caller)
     else {
-        return unauthenticated();
+        return not_proven(shown);
     };
     let (right, caller) = (right.as_str(), &proven.name);
     let mut detail = match proven.by {
@@ -375,7 +388,17 @@ pub(super) fn access_unchanged(refusal: &ChangeAccessRefusal) -> Problem {
                 AccessLimit::TokensOfCaller => "access tokens of a caller",
             };
             let detail = format!("there may be {max} {what} at most: remove what nobody uses");
-            Problem { max: Some(*max), ..Problem::new(Code::OverLimit, detail) }
+            Problem { max: Some(*max), ..Problem::new(code_of_limit(*limit), detail) }
+        }
+    }
+}
+
+/// A list that is too long in itself stays so, and a retry can't help.
+pub(crate) fn code_of_limit(limit: AccessLimit) -> Code {
+    match limit {
+        AccessLimit::RulesOfRole | AccessLimit::PerCaller => Code::TooLarge,
+        AccessLimit::Callers | AccessLimit::Roles | AccessLimit::Tokens | AccessLimit::TokensOfCaller => {
+            Code::OverLimit
         }
     }
 }

@@ -49,6 +49,73 @@ fn begins(answer: &str, with: &str) {
 }
 
 #[tokio::test]
+async fn a_correct_redis_login_records_no_denial_and_a_wrong_one_records_one() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    let mut right = node.redis().await;
+    begins(&right.say("HELLO 2").await, "-NOAUTH");
+    assert_eq!(right.say(&format!("AUTH {}", token("a").reveal())).await, "+OK");
+    begins(&node.redis().await.say(&format!("HELLO 2 AUTH default {}", token("a").reveal())).await, "*");
+    let mut wrong = node.redis().await;
+    begins(&wrong.say(&format!("AUTH {}", token("nobody").reveal())).await, "-WRONGPASS");
+    begins(&wrong.say("CLIENT SETINFO lib-name test").await, "-NOAUTH");
+    assert_eq!(right.say("SET jobs/last v NX PX 600000").await, "+OK");
+
+    let records = node.audited(&bearer("root"), json!({"kind": "granted", "resource": "jobs/last"})).await;
+
+    assert_eq!(records.matches(r#""kind":"denied""#).count(), 1, "{records}");
+    drop((right, wrong));
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_backup_is_recorded_with_its_caller() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+    make(&node, "nightly", json!([{"rights": ["backup"], "prefix": ""}]), json!({})).await;
+
+    let request =
+        format!("GET /backup HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{}\r\n", bearer("nightly"));
+    begins(&node.last_words(request.as_bytes()).await, "HTTP/1.1 200");
+
+    node.audited(&bearer("root"), json!({"kind": "backup", "caller": "nightly"})).await;
+    let found = node.call_with(&bearer("root"), "GET", "/audit?kind=backup", Value::Null).await;
+    assert_eq!(found.body["records"].as_array().map(Vec::len), Some(1), "{}", found.text);
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_token_that_is_not_in_force_is_told_apart_from_a_missing_one() {
+    let node = WholeNode::start().await;
+    close(&node).await;
+
+    let removed = node.call_with(&bearer("nobody"), "GET", "/locks/jobs%2F1", Value::Null).await;
+    let missing = node.get("/locks/jobs%2F1").await;
+
+    assert!(
+        removed.is(401, "unauthenticated") && removed.text.contains("it was removed"),
+        "{}",
+        removed.text
+    );
+    assert!(missing.is(401, "unauthenticated") && !missing.text.contains("removed"), "{}", missing.text);
+    assert_eq!(missing.headers["x-content-type-options"], "nosniff");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn a_role_with_too_many_rules_is_refused_without_advice_to_retry() {
+    let node = WholeNode::start().await;
+    let rules: Vec<_> =
+        (0..65).map(|number| json!({"rights": ["lock"], "prefix": format!("{number}/")})).collect();
+
+    let refused = node.call("PUT", "/access/roles/many", json!({ "rules": rules })).await;
+
+    assert!(refused.is(413, "too_large") && refused.body["max"] == 64, "{}", refused.text);
+    assert!(!refused.headers.contains_key("retry-after"));
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_redis_client_needs_the_right_to_lock_for_each_name() {
     let [leader, node, third] = WholeNode::three().await;
     close(&leader).await;

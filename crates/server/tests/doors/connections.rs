@@ -78,6 +78,34 @@ async fn a_door_that_is_full_leaves_the_others_open() {
 }
 
 #[tokio::test]
+async fn the_gateway_takes_512_kib_and_refuses_more_as_etcd_does() {
+    let node = WholeNode::start().await;
+    let head = |bytes: usize| {
+        format!(
+            "POST /v3/lease/grant HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-length: {bytes}\r\n\r\n"
+        )
+    };
+    let body = format!("{{\"TTL\":30{}}}", " ".repeat(500_000));
+
+    let taken = node.last_words(format!("{}{body}", head(body.len())).as_bytes()).await;
+    let refused = node.last_words(head((512 << 10) + 1).as_bytes()).await;
+
+    assert!(taken.starts_with("HTTP/1.1 200"), "{taken}");
+    assert!(refused.contains("etcdserver: request is too large"), "{refused}");
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn the_status_of_etcd_has_a_size_that_etcdctl_can_divide_by() {
+    let node = WholeNode::start().await;
+
+    let status = node.call("POST", "/v3/maintenance/status", json!({})).await.body;
+
+    assert_eq!((&status["dbSize"], &status["dbSizeInUse"]), (&json!("1"), &json!("1")), "{status}");
+    node.stop().await;
+}
+
+#[tokio::test]
 async fn a_web_page_cannot_use_the_gateway_nor_a_client_the_path_of_the_link() {
     let node = WholeNode::start().await;
     let grant = async |headers: &str| {
@@ -143,6 +171,7 @@ impl SecuredNode {
             key,
             client_ca: Some(ca),
             is_client_cert_required: false,
+            is_tls13_required: false,
         });
         let node = WholeNode::start_with(doors("http,redis,etcd"), Some(tls.unwrap())).await;
         Self { node, authority, _files: files }

@@ -2,7 +2,7 @@
 //!
 //! Owns: one row for each name, which has the same form wherever it stands, and the few exceptions. Never: a limit of the policy.
 
-use kunci_types::{AccessRight, AuditKind, LockSet, ModeName, Permits, Revision};
+use kunci_types::{AccessRight, LockSet, ModeName, Permits, Revision};
 use serde_json::{Value, json};
 
 /// Text without control characters, and without white space at its ends.
@@ -60,7 +60,7 @@ pub(super) fn complete(document: &mut Value) {
                 }
                 shape(&name, &mut parameter["schema"]);
                 if name == "kind" {
-                    let kinds = AuditKind::ALL.map(AuditKind::as_str).join("|");
+                    let kinds = kunci_api::audit_kinds().join("|");
                     parameter["schema"]["pattern"] = format!("^({kinds})(,({kinds}))*$").into();
                 }
             }

@@ -9,7 +9,7 @@ use kunci_core::LockTable;
 use kunci_core::access::{AccessNeed, AccessVerdict};
 use kunci_core::key::{KeyRequest, KeySelection, Transaction};
 use kunci_replica::{AccessInForce, LogAnswer};
-use kunci_types::{AccessRight, ResourceScope};
+use kunci_types::{AccessRight, ResourceName, ResourceScope};
 
 impl Service {
     /// Admits a request for all that it names. It counts once against the caller's requests a second, if at all.
@@ -49,6 +49,17 @@ impl Service {
         let need = CallKind::ReadKeys.need(keys.scope());
         let watch = AdmittedCall { source: source.clone(), caller: None, need, also: Vec::new() };
         self.replica.local_view(AccessInForce::of).map(|access| watch.refusal(&access))
+    }
+
+    /// Whether this node's state lets a client through. Nothing is counted or recorded.
+    pub(crate) fn allows_here(&self, source: &CallSource, need: &AccessNeed) -> bool {
+        let decision = AccessDecision::of(&self.replica.access().borrow(), source, need);
+        !matches!(decision.verdict, AccessVerdict::Refused(_))
+    }
+
+    /// Whether this node's state allows a client to read a key.
+    pub(crate) fn may_read_key(&self, source: &CallSource, name: &ResourceName) -> bool {
+        self.allows_here(source, &CallKind::ReadKeys.need(ResourceScope::Resource(name.clone())))
     }
 
     /// Refuses a client that proves no caller where it has to, by this node's state. It goes with calls that are
