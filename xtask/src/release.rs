@@ -24,7 +24,7 @@ const SOURCES: [&str; 9] = [
     ".cargo",
     "ui/dist",
     "crates",
-    ":!crates/xtask",
+    ":!xtask",
     ":(exclude,glob)crates/*/tests/**",
     ":!*.md",
 ];

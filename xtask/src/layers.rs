@@ -130,7 +130,7 @@ fn layer_faults(metadata: &Value) -> anyhow::Result<Vec<String>> {
     for package in packages {
         let name = package["name"].as_str().context("a package in cargo metadata has no `name`")?;
         let Some((_, may_name)) = LAYERS.iter().find(|(layer, _)| *layer == name) else {
-            faults.push(format!("{name} has no layer: add it to the table in crates/xtask/src/layers.rs"));
+            faults.push(format!("{name} has no layer: add it to the table in xtask/src/layers.rs"));
             continue;
         };
         let dependencies = package["dependencies"].as_array().map_or(&[][..], Vec::as_slice);

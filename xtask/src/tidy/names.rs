@@ -16,7 +16,7 @@ const EXCEPTIONS: &[&str] = &[];
 const _: () = assert!(EXCEPTIONS.len() <= 10, "give the types names of their own");
 
 /// Where this file is, since a needless exception is a finding in it.
-const THIS_FILE: &str = "crates/xtask/src/tidy/names.rs";
+const THIS_FILE: &str = "xtask/src/tidy/names.rs";
 
 /// One type that a crate defines.
 struct Definition<'a> {
@@ -147,7 +147,7 @@ mod tests {
         assert_eq!(check(&files, &["Place"]), [""; 0]);
         assert_eq!(
             check(&files[..1], &["Place"]),
-            ["crates/xtask/src/tidy/names.rs:2: `Place` keeps the rule now: take it off the exceptions"]
+            ["xtask/src/tidy/names.rs:2: `Place` keeps the rule now: take it off the exceptions"]
         );
     }
 }

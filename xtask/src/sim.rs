@@ -9,7 +9,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// Lets the simulator seed tokio's own generator (see crates/sim/src/runtime.rs), and plant bugs (crates/sim/src/plants.rs).
+/// Lets the simulator seed tokio's own generator (see tests/sim/src/runtime.rs), and plant bugs (tests/sim/src/plants.rs).
 const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
 
 /// The members that are built in the profile `sim`. Each command names all, so that all get the same features and share what

@@ -75,7 +75,11 @@ fn is_rust(file: &TextFile) -> bool {
 
 /// Whether `path` has only code of tests and benches, by its name or a folder's.
 fn is_test_file(path: &str) -> bool {
-    path.split('/').any(|part| {
+    // The sources of the test tools, such as the simulator, follow the rules for sources.
+    let is_tool = ["tests/conformance/src/", "tests/oracle/src/", "tests/sim/src/"]
+        .iter()
+        .any(|tool| path.starts_with(tool));
+    path.split('/').skip(usize::from(is_tool)).any(|part| {
         let part = part.trim_end_matches(".rs");
         matches!(part, "tests" | "benches") || part.ends_with("_tests")
     })
@@ -101,7 +105,7 @@ mod tests {
     #[test]
     fn this_repository_is_read_whole() {
         let files = Repo::find().unwrap().text_files().unwrap();
-        for expected in ["Cargo.toml", ".cargo/config.toml", "crates/xtask/src/tidy.rs"] {
+        for expected in ["Cargo.toml", ".cargo/config.toml", "xtask/src/tidy.rs"] {
             assert!(files.iter().any(|file| file.path == expected), "{expected} wasn't read");
         }
         assert!(!files.iter().any(|file| file.path.starts_with("target/")));

@@ -25,7 +25,7 @@ impl Repo {
     /// Finds the root: two folders above this crate.
     pub(crate) fn find() -> anyhow::Result<Self> {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-        match here.ancestors().nth(2) {
+        match here.ancestors().nth(1) {
             Some(root) if root.join("Cargo.lock").is_file() => Ok(Self { root: root.to_owned() }),
             _ => bail!("no Cargo.lock two folders above {}: run this through `cargo xtask`", here.display()),
         }

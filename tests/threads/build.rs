@@ -52,7 +52,7 @@ const REPLICA_METHODS: [&str; 9] = [
 fn main() -> io::Result<()> {
     let out = PathBuf::from(std::env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("no OUT_DIR"))?);
     for file in FILES.into_iter().chain([REPLICA]) {
-        let path = Path::new("..").join(file);
+        let path = Path::new("../../crates").join(file);
         println!("cargo::rerun-if-changed={}", path.display());
         let text = std::fs::read_to_string(&path).map_err(|error| {
             io::Error::other(format!("read {file}: {error}; if it has moved, say so here"))
