@@ -3,4 +3,4 @@
 
 use libfuzzer_sys::fuzz_target;
 
-fuzz_target!(|bytes: &[u8]| kunci_redis::fuzzing::connection(bytes));
+fuzz_target!(|bytes: &[u8]| kunci_compat::redis::fuzzing::connection(bytes));

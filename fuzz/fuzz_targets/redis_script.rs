@@ -4,5 +4,5 @@
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &[u8]| {
-    kunci_redis::fuzzing::script(text);
+    kunci_compat::redis::fuzzing::script(text);
 });

@@ -10,7 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Each crate, with the crates of this workspace that it may depend on, except for its tests.
-const LAYERS: [(&str, &[&str]); 25] = [
+const LAYERS: [(&str, &[&str]); 23] = [
     ("kunci-types", &[]),
     ("kunci-process", &["kunci-types"]),
     ("kunci-core", &["kunci-types"]),
@@ -18,9 +18,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
     ("kunci-transport", &["kunci-types", "kunci-process", "kunci-core", "kunci-tls"]),
     ("kunci-replica", &["kunci-types", "kunci-process", "kunci-core", "kunci-transport"]),
     ("kunci-api", &["kunci-types"]),
-    ("kunci-door", &["kunci-types", "kunci-core", "kunci-api"]),
-    ("kunci-redis", &["kunci-types", "kunci-process", "kunci-core", "kunci-api", "kunci-door"]),
-    ("kunci-etcd", &["kunci-types", "kunci-process", "kunci-core", "kunci-api", "kunci-door"]),
+    ("kunci-compat", &["kunci-types", "kunci-process", "kunci-core", "kunci-api"]),
     (
         "kunci-server",
         &[
@@ -30,9 +28,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
             "kunci-replica",
             "kunci-api",
             "kunci-tls",
-            "kunci-door",
-            "kunci-redis",
-            "kunci-etcd",
+            "kunci-compat",
         ],
     ),
     (
@@ -52,7 +48,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
             "kunci-replica",
             "kunci-api",
             "kunci-server",
-            "kunci-etcd",
+            "kunci-compat",
             "kunci-client",
             "kunci-oracle",
         ],
@@ -86,7 +82,7 @@ const LAYERS: [(&str, &[&str]); 25] = [
             "kunci-replica",
             "kunci-api",
             "kunci-client",
-            "kunci-etcd",
+            "kunci-compat",
             "kunci-server",
             "kunci-fence",
             "kunci-harness",

@@ -3,7 +3,7 @@
 use crate::callers::Callers;
 use crate::etcd_door::client::Client;
 use crate::etcd_door::door::{DOORS, soon, under};
-use kunci_etcd::wire::{
+use kunci_compat::etcd::wire::{
     AuthenticateRequest, AuthenticateResponse, EmptyMessage, HeaderResponse, LeaseName, RangeResponse,
     WatchCreateRequest, WatchRequest, WatchResponse,
 };

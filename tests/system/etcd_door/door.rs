@@ -1,7 +1,7 @@
 //! Nodes with the door open, and the calls that most tests make.
 
 use crate::etcd_door::client::Client;
-use kunci_etcd::wire::{
+use kunci_compat::etcd::wire::{
     HeaderResponse, Kv, LeaseGrantRequest, LeaseResponse, LockResponse, PutRequest, PutResponse,
     QueueRequest, RangeRequest, RangeResponse, SortOrder, SortTarget, UnlockRequest,
 };

@@ -2,7 +2,7 @@
 
 use crate::etcd_door::client::Client;
 use crate::etcd_door::door::{DOORS, lone_node, soon};
-use kunci_etcd::wire::{
+use kunci_compat::etcd::wire::{
     CampaignResponse, EmptyMessage, HeaderResponse, Kv, LeaderRequest, LeaderResponse, LeaseName,
     ProclaimRequest, QueueRequest, StatusResponse,
 };

@@ -3,7 +3,7 @@
 //! Owns: the door together with the node, and beside a real etcd. Never: other people's clients; see tests/foreign.
 
 mod access;
-#[path = "../../../crates/etcd/src/tests/client.rs"]
+#[path = "../../../crates/compat/src/etcd/tests/client.rs"]
 mod client;
 mod door;
 mod locks;

@@ -5,7 +5,7 @@
 
 use crate::etcd_door::client::Client;
 use crate::etcd_door::door::{lone_node, soon, under};
-use kunci_etcd::wire::*;
+use kunci_compat::etcd::wire::*;
 use kunci_harness::cluster::until;
 use kunci_harness::node::{call, free_port};
 use proptest::collection::vec;

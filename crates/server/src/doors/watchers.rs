@@ -5,9 +5,9 @@
 
 use crate::http::KeyRoute;
 use kunci_api::{Code, Problem};
+use kunci_compat::DoorResult;
 use kunci_core::event::{Event, EventKind};
 use kunci_core::key::KeySelection;
-use kunci_door::DoorResult;
 use kunci_process::{SharedSlots, Slot};
 use kunci_types::{ClientAddress, Revision};
 use std::collections::BTreeMap;

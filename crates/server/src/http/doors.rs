@@ -16,8 +16,8 @@ use axum::response::{IntoResponse as _, Response};
 use http::header::{CONNECTION, CONTENT_TYPE, ORIGIN};
 use http::{HeaderValue, StatusCode};
 use kunci_api::{Code, Problem};
-use kunci_door::DoorClient;
-use kunci_etcd::{EtcdDoor, GATEWAY_BYTES_MAX, gateway_too_large, is_gateway_path};
+use kunci_compat::DoorClient;
+use kunci_compat::etcd::{EtcdDoor, GATEWAY_BYTES_MAX, gateway_too_large, is_gateway_path};
 use std::sync::Arc;
 
 /// The first segments of the paths that stay when the door `http` is closed: a cluster can't be run without them.

@@ -6,8 +6,8 @@
 use super::{CallSource, KeyIntent, Outcome, Refused, Service, Stamped, refusal};
 use crate::audit::Denied;
 use kunci_api::{Code, Problem};
+use kunci_compat::{ClusterFacts, KeyAnswer};
 use kunci_core::key::{KeyRefusal, KeyRequest, KeyView, RANGE_NAMES_MAX, TRANSACTION_SIZE_MAX};
-use kunci_door::{ClusterFacts, KeyAnswer};
 use kunci_replica::{Compacted, Watch};
 use kunci_types::{AccessRight, Origin, Quoted, ResourceName, Revision};
 use twox_hash::XxHash3_64;

@@ -6,7 +6,7 @@ use super::grpc::{AfterRequest, GrpcChannel, GrpcFailure};
 use super::{KeyClaim, KeyLink, LifeOf, NameSet, RangePick, SeenKey, WatchRecord};
 use crate::report::KeyUse;
 use crate::workload::recording_client::ANSWER_WITHIN;
-use kunci_etcd::wire;
+use kunci_compat::etcd::wire;
 use prost::Message;
 use std::ops::ControlFlow;
 use std::time::Duration;

@@ -1,0 +1,81 @@
+//! The etcd door: kunci's keys and sessions for the lock clients of etcd, by gRPC and by etcd's JSON gateway.
+//!
+//! `docs/etcd.md` says what is served. Owns: etcd's protocol, and the queue of its lock and election services. Never: a rule
+//! about keys or access; the node decides each request.
+
+mod call;
+mod cluster;
+mod connection;
+mod election;
+mod gateway;
+mod grpc;
+mod json;
+mod kv;
+mod lease;
+mod lock;
+mod method;
+mod names;
+mod peer;
+mod queue;
+mod refusal;
+#[cfg(test)]
+mod tests;
+mod watch;
+pub mod wire;
+
+pub use gateway::{GATEWAY_BYTES_MAX, gateway_too_large, is_gateway_path};
+
+use crate::{DoorClient, DoorNode};
+use bytes::Bytes;
+use call::EtcdCall;
+use futures::future::BoxFuture;
+use http::{Request, Response};
+use http_body_util::combinators::UnsyncBoxBody;
+use kunci_process::BoxedStream;
+use peer::EtcdPeer;
+use std::convert::Infallible;
+use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
+
+/// The etcd door of one node.
+#[derive(Clone)]
+pub struct EtcdDoor {
+    node: Arc<dyn DoorNode>,
+}
+
+impl EtcdDoor {
+    /// A door to this node.
+    pub fn new(node: Arc<dyn DoorNode>) -> Self {
+        Self { node }
+    }
+
+    /// Serves one HTTP/2 connection, from its first byte to its end. After `stop` it lasts two seconds at most.
+    pub fn serve(
+        &self,
+        stream: BoxedStream,
+        client: DoorClient,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        let (node, peer) = (Arc::clone(&self.node), EtcdPeer::new(client, stop));
+        Box::pin(async move { connection::serve(&node, stream, &peer).await })
+    }
+
+    /// Answers one request of the JSON gateway. A waiter leaves its queue when this future is dropped.
+    pub fn gateway(
+        &self,
+        request: Request<Bytes>,
+        client: DoorClient,
+    ) -> BoxFuture<'static, Response<UnsyncBoxBody<Bytes, Infallible>>> {
+        Box::pin(gateway::serve(self.lone_call(&request, client), request))
+    }
+
+    /// Answers one gRPC call whose messages are all in the body, without a connection. The fuzz target enters here.
+    pub async fn grpc(&self, request: Request<Bytes>, client: DoorClient) -> Response<tonic::body::Body> {
+        let call = self.lone_call(&request, client);
+        grpc::serve(call, request.map(|body| tonic::body::Body::new(http_body_util::Full::new(body)))).await
+    }
+
+    fn lone_call(&self, request: &Request<Bytes>, client: DoorClient) -> EtcdCall {
+        EtcdCall::new(self.node.clone(), EtcdPeer::new(client, CancellationToken::new()), request)
+    }
+}

@@ -1,0 +1,181 @@
+//! One call of a client, whichever way it came.
+//!
+//! Owns: who asks, the way to the node, the header of answers, and when a lasting call ends. Never: a method of etcd.
+
+use crate::etcd::peer::{EtcdPeer, PeerPlace};
+use crate::etcd::refusal::{self, LEASE_NOT_FOUND, NO_LEADER, NO_USER, STOPPED};
+use crate::etcd::wire::ResponseHeader;
+use crate::{DoorNode, DoorResult, KeyAnswer, Keys};
+use futures::StreamExt as _;
+use futures::stream::{self, BoxStream};
+use http::Request;
+use kunci_api::{Applied, Code, Problem};
+use kunci_core::key::{
+    Compare, KeyLife, KeyOperation, KeyReply, KeyRequest, Transaction, TransactionOutcome,
+};
+use kunci_types::{Owner, Revision};
+use std::sync::Arc;
+use std::time::Duration;
+use tonic::Status;
+
+/// The pause before a request is repeated that failed for want of a leader.
+pub(crate) const REPEAT_AFTER: Duration = Duration::from_millis(100);
+/// How long such a request is repeated. It is etcd's own time for a request.
+const REPEAT_FOR: Duration = Duration::from_secs(7);
+
+/// The messages of one direction of a call. Nothing follows an error.
+pub(crate) type Messages<T> = BoxStream<'static, Result<T, Status>>;
+
+/// One call.
+#[derive(Clone)]
+pub(crate) struct EtcdCall {
+    pub(crate) node: Arc<dyn DoorNode>,
+    pub(crate) peer: Arc<EtcdPeer>,
+    pub(crate) keys: Arc<dyn Keys>,
+    has_token: bool,
+    /// Whether the client wants its call ended when the node knows no leader: the metadata `hasleader`.
+    needs_leader: bool,
+}
+
+impl EtcdCall {
+    /// The call that a request makes.
+    pub(crate) fn new<B>(node: Arc<dyn DoorNode>, peer: Arc<EtcdPeer>, request: &Request<B>) -> Self {
+        let headers = request.headers();
+        let first = |names: &[&str]| {
+            let value = names.iter().find_map(|name| headers.get(*name))?;
+            Some(String::from_utf8_lossy(value.as_bytes()))
+        };
+        let token = first(&["token", "authorization", "grpc-metadata-token"]);
+        let token = token.as_deref().map(|token| token.strip_prefix("Bearer ").unwrap_or(token));
+        let needs_leader =
+            first(&["hasleader", "grpc-metadata-hasleader"]).is_some_and(|value| value == "true");
+        let keys = node.keys_for(&peer.client, token);
+        Self { node, peer, keys, has_token: token.is_some(), needs_leader }
+    }
+
+    /// The node's refusal in etcd's terms.
+    pub(crate) fn refusal(&self, problem: &Problem) -> Status {
+        if problem.code == Code::Unauthenticated && !self.has_token {
+            return NO_USER.into();
+        }
+        refusal::of_problem(problem)
+    }
+
+    /// Asks once.
+    pub(crate) async fn ask(&self, request: KeyRequest) -> Result<KeyAnswer, Status> {
+        self.keys.ask(request).await.map_err(|problem| self.refusal(&problem))
+    }
+
+    /// Asks until a leader answers, for a few seconds. Only for requests that do no harm when they apply twice.
+    pub(crate) async fn insist(&self, request: &KeyRequest) -> DoorResult<KeyAnswer> {
+        let began = kunci_process::now();
+        let (mut pause, mut unknown) = (REPEAT_AFTER, None);
+        loop {
+            let problem = match self.keys.ask(request.clone()).await {
+                Ok(answer) => return Ok(answer),
+                Err(problem) => problem,
+            };
+            if !refusal::passes(&problem) || kunci_process::since(began) >= REPEAT_FOR {
+                // A later refusal must not hide that an earlier attempt may have taken effect.
+                return Err(unknown.unwrap_or(problem));
+            }
+            if problem.applied == Applied::Unknown {
+                unknown = Some(problem);
+            }
+            kunci_process::sleep(pause).await;
+            pause += REPEAT_AFTER;
+        }
+    }
+
+    /// A transaction of this client. Its keys show the session of its first put as their owner, or else the address.
+    pub(crate) fn transaction(
+        &self,
+        compares: Vec<Compare>,
+        then: Vec<KeyOperation>,
+        otherwise: Vec<KeyOperation>,
+    ) -> KeyRequest {
+        let session = then.iter().chain(&otherwise).find_map(|operation| match operation {
+            KeyOperation::Put(put) => match put.life {
+                KeyLife::Session(session) => Some(session),
+                _ => None,
+            },
+            KeyOperation::Range(_) | KeyOperation::Delete(_) => None,
+        });
+        let label = match (session, self.peer.client.address) {
+            (Some(session), _) => format!("etcd:{session}"),
+            (None, Some(address)) => format!("etcd:{address}"),
+            (None, None) => "etcd".to_owned(),
+        };
+        KeyRequest::Transact(Transaction { owner: Owner::from_log(&label), compares, then, otherwise })
+    }
+
+    /// Carries out a transaction once.
+    pub(crate) async fn transact(
+        &self,
+        request: KeyRequest,
+    ) -> Result<(TransactionOutcome, Revision), Status> {
+        outcome(self.ask(request).await?)
+    }
+
+    /// Carries out a transaction that may apply twice; see [`Self::insist`].
+    pub(crate) async fn transact_insisting(
+        &self,
+        request: &KeyRequest,
+    ) -> Result<(TransactionOutcome, Revision), Status> {
+        outcome(self.insist(request).await.map_err(|problem| self.refusal(&problem))?)
+    }
+
+    /// The header of an answer at this revision.
+    pub(crate) fn header(&self, revision: Revision) -> Option<ResponseHeader> {
+        let mut header =
+            ResponseHeader { revision: revision.get().cast_signed(), ..ResponseHeader::default() };
+        // The leader may know a token that this node doesn't know yet. Its answer stands all the same.
+        if self.keys.is_admitted()
+            && let Ok(facts) = self.keys.cluster()
+        {
+            header.cluster_id = facts.cluster_id;
+            header.member_id = facts.node_id.get();
+            header.raft_term = facts.term.get();
+        }
+        Some(header)
+    }
+
+    /// Ends when a lasting call has to, with the reason.
+    pub(crate) async fn interrupted(&self) -> Status {
+        tokio::select! {
+            biased;
+            () = self.peer.stop.cancelled() => STOPPED.into(),
+            () = self.node.leaderless(), if self.needs_leader => NO_LEADER.into(),
+        }
+    }
+
+    /// The answers of a lasting call: they end after an error, and with one when the call is interrupted.
+    pub(crate) fn lasting<T: Send + 'static>(&self, answers: Messages<T>) -> Result<Messages<T>, Status> {
+        let place: PeerPlace = self.peer.lasting_call()?;
+        let call = self.clone();
+        let interrupted = Box::pin(async move {
+            let _place = place;
+            call.interrupted().await
+        });
+        let answers = stream::unfold(Some((answers, interrupted)), async |state| {
+            let (mut answers, mut interrupted) = state?;
+            let next = tokio::select! {
+                biased;
+                status = &mut interrupted => Err(status),
+                next = answers.next() => next?,
+            };
+            let state = next.is_ok().then_some((answers, interrupted));
+            Some((next, state))
+        });
+        Ok(answers.boxed())
+    }
+}
+
+/// What a transaction did, and the revision after it.
+pub(crate) fn outcome(answer: KeyAnswer) -> Result<(TransactionOutcome, Revision), Status> {
+    match answer.reply {
+        KeyReply::Transacted(outcome) => Ok((outcome, answer.revision)),
+        KeyReply::UnknownSession => Err(LEASE_NOT_FOUND.into()),
+        _ => Err(refusal::unexpected_reply()),
+    }
+}

@@ -1,0 +1,124 @@
+//! One HTTP/2 connection of a gRPC client.
+//!
+//! Owns: its bounds, its end, and that no call outlives it. Never: a call.
+
+use crate::DoorNode;
+use crate::etcd::call::EtcdCall;
+use crate::etcd::grpc;
+use crate::etcd::peer::{CALLS_MAX, EtcdPeer, HELD_BYTES_MAX};
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use http::{Request, Response};
+use hyper::body::Incoming;
+use hyper::rt::Executor;
+use hyper::server::conn::http2::Builder;
+use hyper::service::Service;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use kunci_process::BoxedStream;
+use std::convert::Infallible;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tonic::body::Body;
+
+/// A silent client is pinged after this long. Its waiters leave their queues when it doesn't answer.
+const PING_AFTER: Duration = Duration::from_secs(10);
+const PONG_WITHIN: Duration = Duration::from_secs(20);
+/// A connection is closed when it has had no call from one look to the next. Clients dial again when they need one.
+const IDLE_LOOK_EVERY: Duration = Duration::from_secs(300);
+/// How long the calls of a connection that is being closed have to end.
+const CLOSE_WITHIN: Duration = Duration::from_secs(2);
+/// The most bytes of a call's metadata.
+const HEAD_BYTES_MAX: u32 = 16 << 10;
+/// What a client may send ahead, on one call and on all together.
+const CALL_WINDOW_BYTES: u32 = 64 << 10;
+const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
+
+/// Serves a connection to its end.
+pub(crate) async fn serve(node: &Arc<dyn DoorNode>, stream: BoxedStream, peer: &Arc<EtcdPeer>) {
+    let calls = ConnectionCalls { ended: CancellationToken::new(), running: TaskTracker::new() };
+    let _guard = calls.ended.clone().drop_guard();
+    let was_used = Arc::new(AtomicBool::new(false));
+    let service = GrpcService { node: node.clone(), peer: peer.clone(), was_used: was_used.clone() };
+    let connection = Builder::new(calls.clone())
+        .timer(TokioTimer::new())
+        .keep_alive_interval(PING_AFTER)
+        .keep_alive_timeout(PONG_WITHIN)
+        .max_concurrent_streams(CALLS_MAX)
+        .max_header_list_size(HEAD_BYTES_MAX)
+        .initial_stream_window_size(CALL_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        // The calls of one program often share a deadline, and are all cancelled at once.
+        .max_pending_accept_reset_streams(CALLS_MAX as usize)
+        // It would read the wall clock, and gRPC has no use for it.
+        .auto_date_header(false)
+        .serve_connection(TokioIo::new(stream), service);
+    let mut connection = pin!(connection);
+    let idle = async {
+        kunci_process::sleep(IDLE_LOOK_EVERY).await;
+        while was_used.swap(false, Ordering::Relaxed) || !calls.running.is_empty() {
+            kunci_process::sleep(IDLE_LOOK_EVERY).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = peer.overdrawn.cancelled() => {
+            let client = peer.client.address.map(tracing::field::display);
+            tracing::warn!(client, HELD_BYTES_MAX, "a client of the etcd door doesn't read its answers: it is cut off");
+            return;
+        }
+        served = connection.as_mut() => {
+            if let Err(error) = served {
+                tracing::debug!(%error, "a connection of the etcd door broke");
+            }
+            return;
+        }
+        () = peer.stop.cancelled() => {}
+        () = idle => {}
+    }
+    connection.as_mut().graceful_shutdown();
+    // The waiters that the stop has ended take their keys out of the queues while the node still serves.
+    let closed = futures::future::join(connection, peer.lasting_calls_ended());
+    drop(kunci_process::timeout(CLOSE_WITHIN, closed).await);
+}
+
+struct GrpcService {
+    node: Arc<dyn DoorNode>,
+    peer: Arc<EtcdPeer>,
+    was_used: Arc<AtomicBool>,
+}
+
+impl Service<Request<Incoming>> for GrpcService {
+    type Response = Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+
+    fn call(&self, request: Request<Incoming>) -> Self::Future {
+        self.was_used.store(true, Ordering::Relaxed);
+        let call = EtcdCall::new(self.node.clone(), self.peer.clone(), &request);
+        grpc::serve(call, request.map(Body::new)).map(Ok).boxed()
+    }
+}
+
+/// Runs the calls of one connection, and none of them for longer than the connection.
+#[derive(Clone)]
+struct ConnectionCalls {
+    ended: CancellationToken,
+    running: TaskTracker,
+}
+
+impl<F: Future<Output: Send> + Send + 'static> Executor<F> for ConnectionCalls {
+    fn execute(&self, call: F) {
+        let ended = self.ended.clone();
+        kunci_process::spawn(self.running.track_future(async move {
+            tokio::select! {
+                biased;
+                () = ended.cancelled() => {}
+                _ = call => {}
+            }
+        }));
+    }
+}

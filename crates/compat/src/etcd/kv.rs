@@ -1,0 +1,237 @@
+//! The service `KV`: each call is one transaction.
+//!
+//! Owns: compares and operations as kunci's, and their answers as etcd's. Never: reads a key outside of the transaction.
+
+use crate::etcd::call::EtcdCall;
+use crate::etcd::names;
+use crate::etcd::refusal::{
+    self, COMPACTED, DUPLICATE_KEY, FUTURE_REVISION, KEY_NOT_FOUND, TOO_MANY_OPERATIONS,
+};
+use crate::etcd::wire::{
+    CompareResult, CompareTarget, DeleteRangeRequest, DeleteRangeResponse, Kv, PutRequest, PutResponse,
+    RangeRequest, RangeResponse, RequestOp, ResponseHeader, ResponseOp, SortOrder, SortTarget, TxnCompare,
+    TxnRequest, TxnResponse,
+};
+use kunci_core::key::{
+    Compare, Compared, KeyLife, KeyOperation, KeyOrder, KeyRange, KeyView, OperationResult, Put, Relation,
+    TRANSACTION_SIZE_MAX,
+};
+use kunci_types::Revision;
+use std::cmp::Ordering;
+use std::ops::RangeInclusive;
+use tonic::Status;
+
+impl EtcdCall {
+    /// `Range`.
+    pub(crate) async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Status> {
+        let (result, revision) = self.operate(range(&request)?).await?;
+        match u64::try_from(request.revision).ok().filter(|at| *at > 0).map(|at| at.cmp(&revision.get())) {
+            Some(Ordering::Less) => Err(COMPACTED.into()),
+            Some(Ordering::Greater) => Err(FUTURE_REVISION.into()),
+            Some(Ordering::Equal) | None => Ok(range_answer(&request, result, self.header(revision))),
+        }
+    }
+
+    /// `Put`.
+    pub(crate) async fn put(&self, request: PutRequest) -> Result<PutResponse, Status> {
+        let (result, revision) = self.operate(put(&request)?).await?;
+        Ok(put_answer(&request, &result, self.header(revision)))
+    }
+
+    /// `DeleteRange`.
+    pub(crate) async fn delete_range(
+        &self,
+        request: DeleteRangeRequest,
+    ) -> Result<DeleteRangeResponse, Status> {
+        let (result, revision) = self.operate(delete(&request)?).await?;
+        Ok(delete_answer(&request, &result, self.header(revision)))
+    }
+
+    /// `Txn`.
+    pub(crate) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, Status> {
+        if request.compare.len() + request.success.len() + request.failure.len() > TRANSACTION_SIZE_MAX {
+            return Err(TOO_MANY_OPERATIONS.into());
+        }
+        let compares = request.compare.iter().map(compare).collect::<Result<_, _>>()?;
+        let transaction = self.transaction(compares, branch(&request.success)?, branch(&request.failure)?);
+        let (outcome, revision) = self.transact(transaction).await?;
+        let header = self.header(revision);
+        let taken = if outcome.succeeded { &request.success } else { &request.failure };
+        let responses = taken.iter().zip(outcome.results).map(|(asked, result)| {
+            let mut answer = ResponseOp::default();
+            if let Some(asked) = &asked.request_range {
+                answer.response_range = Some(range_answer(asked, result, header.clone()));
+            } else if let Some(asked) = &asked.request_put {
+                answer.response_put = Some(put_answer(asked, &result, header.clone()));
+            } else if let Some(asked) = &asked.request_delete_range {
+                answer.response_delete_range = Some(delete_answer(asked, &result, header.clone()));
+            }
+            answer
+        });
+        Ok(TxnResponse { responses: responses.collect(), succeeded: outcome.succeeded, header })
+    }
+
+    /// Carries out one operation.
+    pub(crate) async fn operate(
+        &self,
+        operation: KeyOperation,
+    ) -> Result<(OperationResult, Revision), Status> {
+        let (mut outcome, revision) =
+            self.transact(self.transaction(vec![], vec![operation], vec![])).await?;
+        Ok((outcome.results.pop().ok_or_else(refusal::unexpected_reply)?, revision))
+    }
+}
+
+fn compare(asked: &TxnCompare) -> Result<Compare, Status> {
+    let name = names::name(&asked.key)?;
+    if !asked.range_end.is_empty() {
+        return Err(refusal::not_served("a compare names a range of keys: compare each key by itself"));
+    }
+    let relation = match known(CompareResult::of(asked.result), "result")? {
+        CompareResult::Equal => Relation::Equal,
+        CompareResult::NotEqual => Relation::NotEqual,
+        CompareResult::Less => Relation::Less,
+        CompareResult::Greater => Relation::Greater,
+    };
+    // Every number of a key is above a negative one and below the largest, so the mirrored relation gives the same answer.
+    let number = |part: fn(u64) -> Compared, operand: i64| match (u64::try_from(operand), relation) {
+        (Ok(operand), _) => (relation, part(operand)),
+        (Err(_), Relation::Less) => (Relation::Greater, part(u64::MAX)),
+        (Err(_), Relation::Greater) => (Relation::Less, part(u64::MAX)),
+        (Err(_), Relation::Equal | Relation::NotEqual) => (relation, part(u64::MAX)),
+    };
+    let (relation, with) = match known(CompareTarget::of(asked.target), "target")? {
+        CompareTarget::Version => number(Compared::Version, asked.version),
+        CompareTarget::Create => number(Compared::Created, asked.create_revision),
+        CompareTarget::Mod => number(Compared::Changed, asked.mod_revision),
+        CompareTarget::Value => (relation, Compared::Value(names::value(&asked.value)?)),
+        CompareTarget::Lease => (relation, Compared::Session(names::session(asked.lease))),
+    };
+    Ok(Compare { name, relation, with })
+}
+
+fn known<T>(variant: Option<T>, field: &str) -> Result<T, Status> {
+    variant.ok_or_else(|| refusal::invalid(format_args!("{field} has a number that etcd doesn't define")))
+}
+
+/// The operations of one branch. etcd refuses a key that is written twice in either branch, taken or not.
+fn branch(asked: &[RequestOp]) -> Result<Vec<KeyOperation>, Status> {
+    let operations = asked.iter().map(operation).collect::<Result<Vec<_>, _>>()?;
+    for (at, operation) in operations.iter().enumerate() {
+        let KeyOperation::Put(put) = operation else { continue };
+        let writes_it = |(other_at, other): (usize, &KeyOperation)| match other {
+            KeyOperation::Put(other) => other_at != at && other.name == put.name,
+            KeyOperation::Delete(keys) => keys.scope().contains(&put.name),
+            KeyOperation::Range(_) => false,
+        };
+        if operations.iter().enumerate().any(writes_it) {
+            return Err(DUPLICATE_KEY.into());
+        }
+    }
+    Ok(operations)
+}
+
+fn operation(asked: &RequestOp) -> Result<KeyOperation, Status> {
+    match (&asked.request_range, &asked.request_put, &asked.request_delete_range, &asked.request_txn) {
+        // Whether the revision is the newest would be known only after the writes beside it.
+        (Some(asked), None, None, None) if asked.revision > 0 => Err(COMPACTED.into()),
+        (Some(asked), None, None, None) => range(asked),
+        (None, Some(asked), None, None) => put(asked),
+        (None, None, Some(asked), None) => delete(asked),
+        (None, None, None, Some(_)) => {
+            Err(refusal::not_served("a transaction is nested in another: send its compares in the outer one"))
+        }
+        (None, None, None, None) => Err(KEY_NOT_FOUND.into()),
+        _ => Err(refusal::invalid("an operation has several requests: expected one")),
+    }
+}
+
+fn put(asked: &PutRequest) -> Result<KeyOperation, Status> {
+    let name = names::name(&asked.key)?;
+    if asked.ignore_value || asked.ignore_lease {
+        return Err(refusal::not_served(
+            "a put has ignore_value or ignore_lease: send the value and the lease",
+        ));
+    }
+    let life = names::session(asked.lease).map_or(KeyLife::Endless, KeyLife::Session);
+    Ok(KeyOperation::Put(Put { name, value: names::value(&asked.value)?, life }))
+}
+
+fn put_answer(asked: &PutRequest, result: &OperationResult, header: Option<ResponseHeader>) -> PutResponse {
+    PutResponse { header, prev_kv: result.keys.first().filter(|_| asked.prev_kv).map(names::kv) }
+}
+
+fn delete(asked: &DeleteRangeRequest) -> Result<KeyOperation, Status> {
+    names::selection(&asked.key, &asked.range_end).map(KeyOperation::Delete)
+}
+
+fn delete_answer(
+    asked: &DeleteRangeRequest,
+    result: &OperationResult,
+    header: Option<ResponseHeader>,
+) -> DeleteRangeResponse {
+    let prev_kvs = result.keys.iter().filter(|_| asked.prev_kv).map(names::kv).collect();
+    DeleteRangeResponse { header, deleted: result.count.cast_signed(), prev_kvs }
+}
+
+/// The revisions between two of etcd's bounds, where 0 is no bound.
+fn between(min: i64, max: i64) -> RangeInclusive<u64> {
+    let bound = |number: i64| u64::try_from(number).unwrap_or(0);
+    bound(min)..=if max == 0 { u64::MAX } else { bound(max) }
+}
+
+fn range(asked: &RangeRequest) -> Result<KeyOperation, Status> {
+    let mut range = KeyRange::of(names::selection(&asked.key, &asked.range_end)?);
+    let is_descending = known(SortOrder::of(asked.sort_order), "sort_order")? == SortOrder::Descend;
+    let order = match (known(SortTarget::of(asked.sort_target), "sort_target")?, is_descending) {
+        (SortTarget::Key, false) => Some(KeyOrder::Name),
+        (SortTarget::Key, true) => Some(KeyOrder::NameDescending),
+        (SortTarget::Create, false) => Some(KeyOrder::OldestFirst),
+        (SortTarget::Create, true) => Some(KeyOrder::NewestFirst),
+        (SortTarget::Version | SortTarget::Mod | SortTarget::Value, _) => None,
+    };
+    if asked.count_only {
+        // etcd counts before it applies the bounds on revisions.
+        return Ok(KeyOperation::Range(KeyRange { limit: Some(0), ..range }));
+    }
+    range.created = between(asked.min_create_revision, asked.max_create_revision);
+    if let Some(order) = order {
+        range.order = order;
+        // Otherwise the limit waits until `range_answer` has sorted or left keys out.
+        if asked.min_mod_revision == 0 && asked.max_mod_revision == 0 {
+            range.limit = limit(asked);
+        }
+    }
+    Ok(KeyOperation::Range(range))
+}
+
+fn limit(asked: &RangeRequest) -> Option<u64> {
+    u64::try_from(asked.limit).ok().filter(|limit| *limit > 0)
+}
+
+fn range_answer(
+    asked: &RangeRequest,
+    result: OperationResult,
+    header: Option<ResponseHeader>,
+) -> RangeResponse {
+    let OperationResult { mut keys, count } = result;
+    let was_limited = count > keys.len() as u64 && !asked.count_only;
+    let changed = between(asked.min_mod_revision, asked.max_mod_revision);
+    keys.retain(|key| changed.contains(&key.changed.get()));
+    let ascending = |one: &KeyView, other: &KeyView| match SortTarget::of(asked.sort_target) {
+        Some(SortTarget::Version) => one.version.cmp(&other.version),
+        Some(SortTarget::Mod) => one.changed.cmp(&other.changed),
+        Some(SortTarget::Value) => one.value.cmp(&other.value),
+        Some(SortTarget::Key | SortTarget::Create) | None => Ordering::Equal,
+    };
+    let is_descending = asked.sort_order == SortOrder::Descend as i32;
+    keys.sort_by(|one, other| if is_descending { ascending(other, one) } else { ascending(one, other) });
+    let limit = limit(asked).and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+    let shown = |key| if asked.keys_only { Kv { value: vec![], ..names::kv(key) } } else { names::kv(key) };
+    RangeResponse {
+        header,
+        more: was_limited || keys.len() > limit,
+        kvs: keys.iter().take(limit).map(shown).collect(),
+        count: count.cast_signed(),
+    }
+}

@@ -1,0 +1,150 @@
+//! The service `Lease`. etcd's lease is kunci's session.
+//!
+//! Owns: seconds as milliseconds, drawn ids, and what is said of a session that isn't there. Never: rounds a time up.
+
+use crate::KeyAnswer;
+use crate::etcd::call::{EtcdCall, Messages};
+use crate::etcd::names;
+use crate::etcd::refusal::{self, LEASE_EXISTS, LEASE_NOT_FOUND, TTL_TOO_LARGE};
+use crate::etcd::wire::{
+    HeaderResponse, LeaseGrantRequest, LeaseLeasesResponse, LeaseName, LeaseResponse, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse,
+};
+use futures::{StreamExt as _, TryStreamExt as _};
+use kunci_core::key::{KeyLife, KeyOperation, KeyReply, KeyRequest, KeySelection, Put};
+use kunci_types::{Revision, SessionId, Ttl};
+use tonic::Status;
+
+/// etcd refuses a longer TTL. A shorter one that the policy doesn't allow is moved into its bounds.
+const TTL_SECONDS_MAX: i64 = 9_000_000_000;
+/// The keep-alives of one stream that are with the node at once. A client keeps all its sessions alive on one stream.
+const KEEP_ALIVES_AT_ONCE: usize = 128;
+
+impl EtcdCall {
+    /// `LeaseGrant`.
+    pub(crate) async fn lease_grant(&self, request: LeaseGrantRequest) -> Result<LeaseResponse, Status> {
+        if request.ttl > TTL_SECONDS_MAX {
+            return Err(TTL_TOO_LARGE.into());
+        }
+        let ttl = Ttl::from_ms(request.ttl.max(1).cast_unsigned() * 1_000);
+        let (id, answer) = match names::session(request.id) {
+            Some(id) => (id, self.ask(KeyRequest::BeginSession { id, ttl }).await?),
+            None => self.begin_drawn(ttl).await?,
+        };
+        match answer.reply {
+            KeyReply::Session(session) => {
+                let revision = self.pass_first_revision(id, answer.revision).await;
+                let ttl = seconds(session.ttl.as_ms());
+                Ok(LeaseResponse { header: self.header(revision), id: names::lease(id), ttl })
+            }
+            KeyReply::SessionExists => Err(LEASE_EXISTS.into()),
+            _ => Err(refusal::unexpected_reply()),
+        }
+    }
+
+    async fn begin_drawn(&self, ttl: Ttl) -> Result<(SessionId, KeyAnswer), Status> {
+        // 63 bits: clients take an id for a positive number.
+        let id = SessionId::new((random()? >> 1).max(1)).ok_or_else(refusal::unexpected_reply)?;
+        let mut answer = self.insist(&KeyRequest::BeginSession { id, ttl }).await;
+        if matches!(&answer, Ok(answer) if answer.reply == KeyReply::SessionExists) {
+            // Nobody else draws these bits: an earlier attempt took effect.
+            answer = self.insist(&KeyRequest::KeepAlive(id)).await;
+        }
+        Ok((id, answer.map_err(|problem| self.refusal(&problem))?))
+    }
+
+    /// Uses up revision 1 of a new cluster, which no key of etcd has.
+    ///
+    /// A candidate waits for the keys created up to its own revision less one. A bound of 0 means no bound, so with
+    /// revision 1 it would wait for itself.
+    async fn pass_first_revision(&self, session: SessionId, revision: Revision) -> Revision {
+        if revision > Revision::ZERO {
+            return revision;
+        }
+        let passed = async {
+            let name = names::name(format!("etcd/first-revision/{session}").as_bytes())?;
+            let put = Put { name: name.clone(), value: names::value(&[])?, life: KeyLife::Session(session) };
+            self.operate(KeyOperation::Put(put)).await?;
+            self.operate(KeyOperation::Delete(KeySelection::One(name))).await
+        };
+        // The session is there whatever becomes of this, and the key ends with it.
+        passed.await.map_or(revision, |(_, revision)| revision)
+    }
+
+    /// `LeaseRevoke`.
+    pub(crate) async fn lease_revoke(&self, request: LeaseName) -> Result<HeaderResponse, Status> {
+        let id = names::session(request.id).ok_or(LEASE_NOT_FOUND)?;
+        let answer = self.ask(KeyRequest::EndSession(id)).await?;
+        match answer.reply {
+            KeyReply::SessionEnded => Ok(HeaderResponse { header: self.header(answer.revision) }),
+            KeyReply::UnknownSession => Err(LEASE_NOT_FOUND.into()),
+            _ => Err(refusal::unexpected_reply()),
+        }
+    }
+
+    /// `LeaseKeepAlive`: one answer to each request, in their order.
+    pub(crate) fn lease_keep_alive(&self, requests: Messages<LeaseName>) -> Messages<LeaseResponse> {
+        let call = self.clone();
+        let answers = requests.map_ok(move |request| call.clone().keep_alive(request.id));
+        answers.map(async |answer| answer?.await).buffered(KEEP_ALIVES_AT_ONCE).boxed()
+    }
+
+    async fn keep_alive(self, lease: i64) -> Result<LeaseResponse, Status> {
+        let answer = |revision, ttl| Ok(LeaseResponse { header: self.header(revision), id: lease, ttl });
+        let Some(id) = names::session(lease) else { return answer(self.facts()?.revision, 0) };
+        match self.insist(&KeyRequest::KeepAlive(id)).await {
+            Ok(KeyAnswer { reply: KeyReply::Session(session), revision }) => {
+                answer(revision, seconds(session.ttl.as_ms()))
+            }
+            Ok(KeyAnswer { reply: KeyReply::UnknownSession, revision }) => answer(revision, 0),
+            Ok(_) => Err(refusal::unexpected_reply()),
+            Err(problem) => Err(self.refusal(&problem)),
+        }
+    }
+
+    /// `LeaseTimeToLive`.
+    pub(crate) async fn lease_time_to_live(
+        &self,
+        request: LeaseTimeToLiveRequest,
+    ) -> Result<LeaseTimeToLiveResponse, Status> {
+        let answer = match names::session(request.id) {
+            Some(id) => self.ask(KeyRequest::ReadSession(id)).await?,
+            None => KeyAnswer { reply: KeyReply::UnknownSession, revision: self.facts()?.revision },
+        };
+        let header = self.header(answer.revision);
+        let absent =
+            LeaseTimeToLiveResponse { header, id: request.id, ttl: -1, granted_ttl: 0, keys: vec![] };
+        match answer.reply {
+            KeyReply::Session(session) => Ok(LeaseTimeToLiveResponse {
+                ttl: seconds(session.remaining_ms),
+                granted_ttl: seconds(session.ttl.as_ms()),
+                keys: session.keys.iter().filter(|_| request.keys).map(|name| name.as_str().into()).collect(),
+                ..absent
+            }),
+            KeyReply::UnknownSession => Ok(absent),
+            _ => Err(refusal::unexpected_reply()),
+        }
+    }
+
+    /// `LeaseLeases`.
+    pub(crate) async fn lease_leases(&self) -> Result<LeaseLeasesResponse, Status> {
+        let answer = self.ask(KeyRequest::ListSessions).await?;
+        let KeyReply::Sessions(sessions) = answer.reply else { return Err(refusal::unexpected_reply()) };
+        let leases = sessions.into_iter().map(|id| LeaseName { id: names::lease(id) }).collect();
+        Ok(LeaseLeasesResponse { header: self.header(answer.revision), leases })
+    }
+}
+
+fn seconds(ms: u64) -> i64 {
+    (ms / 1_000).cast_signed()
+}
+
+/// 64 random bits.
+pub(crate) fn random() -> Result<u64, Status> {
+    kunci_process::random_u64().map_err(|error| {
+        refusal::own(
+            tonic::Code::Unavailable,
+            format_args!("the node has no random bits ({error}): ask another"),
+        )
+    })
+}

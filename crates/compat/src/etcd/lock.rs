@@ -1,0 +1,47 @@
+//! The service `v3lockpb.Lock`.
+//!
+//! etcd names a lock's key by its session alone, so an unlock that is late or repeated ends the next turn of that session.
+//! Here the key has a part that is drawn for each turn. Owns: that name. Never: the queue.
+
+use crate::etcd::call::EtcdCall;
+use crate::etcd::queue::{self, QueueKind, TURN_MARK};
+use crate::etcd::refusal::SESSION_EXPIRED;
+use crate::etcd::wire::{HeaderResponse, LockResponse, QueueRequest, UnlockRequest};
+use crate::etcd::{lease, names};
+use kunci_core::key::{KeyOperation, KeyRange, KeySelection};
+use tonic::Status;
+
+impl EtcdCall {
+    /// `Lock`.
+    pub(crate) async fn lock(&self, request: QueueRequest) -> Result<LockResponse, Status> {
+        let suffix = format!("{TURN_MARK}{:012x}", lease::random()? >> 16);
+        let request = QueueRequest { value: vec![], ..request };
+        let turn = self.take_turn(request, QueueKind { suffix, lost: SESSION_EXPIRED }).await?;
+        Ok(LockResponse { header: self.header(turn.revision), key: turn.key.name.as_str().into() })
+    }
+
+    /// `Unlock`.
+    pub(crate) async fn unlock(&self, request: UnlockRequest) -> Result<HeaderResponse, Status> {
+        let name = names::name(&request.key)?;
+        let last_part = name.as_str().rsplit_once('/').map_or("", |(_, part)| part);
+        let delete = vec![KeyOperation::Delete(KeySelection::One(name.clone()))];
+        let delete = self.transaction(vec![], delete, vec![]);
+        // Only the name of one turn can't come back, so only its delete may be repeated.
+        let (outcome, mut revision) = if last_part.contains(TURN_MARK) {
+            self.transact_insisting(&delete).await?
+        } else {
+            self.transact(delete).await?
+        };
+        if outcome.results.iter().all(|result| result.count == 0)
+            && i64::from_str_radix(last_part, 16).is_ok()
+        {
+            // The client has made up etcd's name of the key, and means whichever turn its session has.
+            let turns = KeyRange::of(names::prefix(&request.key)?);
+            let (found, _) = self.operate(KeyOperation::Range(turns)).await?;
+            for key in found.keys.into_iter().filter(|key| queue::is_key_of(key, name.as_str())) {
+                (_, revision) = self.operate(KeyOperation::Delete(KeySelection::One(key.name))).await?;
+            }
+        }
+        Ok(HeaderResponse { header: self.header(revision) })
+    }
+}

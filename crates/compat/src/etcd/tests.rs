@@ -1,0 +1,193 @@
+//! The door before a node whose every answer the test gives, on a paused clock.
+
+mod bounds;
+mod client;
+mod gateway;
+mod queue;
+mod streams;
+
+use crate::etcd::EtcdDoor;
+use crate::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+use client::Client;
+use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
+use futures::future::BoxFuture;
+use futures::{FutureExt as _, StreamExt as _};
+use kunci_api::{Code, Problem};
+use kunci_core::key::{
+    KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView, OperationResult, Transaction, TransactionOutcome,
+    ViewOf,
+};
+use kunci_types::{KeyValue, ResourceName, Revision, SessionId, ValueForm};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+type Asked = (KeyRequest, oneshot::Sender<DoorResult<KeyAnswer>>);
+type Watched = (KeySelection, Option<Revision>, UnboundedSender<DoorResult<KeyEvent>>);
+
+#[derive(Clone)]
+struct ScriptedNode {
+    asked: UnboundedSender<Asked>,
+    watched: UnboundedSender<Watched>,
+    leaderless: CancellationToken,
+    /// Lets every watch report progress.
+    far_ahead: CancellationToken,
+}
+
+impl DoorNode for ScriptedNode {
+    fn keys_for(&self, _: &DoorClient, _: Option<&str>) -> Arc<dyn Keys> {
+        Arc::new(self.clone())
+    }
+
+    fn leaderless(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.leaderless.cancelled())
+    }
+}
+
+impl Keys for ScriptedNode {
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>> {
+        let (answer, answered) = oneshot::channel();
+        drop(self.asked.unbounded_send((request, answer)));
+        Box::pin(async { answered.await.unwrap_or_else(|_| Err(problem(Code::NoLeader))) })
+    }
+
+    fn guess(&self, _: &ResourceName) -> Option<KeyView> {
+        None
+    }
+
+    fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
+        let (events, told) = unbounded();
+        drop(self.watched.unbounded_send((keys, after, events)));
+        let progress =
+            self.far_ahead.clone().cancelled_owned().map(|()| revision(9_000)).into_stream().boxed();
+        Box::pin(async { Ok(KeyWatch { revision: revision(10), events: told.boxed(), progress }) })
+    }
+
+    fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn cluster(&self) -> DoorResult<ClusterFacts> {
+        Err(problem(Code::NoLeader))
+    }
+}
+
+/// A connection of a client to a door, and the node's side of that door.
+struct Scene {
+    door: EtcdDoor,
+    client: Client,
+    asked: UnboundedReceiver<Asked>,
+    watched: UnboundedReceiver<Watched>,
+    leaderless: CancellationToken,
+    far_ahead: CancellationToken,
+    stop: CancellationToken,
+    connection: JoinHandle<()>,
+}
+
+/// Longer than anything that the door waits for within a call, and shorter than an idle connection lasts.
+const LONG: Duration = Duration::from_secs(60);
+
+impl Scene {
+    async fn new() -> Self {
+        let ((ask, asked), (watch, watched)) = (unbounded(), unbounded());
+        let [leaderless, far_ahead, stop] = <[CancellationToken; 3]>::default();
+        let door = EtcdDoor::new(Arc::new(ScriptedNode {
+            asked: ask,
+            watched: watch,
+            leaderless: leaderless.clone(),
+            far_ahead: far_ahead.clone(),
+        }));
+        let ((near, far), stopped) = (tokio::io::duplex(64 << 10), stop.clone());
+        let serving = door.clone();
+        let connection = kunci_process::spawn(async move {
+            serving.serve(Box::new(far), DoorClient::default(), stopped).await;
+        });
+        Self {
+            door,
+            client: Client::over(near).await,
+            asked,
+            watched,
+            leaderless,
+            far_ahead,
+            stop,
+            connection,
+        }
+    }
+
+    async fn request(&mut self) -> Asked {
+        soon(self.asked.next()).await.unwrap()
+    }
+
+    /// Answers the next request, a transaction, with the keys of each of its operations; none when its compares fail.
+    async fn transacts(&mut self, at: u64, results: Option<&[&[&KeyView]]>) -> Transaction {
+        let (KeyRequest::Transact(transaction), answer) = self.request().await else {
+            panic!("no transaction")
+        };
+        answer.send(Ok(transacted(at, results))).unwrap();
+        transaction
+    }
+
+    async fn watch(&mut self) -> Watched {
+        soon(self.watched.next()).await.unwrap()
+    }
+
+    async fn asks_no_more(&mut self) {
+        let asked = kunci_process::timeout(LONG, self.asked.next()).await;
+        assert!(asked.is_err(), "{asked:?}");
+    }
+}
+
+async fn soon<T>(future: impl Future<Output = T>) -> T {
+    kunci_process::timeout(LONG, future).await.unwrap()
+}
+
+fn transacted(at: u64, results: Option<&[&[&KeyView]]>) -> KeyAnswer {
+    let result = |keys: &&[&KeyView]| OperationResult {
+        keys: keys.iter().copied().cloned().collect(),
+        count: keys.len() as u64,
+    };
+    let (succeeded, results) = (results.is_some(), results.unwrap_or_default().iter().map(result).collect());
+    KeyAnswer {
+        reply: KeyReply::Transacted(TransactionOutcome { succeeded, results }),
+        revision: revision(at),
+    }
+}
+
+fn problem(code: Code) -> Box<Problem> {
+    Box::new(Problem::new(code, "scripted"))
+}
+
+fn revision(number: u64) -> Revision {
+    Revision::new(number).unwrap()
+}
+
+/// The key of a session in the queue `q`, created and last put at these revisions.
+fn key(session: u64, created: u64, changed: u64) -> KeyView {
+    KeyView {
+        name: ResourceName::parse(&format!("q/{session:x}")).unwrap(),
+        value: KeyValue::from_log(ValueForm::Plain, &[b'v'; 1_000]),
+        token: revision(created).token(),
+        changed: revision(changed),
+        version: if changed == created { 1 } else { 2 },
+        session: SessionId::new(session),
+        remaining_ms: None,
+        of: ViewOf::Key,
+    }
+}
+
+fn deleted(key: &KeyView, at: u64) -> DoorResult<KeyEvent> {
+    Ok(KeyEvent { revision: revision(at), before: Some(key.clone()), after: None })
+}
+
+#[test]
+fn the_page_names_each_path() {
+    let page = include_str!("../../../../docs/etcd.md");
+    for (grpc, gateway) in crate::etcd::method::EtcdMethod::PATHS {
+        let method = format!("`{}`", grpc.rsplit_once('/').unwrap().1);
+        let row = page.lines().find(|line| line.starts_with(&format!("| {method} |")));
+        let row = row.unwrap_or_else(|| panic!("no row for {method}"));
+        assert!(gateway.iter().all(|path| row.contains(&format!("`{path}`"))), "{row}");
+    }
+}

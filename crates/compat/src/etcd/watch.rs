@@ -1,0 +1,258 @@
+//! The service `Watch`: many watches on one stream.
+//!
+//! Owns: their ids, and the order of what the client is told of each. Never: keeps events; a watch that the client doesn't
+//! read falls behind the node's ring and ends as compacted.
+
+use crate::etcd::call::{EtcdCall, Messages};
+use crate::etcd::names;
+use crate::etcd::peer::PeerPlace;
+use crate::etcd::refusal::{self, COMPACTED, STOPPED};
+use crate::etcd::wire::{
+    Kv, KvEvent, KvEventType, WatchCreateRequest, WatchFilter, WatchRequest, WatchResponse,
+};
+use crate::{DoorResult, KeyWatch};
+use futures::StreamExt as _;
+use futures::stream::{self, AbortHandle, BoxStream, SelectAll};
+use kunci_api::{Code, Problem};
+use kunci_core::key::KeyEvent;
+use kunci_types::Revision;
+use std::collections::{BTreeMap, VecDeque};
+use tonic::Status;
+
+/// The id in an answer that is about no watch.
+const NO_WATCH: i64 = -1;
+/// etcd's text for an id that the stream has already.
+const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream";
+
+/// What the node says about one watch.
+enum Heard {
+    Event(DoorResult<KeyEvent>),
+    Progress(Revision),
+    Stopped,
+}
+
+/// One watch of a stream.
+struct OpenWatch {
+    wants_puts: bool,
+    wants_deletes: bool,
+    wants_previous: bool,
+    /// A client resumes a watch behind the last revision that it heard of, and the node must still have those events. Lock
+    /// recipes name a start revision and ask for no progress, so they get it unasked.
+    wants_progress: bool,
+    /// The client has been told every event up to this revision.
+    told: Revision,
+    end: AbortHandle,
+    _place: PeerPlace,
+}
+
+/// The watches of one stream.
+struct WatchStream {
+    call: EtcdCall,
+    /// None once the client has closed its half. Its watches go on.
+    requests: Option<Messages<WatchRequest>>,
+    open: BTreeMap<i64, OpenWatch>,
+    heard: SelectAll<BoxStream<'static, (i64, Heard)>>,
+    /// The answers to the last request or event.
+    answers: VecDeque<WatchResponse>,
+    next_id: i64,
+}
+
+impl EtcdCall {
+    /// `Watch`.
+    pub(crate) fn watch(&self, requests: Messages<WatchRequest>) -> Messages<WatchResponse> {
+        let watches = WatchStream {
+            call: self.clone(),
+            requests: Some(requests),
+            open: BTreeMap::new(),
+            heard: SelectAll::new(),
+            answers: VecDeque::new(),
+            next_id: 0,
+        };
+        let answers = stream::try_unfold(watches, async |mut watches| {
+            Ok(watches.next().await?.map(|answer| (answer, watches)))
+        });
+        answers.boxed()
+    }
+}
+
+impl WatchStream {
+    async fn next(&mut self) -> Result<Option<WatchResponse>, Status> {
+        loop {
+            if let Some(answer) = self.answers.pop_front() {
+                return Ok(Some(answer));
+            }
+            if self.requests.is_none() && self.open.is_empty() {
+                return Ok(None);
+            }
+            tokio::select! {
+                biased;
+                Some(request) = async { Some(self.requests.as_mut()?.next().await) } => match request {
+                    Some(request) => self.serve(request?).await?,
+                    None => self.requests = None,
+                },
+                Some((id, heard)) = self.heard.next() => match heard {
+                    Heard::Event(event) => self.tell(id, event)?,
+                    Heard::Progress(revision) => self.notify_progress(id, revision),
+                    Heard::Stopped => return Err(STOPPED.into()),
+                },
+                else => return Ok(None),
+            }
+            // Requests that get no answer and events that are left out may come without a pause.
+            tokio::task::coop::consume_budget().await;
+        }
+    }
+
+    async fn serve(&mut self, request: WatchRequest) -> Result<(), Status> {
+        if let Some(create) = request.create_request {
+            return self.create(&create).await;
+        }
+        if let Some(cancel) = request.cancel_request {
+            self.cancel(cancel.watch_id, WatchResponse::default());
+        } else if request.progress_request.is_some() {
+            // Each watch is at a revision of its own. One answer for all would move some of them past events.
+            let progress = self.open.iter().map(|(id, watch)| answer(&self.call, *id, watch.told));
+            self.answers.extend(progress);
+        }
+        Ok(())
+    }
+
+    async fn create(&mut self, request: &WatchCreateRequest) -> Result<(), Status> {
+        let asked = names::selection(&request.key, &request.range_end)
+            .and_then(|keys| Ok((keys, self.call.peer.watch()?)));
+        let (keys, place) = match asked {
+            Ok(asked) => asked,
+            Err(status) => return self.refuse(status.message()),
+        };
+        let Some(id) = self.id_for(request.watch_id) else { return self.refuse(DUPLICATE_ID) };
+        let start = u64::try_from(request.start_revision).ok().filter(|start| *start > 0);
+        let after = start.map(|start| Revision::new(start - 1).unwrap_or(Revision::MAX));
+        let KeyWatch { revision, events, progress } = match self.call.keys.watch(keys, after).await {
+            Ok(watch) => watch,
+            // etcd creates such a watch, and then ends it.
+            Err(problem) if problem.code == Code::Compacted => KeyWatch {
+                revision: self.revision(),
+                events: stream::iter([Err(problem)]).boxed(),
+                progress: stream::empty().boxed(),
+            },
+            // The node has too many watches. The others of this stream go on.
+            Err(problem) if problem.code == Code::Overloaded => return self.refuse(&self.reason(&problem)),
+            // Clients begin their watches anew on another stream after these; a watch that is cancelled is lost.
+            Err(problem) if refusal::passes(&problem) => return Err(unavailable(&problem)),
+            Err(problem) => return self.refuse(&self.reason(&problem)),
+        };
+        let events = events.map(Heard::Event).chain(stream::iter([Heard::Stopped]));
+        let (heard, end) = stream::abortable(stream::select(events, progress.map(Heard::Progress)));
+        self.heard.push(heard.map(move |heard| (id, heard)).boxed());
+        let wants = |filter: WatchFilter| !request.filters.contains(&(filter as i32));
+        let watch = OpenWatch {
+            wants_puts: wants(WatchFilter::NoPut),
+            wants_deletes: wants(WatchFilter::NoDelete),
+            wants_previous: request.prev_kv,
+            wants_progress: request.progress_notify || start.is_some(),
+            told: after.unwrap_or(revision),
+            end,
+            _place: place,
+        };
+        self.open.insert(id, watch);
+        self.answers.push_back(WatchResponse { created: true, ..answer(&self.call, id, revision) });
+        Ok(())
+    }
+
+    /// The id that the client asked for, if it is free, or the next free one for 0.
+    fn id_for(&mut self, asked: i64) -> Option<i64> {
+        if asked != 0 {
+            return (asked != NO_WATCH && !self.open.contains_key(&asked)).then_some(asked);
+        }
+        let id = (self.next_id..).find(|id| !self.open.contains_key(id))?;
+        self.next_id = id + 1;
+        Some(id)
+    }
+
+    fn refuse(&mut self, reason: &str) -> Result<(), Status> {
+        let refusal = answer(&self.call, NO_WATCH, self.revision());
+        let cancel_reason = reason.to_owned();
+        self.answers.push_back(WatchResponse { created: true, canceled: true, cancel_reason, ..refusal });
+        Ok(())
+    }
+
+    /// Ends a watch, if it is open, with the reason in `why`.
+    fn cancel(&mut self, id: i64, why: WatchResponse) {
+        let Some(watch) = self.open.remove(&id) else { return };
+        watch.end.abort();
+        let header = self.call.header(self.revision());
+        self.answers.push_back(WatchResponse { header, watch_id: id, canceled: true, ..why });
+    }
+
+    fn notify_progress(&mut self, id: i64, revision: Revision) {
+        let Some(watch) = self.open.get_mut(&id).filter(|watch| watch.told < revision) else { return };
+        watch.told = revision;
+        if watch.wants_progress {
+            self.answers.push_back(answer(&self.call, id, revision));
+        }
+    }
+
+    fn tell(&mut self, id: i64, heard: DoorResult<KeyEvent>) -> Result<(), Status> {
+        let mut why = WatchResponse::default();
+        match heard {
+            Ok(event) => {
+                let Some(watch) = self.open.get_mut(&id) else { return Ok(()) };
+                watch.told = event.revision;
+                if let Some(shown) = watch.shown(&event) {
+                    let events = vec![shown];
+                    self.answers
+                        .push_back(WatchResponse { events, ..answer(&self.call, id, event.revision) });
+                }
+                return Ok(());
+            }
+            Err(problem) if refusal::passes(&problem) => return Err(unavailable(&problem)),
+            Err(problem) if problem.code == Code::Compacted => {
+                // kunci watches after a revision, and etcd from one.
+                why.compact_revision = problem.oldest.unwrap_or(0).cast_signed() + 1;
+                why.cancel_reason = Status::from(COMPACTED).message().to_owned();
+            }
+            Err(problem) => why.cancel_reason = self.reason(&problem),
+        }
+        self.cancel(id, why);
+        Ok(())
+    }
+
+    /// Why a watch is cancelled. etcd spells refusals of access as Go prints a status, and its client compares that.
+    fn reason(&self, problem: &Problem) -> String {
+        let status = self.call.refusal(problem);
+        match problem.code {
+            Code::Unauthenticated | Code::Forbidden => {
+                format!("rpc error: code = {:?} desc = {}", status.code(), status.message())
+            }
+            _ => status.message().to_owned(),
+        }
+    }
+
+    fn revision(&self) -> Revision {
+        self.call.facts().map_or(Revision::ZERO, |facts| facts.revision)
+    }
+}
+
+impl OpenWatch {
+    /// The event as the client wants it, if it does.
+    fn shown(&self, event: &KeyEvent) -> Option<KvEvent> {
+        let (kind, kv) = match (&event.after, &event.before) {
+            (Some(key), _) if self.wants_puts => (KvEventType::Put, names::kv(key)),
+            (None, Some(key)) if self.wants_deletes => {
+                let mod_revision = event.revision.get().cast_signed();
+                (KvEventType::Delete, Kv { key: key.name.as_str().into(), mod_revision, ..Kv::default() })
+            }
+            _ => return None,
+        };
+        let prev_kv = event.before.as_ref().filter(|_| self.wants_previous).map(names::kv);
+        Some(KvEvent { kind: kind as i32, kv: Some(kv), prev_kv })
+    }
+}
+
+fn answer(call: &EtcdCall, watch_id: i64, revision: Revision) -> WatchResponse {
+    WatchResponse { header: call.header(revision), watch_id, ..WatchResponse::default() }
+}
+
+/// Ends a stream so that clients resume its watches. They would give up after etcd's text `no leader`.
+fn unavailable(problem: &Problem) -> Status {
+    refusal::own(tonic::Code::Unavailable, format_args!("the watch can't be served now: {}", problem.detail))
+}

@@ -1,0 +1,12 @@
+//! The protocols of other systems' lock clients, served on kunci's own locks.
+//!
+//! Each protocol is a module that serves one connection. It reaches its node only through [`DoorNode`] and [`Keys`], and
+//! keeps no state about locks.
+#![forbid(unsafe_code)]
+
+pub mod etcd;
+pub mod redis;
+
+mod node;
+
+pub use node::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};

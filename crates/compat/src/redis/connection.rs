@@ -1,0 +1,363 @@
+//! One client's connection.
+//!
+//! Owns: that commands take effect and are answered in their order, and what a connection is allowed in which state.
+//! Never: what a command does to keys.
+
+mod channels;
+mod flush;
+mod greeting;
+mod multi;
+mod scripting;
+mod waiting;
+mod wire;
+
+use crate::DoorClient;
+use crate::redis::RedisDoor;
+use crate::redis::answer::RedisAnswer;
+use crate::redis::command::KeyCommand;
+use crate::redis::decide::{KeyUser, OutcomeLost};
+use crate::redis::fault::{CommandFault, CommandResult, shown};
+use crate::redis::job::KeyJob;
+use crate::redis::limits::{ADMITTED_WITHIN, BATCH_MAX, COMMAND, IDLE_WITHIN, STRANGERS_COMMAND};
+use crate::redis::names::RedisDatabase;
+use crate::redis::script::OwnScripts;
+use bytes::Bytes;
+use channels::Subscriptions;
+use kunci_api::Problem;
+use kunci_process::BoxedStream;
+use multi::MultiState;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+pub(crate) use waiting::PopTurns;
+use wire::RespWire;
+
+/// Why a connection ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Hangup {
+    /// The client has closed it, or asked for that.
+    ClientLeft,
+    /// What the client sent is no command, or too much.
+    Unreadable,
+    /// It was silent, stopped within a command, or didn't read its answers.
+    TooSlow,
+    /// It proved no caller.
+    Stranger,
+    /// See [`OutcomeLost`].
+    OutcomeUnknown,
+    /// A subscriber would miss messages.
+    WatchEnded,
+    NodeStops,
+}
+
+impl From<OutcomeLost> for Hangup {
+    fn from(_: OutcomeLost) -> Self {
+        Self::OutcomeUnknown
+    }
+}
+
+/// Why a command of the connection has no answer of its own.
+enum Unanswered {
+    Fault(CommandFault),
+    Hangup(Hangup),
+}
+
+type Served<T = RedisAnswer> = Result<T, Unanswered>;
+
+impl From<CommandFault> for Unanswered {
+    fn from(fault: CommandFault) -> Self {
+        Self::Fault(fault)
+    }
+}
+
+impl From<Hangup> for Unanswered {
+    fn from(hangup: Hangup) -> Self {
+        Self::Hangup(hangup)
+    }
+}
+
+impl From<Box<Problem>> for Unanswered {
+    fn from(problem: Box<Problem>) -> Self {
+        CommandFault::of(&problem).map_or(Self::Hangup(Hangup::OutcomeUnknown), Self::Fault)
+    }
+}
+
+/// The state of one connection.
+pub(crate) struct RedisConnection {
+    door: RedisDoor,
+    client: DoorClient,
+    stop: CancellationToken,
+    id: u64,
+    wire: RespWire,
+    user: KeyUser,
+    /// What `CLIENT SETNAME` gave.
+    name: Option<Bytes>,
+    /// Until when the client may prove a caller; `None` once it has, or needn't.
+    stranger_until: Option<Instant>,
+    wrong_tokens: u32,
+    scripts: OwnScripts,
+    /// The commands that have arrived and aren't decided yet, in order.
+    jobs: Vec<KeyJob>,
+    multi: MultiState,
+    subscriptions: Subscriptions,
+}
+
+impl RedisConnection {
+    pub(crate) fn new(
+        door: RedisDoor,
+        stream: BoxedStream,
+        client: DoorClient,
+        stop: CancellationToken,
+    ) -> Self {
+        let (keys, owner) = (door.node.keys_for(&client, None), greeting::owner(&client, None));
+        Self {
+            id: door.next_connection_id(),
+            wire: RespWire::new(stream),
+            user: KeyUser { keys, owner, database: RedisDatabase::default() },
+            name: None,
+            stranger_until: Some(kunci_process::now() + ADMITTED_WITHIN),
+            wrong_tokens: 0,
+            scripts: OwnScripts::new(door.scripts.clone()),
+            jobs: Vec::new(),
+            multi: MultiState::default(),
+            subscriptions: Subscriptions::default(),
+            door,
+            client,
+            stop,
+        }
+    }
+
+    pub(crate) async fn serve(mut self) {
+        let hangup = loop {
+            if let Err(hangup) = self.turn().await {
+                break hangup;
+            }
+        };
+        tracing::debug!(connection = self.id, reason = ?hangup, "a connection of the Redis door ends");
+        if hangup != Hangup::TooSlow {
+            self.wire.close().await;
+        }
+    }
+
+    /// Answers every command that has arrived, and waits for more.
+    async fn turn(&mut self) -> Result<(), Hangup> {
+        loop {
+            let limits = if self.is_admitted() { COMMAND } else { STRANGERS_COMMAND };
+            match self.wire.next_command(limits) {
+                Ok(Some(words)) => self.take(words).await?,
+                Ok(None) => break,
+                Err(bad) => {
+                    self.decide_jobs().await?;
+                    self.wire.answer(&RedisAnswer::Error(format!("ERR Protocol error: {bad}")));
+                    return Err(Hangup::Unreadable);
+                }
+            }
+            if self.jobs.len() >= BATCH_MAX {
+                self.decide_jobs().await?;
+            }
+            self.wire.flush_if_much().await?;
+        }
+        self.decide_jobs().await?;
+        self.deliver_ready_messages()?;
+        self.wire.flush().await?;
+        self.wait_for_input().await
+    }
+
+    async fn wait_for_input(&mut self) -> Result<(), Hangup> {
+        let idle_at = self.subscriptions.is_empty().then(|| kunci_process::now() + IDLE_WITHIN);
+        let deadline = [self.stranger_until, self.wire.command_due(), idle_at].into_iter().flatten().min();
+        tokio::select! {
+            biased;
+            () = self.stop.cancelled() => Err(Hangup::NodeStops),
+            () = until(deadline) => Err(Hangup::TooSlow),
+            read = self.wire.read() => read,
+            message = self.subscriptions.next() => {
+                self.wire.answer(&message?);
+                Ok(())
+            }
+        }
+    }
+
+    /// Whether the client may send more than a greeting. The node checks each request on keys again.
+    fn is_admitted(&mut self) -> bool {
+        self.stranger_until.take_if(|_| self.user.keys.is_admitted());
+        self.stranger_until.is_none()
+    }
+
+    /// Refuses a command of a client that isn't admitted. The node records the denial, unless a wrong token was recorded:
+    /// clients send their first commands right behind `AUTH`.
+    fn admit(&mut self) -> CommandResult<()> {
+        if self.is_admitted() {
+            return Ok(());
+        }
+        let refusal = (self.wrong_tokens == 0).then(|| self.user.keys.cluster().err()).flatten();
+        Err(refusal
+            .and_then(|problem| CommandFault::of(&problem))
+            .unwrap_or_else(CommandFault::unauthenticated))
+    }
+
+    /// Queues a command on keys, or carries out one of the connection after those before it.
+    async fn take(&mut self, mut words: Vec<Bytes>) -> Result<(), Hangup> {
+        let name = words.remove(0).to_ascii_lowercase();
+        let bytes = words.iter().map(|word| size_of::<Bytes>() + word.len()).sum();
+        let job = match self.check(&name) {
+            Ok(()) => self.job(&name, &mut words),
+            Err(fault) => Some(Err(fault)),
+        };
+        let served = match job {
+            Some(job) if !self.multi.is_open() => {
+                self.jobs.push(job.unwrap_or_else(KeyJob::Failed));
+                return Ok(());
+            }
+            Some(job) => self.multi.queue(job, bytes).map(Some).map_err(Unanswered::Fault),
+            None => {
+                self.decide_jobs().await?;
+                self.carry_out(&name, &words).await
+            }
+        };
+        match served {
+            Ok(None) => {}
+            Ok(Some(answer)) => self.wire.answer(&answer),
+            Err(Unanswered::Fault(fault)) => self.wire.answer(&fault.into()),
+            Err(Unanswered::Hangup(hangup)) => return Err(hangup),
+        }
+        Ok(())
+    }
+
+    /// Whether the command is allowed in this state of the connection.
+    fn check(&mut self, name: &[u8]) -> CommandResult<()> {
+        if !matches!(name, b"auth" | b"hello" | b"quit" | b"reset") {
+            self.admit()?;
+        }
+        if self.only_listens()
+            && !matches!(name, b"subscribe" | b"unsubscribe" | b"ping" | b"quit" | b"reset")
+        {
+            return Err(CommandFault::mistake(format_args!(
+                "Can't execute '{}': only SUBSCRIBE / UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
+                shown(name)
+            )));
+        }
+        Ok(())
+    }
+
+    /// The command as a job; `None` for a command of the connection.
+    fn job(&mut self, name: &[u8], words: &mut Vec<Bytes>) -> Option<CommandResult<KeyJob>> {
+        if self.only_listens() {
+            return None;
+        }
+        if let Some(command) = KeyCommand::named(name) {
+            return Some(command.check(words).map(|()| KeyJob::Command(command, std::mem::take(words))));
+        }
+        match name {
+            b"eval" => Some(self.eval(words)),
+            b"evalsha" => Some(self.eval_by_hash(words)),
+            _ if self.multi.is_open() && !multi::is_never_queued(name) => {
+                Some(Err(CommandFault::unknown("command after MULTI", name)))
+            }
+            _ => None,
+        }
+    }
+
+    /// Carries out a command of the connection. Those that write their answers themselves give `None`.
+    async fn carry_out(&mut self, name: &[u8], words: &[Bytes]) -> Served<Option<RedisAnswer>> {
+        Ok(Some(match (name, words) {
+            (b"auth", [token] | [_, token]) => self.authenticate(token).await?,
+            (b"hello", _) => self.hello(words).await?,
+            (b"client", [word, rest @ ..]) => self.about_client(word, rest)?,
+            (b"info", _) => greeting::info(),
+            (b"time", []) => greeting::time(),
+            (b"command", _) => greeting::commands(words),
+            (b"select", [number]) => {
+                self.user.database = RedisDatabase::parse(number)?;
+                RedisAnswer::OK
+            }
+            (b"reset", []) => self.reset(),
+            (b"quit", _) => {
+                self.wire.answer(&RedisAnswer::OK);
+                return Err(Hangup::ClientLeft.into());
+            }
+            (b"script", [word, rest @ ..]) => self.about_scripts(word, rest)?,
+            (b"multi", []) => self.multi.open()?,
+            (b"exec", []) => self.exec().await?,
+            (b"discard", []) => self.multi.discard()?,
+            (b"watch", [_, ..]) => self.watch(words).await?,
+            (b"unwatch", []) => self.multi.unwatch(),
+            (b"blpop", [keys @ .., timeout]) if !keys.is_empty() => self.pop_waiting(keys, timeout).await?,
+            (b"subscribe", [_, ..]) => return self.subscribe(words).await.map(|()| None),
+            (b"unsubscribe", _) => {
+                self.unsubscribe(words);
+                return Ok(None);
+            }
+            (b"ping", [] | [_]) => channels::pong(words.first()),
+            (b"keys", [pattern]) => self.list_keys(pattern).await?,
+            (b"flushdb", [] | [_]) => self.flush_keys(Some(self.user.database)).await?,
+            (b"flushall", [] | [_]) => self.flush_keys(None).await?,
+            _ => {
+                let known = CONNECTION_COMMANDS.iter().find(|known| known.as_bytes() == name);
+                let unknown = || CommandFault::unknown("command", name);
+                return Err(known.map_or_else(unknown, |known| CommandFault::arguments(known)).into());
+            }
+        }))
+    }
+
+    /// Decides and answers the commands that are queued.
+    async fn decide_jobs(&mut self) -> Result<(), Hangup> {
+        while !self.jobs.is_empty() {
+            if self.stop.is_cancelled() {
+                return Err(Hangup::NodeStops);
+            }
+            let answers = self.user.decide(&self.jobs).await?;
+            self.jobs.drain(..answers.len());
+            for answer in answers {
+                self.wire.answer(&answer);
+                self.wire.flush_if_much().await?;
+            }
+            // A grant doesn't wait for the commit of the commands behind it.
+            self.wire.flush().await?;
+            // Scripts that touch no key wait for nothing, and would keep the thread.
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(())
+    }
+
+    /// Decides one job at once.
+    async fn decide(&mut self, job: &KeyJob) -> Served {
+        let answers = self.user.decide(std::slice::from_ref(job)).await.map_err(Hangup::from)?;
+        Ok(answers.into_iter().next().ok_or(Hangup::OutcomeUnknown)?)
+    }
+}
+
+/// The commands that are about the connection, or that wait.
+pub(crate) const CONNECTION_COMMANDS: [&str; 24] = [
+    "auth",
+    "hello",
+    "client",
+    "info",
+    "time",
+    "command",
+    "select",
+    "reset",
+    "quit",
+    "eval",
+    "evalsha",
+    "script",
+    "multi",
+    "exec",
+    "discard",
+    "watch",
+    "unwatch",
+    "blpop",
+    "subscribe",
+    "unsubscribe",
+    "ping",
+    "keys",
+    "flushdb",
+    "flushall",
+];
+
+/// Ends at `deadline`, if there is one.
+async fn until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => kunci_process::sleep_until(deadline).await,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,44 @@
+//! `EVAL`, `EVALSHA` and `SCRIPT`.
+//!
+//! Owns: their arguments. Never: runs a script; it becomes a job.
+
+use super::RedisConnection;
+use crate::redis::answer::RedisAnswer;
+use crate::redis::fault::{CommandFault, CommandResult};
+use crate::redis::job::KeyJob;
+use crate::redis::script::ScriptInput;
+use bytes::Bytes;
+
+impl RedisConnection {
+    pub(super) fn eval(&mut self, words: &[Bytes]) -> CommandResult<KeyJob> {
+        let [text, count, rest @ ..] = words else { return Err(CommandFault::arguments("eval")) };
+        let input = ScriptInput::parse(count, rest)?;
+        Ok(KeyJob::Script(self.scripts.load(text)?.0, input))
+    }
+
+    pub(super) fn eval_by_hash(&self, words: &[Bytes]) -> CommandResult<KeyJob> {
+        let [hash, count, rest @ ..] = words else { return Err(CommandFault::arguments("evalsha")) };
+        let input = ScriptInput::parse(count, rest)?;
+        Ok(match self.scripts.get(hash) {
+            Some(script) => KeyJob::Script(script, input),
+            None => {
+                KeyJob::Failed(CommandFault::Mistake("NOSCRIPT No matching script. Please use EVAL.".into()))
+            }
+        })
+    }
+
+    pub(super) fn about_scripts(&mut self, word: &[u8], rest: &[Bytes]) -> CommandResult {
+        match (word.to_ascii_lowercase().as_slice(), rest) {
+            (b"load", [text]) => Ok(RedisAnswer::text(self.scripts.load(text)?.1)),
+            (b"exists", [_, ..]) => Ok(RedisAnswer::List(
+                rest.iter().map(|hash| RedisAnswer::number(self.scripts.get(hash).is_some())).collect(),
+            )),
+            (b"flush", [] | [_]) => {
+                self.check_flush()?;
+                self.scripts.flush();
+                Ok(RedisAnswer::OK)
+            }
+            _ => Err(CommandFault::unknown("subcommand", word)),
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! The bytes of one connection, in both directions.
+//!
+//! Owns: how many of them are kept, and how long a client may take over a command or an answer. Never: what they say.
+
+use super::Hangup;
+use crate::redis::answer::{RedisAnswer, RespVersion};
+use crate::redis::frame::{BadFrame, FrameReader};
+use crate::redis::limits::{COMMAND, COMMAND_WITHIN, CommandSize, UNSENT_BYTES_MAX, WRITE_WITHIN};
+use bytes::{Bytes, BytesMut};
+use kunci_process::{BoxedStream, now, timeout};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::time::Instant;
+
+/// The room for one read: some dozen commands of a pipeline.
+const READ_BYTES: usize = 4 << 10;
+/// A word that hasn't arrived whole, or the commands behind one that waits.
+const UNREAD_BYTES_MAX: usize = COMMAND.bytes_max + READ_BYTES;
+/// A socket that is closed with unread bytes is reset, and its peer may lose the last answer.
+const LINGER: Duration = Duration::from_millis(100);
+
+pub(super) struct RespWire {
+    stream: BoxedStream,
+    pub(super) version: RespVersion,
+    unread: BytesMut,
+    frames: FrameReader,
+    /// Since when the rest of a command is waited for.
+    command_began: Option<Instant>,
+    unsent: Vec<u8>,
+}
+
+impl RespWire {
+    pub(super) fn new(stream: BoxedStream) -> Self {
+        Self {
+            stream,
+            version: RespVersion::Two,
+            unread: BytesMut::new(),
+            frames: FrameReader::default(),
+            command_began: None,
+            unsent: Vec::new(),
+        }
+    }
+
+    /// The next command among the bytes that have arrived.
+    pub(super) fn next_command(&mut self, size: CommandSize) -> Result<Option<Vec<Bytes>>, BadFrame> {
+        let words = self.frames.next(&mut self.unread, size)?;
+        if words.is_some() {
+            self.command_began = None;
+        }
+        Ok(words)
+    }
+
+    /// When the command that has begun must be whole.
+    pub(super) fn command_due(&mut self) -> Option<Instant> {
+        let has_begun = self.frames.is_within_command() || !self.unread.is_empty();
+        has_begun.then(|| *self.command_began.get_or_insert_with(now) + COMMAND_WITHIN)
+    }
+
+    /// Waits for more bytes. Nothing is lost when it is dropped.
+    pub(super) async fn read(&mut self) -> Result<(), Hangup> {
+        if self.unread.len() > UNREAD_BYTES_MAX {
+            return Err(Hangup::Unreadable);
+        }
+        self.unread.reserve(READ_BYTES);
+        match self.stream.read_buf(&mut self.unread).await {
+            Ok(1..) => Ok(()),
+            Ok(0) | Err(_) => Err(Hangup::ClientLeft),
+        }
+    }
+
+    pub(super) fn answer(&mut self, answer: &RedisAnswer) {
+        answer.write(self.version, &mut self.unsent);
+    }
+
+    pub(super) async fn flush_if_much(&mut self) -> Result<(), Hangup> {
+        if self.unsent.len() >= UNSENT_BYTES_MAX { self.flush().await } else { Ok(()) }
+    }
+
+    /// Writes the answers. No command is read meanwhile, so a client that doesn't read holds up only itself.
+    pub(super) async fn flush(&mut self) -> Result<(), Hangup> {
+        if self.unsent.is_empty() {
+            return Ok(());
+        }
+        let write = async {
+            self.stream.write_all(&self.unsent).await?;
+            self.stream.flush().await
+        };
+        let written = timeout(WRITE_WITHIN, write).await;
+        self.unsent.clear();
+        self.unsent.shrink_to(READ_BYTES);
+        written.map_err(|_| Hangup::TooSlow)?.map_err(|_| Hangup::ClientLeft)
+    }
+
+    /// Writes the last answers and ends the connection.
+    pub(super) async fn close(mut self) {
+        if self.flush().await.is_ok() {
+            let end = async {
+                self.stream.shutdown().await?;
+                tokio::io::copy(&mut self.stream, &mut tokio::io::sink()).await
+            };
+            drop(timeout(LINGER, end).await);
+        }
+    }
+}

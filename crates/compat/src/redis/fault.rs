@@ -1,0 +1,91 @@
+//! Why a command fails, in words that clients of Redis know.
+//!
+//! Owns: the first word of each error, and how a refusal of the node reads. Never: a value or an access token in a text.
+
+use crate::redis::answer::RedisAnswer;
+use kunci_api::{Applied, Code, Problem};
+use std::fmt::Display;
+
+/// The page that says what to do instead.
+const PAGE: &str = "docs/redis.md";
+/// Enough of a client's word to recognize it.
+const SHOWN_BYTES_MAX: usize = 48;
+
+/// The answer of a command, or why it has none.
+pub(crate) type CommandResult<T = RedisAnswer> = Result<T, CommandFault>;
+
+/// A command has failed. Each text is a whole error of RESP.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum CommandFault {
+    /// Redis fails here too. A script may catch it, and what the script wrote before stays written.
+    Mistake(String),
+    /// Redis would go on. No script expects that, so its whole run changes nothing.
+    Refused(String),
+}
+
+impl CommandFault {
+    pub(crate) fn mistake(text: impl Display) -> Self {
+        Self::Mistake(format!("ERR {text}"))
+    }
+
+    pub(crate) fn refused(text: impl Display) -> Self {
+        Self::Refused(format!("ERR kunci: {text}; see {PAGE}"))
+    }
+
+    pub(crate) fn syntax() -> Self {
+        Self::mistake("syntax error")
+    }
+
+    pub(crate) fn arguments(command: &str) -> Self {
+        Self::mistake(format_args!("wrong number of arguments for '{command}' command"))
+    }
+
+    pub(crate) fn wrong_type() -> Self {
+        Self::Mistake("WRONGTYPE Operation against a key holding the wrong kind of value".into())
+    }
+
+    /// Clients that probe for a command go by the first words.
+    pub(crate) fn unknown(kind: &str, word: &[u8]) -> Self {
+        Self::Refused(format!(
+            "ERR unknown {kind} '{}': kunci serves what locks need; see {PAGE}",
+            shown(word)
+        ))
+    }
+
+    pub(crate) fn unauthenticated() -> Self {
+        Self::Refused("NOAUTH Authentication required.".into())
+    }
+
+    pub(crate) fn contended() -> Self {
+        Self::Refused("TRYAGAIN kunci: other clients keep changing these keys; nothing was changed".into())
+    }
+
+    /// The error for a refusal of the node; `None` when the request may have taken effect, which no error can say.
+    pub(crate) fn of(problem: &Problem) -> Option<Self> {
+        let detail = &problem.detail;
+        Some(match problem.code {
+            _ if problem.applied == Applied::Unknown => return None,
+            _ if is_passing(problem) => Self::Refused(format!("LOADING kunci: {detail}")),
+            Code::Unauthenticated => Self::unauthenticated(),
+            Code::Forbidden => Self::Refused(format!("NOPERM kunci: {detail}; see {PAGE}")),
+            _ => Self::refused(detail),
+        })
+    }
+}
+
+impl From<CommandFault> for RedisAnswer {
+    fn from(fault: CommandFault) -> Self {
+        let (CommandFault::Mistake(text) | CommandFault::Refused(text)) = fault;
+        Self::Error(text)
+    }
+}
+
+/// Whether the refusal is about the moment, and not about the request.
+pub(crate) fn is_passing(problem: &Problem) -> bool {
+    matches!(problem.code, Code::NoLeader | Code::NoQuorum | Code::Overloaded | Code::RateLimited)
+}
+
+/// The beginning of a client's word, as printable text.
+pub(crate) fn shown(word: &[u8]) -> impl Display {
+    word[..word.len().min(SHOWN_BYTES_MAX)].escape_ascii()
+}

@@ -1,0 +1,138 @@
+//! Reads commands from the bytes of a connection.
+//!
+//! Owns: the one shape that clients send in RESP2 and RESP3, an array of bulk strings, and its bounds. Never: what a
+//! command means.
+//!
+//! No library is used. Those for RESP parse any value, nested to any depth, and begin again with each piece that arrives.
+//! A server has to refuse a length before it waits for the bytes, and to look at each byte once.
+
+use crate::redis::limits::CommandSize;
+use bytes::{Buf as _, Bytes, BytesMut};
+
+/// A sign, the digits of any length that is allowed, and the line's end.
+const HEADER_BYTES_MAX: usize = 16;
+
+/// Why no more commands can be read from a connection.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum BadFrame {
+    #[error("expected '{expected}', got '{}'", found.escape_ascii())]
+    Sign { expected: char, found: u8 },
+    #[error("invalid length: expected digits and CRLF")]
+    Length,
+    #[error("a command of {found} words: expected 1 to {max}")]
+    Words { found: usize, max: usize },
+    #[error("a command of more than {max} bytes")]
+    Large { max: usize },
+    #[error("a word is longer than its length says: expected CRLF")]
+    End,
+}
+
+/// The part of a command that has arrived.
+#[derive(Debug, Default)]
+pub(crate) struct FrameReader {
+    words: Vec<Bytes>,
+    /// How many words are still to come.
+    missing: usize,
+    bytes: usize,
+}
+
+impl FrameReader {
+    /// Takes the next whole command from `input`. It has at least one word.
+    pub(crate) fn next(
+        &mut self,
+        input: &mut BytesMut,
+        size: CommandSize,
+    ) -> Result<Option<Vec<Bytes>>, BadFrame> {
+        if self.missing == 0 {
+            let Some((count, header_bytes)) = header(input, b'*')? else { return Ok(None) };
+            if !(1..=size.words_max).contains(&count) {
+                return Err(BadFrame::Words { found: count, max: size.words_max });
+            }
+            input.advance(header_bytes);
+            (self.missing, self.bytes) = (count, 0);
+        }
+        while self.missing > 0 {
+            let Some((length, start)) = header(input, b'$')? else { return Ok(None) };
+            if self.bytes.saturating_add(length) > size.bytes_max {
+                return Err(BadFrame::Large { max: size.bytes_max });
+            }
+            let end = start + length;
+            match input.get(end..end + 2) {
+                None => return Ok(None),
+                Some(b"\r\n") => {}
+                Some(_) => return Err(BadFrame::End),
+            }
+            // A copy, so that a word that is kept doesn't keep the whole buffer.
+            self.words.push(Bytes::copy_from_slice(&input[start..end]));
+            input.advance(end + 2);
+            self.missing -= 1;
+            self.bytes += length;
+        }
+        Ok(Some(std::mem::take(&mut self.words)))
+    }
+
+    /// Whether a command has begun.
+    pub(crate) fn is_within_command(&self) -> bool {
+        self.missing > 0
+    }
+}
+
+/// The number in the line at the start of `input`, and the length of that line.
+fn header(input: &[u8], sign: u8) -> Result<Option<(usize, usize)>, BadFrame> {
+    let Some((&found, rest)) = input.split_first() else { return Ok(None) };
+    if found != sign {
+        return Err(BadFrame::Sign { expected: sign.into(), found });
+    }
+    let digits = rest.iter().take(HEADER_BYTES_MAX).take_while(|byte| byte.is_ascii_digit()).count();
+    match &rest[digits..] {
+        _ if digits + 3 > HEADER_BYTES_MAX => Err(BadFrame::Length),
+        [] | [b'\r'] => Ok(None),
+        [b'\r', b'\n', ..] => {
+            let number = str::from_utf8(&rest[..digits]).ok().and_then(|text| text.parse().ok());
+            Ok(Some((number.ok_or(BadFrame::Length)?, digits + 3)))
+        }
+        _ => Err(BadFrame::Length),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::redis::limits::{COMMAND, STRANGERS_COMMAND};
+
+    fn first(bytes: &[u8], size: CommandSize) -> Result<Option<Vec<Bytes>>, BadFrame> {
+        FrameReader::default().next(&mut bytes.into(), size)
+    }
+
+    #[test]
+    fn commands_are_the_same_wherever_their_bytes_are_cut() {
+        let bytes = b"*2\r\n$3\r\nGET\r\n$4\r\n\r\n*\xff\r\n*2\r\n$4\r\nECHO\r\n$0\r\n\r\n";
+        for piece in 1..=bytes.len() {
+            let (mut reader, mut input, mut read) = (FrameReader::default(), BytesMut::new(), Vec::new());
+            for piece in bytes.chunks(piece) {
+                input.extend_from_slice(piece);
+                while let Some(words) = reader.next(&mut input, COMMAND).unwrap() {
+                    read.push(words);
+                }
+            }
+            assert_eq!(read, [[&b"GET"[..], b"\r\n*\xff"], [b"ECHO", b""]]);
+            assert!(input.is_empty() && !reader.is_within_command());
+        }
+    }
+
+    #[test]
+    fn a_size_is_refused_before_its_bytes_arrive() {
+        assert_eq!(first(b"*1025\r\n", COMMAND), Err(BadFrame::Words { found: 1_025, max: 1_024 }));
+        assert_eq!(first(b"*2\r\n$1\r\na\r\n$1048576\r\n", COMMAND), Err(BadFrame::Large { max: 1 << 20 }));
+        assert_eq!(first(b"*2\r\n$1\r\na\r\n$1048575\r\n", COMMAND), Ok(None));
+        assert_eq!(first(b"*1\r\n$16385\r\n", STRANGERS_COMMAND), Err(BadFrame::Large { max: 16 << 10 }));
+        assert_eq!(first(b"*00000000000000", COMMAND), Err(BadFrame::Length));
+    }
+
+    #[test]
+    fn only_an_array_of_bulk_strings_is_a_command() {
+        for bad in ["PING\r\n", "*0\r\n", "*-1\r\n", "*\r\n", "*1\n", "*1\r\n*1\r\n", "*1\r\n$1\r\nab\r\n"] {
+            assert!(first(bad.as_bytes(), COMMAND).is_err(), "{bad:?}");
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! What the fuzz targets in `fuzz/` run. Each function panics when a rule is broken.
+//!
+//! Owns: those rules. Never: is part of a node; it is only built for fuzzing and for tests.
+
+use crate::redis::answer::{RedisAnswer, RespVersion};
+use crate::redis::command::KeyCommand;
+use crate::redis::draft::{NameSource, NameState};
+use crate::redis::frame::{BadFrame, FrameReader};
+use crate::redis::job::KeyJob;
+use crate::redis::limits::{NAMES_MAX, STEP_BYTES, STEPS_MAX, STRANGERS_COMMAND};
+use crate::redis::names::RedisDatabase;
+use crate::redis::script::{LuaScript, ScriptInput};
+use bytes::{Bytes, BytesMut};
+use kunci_core::key::{KeyView, ViewOf};
+use kunci_types::{KeyValue, ResourceName, Revision, ValueForm};
+
+/// The bytes of a connection: the same commands wherever they are cut, and each command on keys runs within its bounds.
+pub fn connection(bytes: &[u8]) {
+    let (commands, end) = frames(bytes, bytes.len().max(1));
+    assert_eq!((commands.clone(), end), frames(bytes, 1 + bytes.len() % 7));
+    for words in commands {
+        if let Some(command) = KeyCommand::named(&words[0]) {
+            run(&KeyJob::Command(command, words[1..].to_vec()));
+        }
+    }
+}
+
+/// The text of a script: it is refused, or it ends within its bounds. Says whether it was taken.
+pub fn script(text: &[u8]) -> bool {
+    let Ok(script) = LuaScript::parse(&Bytes::copy_from_slice(text)) else { return false };
+    let words = ["a", "b", "c", "1", "30000", "1", "publish", "100"].map(Bytes::from);
+    let script = std::sync::Arc::new(script);
+    let inputs = [b"3", b"1"].into_iter().flat_map(|count| ScriptInput::parse(count, &words));
+    inputs.for_each(|input| run(&KeyJob::Script(script.clone(), input)));
+    true
+}
+
+fn frames(bytes: &[u8], piece: usize) -> (Vec<Vec<Bytes>>, Option<BadFrame>) {
+    let (mut reader, mut input, mut commands) = (FrameReader::default(), BytesMut::new(), Vec::new());
+    for piece in bytes.chunks(piece) {
+        input.extend_from_slice(piece);
+        loop {
+            match reader.next(&mut input, STRANGERS_COMMAND) {
+                Ok(Some(words)) => commands.push(words),
+                Ok(None) => break,
+                Err(bad) => return (commands, Some(bad)),
+            }
+        }
+    }
+    (commands, None)
+}
+
+/// Runs a job where every name is free, blocked, a lease, or a key of each form.
+fn run(job: &KeyJob) {
+    let held = |form, bytes, of| {
+        NameState::Held(KeyView {
+            name: ResourceName::from_log("a"),
+            value: KeyValue::from_log(form, bytes),
+            token: Revision::FLOOR_MAX.token(),
+            changed: Revision::MAX,
+            version: 1,
+            session: None,
+            remaining_ms: Some(1_000),
+            of,
+        })
+    };
+    let keys = ValueForm::ALL.map(|form| match form {
+        ValueForm::Hash | ValueForm::List => held(form, b"\x01\x001\x01\x002\x09", ViewOf::Key),
+        ValueForm::Plain | ValueForm::Message => held(form, b"1", ViewOf::Key),
+    });
+    let native =
+        [held(ValueForm::Plain, b"1", ViewOf::Lease), NameState::Blocked { code: "closed", remaining_ms: 1 }];
+    for state in keys.into_iter().chain(native.clone()).chain([NameState::Free]) {
+        let (answer, footprint) = job.run(&mut Everywhere(state.clone()), RedisDatabase::default());
+        assert!(footprint.looked.len() <= NAMES_MAX && footprint.written.len() <= NAMES_MAX);
+        assert!(footprint.written.is_empty() || !native.contains(&state), "a lease is written to");
+        let mut values = footprint.written.values().flatten();
+        assert!(values.all(|(value, _)| value.as_bytes().len() <= KeyValue::BYTES_MAX));
+        let mut out = Vec::new();
+        answer.write(RespVersion::Two, &mut out);
+        assert!(out.len() <= STEPS_MAX * STEP_BYTES * 4);
+        if matches!(answer, RedisAnswer::Error(_) | RedisAnswer::Status(_)) {
+            assert_eq!(out.iter().position(|byte| *byte == b'\n'), Some(out.len() - 1));
+        }
+    }
+}
+
+/// One state for all names.
+struct Everywhere(NameState);
+
+impl NameSource for Everywhere {
+    fn state(&mut self, _: &ResourceName) -> NameState {
+        self.0.clone()
+    }
+
+    fn fact(&self, _: &ResourceName) -> Option<&NameState> {
+        Some(&self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    fn corpus(target: &str) -> Vec<Vec<u8>> {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/corpus").join(target);
+        std::fs::read_dir(folder).unwrap().map(|file| std::fs::read(file.unwrap().path()).unwrap()).collect()
+    }
+
+    #[test]
+    fn what_real_clients_sent_keeps_the_rules() {
+        corpus("redis_connection").iter().for_each(|bytes| super::connection(bytes));
+        // The others have sorted sets, or list keys.
+        assert!(corpus("redis_script").iter().filter(|text| super::script(text)).count() >= 25);
+    }
+}

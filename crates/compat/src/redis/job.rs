@@ -1,0 +1,66 @@
+//! What a client wants done in one step: a command, a script, or all that stood between `MULTI` and `EXEC`.
+//!
+//! Owns: what an error does to the writes before it. Never: asks the node.
+
+use crate::redis::answer::RedisAnswer;
+use crate::redis::command::{KeyCommand, pop_first};
+use crate::redis::draft::{Footprint, KeyDraft, NameSource};
+use crate::redis::fault::{CommandFault, CommandResult};
+use crate::redis::names::RedisDatabase;
+use crate::redis::script::{LuaScript, ScriptInput};
+use bytes::Bytes;
+use kunci_types::ResourceName;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// One atomic step. It may run any number of times before one run counts.
+pub(crate) enum KeyJob {
+    Command(&'static KeyCommand, Vec<Bytes>),
+    Script(Arc<LuaScript>, ScriptInput),
+    /// One try of `BLPOP` on these keys.
+    Pop(Vec<Bytes>),
+    Exec {
+        /// Each name of `WATCH`, with the revision of its last change at that time.
+        watched: BTreeMap<ResourceName, u64>,
+        jobs: Vec<Self>,
+    },
+    /// An error that is known already and has to wait for its turn.
+    Failed(CommandFault),
+}
+
+impl KeyJob {
+    /// What the job would answer and do, if the names were as `source` has them.
+    pub(crate) fn run(
+        &self,
+        source: &mut dyn NameSource,
+        database: RedisDatabase,
+    ) -> (RedisAnswer, Footprint) {
+        let mut draft = KeyDraft::new(source, database);
+        match self.on(&mut draft) {
+            Ok(answer) => (answer, draft.footprint),
+            Err(fault @ CommandFault::Mistake(_)) => (fault.into(), draft.footprint),
+            Err(fault @ CommandFault::Refused(_)) => (fault.into(), draft.footprint.without_writes()),
+        }
+    }
+
+    fn on(&self, draft: &mut KeyDraft<'_>) -> CommandResult {
+        match self {
+            Self::Command(command, arguments) => command.run(draft, arguments),
+            Self::Script(script, input) => script.run(draft, input),
+            Self::Pop(keys) => pop_first(draft, keys),
+            Self::Failed(fault) => Err(fault.clone()),
+            Self::Exec { watched, jobs } => {
+                for (name, changed) in watched {
+                    if draft.before(name)?.changed() != *changed {
+                        return Ok(RedisAnswer::NilList);
+                    }
+                }
+                let answers = jobs.iter().map(|job| match job.on(draft) {
+                    Err(mistake @ CommandFault::Mistake(_)) => Ok(mistake.into()),
+                    other => other,
+                });
+                Ok(RedisAnswer::List(answers.collect::<CommandResult<_>>()?))
+            }
+        }
+    }
+}

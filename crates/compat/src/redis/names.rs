@@ -1,0 +1,98 @@
+//! Maps the keys and channels of Redis on the names of resources.
+//!
+//! Owns: that no two of them get the same name. Never: rewrites a key; one that doesn't fit is refused.
+
+use crate::redis::command::integer;
+use crate::redis::fault::{CommandFault, CommandResult};
+use kunci_types::ResourceName;
+
+/// As many as Redis has by default.
+const DATABASES: u8 = 16;
+/// At the end, so that a right on a prefix covers the channels under it too.
+const CHANNEL_SUFFIX: &str = "#channel";
+
+/// A database of Redis. The keys of database 0 are names as they are, and those of database 1 begin with `db1/`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RedisDatabase(u8);
+
+impl RedisDatabase {
+    pub(crate) fn parse(word: &[u8]) -> CommandResult<Self> {
+        let number = u8::try_from(integer(word)?).ok().filter(|number| *number < DATABASES);
+        number.map(Self).ok_or_else(|| CommandFault::mistake("DB index is out of range"))
+    }
+
+    /// What its names begin with.
+    pub(crate) fn prefix(self) -> String {
+        if self.0 == 0 { String::new() } else { format!("db{}/", self.0) }
+    }
+
+    /// The name of one of its keys.
+    pub(crate) fn name(self, key: &[u8]) -> CommandResult<ResourceName> {
+        let key = text(key)?;
+        if key.ends_with(CHANNEL_SUFFIX) {
+            return Err(CommandFault::refused(format_args!(
+                "a name that ends with {CHANNEL_SUFFIX} is a channel's: choose another key"
+            )));
+        }
+        if let (0, Self(other @ 1..)) = (self.0, Self::of(key)) {
+            return Err(CommandFault::refused(format_args!(
+                "a name that begins with db{other}/ is in database {other}: SELECT {other} and leave that part out"
+            )));
+        }
+        ResourceName::parse(&(self.prefix() + key)).map_err(CommandFault::refused)
+    }
+
+    /// Its key that has this name, if the name is one of its own.
+    pub(crate) fn key(self, name: &ResourceName) -> Option<&str> {
+        let name = name.as_str();
+        let is_own = Self::of(name) == self && !name.ends_with(CHANNEL_SUFFIX);
+        is_own.then(|| name.strip_prefix(&self.prefix())).flatten()
+    }
+
+    fn of(name: &str) -> Self {
+        let number = name.strip_prefix("db").and_then(|rest| rest.split_once('/'));
+        number.and_then(|(number, _)| Self::parse(number.as_bytes()).ok()).unwrap_or_default()
+    }
+}
+
+/// The name of the key that carries a channel's messages. All databases share their channels, as in Redis.
+pub(crate) fn channel_name(channel: &[u8]) -> CommandResult<ResourceName> {
+    ResourceName::parse(&format!("{}{CHANNEL_SUFFIX}", text(channel)?)).map_err(CommandFault::refused)
+}
+
+fn text(key: &[u8]) -> CommandResult<&str> {
+    str::from_utf8(key).map_err(|fault| {
+        CommandFault::refused(format_args!(
+            "a name is not UTF-8 at byte {}: expected text",
+            fault.valid_up_to()
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn a_key_of_database_0_cannot_name_a_key_of_another() {
+        assert_eq!(RedisDatabase(1).name(b"x").unwrap().as_str(), "db1/x");
+        assert!(RedisDatabase(0).name(b"db1/x").is_err());
+        for own in ["db0/x", "db01/x", "db16/x", "db1", "db/x"] {
+            assert_eq!(RedisDatabase(0).name(own.as_bytes()).unwrap().as_str(), own);
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_name_belongs_to_one_key_or_one_channel(number in 0..3_u8, key in "(db[012]/|x|/|#channel){1,4}") {
+            let owners = |name: &ResourceName| -> Vec<(u8, String)> {
+                (0..DATABASES).filter_map(|n| Some((n, RedisDatabase(n).key(name)?.to_owned()))).collect()
+            };
+            if let Ok(name) = RedisDatabase(number).name(key.as_bytes()) {
+                prop_assert_eq!(owners(&name), [(number, key.clone())]);
+            }
+            prop_assert_eq!(owners(&channel_name(key.as_bytes()).unwrap()), []);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Scripts: the part of Lua that lock scripts use.
+//!
+//! Owns: that a script ends, within bounds on steps, depth and text, and that it means what it means in Redis or is
+//! refused. Never: a Lua machine. That would be C behind an open port, and locks need no functions, no libraries and no
+//! tables within tables.
+
+mod cache;
+mod evaluate;
+mod lex;
+mod parse;
+mod syntax;
+#[cfg(test)]
+mod tests;
+mod value;
+
+pub(crate) use cache::{OwnScripts, ScriptCache};
+
+use crate::redis::command::integer;
+use crate::redis::draft::KeyDraft;
+use crate::redis::fault::{CommandFault, CommandResult};
+use crate::redis::limits::{SCRIPT_BYTES_MAX, TEXT_BYTES_MAX};
+use bytes::Bytes;
+
+/// A script of which every word is known.
+#[derive(Debug)]
+pub(crate) struct LuaScript {
+    text: Bytes,
+    body: Vec<syntax::LuaStatement>,
+    /// How many variables it has, with `KEYS` and `ARGV`.
+    variables: usize,
+}
+
+impl LuaScript {
+    pub(crate) fn parse(text: &Bytes) -> CommandResult<Self> {
+        if text.len() > SCRIPT_BYTES_MAX {
+            return Err(CommandFault::refused(format_args!(
+                "the script has {} bytes: expected at most {SCRIPT_BYTES_MAX}",
+                text.len()
+            )));
+        }
+        let (body, variables) = parse::parse(lex::tokens(text)?)?;
+        Ok(Self { text: text.clone(), body, variables })
+    }
+
+    pub(crate) fn run(&self, draft: &mut KeyDraft<'_>, input: &ScriptInput) -> CommandResult {
+        // SELECT in a script lasts until its end.
+        let database = draft.database;
+        let answer = evaluate::run(self, draft, input);
+        draft.database = database;
+        answer
+    }
+}
+
+/// `KEYS` and `ARGV`.
+#[derive(Debug)]
+pub(crate) struct ScriptInput {
+    keys: Vec<Bytes>,
+    arguments: Vec<Bytes>,
+}
+
+impl ScriptInput {
+    /// From the number of keys, and the words after it.
+    pub(crate) fn parse(count: &[u8], words: &[Bytes]) -> CommandResult<Self> {
+        let count = usize::try_from(integer(count)?);
+        let count = count.map_err(|_| CommandFault::mistake("Number of keys can't be negative"))?;
+        let Some((keys, arguments)) = words.split_at_checked(count) else {
+            return Err(CommandFault::mistake("Number of keys can't be greater than number of args"));
+        };
+        words.iter().try_for_each(|word| check_text(word.len()))?;
+        Ok(Self { keys: keys.to_vec(), arguments: arguments.to_vec() })
+    }
+}
+
+fn check_text(bytes: usize) -> CommandResult<()> {
+    if bytes > TEXT_BYTES_MAX {
+        return Err(CommandFault::refused(format_args!(
+            "a text in a script has {bytes} bytes: expected at most {TEXT_BYTES_MAX}"
+        )));
+    }
+    Ok(())
+}
+
+/// A script can't be read from this line on.
+fn unreadable(line: usize, what: impl std::fmt::Display) -> CommandFault {
+    CommandFault::refused(format_args!("line {line} of the script: {what}"))
+}

@@ -1,0 +1,175 @@
+//! What a connection may do and take, by a paused clock.
+
+use super::FakeNode;
+use crate::redis::limits::{
+    ADMITTED_WITHIN, COMMAND_WITHIN, IDLE_WITHIN, QUEUED_MAX, WATCHES_MAX, WRITE_WITHIN,
+};
+use kunci_process::{now, since, sleep};
+use std::time::Duration;
+use tokio::io::AsyncWriteExt as _;
+
+/// Ends when every task waits.
+async fn settle() {
+    sleep(Duration::from_millis(50)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stranger_can_only_greet_and_not_for_long() {
+    let node = FakeNode::default();
+    node.world().required_token = Some("right");
+    let (mut client, began) = (node.connect(), now());
+    for command in ["PING", "GET k", "SCRIPT LOAD return", "INFO", "HELLO 3", "SUBSCRIBE c"] {
+        assert_eq!(client.ask(command).await, "-NOAUTH Authentication required.", "{command}");
+    }
+    sleep(ADMITTED_WITHIN / 2).await;
+    assert_eq!(client.ask("RESET").await, "+RESET");
+    assert_eq!((client.answer().await, since(began).as_secs()), ("closed".into(), ADMITTED_WITHIN.as_secs()));
+    let large = format!("ECHO {}", "a".repeat(20_000));
+    assert!(
+        node.connect().ask(&large).await.starts_with("-ERR Protocol error: a command of more than 16384")
+    );
+    assert!(node.connect().ask(&format!("AUTH right; {large}")).await.starts_with("+OK; aaa"));
+    assert_eq!(node.asked(), "");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_admits_until_reset_and_five_wrong_ones_end_the_connection() {
+    let node = FakeNode::default();
+    node.world().required_token = Some("right");
+    let mut client = node.connect();
+    assert!(
+        client.ask("HELLO 3 AUTH default right").await.starts_with("%7 server redis version 7.0.0 proto :3")
+    );
+    sleep(2 * ADMITTED_WITHIN).await;
+    assert!(client.ask("AUTH wrong; GET k").await.ends_with("disabled.; _"));
+    assert_eq!(client.ask("RESET; GET k").await, "+RESET; -NOAUTH Authentication required.");
+    assert!(client.ask("AUTH a; AUTH b; AUTH c; AUTH d; AUTH right").await.ends_with("disabled.; closed"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_command_that_trickles_and_a_silent_client_are_cut_off() {
+    let node = FakeNode::default();
+    let (mut slow, mut silent, began) = (node.connect(), node.connect(), now());
+    slow.0.write_all(b"*2\r\n$3\r\nGET\r\n$900\r\n").await.unwrap();
+    while slow.0.write_all(b"k").await.is_ok() {
+        sleep(Duration::from_secs(1)).await;
+    }
+    assert!((COMMAND_WITHIN..COMMAND_WITHIN + Duration::from_secs(2)).contains(&since(began)));
+    assert_eq!((silent.answer().await, since(began).as_secs()), ("closed".into(), IDLE_WITHIN.as_secs()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_reads_no_answers_is_read_no_more_and_cut_off() {
+    let (mut client, began) = (FakeNode::default().connect(), now());
+    let (command, mut sent) = (format!("*2\r\n$4\r\nECHO\r\n$1000\r\n{}\r\n", "a".repeat(1_000)), 0);
+    while client.0.write_all(command.as_bytes()).await.is_ok() {
+        sent += 1;
+        assert!(sent < 300, "the door keeps answers without a bound");
+    }
+    assert_eq!(since(began).as_secs(), WRITE_WITHIN.as_secs());
+}
+
+#[tokio::test(start_paused = true)]
+async fn commands_before_a_bad_frame_are_answered() {
+    let mut client = FakeNode::default().connect();
+    client.0.write_all(b"*1\r\n$4\r\nPING\r\nPING\r\n").await.unwrap();
+    assert_eq!(client.answer().await, "+PONG");
+    assert_eq!(client.answer().await, "-ERR Protocol error: expected '*', got 'P'");
+    assert_eq!(client.answer().await, "closed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_signal_goes_to_one_waiter_and_never_to_one_that_has_left() {
+    let node = FakeNode::default();
+    let (mut left, mut waiter) = (node.connect(), node.connect());
+    left.send("BLPOP signal 0").await;
+    settle().await;
+    waiter.send("BLPOP other signal 0; PING").await;
+    sleep(2 * IDLE_WITHIN).await;
+    drop(left);
+    let mut pusher = node.connect();
+    assert_eq!(pusher.ask("RPUSH signal one two").await, ":2");
+    assert_eq!((waiter.answer().await, waiter.answer().await), ("*2 signal one".into(), "+PONG".into()));
+    let mut left_at_once = node.connect();
+    left_at_once.send("BLPOP signal 0").await;
+    drop(left_at_once);
+    settle().await;
+    let began = now();
+    assert_eq!(pusher.ask("BLPOP signal 1.5; BLPOP signal 1.5").await, "*2 signal two; *-1");
+    assert_eq!(since(began).as_millis() / 100, 15);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_signal_costs_one_request_however_many_wait_and_every_waiter_gets_one() {
+    let node = FakeNode::default();
+    let (mut pusher, mut waiters) = (node.connect(), [(); 50].map(|()| node.connect()));
+    for waiter in &mut waiters {
+        waiter.send("BLPOP signal 0").await;
+    }
+    settle().await;
+    node.asked();
+    pusher.ask("LPUSH signal 1").await;
+    settle().await;
+    assert_eq!(node.asked(), "write write");
+    for _ in 0..7 {
+        pusher.ask("LPUSH signal 1 1 1 1 1 1 1").await;
+    }
+    for waiter in &mut waiters {
+        assert_eq!(waiter.answer().await, "*2 signal 1");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_gets_every_message_or_is_cut_off() {
+    let node = FakeNode::default();
+    let (mut old, mut new) = (node.connect(), node.connect());
+    assert_eq!(old.ask("SUBSCRIBE c; PING").await, "*3 subscribe c :1; *2 pong ");
+    assert!(old.ask("GET k").await.starts_with("-ERR Can't execute 'get'"));
+    assert!(new.ask("HELLO 3; SUBSCRIBE c; GET k").await.ends_with(">3 subscribe c :1; _"));
+    sleep(2 * IDLE_WITHIN).await;
+    node.connect().ask("SET c no; PUBLISH c 0; PUBLISH c 0").await;
+    for _ in 0..2 {
+        assert_eq!(
+            (old.answer().await, new.answer().await),
+            ("*3 message c 0".into(), ">3 message c 0".into())
+        );
+    }
+    assert_eq!(old.ask("UNSUBSCRIBE; PUBLISH c 1; PING").await, "*3 unsubscribe c :0; :0; +PONG");
+    node.world().watches.clear();
+    assert_eq!((new.answer().await, new.answer().await), (">3 message c 1".into(), "closed".into()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn channels_and_queued_commands_are_bounded() {
+    let node = FakeNode::default();
+    let channels: Vec<String> = (0..=WATCHES_MAX).map(|number| format!("SUBSCRIBE {number}")).collect();
+    let answers = node.connect().ask(&channels.join("; ")).await;
+    assert!(
+        answers.contains(&format!(":{WATCHES_MAX}; -ERR kunci: a connection can SUBSCRIBE")),
+        "{answers}"
+    );
+    let answers = node.connect().ask(&format!("MULTI; {}EXEC", "PING; ".repeat(QUEUED_MAX + 1))).await;
+    assert_eq!((answers.matches("+QUEUED").count(), answers.contains("-EXECABORT")), (QUEUED_MAX, true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_stops_ends_idle_and_waiting_connections() {
+    let node = FakeNode::default();
+    let (mut idle, mut waiter, began) = (node.connect(), node.connect(), now());
+    waiter.send("BLPOP signal 0").await;
+    settle().await;
+    node.world().stop.cancel();
+    assert_eq!([idle.answer().await, waiter.answer().await], ["closed"; 2]);
+    assert!(since(began) < Duration::from_secs(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_command_that_the_door_lists_is_known_and_flushing_is_off() {
+    let node = FakeNode::default();
+    for name in node.connect().ask("COMMAND LIST").await.split(' ').skip(1) {
+        assert!(!node.connect().ask(name).await.contains("unknown"), "{name}");
+    }
+    for command in ["KEYS *", "FLUSHDB", "FLUSHALL ASYNC", "SCRIPT FLUSH"] {
+        assert!(node.connect().ask(command).await.contains("--redis-flush"), "{command}");
+    }
+}

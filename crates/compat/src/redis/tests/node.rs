@@ -1,0 +1,241 @@
+//! A node whose keys are a map, and a client that talks to its door.
+
+use crate::redis::{RedisDoor, RedisSettings};
+use crate::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+use futures::future::BoxFuture;
+use futures::{FutureExt as _, StreamExt as _};
+use kunci_api::{Code, Problem};
+use kunci_core::key::{
+    Compared, KeyEvent, KeyLife, KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection, KeyView,
+    OperationResult, Put, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome, ViewOf,
+};
+use kunci_types::{NodeId, RaftTerm, ResourceName, Revision};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+/// Sees each transaction first, and may refuse it or change the keys.
+type Meddler = Box<dyn FnMut(&Transaction, &mut BTreeMap<ResourceName, KeyView>) -> Option<Problem> + Send>;
+
+#[derive(Default)]
+pub(crate) struct World {
+    pub(crate) keys: BTreeMap<ResourceName, KeyView>,
+    /// What guesses come from, when not from `keys`.
+    pub(crate) stale: Option<BTreeMap<ResourceName, KeyView>>,
+    pub(crate) meddler: Option<Meddler>,
+    pub(crate) required_token: Option<&'static str>,
+    pub(crate) stop: CancellationToken,
+    pub(crate) watches: Vec<(KeySelection, mpsc::UnboundedSender<KeyEvent>)>,
+    asked: Vec<&'static str>,
+    revision: u64,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct FakeNode {
+    world: Arc<Mutex<World>>,
+    token: Option<String>,
+    door: Arc<OnceLock<RedisDoor>>,
+}
+
+impl FakeNode {
+    pub(crate) fn world(&self) -> MutexGuard<'_, World> {
+        self.world.lock().unwrap()
+    }
+
+    /// `read` or `write` for each request since the last call.
+    pub(crate) fn asked(&self) -> String {
+        std::mem::take(&mut self.world().asked).join(" ")
+    }
+
+    pub(crate) fn connect(&self) -> Talker {
+        let (near, far) = tokio::io::duplex(64 << 10);
+        let door = self.door.get_or_init(|| RedisDoor::new(Arc::new(self.clone()), RedisSettings::default()));
+        let (door, stop) = (door.clone(), self.world().stop.clone());
+        drop(kunci_process::spawn(
+            async move { door.serve(Box::new(far), DoorClient::default(), stop).await },
+        ));
+        Talker(BufReader::new(near))
+    }
+
+    fn admit(&self) -> DoorResult<()> {
+        let is_proven = self.world().required_token.is_none_or(|token| self.token.as_deref() == Some(token));
+        is_proven.then_some(()).ok_or_else(|| Problem::new(Code::Unauthenticated, "no caller").into())
+    }
+}
+
+impl World {
+    fn transact(&mut self, transaction: &Transaction) -> DoorResult<TransactionOutcome> {
+        let Transaction { compares, then, otherwise, .. } = transaction;
+        assert!(compares.len() + then.len() + otherwise.len() <= TRANSACTION_SIZE_MAX);
+        let reads = then.iter().all(|operation| matches!(operation, KeyOperation::Range(_)));
+        self.asked.push(if reads { "read" } else { "write" });
+        if let Some(problem) = self.meddler.as_mut().and_then(|meddler| meddler(transaction, &mut self.keys))
+        {
+            return Err(problem.into());
+        }
+        let changed = |name| Compared::Changed(self.keys.get(name).map_or(0, |key| key.changed.get()));
+        let succeeded = compares.iter().all(|compare| compare.with == changed(&compare.name));
+        let results = if succeeded { then } else { otherwise }.iter().map(|operation| {
+            let before = match operation {
+                KeyOperation::Range(KeyRange { keys: KeySelection::One(name), .. }) => {
+                    self.keys.get(name).cloned()
+                }
+                KeyOperation::Delete(KeySelection::One(name)) => {
+                    let before = self.keys.remove(name);
+                    self.tell(name, before.as_ref(), None);
+                    before
+                }
+                KeyOperation::Put(put) => self.put(put),
+                other => panic!("{other:?}"),
+            };
+            OperationResult { count: before.iter().count() as u64, keys: before.into_iter().collect() }
+        });
+        Ok(TransactionOutcome { succeeded, results: results.collect() })
+    }
+
+    fn put(&mut self, Put { name, value, life }: &Put) -> Option<KeyView> {
+        self.revision += 1;
+        let (changed, before) = (Revision::new(self.revision).unwrap(), self.keys.get(name).cloned());
+        let key = KeyView {
+            name: name.clone(),
+            value: value.clone(),
+            token: before.as_ref().map_or(changed.token(), |key| key.token),
+            changed,
+            version: 1,
+            session: None,
+            remaining_ms: match life {
+                KeyLife::For(life) => Some(life.as_ms()),
+                KeyLife::Kept => before.as_ref().and_then(|key| key.remaining_ms),
+                _ => None,
+            },
+            of: ViewOf::Key,
+        };
+        self.tell(name, before.as_ref(), Some(&key));
+        self.keys.insert(name.clone(), key)
+    }
+
+    fn tell(&self, name: &ResourceName, before: Option<&KeyView>, after: Option<&KeyView>) {
+        let event = KeyEvent { revision: Revision::ZERO, before: before.cloned(), after: after.cloned() };
+        for (_, watch) in self.watches.iter().filter(|(keys, _)| *keys == KeySelection::One(name.clone())) {
+            drop(watch.send(event.clone()));
+        }
+    }
+}
+
+impl DoorNode for FakeNode {
+    fn keys_for(&self, _: &DoorClient, access_token: Option<&str>) -> Arc<dyn Keys> {
+        Arc::new(Self { token: access_token.map(str::to_owned), ..self.clone() })
+    }
+
+    fn leaderless(&self) -> BoxFuture<'_, ()> {
+        std::future::pending().boxed()
+    }
+}
+
+impl Keys for FakeNode {
+    fn ask(&self, request: KeyRequest) -> BoxFuture<'_, DoorResult<KeyAnswer>> {
+        let KeyRequest::Transact(transaction) = request else { panic!("{request:?}") };
+        Box::pin(async move {
+            // Other connections run while a request is on its way.
+            kunci_process::sleep(Duration::from_micros(1)).await;
+            self.admit()?;
+            let reply = KeyReply::Transacted(self.world().transact(&transaction)?);
+            Ok(KeyAnswer { reply, revision: Revision::ZERO })
+        })
+    }
+
+    fn guess(&self, name: &ResourceName) -> Option<KeyView> {
+        let world = self.world();
+        world.stale.as_ref().unwrap_or(&world.keys).get(name).cloned()
+    }
+
+    fn watch(&self, keys: KeySelection, _: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
+        let (sender, mut receiver) = mpsc::unbounded_channel();
+        self.world().watches.push((keys, sender));
+        let events = futures::stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok).boxed();
+        std::future::ready(Ok(KeyWatch {
+            revision: Revision::ZERO,
+            events,
+            progress: futures::stream::empty().boxed(),
+        }))
+        .boxed()
+    }
+
+    fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
+        std::future::ready(self.admit()).boxed()
+    }
+
+    fn cluster(&self) -> DoorResult<ClusterFacts> {
+        let (node_id, term) = (NodeId::new(1), RaftTerm::new(1));
+        let facts = ClusterFacts {
+            cluster_id: 1,
+            node_id,
+            leader: None,
+            term,
+            revision: Revision::ZERO,
+            state_bytes: 0,
+            members: vec![],
+        };
+        self.admit().map(|()| facts)
+    }
+}
+
+/// A client. Answers are their lines with spaces between them, without the lengths of texts; the end is `closed`.
+pub(crate) struct Talker(pub(crate) BufReader<DuplexStream>);
+
+impl Talker {
+    /// Sends commands, which `;` separates, at once.
+    pub(crate) async fn send(&mut self, commands: &str) {
+        let frames = commands.split("; ").map(|command| frame(&command.split(' ').collect::<Vec<_>>()));
+        drop(self.0.write_all(frames.collect::<String>().as_bytes()).await);
+    }
+
+    /// The answers to commands, which `;` separates too.
+    pub(crate) async fn ask(&mut self, commands: &str) -> String {
+        self.send(commands).await;
+        let mut answers = Vec::new();
+        for _ in commands.split("; ") {
+            answers.push(self.answer().await);
+        }
+        answers.join("; ")
+    }
+
+    /// Runs a script; `words` begin with the number of keys.
+    pub(crate) async fn eval(&mut self, script: &str, words: &str) -> String {
+        let words: Vec<&str> = ["EVAL", script].into_iter().chain(words.split(' ')).collect();
+        self.0.write_all(frame(&words).as_bytes()).await.unwrap();
+        self.answer().await
+    }
+
+    pub(crate) async fn answer(&mut self) -> String {
+        let (mut parts, mut missing) = (Vec::new(), 1);
+        while missing > 0 {
+            let mut line = String::new();
+            let read = kunci_process::timeout(Duration::from_secs(60 * 60), self.0.read_line(&mut line));
+            if read.await.expect("an answer comes, by the paused clock").unwrap() == 0 {
+                return "closed".to_owned();
+            }
+            match (&line[..1], line[1..].trim_end().parse::<usize>()) {
+                ("$", Ok(length)) => {
+                    let mut text = vec![0; length + 2];
+                    self.0.read_exact(&mut text).await.unwrap();
+                    line = String::from_utf8(text).unwrap();
+                }
+                ("*" | ">", Ok(count)) => missing += count,
+                ("%", Ok(count)) => missing += 2 * count,
+                _ => {}
+            }
+            parts.push(line.trim_end().to_owned());
+            missing -= 1;
+        }
+        parts.join(" ")
+    }
+}
+
+fn frame(words: &[&str]) -> String {
+    let body: String = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
+    format!("*{}\r\n{body}", words.len())
+}
