@@ -12,28 +12,31 @@ use std::path::{Path, PathBuf};
 /// The files that are taken whole, below `crates/`.
 const FILES: [&str; 22] = [
     "process/src/inline/task.rs",
-    "replica/src/access_in_force.rs",
-    "replica/src/batcher.rs",
-    "replica/src/call.rs",
-    "replica/src/clock.rs",
-    "replica/src/events.rs",
-    "replica/src/fair_queue.rs",
-    "replica/src/holders.rs",
-    "replica/src/late.rs",
+    "replica/src/state_machine/access_in_force.rs",
+    "replica/src/requests/batcher.rs",
+    "replica/src/requests/call.rs",
+    "replica/src/leadership/clock.rs",
+    "replica/src/state_machine/events.rs",
+    "replica/src/requests/fair_queue.rs",
+    "replica/src/state_machine/holders.rs",
+    "replica/src/requests/late.rs",
     "replica/src/lead.rs",
     "replica/src/leadership.rs",
     "replica/src/log_answer.rs",
     "replica/src/measures.rs",
-    "replica/src/observer.rs",
-    "replica/src/pending_calls.rs",
-    "replica/src/read.rs",
+    "replica/src/state_machine/observer.rs",
+    "replica/src/state_machine/pending_calls.rs",
+    "replica/src/requests/read.rs",
     "replica/src/state_machine.rs",
     "replica/src/state_machine/frozen_states.rs",
     "replica/src/state_machine/snapshot_maker.rs",
-    "replica/src/term.rs",
+    "replica/src/leadership/term.rs",
     "server/src/audit/denial_budget.rs",
     "server/src/audit/queue.rs",
 ];
+
+/// The directories that those files import from.
+const DIRECTORIES: [&str; 4] = ["leadership", "requests", "state_machine", "storage"];
 
 /// Of this file only [`REPLICA_METHODS`] are taken: the others need a disk and peers.
 const REPLICA: &str = "replica/src/replica.rs";
@@ -67,12 +70,27 @@ fn main() -> io::Result<()> {
 /// The file without its header, which `include!` can't take, and without its unit tests. Its child modules are its siblings here.
 fn includable(text: &str) -> String {
     let lines = text.lines().take_while(|line| *line != "#[cfg(test)]");
-    let changed = lines.map(|line| match line.strip_prefix("mod ") {
+    let changed = lines.map(|line| match line.trim_start_matches("pub(crate) ").strip_prefix("mod ") {
+        Some("clock_check;" | "log_length;") => "\n".to_owned(),
         Some(child) if child.ends_with(';') => format!("use crate::{child}\n"),
         _ if line.starts_with("//!") => "\n".to_owned(),
-        _ => format!("{line}\n"),
+        _ => format!(
+            "{}\n",
+            DIRECTORIES.iter().fold(line.to_owned(), |line, directory| flattened(&line, directory))
+        ),
     });
     changed.collect()
+}
+
+/// Every module is at the top of this crate, so `crate::requests::batcher` becomes `crate::batcher`.
+fn flattened(line: &str, directory: &str) -> String {
+    let prefix = format!("crate::{directory}::");
+    match line.split_once(&prefix) {
+        Some((before, path)) if path.starts_with(char::is_lowercase) && path.contains("::") => {
+            format!("{before}crate::{path}")
+        }
+        _ => line.to_owned(),
+    }
 }
 
 /// A race whose place is gone is left out. Its test fails then, and all other tests still run.

@@ -3,18 +3,18 @@
 //! Owns: everything that the rest of the replica may ask of either. Never: a decision; each call goes to one side.
 
 use crate::config::{AgreementSettings, ReplicaConfig};
-use crate::hand_over::HandsOver as _;
+use crate::leadership::term::InFlight;
 use crate::log_answer::Refusal;
-use crate::log_store::LogStore;
-use crate::member_report::MemberReport;
 use crate::members::ChangeRefused;
-use crate::membership::Membership;
+use crate::members::hand_over::HandsOver as _;
+use crate::members::member_report::MemberReport;
+use crate::members::membership::Membership;
 use crate::priority::Priority;
 use crate::quorum::{ProposedEntry, Quorum};
 use crate::raft_types::{EntryBytes, EntryReplies};
 use crate::replica_parts::ReplicaParts;
 use crate::state_machine::StateMachine;
-use crate::term::InFlight;
+use crate::storage::log_store::LogStore;
 use futures::future::BoxFuture;
 use kunci_transport::IncomingConnections;
 use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};

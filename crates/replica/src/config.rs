@@ -1,8 +1,8 @@
 //! The configuration of a replica, and the errors of opening one.
 
-use crate::data_folder::FolderError;
-use crate::log_store::LogOptions;
-use crate::observer::Observer;
+use crate::state_machine::observer::Observer;
+use crate::storage::data_folder::FolderError;
+use crate::storage::log_store::LogOptions;
 use kunci_transport::{ClusterId, Member, Peers, TlsError};
 use kunci_types::{AgreementName, NodeId};
 use std::path::PathBuf;

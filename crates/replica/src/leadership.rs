@@ -2,10 +2,14 @@
 //!
 //! Owns: publishing who leads, and asking for entries without commands. Never: decides who leads.
 
+pub(crate) mod clock;
+pub(crate) mod clock_check;
+pub(crate) mod term;
+
 use crate::lead::{Lead, NoLead};
+use crate::leadership::term::{LeaderPhase, LeaderTerm};
 use crate::raft_types::EntryBytes;
 use crate::state_machine::Machine;
-use crate::term::{LeaderPhase, LeaderTerm};
 use kunci_core::command::{Command, Entry, Provenance};
 use kunci_types::{ClusterTime, Revision};
 use std::sync::Arc;
@@ -73,7 +77,7 @@ impl Leadership {
         });
     }
 
-    /// Asks for an entry that carries the time, if one is due. To be called every [`crate::clock::SAMPLE_EVERY`].
+    /// Asks for an entry that carries the time, if one is due. To be called every [`crate::leadership::clock::SAMPLE_EVERY`].
     pub(crate) fn keep_time(&self) {
         // The clock is sampled each time, so that an idle log isn't taken for a stalled machine.
         let Some(now) = self.term.now() else { return };

@@ -1,5 +1,11 @@
 //! The answers to a change of the members, the leader or the feature level.
 
+pub(crate) mod feature_level;
+pub(crate) mod hand_over;
+pub(crate) mod member_health;
+pub(crate) mod member_report;
+pub(crate) mod membership;
+
 use crate::log_answer::Refusal;
 use kunci_core::reply::Repeated;
 use kunci_transport::{ClusterId, NodeVersion};

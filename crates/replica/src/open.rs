@@ -3,16 +3,16 @@
 //! Owns: the order of it. Never: starts a node as new beside data of an old one (see `data_folder`).
 
 use crate::agreement::{Agreement, AgreementInputs, Founded};
-use crate::batcher::Batcher;
-use crate::clock_check::ClockCheck;
 use crate::config::{OpenError, ReplicaConfig};
-use crate::data_folder::{DataFolder, Expected, Identity, Stores, identity_file};
-use crate::disk::DiskHealth;
 use crate::leadership::Leadership;
-use crate::log_length::LogLength;
+use crate::leadership::clock_check::ClockCheck;
 use crate::replica::{Replica, ReplicaResources};
 use crate::replica_parts::ReplicaParts;
+use crate::requests::batcher::Batcher;
+use crate::state_machine::log_length::LogLength;
 use crate::state_machine::{MachineState, StateMachine};
+use crate::storage::data_folder::{DataFolder, Expected, Identity, Stores, identity_file};
+use crate::storage::disk::DiskHealth;
 use futures::future::BoxFuture;
 use kunci_process::files;
 use kunci_transport::{IncomingConnections, Invited, LocalNode, PeerEndpoint, Roster};

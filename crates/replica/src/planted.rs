@@ -12,7 +12,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-pub use crate::log_store::record_content::{RecordContent, record};
+pub use crate::storage::log_store::record_content::{RecordContent, record};
 
 /// The behaviour that a bug may replace. The default methods behave as the product.
 pub trait Planted {

@@ -19,13 +19,13 @@ mod stream;
 
 use crate::agreement::{AgreementInputs, AgreementStatus, Founded, WrittenEntry};
 use crate::config::PrioritySettings;
-use crate::hand_over::Preference;
 use crate::log_answer::Refusal;
-use crate::log_store::LogStore;
-use crate::membership::Membership;
+use crate::members::hand_over::Preference;
+use crate::members::membership::Membership;
 use crate::raft_types::EntryBytes;
 use crate::replica_parts::ReplicaParts;
 use crate::status::BLOCKS_A_DAY_MAX;
+use crate::storage::log_store::LogStore;
 use block::Block;
 use history::NodeHistory;
 use kunci_core::LockTable;

@@ -12,7 +12,6 @@ mod members;
 mod metrics;
 pub(crate) mod network;
 mod proposing;
-pub mod raft_types;
 mod reports;
 mod runtime;
 mod settings;
@@ -21,8 +20,8 @@ mod succession;
 
 use crate::agreement::{AgreementInputs, AgreementStatus};
 use crate::lead::Lead;
-use crate::member_report::StateDigest;
-use crate::membership::Membership;
+use crate::members::member_report::StateDigest;
+use crate::members::membership::Membership;
 use crate::open::FOUNDER;
 use crate::raft_types::{LogId, TypeConfig};
 use crate::replica_parts::ReplicaParts;

@@ -5,8 +5,8 @@
 use crate::lead::Lead;
 use crate::measures::{Histogram, Measures};
 use crate::replica::Replica;
-use crate::snapshot_store::SnapshotFile;
 use crate::status::Readings;
+use crate::storage::snapshot_store::SnapshotFile;
 use kunci_types::ModeName;
 use std::time::Duration;
 

@@ -1,18 +1,18 @@
 //! One node's replica, as the rest of kunci uses it: propose, read, watch, leader, members, status.
 
-use crate::access_in_force::AccessInForce;
 use crate::agreement::Agreement;
-use crate::batcher::{Batcher, Proposal};
-use crate::data_folder::DataFolder;
-use crate::events::{Compacted, Watch};
-use crate::holders::LeaseEndSender;
 use crate::lead::Lead;
+use crate::leadership::term::LeaderPhase;
 use crate::log_answer::{LogAnswer, Refusal};
-use crate::log_store::LogWatch;
 use crate::members::{Added, ChangeRefused, Removal, Removed};
-use crate::pending_calls::PendingCalls;
 use crate::replica_parts::ReplicaParts;
-use crate::term::LeaderPhase;
+use crate::requests::batcher::{Batcher, Proposal};
+use crate::state_machine::access_in_force::AccessInForce;
+use crate::state_machine::events::{Compacted, Watch};
+use crate::state_machine::holders::LeaseEndSender;
+use crate::state_machine::pending_calls::PendingCalls;
+use crate::storage::data_folder::DataFolder;
+use crate::storage::log_store::LogWatch;
 use futures::future::BoxFuture;
 use kunci_core::command::{Command, Proof};
 use kunci_core::event::Event;

@@ -2,15 +2,15 @@
 //!
 //! Owns: the list of the parts, each of which keeps its own state. Never: who leads, or the order of entries; see `agreement`.
 
-use crate::clock_check::ClockCheck;
-use crate::disk::DiskHealth;
 use crate::duties::Duties;
 use crate::leadership::Leadership;
-use crate::log_length::LogLength;
-use crate::member_health::MemberHealth;
-use crate::member_report::MemberReport;
-use crate::snapshot_store::SnapshotStore;
+use crate::leadership::clock_check::ClockCheck;
+use crate::members::member_health::MemberHealth;
+use crate::members::member_report::MemberReport;
+use crate::state_machine::log_length::LogLength;
 use crate::state_machine::{Machine, MachineState};
+use crate::storage::disk::DiskHealth;
+use crate::storage::snapshot_store::SnapshotStore;
 use kunci_transport::{Dialer, LocalNode, Member, PeerConnection, Purpose, Roster};
 use kunci_types::NodeId;
 use std::io;

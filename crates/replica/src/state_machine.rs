@@ -2,18 +2,24 @@
 //!
 //! Owns: applying committed entries, and the way to and from snapshot files. Never: a decision; that is core's.
 
+pub(crate) mod access_in_force;
+pub(crate) mod events;
 mod frozen_states;
+pub(crate) mod holders;
+pub(crate) mod log_length;
+pub(crate) mod observer;
+pub(crate) mod pending_calls;
 mod snapshot_maker;
 
-use crate::access_in_force::AccessInForce;
-use crate::events::Events;
-use crate::holders::Holders;
 use crate::log_answer::{LogAnswer, Position};
 use crate::measures::Measures;
-use crate::observer::{ObservedContent, ObservedEntry, Observer};
-use crate::pending_calls::PendingCalls;
 use crate::raft_types::{self, EntryBytes, EntryReplies, LogId, Payload, SnapshotMeta, StoredMembership};
-use crate::snapshot_store::{SnapshotFile, SnapshotStore};
+use crate::state_machine::access_in_force::AccessInForce;
+use crate::state_machine::events::Events;
+use crate::state_machine::holders::Holders;
+use crate::state_machine::observer::{ObservedContent, ObservedEntry, Observer};
+use crate::state_machine::pending_calls::PendingCalls;
+use crate::storage::snapshot_store::{SnapshotFile, SnapshotStore};
 use frozen_states::FrozenStates;
 use kunci_core::command::{Command, Entry};
 use kunci_core::event::Event;

@@ -2,7 +2,7 @@
 
 use crate::agreement::AgreementStatus;
 use crate::lead::Lead;
-use crate::member_report::MemberReport;
+use crate::members::member_report::MemberReport;
 use crate::replica::Replica;
 use kunci_transport::{ClusterId, Member, NodeVersion};
 use kunci_types::{AgreementName, ClusterTime, LogIndex, ModeName, NodeId, NodeRole, RaftTerm, Revision};
@@ -96,7 +96,7 @@ pub struct Readings {
 /// A priority cluster that begins so many blocks of tokens a day has a fault, and would use them up within decades.
 pub const BLOCKS_A_DAY_MAX: usize = 100;
 /// With less than this many free bytes, new acquires are refused.
-pub const DISK_RESERVE_BYTES: u64 = crate::disk::RESERVE_BYTES;
+pub const DISK_RESERVE_BYTES: u64 = crate::storage::disk::RESERVE_BYTES;
 
 /// The status of a member, as this node knows it.
 #[derive(Clone, Debug)]

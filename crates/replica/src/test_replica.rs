@@ -6,11 +6,11 @@
 mod memory_files;
 
 use crate::config::{OpenError, ReplicaConfig};
+use crate::leadership::term::LeaderPhase;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::quorum::Quorum;
 use crate::raft_types::EntryBytes;
 use crate::replica::Replica;
-use crate::term::LeaderPhase;
 use futures::future::BoxFuture;
 use kunci_core::LockTable;
 use kunci_core::command::{Command, Entry, ForceRelease};

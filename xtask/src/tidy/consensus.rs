@@ -6,9 +6,11 @@ use crate::repo::TextFile;
 
 /// The module's own file and its folder both begin so.
 const HOME: &str = "crates/replica/src/quorum";
+/// The library's types under kunci's names, which the stores use too.
+const TYPES: &str = "crates/replica/src/raft_types.rs";
 
 pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {
-    if file.path.starts_with(HOME) || is_test_file(&file.path) {
+    if file.path.starts_with(HOME) || file.path == TYPES || is_test_file(&file.path) {
         return Vec::new();
     }
     let named = source.identifiers().filter(|(_, name)| *name == "openraft");
@@ -24,7 +26,7 @@ mod tests {
     #[test]
     fn the_library_is_found_outside_its_folder() {
         let text = "//! Head.\nuse openraft::Raft;\n";
-        assert_eq!(check("crates/replica/src/batcher.rs", text).len(), 1);
+        assert_eq!(check("crates/replica/src/requests/batcher.rs", text).len(), 1);
         assert!(check("crates/replica/src/quorum/log.rs", text).is_empty());
     }
 }

@@ -4,7 +4,7 @@
 
 use super::Priority;
 use super::standing::{NodeStanding, PriorityRole, Sighting, Sightings};
-use crate::member_report::MemberReport;
+use crate::members::member_report::MemberReport;
 use kunci_process::{sleep, timeout};
 use kunci_transport::{DialError, Frame, Frames, Peers, Purpose, RefusalCode};
 use kunci_types::NodeId;

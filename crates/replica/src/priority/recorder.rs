@@ -6,9 +6,9 @@
 use super::Priority;
 use super::block::Block;
 use super::history::Unwritten;
-use crate::log_store::LogStore;
 use crate::raft_types::{Entry, LogId, Payload, Vote};
 use crate::replica_parts::ReplicaParts;
+use crate::storage::log_store::LogStore;
 use kunci_types::LogIndex;
 use std::io;
 

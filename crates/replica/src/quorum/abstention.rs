@@ -5,7 +5,7 @@
 //! restarts. Never: ends by time (decision 42).
 
 use super::Quorum;
-use crate::member_report::MemberReport;
+use crate::members::member_report::MemberReport;
 use crate::raft_types::LogId;
 use kunci_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,8 +5,8 @@
 //! decides alone that this node is wrong.
 
 use super::Quorum;
-use crate::data_folder::mark_diverged;
-use crate::member_report::{MemberReport, StateDigest};
+use crate::members::member_report::{MemberReport, StateDigest};
+use crate::storage::data_folder::mark_diverged;
 use kunci_process::files::background_work;
 use kunci_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,13 +5,13 @@
 //! through the log.
 
 use super::{QUORUM_SILENT_MAX, Quorum};
-use crate::clock::SAMPLE_EVERY;
 use crate::lead::{Lead, NoLead};
+use crate::leadership::clock::SAMPLE_EVERY;
 use crate::leadership::own_entry;
+use crate::leadership::term::LeaderPhase;
 use crate::measures::Measures;
-use crate::membership::Membership;
+use crate::members::membership::Membership;
 use crate::raft_types::TypeConfig;
-use crate::term::LeaderPhase;
 use kunci_core::command::{Command, RaiseRevision};
 use kunci_process::timeout;
 use kunci_types::{NodeId, RaftTerm};

@@ -1,7 +1,7 @@
 //! The log as the consensus library drives it.
 
-use crate::log_store::LogStore;
 use crate::raft_types::{Entry, LogId, TypeConfig, Vote};
+use crate::storage::log_store::LogStore;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use std::fmt::Debug;

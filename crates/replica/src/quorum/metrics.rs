@@ -1,7 +1,7 @@
 //! What the consensus library's metrics say of the members.
 
 use super::QUORUM_SILENT_MAX;
-use crate::membership::{InForce, Membership};
+use crate::members::membership::{InForce, Membership};
 use crate::raft_types::TypeConfig;
 use kunci_transport::Member;
 use kunci_types::{LogIndex, NodeId};

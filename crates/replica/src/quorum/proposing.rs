@@ -5,9 +5,9 @@
 
 use super::Quorum;
 use crate::agreement::{AppendedEntry, WrittenEntry};
+use crate::leadership::term::InFlight;
 use crate::log_answer::Refusal;
 use crate::raft_types::{EntryBytes, LogId, TypeConfig};
-use crate::term::InFlight;
 use futures::future::BoxFuture;
 use kunci_process::timeout;
 use kunci_types::{LogIndex, RaftTerm};

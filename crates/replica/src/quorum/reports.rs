@@ -2,8 +2,8 @@
 
 use super::Quorum;
 use crate::lead::Lead;
-use crate::member_health::MemberHealth;
-use crate::member_report::{MemberReport, MemberReports};
+use crate::members::member_health::MemberHealth;
+use crate::members::member_report::{MemberReport, MemberReports};
 use kunci_types::NodeId;
 use std::sync::Arc;
 use std::time::Duration;

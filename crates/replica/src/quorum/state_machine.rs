@@ -1,8 +1,8 @@
 //! The state as the consensus library drives it.
 
 use crate::raft_types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
-use crate::snapshot_store::SnapshotFile;
 use crate::state_machine::{SnapshotMaker, StateMachine};
+use crate::storage::snapshot_store::SnapshotFile;
 use futures::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};

@@ -12,7 +12,7 @@
 
 use super::Raft;
 use super::abstention::Abstention;
-use crate::member_health::MemberHealth;
+use crate::members::member_health::MemberHealth;
 use crate::raft_types::Vote;
 use kunci_transport::Dialer;
 use kunci_types::NodeId;

@@ -4,7 +4,7 @@
 
 use crate::measures::Measures;
 use crate::raft_types::SnapshotMeta;
-use crate::snapshot_store::{SnapshotFile, SnapshotStore};
+use crate::storage::snapshot_store::{SnapshotFile, SnapshotStore};
 use kunci_process::files::background_work;
 use kunci_types::NodeId;
 use std::io;

@@ -3,11 +3,11 @@
 //! Owns: when a learner becomes a voter, finishing a change whose leader died, and noting new addresses of members.
 //! Never: adds or removes a member without being asked to.
 
-use crate::hand_over::{HandsOver as _, Preference};
-use crate::membership::Membership;
+use crate::leadership::term::LeaderPhase;
+use crate::members::hand_over::{HandsOver as _, Preference};
+use crate::members::membership::Membership;
 use crate::quorum::Quorum;
 use crate::quorum::metrics::matched;
-use crate::term::LeaderPhase;
 use kunci_transport::Member;
 use kunci_types::{LogIndex, NodeId};
 use openraft::ChangeMembers;

@@ -12,7 +12,7 @@ mod requests;
 use super::confirmations::Confirmations;
 use super::snapshot_link;
 use crate::raft_types::{Snapshot, TypeConfig, Vote};
-use crate::snapshot_store::SnapshotFile;
+use crate::storage::snapshot_store::SnapshotFile;
 use append_link::{AppendLink, Broken};
 use commit_notices::with_fewer_notices;
 use futures::Stream;

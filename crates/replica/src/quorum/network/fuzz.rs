@@ -5,7 +5,7 @@
 
 use super::frames::{ANSWER_BYTES_MAX, APPEND, check_append, check_term, untag};
 use super::snapshot_link::{self, SnapshotOffer, offset_and_bytes};
-use crate::member_report::MemberReports;
+use crate::members::member_report::MemberReports;
 use crate::raft_types::{Payload, TypeConfig};
 use bytes::Bytes;
 use kunci_core::command::Entry;

@@ -4,7 +4,7 @@
 
 use super::frames::{APPEND, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE};
 use super::snapshot_link::{ANSWER, OFFER, ReceiverAnswer, SnapshotOffer, piece};
-use crate::member_report::{MemberReport, MemberReports, StateDigest};
+use crate::members::member_report::{MemberReport, MemberReports, StateDigest};
 use crate::raft_types::{
     Entry, EntryBytes, LogId, Membership, Payload, SnapshotMeta, StoredMembership, TypeConfig, Vote,
 };

@@ -11,12 +11,12 @@ mod answers;
 mod appends;
 
 use super::snapshot_link::{self, PartialSnapshot};
-use crate::member_health::MemberHealth;
-use crate::member_report::{MemberReport, MemberReports};
+use crate::members::member_health::MemberHealth;
+use crate::members::member_report::{MemberReport, MemberReports};
 use crate::quorum::Raft;
 use crate::quorum::abstention::Abstention;
 use crate::quorum::succession::Succession;
-use crate::snapshot_store::SnapshotStore;
+use crate::storage::snapshot_store::SnapshotStore;
 use kunci_transport::{Dialer, Incoming, Purpose, Roster};
 use kunci_types::NodeId;
 use std::io;

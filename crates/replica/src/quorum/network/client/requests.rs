@@ -11,7 +11,7 @@ mod request_link;
 
 use super::super::frames::{PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE};
 use super::address_of;
-use crate::member_report::{MemberReport, MemberReports};
+use crate::members::member_report::{MemberReport, MemberReports};
 use crate::raft_types::TypeConfig;
 use kunci_process::timeout_at;
 use kunci_transport::{Dialer, Frame};

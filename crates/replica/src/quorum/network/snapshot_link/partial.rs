@@ -4,8 +4,8 @@
 //! file: a node follows one leader.
 
 use super::{HALF_KEPT_FOR, SnapshotOffer};
-use crate::disk::RESERVE_BYTES;
-use crate::snapshot_store::{SnapshotFile, SnapshotReceiver, SnapshotStore};
+use crate::storage::disk::RESERVE_BYTES;
+use crate::storage::snapshot_store::{SnapshotFile, SnapshotReceiver, SnapshotStore};
 use bytes::Bytes;
 use kunci_process::files::{Files, work};
 use kunci_process::sleep;

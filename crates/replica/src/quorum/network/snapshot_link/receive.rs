@@ -12,7 +12,7 @@ use super::{
     offset_and_bytes,
 };
 use crate::raft_types::{Snapshot, TypeConfig};
-use crate::snapshot_store::SnapshotFile;
+use crate::storage::snapshot_store::SnapshotFile;
 use kunci_process::files::work;
 use kunci_process::{sleep, timeout};
 use kunci_transport::{Frame, FrameWriter, Frames, PeerConnection};

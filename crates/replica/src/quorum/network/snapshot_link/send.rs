@@ -9,7 +9,7 @@ use super::{
     unexpected,
 };
 use crate::raft_types::{Snapshot, TypeConfig, Vote};
-use crate::snapshot_store::SnapshotFile;
+use crate::storage::snapshot_store::SnapshotFile;
 use kunci_process::files::work;
 use kunci_process::timeout;
 use kunci_transport::{DialError, Dialer, Frame, FrameWriter, Frames, Purpose};

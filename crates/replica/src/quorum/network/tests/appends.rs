@@ -141,7 +141,7 @@ async fn followers_note_that_they_hear_the_leader_and_answer_pulses() {
     let leader = cluster.leader().await;
     for other in cluster.others(leader) {
         assert_latency!(other.host.roster.silent_for(leader.id).unwrap() < Duration::from_millis(500));
-        let report = crate::member_report::MemberReport::default();
+        let report = crate::members::member_report::MemberReport::default();
         let reports =
             other.peer_requests.report(leader.id, "", &report, Duration::from_secs(1)).await.unwrap();
         assert_eq!(reports.leader, Some(other.id), "the test's leader answers who asked");

@@ -4,13 +4,13 @@ use super::super::client::{PeerNetworks, PeerRequests};
 use super::super::server::{RaftServer, serve};
 use super::super::snapshot_link::PartialSnapshot;
 use super::net::{Net, me, member, roster};
-use crate::log_store::{LogOptions, LogStore};
-use crate::member_report::MemberReports;
+use crate::members::member_report::MemberReports;
 use crate::quorum::Raft;
 use crate::quorum::abstention::Abstention;
 use crate::raft_types::EntryBytes;
-use crate::snapshot_store::SnapshotStore;
 use crate::state_machine::{Machine, StateMachine};
+use crate::storage::log_store::{LogOptions, LogStore};
+use crate::storage::snapshot_store::SnapshotStore;
 use kunci_core::command::{Acquire, Command, Entry, RequestIdFrom};
 use kunci_transport::{EndpointGuard, Incoming, Member, Purpose};
 use kunci_types::{

@@ -3,7 +3,7 @@
 use super::super::client::{PeerNetworks, PeerRequestError, PeerRequests};
 use super::super::frames::{PRE_VOTE, REFUSED, REPORT, VOTE, untag};
 use super::net::{Net, address, member};
-use crate::member_report::{MemberReport, MemberReports};
+use crate::members::member_report::{MemberReport, MemberReports};
 use crate::raft_types::{TypeConfig, Vote};
 use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Purpose};
 use kunci_types::NodeId;

@@ -3,7 +3,7 @@
 use super::super::frames::{APPEND, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE, check_append, untag};
 use super::cluster::Node;
 use super::net::{Net, address, roster};
-use crate::member_report::{MemberReport, MemberReports};
+use crate::members::member_report::{MemberReport, MemberReports};
 use crate::raft_types::{Entry, EntryBytes, LogId, Payload, TypeConfig, Vote};
 use bytes::Bytes;
 use kunci_transport::{Frame, Frames, Purpose};

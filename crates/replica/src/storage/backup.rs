@@ -6,7 +6,7 @@
 mod restore;
 
 use crate::log_answer::LogAnswer;
-use crate::snapshot_store::format::{FileHeader, SnapshotReader, SnapshotWriter};
+use crate::storage::snapshot_store::format::{FileHeader, SnapshotReader, SnapshotWriter};
 use bytes::Bytes;
 use kunci_core::{DecodeError, FEATURE_LEVEL, LockTable, Restore, Snapshot};
 use kunci_transport::ClusterId;

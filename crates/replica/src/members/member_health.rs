@@ -3,7 +3,7 @@
 //! Owns: keeping them while they are fresh. Never: decides who leads or votes; a
 //! report may be a second old. Only `quorum/abstention` reads them for an election, to learn that no voter has an entry.
 
-use crate::member_report::{MemberReport, MemberReports};
+use crate::members::member_report::{MemberReport, MemberReports};
 use kunci_types::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};

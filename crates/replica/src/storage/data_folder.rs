@@ -12,8 +12,8 @@ mod identity;
 mod lock;
 mod private;
 
-use crate::log_store::{LogOptions, LogStore, scan};
-use crate::snapshot_store::SnapshotStore;
+use crate::storage::log_store::{LogOptions, LogStore, scan};
+use crate::storage::snapshot_store::SnapshotStore;
 pub(crate) use diverged::mark_diverged;
 use durable::{make_folder, settle_names};
 pub(crate) use durable::{put_in_place, sync_folder};
@@ -201,5 +201,5 @@ fn existing_data(files: &dyn Files, path: &Path) -> Result<Option<String>, Folde
 }
 
 fn has_snapshots(files: &dyn Files, folder: &Path) -> Result<bool, FolderError> {
-    Ok(files.exists(folder) && !crate::snapshot_store::snapshot_files(files, folder)?.is_empty())
+    Ok(files.exists(folder) && !crate::storage::snapshot_store::snapshot_files(files, folder)?.is_empty())
 }

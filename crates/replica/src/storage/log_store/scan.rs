@@ -20,9 +20,9 @@
 
 use super::record::{Record, is_short_entry, may_be_record};
 use super::synced_mark::{SyncedEnd, SyncedMark};
-use crate::data_folder::{FolderError, doing, sync_folder};
 #[cfg(kunci_plants)]
 use crate::planted;
+use crate::storage::data_folder::{FolderError, doing, sync_folder};
 use kunci_process::files::{Access, Files};
 use std::io;
 use std::path::{Path, PathBuf};

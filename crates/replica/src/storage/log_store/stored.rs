@@ -5,8 +5,8 @@
 use super::content::EntryPlace;
 use super::record::Record;
 use super::scan::{LogFile, damage};
-use crate::data_folder::{FolderError, doing};
 use crate::raft_types::Entry;
+use crate::storage::data_folder::{FolderError, doing};
 use kunci_process::files::{Access, Files, OpenFile};
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@
 
 use super::scan::{BLOCK_BYTES, LogFile};
 use super::synced_mark::{SyncedEnd, SyncedMark};
-use crate::data_folder::{FolderError, doing, sync_folder};
+use crate::storage::data_folder::{FolderError, doing, sync_folder};
 use kunci_process::files::{Access, Files, OpenFile, at_once};
 use std::io;
 use std::path::{Path, PathBuf};

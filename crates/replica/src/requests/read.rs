@@ -2,12 +2,12 @@
 //!
 //! Owns: when a command is answered as a read. Never: its answer; `View::answer` gives that.
 
-use crate::batcher::Proposal;
 use crate::leadership::TIME_COMMITTED_EVERY_MS;
+use crate::leadership::term::LeaderTerm;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::replica::Replica;
+use crate::requests::batcher::Proposal;
 use crate::state_machine::Machine;
-use crate::term::LeaderTerm;
 use kunci_core::command::{AskKeys, Command};
 use kunci_core::key::{KeyRefusal, KeyReply, KeyRequest};
 use kunci_core::reply::Reply;

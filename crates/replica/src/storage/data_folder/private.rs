@@ -56,8 +56,8 @@ fn is_expected(path: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::data_folder::{DataFolder, Expected};
-    use crate::log_store::LogOptions;
+    use crate::storage::data_folder::{DataFolder, Expected};
+    use crate::storage::log_store::LogOptions;
     use std::fs::{self, Permissions};
     use std::os::unix::fs::PermissionsExt as _;
     use std::path::Path;

@@ -12,8 +12,8 @@
 //! cut, but it never says too much.
 
 use super::record::LogEnds;
-use crate::data_folder::{FolderError, doing, sync_folder};
 use crate::raft_types::{LogId, Vote};
+use crate::storage::data_folder::{FolderError, doing, sync_folder};
 use kunci_process::files::{Access, Files, OpenFile};
 use serde::{Deserialize, Serialize};
 use std::io;

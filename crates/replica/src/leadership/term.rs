@@ -2,7 +2,7 @@
 //!
 //! Owns: cluster time while this node leads, and the phase of its term. Never: decides who leads.
 
-use crate::clock::ClusterClock;
+use crate::leadership::clock::ClusterClock;
 use crate::log_answer::Refusal;
 use crate::measures::Counter;
 use kunci_types::{ClusterTime, RaftTerm};

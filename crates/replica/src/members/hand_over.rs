@@ -4,10 +4,10 @@
 //! Owns: when and to whom, and that nothing is proposed meanwhile. So no proposed command is lost, and calls hardly wait. If
 //! the target doesn't take over in time, this node goes on leading. Never: how the target takes over; each agreement has its way.
 
+use crate::leadership::term::LeaderPhase;
 use crate::log_answer::Refusal;
 use crate::members::ChangeRefused;
 use crate::replica_parts::ReplicaParts;
-use crate::term::LeaderPhase;
 use kunci_types::NodeId;
 use std::collections::BTreeMap;
 use std::time::Duration;

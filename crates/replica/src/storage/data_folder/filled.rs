@@ -6,8 +6,8 @@
 use super::durable::{make_folder, settle_names};
 use super::lock::FolderLock;
 use super::{DataFolder, FolderError, Identity, Stores, doing, private};
-use crate::log_store::{LogOptions, LogStore};
-use crate::snapshot_store::SnapshotStore;
+use crate::storage::log_store::{LogOptions, LogStore};
+use crate::storage::snapshot_store::SnapshotStore;
 use kunci_process::files::{self, Files};
 use std::path::Path;
 use std::sync::Arc;

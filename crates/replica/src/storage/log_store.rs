@@ -19,10 +19,10 @@ mod synced_mark;
 mod watch;
 mod writer;
 
-use crate::data_folder::{FolderError, Started, doing};
-use crate::disk::Syncs;
 use crate::measures::Counter;
 use crate::raft_types::{Entry, LogId, Vote};
+use crate::storage::data_folder::{FolderError, Started, doing};
+use crate::storage::disk::Syncs;
 use kunci_process::files;
 use log::Log;
 use record::{LogEnds, Record};

@@ -3,10 +3,10 @@
 //! Owns: what follows when a call ends early: its waiter is detached, and a grant that wasn't delivered is abandoned
 //! after the waiter grace. Never: abandons a grant whose answer was delivered.
 
+use crate::leadership::term::LeaderPhase;
 use crate::log_answer::{LogAnswer, Refusal};
-use crate::pending_calls::AcquireAnswer;
 use crate::replica::Replica;
-use crate::term::LeaderPhase;
+use crate::state_machine::pending_calls::AcquireAnswer;
 use kunci_core::RequestKey;
 use kunci_core::command::{Abandon, Acquire, Command, Departure, Detach};
 use kunci_core::reply::{AcquireReply, DetachReply, Grant, Reply};

@@ -7,8 +7,8 @@
 mod file;
 pub(crate) mod format;
 
-use crate::data_folder::{FolderError, doing, put_in_place, sync_folder};
 use crate::raft_types::SnapshotMeta;
+use crate::storage::data_folder::{FolderError, doing, put_in_place, sync_folder};
 use file::{FileReader, FileWriter, in_file};
 pub use file::{SnapshotChunks, SnapshotFile, SnapshotReceiver};
 pub use format::CHUNK_BYTES_MAX;

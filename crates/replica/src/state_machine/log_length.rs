@@ -3,10 +3,10 @@
 //! Owns: when a snapshot is made, and when the entries in it are purged. Never: writes a snapshot, or removes a file.
 
 use crate::config::ReplicaConfig;
-use crate::disk::DiskHealth;
 use crate::raft_types::LogId;
-use crate::snapshot_store::SnapshotStore;
 use crate::state_machine::Machine;
+use crate::storage::disk::DiskHealth;
+use crate::storage::snapshot_store::SnapshotStore;
 use std::sync::Arc;
 
 /// With a nearly full disk snapshots are made more often, since they allow files of the log to be removed.

@@ -8,13 +8,13 @@
 
 use crate::agreement::{Agreement, WrittenEntry};
 use crate::config::{BatchLimits, ReplicaConfig};
-use crate::fair_queue::{FairQueue, NotQueued, Weighted};
-use crate::late::LateAcquires;
 use crate::leadership::Leadership;
 use crate::log_answer::{LogAnswer, Refusal};
 use crate::measures::Measures;
 use crate::raft_types::{EntryBytes, EntryReplies};
-use crate::read::UnchangedAnswers;
+use crate::requests::fair_queue::{FairQueue, NotQueued, Weighted};
+use crate::requests::late::LateAcquires;
+use crate::requests::read::UnchangedAnswers;
 use crate::state_machine::Machine;
 use kunci_core::command::{Command, Entry, Provenance};
 use kunci_core::key::{KeyOperation, KeySelection, Transaction};

@@ -4,9 +4,9 @@
 //! `LockTable::after_restore` decides that.
 
 use super::Backup;
-use crate::data_folder::{DataFolder, FolderError, Identity, Stores, doing, draw_cluster_id};
 use crate::open::FOUNDER;
 use crate::raft_types::{LogId, Membership, SnapshotMeta, StoredMembership, Vote};
+use crate::storage::data_folder::{DataFolder, FolderError, Identity, Stores, doing, draw_cluster_id};
 use kunci_core::LockTable;
 use kunci_transport::{ClusterId, Member};
 use kunci_types::{AgreementName, CloseFor, Revision, WallTime};

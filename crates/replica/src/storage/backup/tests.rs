@@ -3,7 +3,7 @@
 use super::*;
 use crate::log_answer::Position;
 use crate::raft_types::SnapshotMeta;
-use crate::snapshot_store::format::Header;
+use crate::storage::snapshot_store::format::Header;
 use kunci_core::command::{Command, Entry, RaiseRevision};
 use kunci_types::{ClusterTime, NodeId, Revision, WallTime};
 

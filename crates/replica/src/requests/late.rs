@@ -6,9 +6,9 @@
 //! entry is applied that was proposed after the acquire arrived: all earlier entries are applied then, and this node
 //! has proven that it still leads.
 
-use crate::batcher::Proposal;
-use crate::fair_queue::FairQueue;
 use crate::log_answer::Refusal;
+use crate::requests::batcher::Proposal;
+use crate::requests::fair_queue::FairQueue;
 use crate::state_machine::Machine;
 use kunci_core::RequestKey;
 use kunci_core::command::Command;

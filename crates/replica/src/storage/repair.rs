@@ -4,9 +4,9 @@
 //! damaged one, because it may have been acknowledged. An ordinary start makes the same cut; this is for
 //! people who want to see it, or to make sure of it, before they start.
 
-use crate::data_folder::{DataFolder, FolderError};
-use crate::log_store::UnfinishedEnd;
-use crate::log_store::scan::LogScan;
+use crate::storage::data_folder::{DataFolder, FolderError};
+use crate::storage::log_store::UnfinishedEnd;
+use crate::storage::log_store::scan::LogScan;
 use kunci_process::files::{self, at_once};
 use std::fmt;
 use std::path::Path;

@@ -4,7 +4,7 @@
 //! are taken in order of arrival; beyond that, each source has an equal share, by start-time fair queueing. Never: the content
 //! of a command.
 
-use crate::batcher::Proposal;
+use crate::requests::batcher::Proposal;
 use kunci_types::{CallerName, ClientNetwork, Origin};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

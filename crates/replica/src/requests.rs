@@ -1,0 +1,7 @@
+//! The way of a request through the leader, from its queue to a log entry or a read.
+
+pub(crate) mod batcher;
+pub(crate) mod call;
+pub(crate) mod fair_queue;
+pub(crate) mod late;
+pub(crate) mod read;

@@ -1,0 +1,8 @@
+//! What a node keeps on disk: its identity, the log, snapshots and backups.
+
+pub mod backup;
+pub mod data_folder;
+pub(crate) mod disk;
+pub mod log_store;
+pub mod repair;
+pub mod snapshot_store;
