@@ -17,14 +17,13 @@ pub(crate) const CRATES: [&str; 6] =
     ["kunci-types", "kunci-process", "kunci-api", "kunci-tls", "kunci-client", "kunci-fence"];
 
 /// What the program is built from, as git takes it.
-const SOURCES: [&str; 9] = [
+const SOURCES: [&str; 8] = [
     "Cargo.lock",
     "Cargo.toml",
     "rust-toolchain.toml",
     ".cargo",
     "ui/dist",
     "crates",
-    ":!xtask",
     ":(exclude,glob)crates/*/tests/**",
     ":!*.md",
 ];

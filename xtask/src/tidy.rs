@@ -2,6 +2,7 @@
 //!
 //! Owns: which files each rule looks at, and how a finding reads. Never: a rule; each has a file under `tidy/`.
 
+mod circles;
 mod clippy_files;
 mod consensus;
 mod names;
@@ -51,6 +52,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
 
 fn findings(files: &[TextFile]) -> Vec<Finding> {
     let mut findings = clippy_files::findings(files);
+    findings.extend(circles::findings(files));
     findings.extend(names::findings(files));
     findings.extend(test_modules::findings(files));
     for file in files {

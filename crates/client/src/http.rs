@@ -11,9 +11,9 @@ pub(crate) use events::{Events, SentEvent};
 pub(crate) use streamed::StreamedBody;
 
 use crate::access_secret::AccessSecret;
+use crate::call_error::CallError;
 use crate::connector::NodeConnector;
 use crate::decision::Decision;
-use crate::links::CallError;
 use crate::request::Request;
 use crate::timing::LATE_ANSWER_WITHIN;
 use bytes::Bytes;

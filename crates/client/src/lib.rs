@@ -31,6 +31,7 @@ mod acquire;
 mod adopt;
 mod backup;
 pub mod blocking;
+mod call_error;
 mod calls;
 mod client;
 mod clock;

@@ -30,7 +30,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-pub(crate) use link::CallError;
+pub(crate) use crate::call_error::CallError;
 
 /// The most redirects that one request follows before it pauses.
 const REDIRECTS_MAX: usize = 3;

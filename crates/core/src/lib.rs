@@ -34,6 +34,7 @@ mod invariants;
 mod limits;
 mod maps;
 mod merge;
+mod obstacle;
 mod outcome;
 #[cfg(kunci_plants)]
 pub mod planted;

@@ -11,8 +11,9 @@ use crate::key::{KeyRefusal, KeyReply};
 use alloc::vec::Vec;
 use kunci_types::{Attempt, FencingToken, InvalidPolicy, OutOfPolicy, Owner, ResourceName, Revision};
 
+pub use crate::obstacle::{HeldBy, Obstacle, OverLimit};
 pub use access::{AccessLimit, ChangeAccessRefusal, ChangeAccessReply};
-pub use acquire::{AcquireRefusal, AcquireReply, Grant, HeldBy, Obstacle, OverLimit, Repeated};
+pub use acquire::{AcquireRefusal, AcquireReply, Grant, Repeated};
 pub use kunci_types::{LeaseEnd, WaitEnd};
 
 /// All effects of applying one entry.

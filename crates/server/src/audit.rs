@@ -25,11 +25,12 @@ mod tail;
 mod tests;
 mod writer;
 
-pub use crate::service::wall_clock::now_ms;
+pub use crate::wall_clock::now_ms;
 pub use dates::time_ms;
 pub use files::{AuditFile, CURRENT, files_of};
 pub use held::{AuditedLease, Doubt, HeldAt};
 pub use line::fingerprint;
+pub(crate) use outcome::code_of_limit;
 pub use read::{Backward, Forward};
 pub use search::{FoundRecords, Search, SearchFilter};
 

@@ -4,21 +4,21 @@
 //! request.
 
 mod recognized;
-pub(crate) mod refusal;
 mod secured;
 mod tls;
 
-use crate::doors::{Door, DoorSettings, ForeignDoors, OpenDoors};
+use crate::doors::ForeignDoors;
 use crate::http::HttpServer;
 use crate::native::NativeServer;
+use crate::protocols::{Door, DoorSettings, OpenDoors};
 use crate::streams::{ClientStream, end};
 use crate::tcp::Accepting;
+use crate::unserved::{self, Unserved};
 use futures::future::BoxFuture;
 use kunci_api::Protocol;
 use kunci_process::{Listener, LogThrottle, SharedSlots, Stream, sleep, timeout};
 use kunci_types::ClientAddress;
 use recognized::Recognized;
-use refusal::Unserved;
 use secured::Secured;
 use std::io;
 use std::net::SocketAddr;
@@ -71,7 +71,7 @@ pub fn serve(
         let stopping = http.stopping();
         tokio::join!(
             accept(listener, dispatcher, stopping),
-            http.serve(from_http, doors.open, &foreign, stop.clone()),
+            http.serve(from_http, doors.open, (foreign.gateway(), foreign.measures()), stop.clone()),
             native.serve(from_native, stop.clone()),
             foreign.serve(from_redis, from_etcd, stop),
         );
@@ -155,7 +155,7 @@ impl<S: ClientStream> Dispatcher<S> {
                 stream.secure(tls).await.inspect_err(|error| self.warn_of_handshake(client, error))
             }
             (Protocol::Http | Protocol::Native | Protocol::Redis | Protocol::Http2, Some(_)) => {
-                refuse(&refusal::without_tls(protocol), &stream).await;
+                refuse(&unserved::without_tls(protocol), &stream).await;
                 Ok(None)
             }
             _ => Ok(Some((protocol, stream))),
@@ -192,10 +192,10 @@ impl<S: ClientStream> Dispatcher<S> {
             Protocol::Native => (Some(Door::Native), &self.native),
             Protocol::Redis => (Some(Door::Redis), &self.redis),
             Protocol::Http2 => (Some(Door::Etcd), &self.etcd),
-            Protocol::Tls | Protocol::Unknown => return refuse(&refusal::unknown(), &stream).await,
+            Protocol::Tls | Protocol::Unknown => return refuse(&unserved::unknown(), &stream).await,
         };
         if let Some(closed) = door.filter(|door| !self.open.has(*door)) {
-            return refuse(&refusal::of(protocol, Unserved::Closed, &closed.closed()), &stream).await;
+            return refuse(&unserved::of(protocol, Unserved::Closed, &closed.closed()), &stream).await;
         }
         // A server that has ended takes no connection; this one is then closed.
         drop(server.send(stream).await);

@@ -48,8 +48,8 @@ pub use openapi::openapi_json;
 
 use crate::certificates::Certificates;
 use crate::credentials::ProofSettings;
-use crate::doors::{ForeignDoors, OpenDoors};
 use crate::native::NativeServer;
+use crate::protocols::OpenDoors;
 use crate::service::Service;
 use crate::streams::ClientStream;
 use connections::HttpConnections;
@@ -193,12 +193,12 @@ impl HttpServer {
         self,
         streams: mpsc::Receiver<impl ClientStream>,
         open: OpenDoors,
-        foreign: &ForeignDoors,
+        (gateway, measures): (Option<Arc<kunci_compat::etcd::EtcdDoor>>, crate::metrics::DoorMeasures),
         stop: CancellationToken,
     ) {
         // Once said is enough.
-        self.shared.foreign.set(foreign.measures()).ok();
-        let doors = HttpDoors { shared: self.shared.clone(), open, gateway: foreign.gateway() };
+        self.shared.foreign.set(measures).ok();
+        let doors = HttpDoors { shared: self.shared.clone(), open, gateway };
         let stopped = async {
             stop.cancelled().await;
             self.shared.end().await;

@@ -13,7 +13,9 @@ mod certificates;
 pub mod clients;
 pub mod config;
 mod credentials;
-pub mod doors;
+pub mod protocols;
+
+mod doors;
 pub mod http;
 pub mod metrics;
 pub mod native;
@@ -26,6 +28,8 @@ pub mod stderr;
 mod streams;
 mod tcp;
 mod trace;
+mod unserved;
+mod wall_clock;
 
 pub use certificates::Certificates;
 pub use credentials::ProofSettings;

@@ -225,9 +225,9 @@ pub fn raise_open_files_max() {
 mod tests {
     use super::*;
     use crate::clients::{ClientTls, ClientTlsFiles};
-    use crate::doors::DoorSettings;
     use crate::http::HttpLimits;
     use crate::native::NativeLimits;
+    use crate::protocols::DoorSettings;
     use kunci_replica::{Member, PeerEndpoint, PeerSecurity, ReplicaConfig};
     use std::net::SocketAddr;
     use std::time::Duration;

@@ -22,7 +22,6 @@ mod rejections;
 mod renew;
 mod transfer;
 mod view;
-pub(crate) mod wall_clock;
 mod without_proof;
 
 pub(crate) use access::LeasesOfRemoved;
@@ -34,7 +33,6 @@ pub use counters::Counters;
 pub(crate) use draw::draw_request_id;
 pub(crate) use key_intent::KeyIntent;
 pub use refusal::Refused;
-pub(crate) use refusal::code_of_limit;
 pub use view::event_body;
 
 use crate::audit::Audit;

@@ -16,9 +16,9 @@ use kunci_core::reply::{
 use kunci_core::view::ClosureView;
 use kunci_process::Listener;
 use kunci_replica::{Member, PeerSecurity, Refusal, Replica, TestReplica};
-use kunci_server::doors::DoorSettings;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
+use kunci_server::protocols::DoorSettings;
 use kunci_server::service::Service;
 use kunci_server::{Certificates, clients};
 use kunci_types::{

@@ -5,9 +5,9 @@ pub mod wire;
 
 use kunci_replica::{Member, PeerEndpoint, Replica, ReplicaConfig};
 use kunci_server::clients;
-use kunci_server::doors::DoorSettings;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
+use kunci_server::protocols::DoorSettings;
 use kunci_server::service::Service;
 use kunci_types::AgreementName;
 use serde_json::{Value, json};

@@ -2,9 +2,9 @@
 
 use kunci_replica::{Lead, Member, NodeRole, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::clients;
-use kunci_server::doors::DoorSettings;
 use kunci_server::http::{HttpLimits, HttpServer};
 use kunci_server::native::{NativeLimits, NativeServer};
+use kunci_server::protocols::DoorSettings;
 use kunci_server::service::{CallSource, Service};
 use kunci_types::AgreementName;
 use std::net::SocketAddr;

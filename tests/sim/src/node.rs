@@ -14,8 +14,8 @@ use kunci_replica::{
     ReplicaConfig,
 };
 use kunci_server::Certificates;
-use kunci_server::doors::{DoorSettings, OpenDoors};
 use kunci_server::node::{Founding, NodeEnd, NodeInputs, StopSignals, live};
+use kunci_server::protocols::{DoorSettings, OpenDoors};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};

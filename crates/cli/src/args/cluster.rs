@@ -5,7 +5,7 @@ use crate::duration::{parse, parse_positive};
 use crate::exit::CODES;
 use clap::{ArgGroup, Args, Subcommand};
 use kunci_server::config::{Setting, ValueKind};
-use kunci_server::doors::OpenDoors;
+use kunci_server::protocols::OpenDoors;
 use kunci_types::{AgreementName, NodeId};
 use std::path::PathBuf;
 use std::time::Duration;

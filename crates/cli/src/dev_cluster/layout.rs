@@ -8,7 +8,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::{or_dash, table};
 use kunci_api::{BEST_EFFORT, ClusterBody, NodeBody};
 use kunci_server::config::PEERS_MAX;
-use kunci_server::doors::OpenDoors;
+use kunci_server::protocols::OpenDoors;
 use kunci_types::AgreementName;
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};

@@ -5,8 +5,9 @@
 use super::choice::Health;
 use super::cluster_view::ClusterView;
 use super::line::{Lines, TooLong};
-use super::link::{CallError, Late, LinkOutcome, LinkRequest, LinkStatus, Reply};
+use super::link::{Late, LinkOutcome, LinkRequest, LinkStatus, Reply};
 use crate::access_secret::AccessSecret;
+use crate::call_error::CallError;
 use crate::connector::NodeConnector;
 use crate::decision::Answered;
 use crate::timing::LATE_ANSWER_WITHIN;

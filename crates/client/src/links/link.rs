@@ -6,6 +6,7 @@ use super::choice::{Health, LinkId};
 use super::cluster_view::ClusterView;
 use super::conversation::{Conversation, End};
 use super::over_http::HttpLinkKeeper;
+use crate::call_error::CallError;
 use crate::connector::NodeConnector;
 use crate::decision::Answered;
 use crate::http::HttpServer;
@@ -28,20 +29,6 @@ const RETRY_EVERY: Duration = Duration::from_secs(3);
 const RETRY_AT_ONCE_EVERY: Duration = Duration::from_millis(100);
 /// The most requests in the queue of a connection. Further callers wait for a place in it.
 const ORDERS_MAX: usize = 4_096;
-
-/// Why a request has no answer.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum CallError {
-    /// The request wasn't sent, so it wasn't applied.
-    #[error("{0}")]
-    NotSent(Arc<str>),
-    /// The request may have been sent, so it may have been applied.
-    #[error("{0}")]
-    NoAnswer(Arc<str>),
-    /// The request may have been sent. The server was silent since, so the request didn't wait in a queue.
-    #[error("{0}")]
-    Silence(Arc<str>),
-}
 
 /// The message to a caller that waits for an answer.
 #[derive(Debug)]

@@ -4,7 +4,8 @@
 
 use super::choice::Health;
 use super::cluster_view::ClusterView;
-use super::link::{CallError, LinkOutcome, LinkRequest, LinkStatus};
+use super::link::{LinkOutcome, LinkRequest, LinkStatus};
+use crate::call_error::CallError;
 use crate::decision::Answered;
 use crate::http::HttpServer;
 use futures::stream::{FuturesUnordered, StreamExt as _};

@@ -8,7 +8,7 @@ use super::{
     KeyLife, KeyOperation, KeyRefusal, KeyReply, KeyRequest, KeySelection, OperationResult, Put,
     RANGE_NAMES_MAX, SESSION_KEYS_MAX, TRANSACTION_SIZE_MAX, Transaction, TransactionOutcome,
 };
-use crate::reply::OverLimit;
+use crate::obstacle::OverLimit;
 use crate::view::View;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

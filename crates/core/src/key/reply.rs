@@ -1,6 +1,6 @@
 //! What clients are told of keys and sessions.
 
-use crate::reply::{Obstacle, OverLimit};
+use crate::obstacle::{Obstacle, OverLimit};
 use alloc::vec::Vec;
 use kunci_types::{FencingToken, KeyValue, OutOfPolicy, ResourceName, Revision, SessionId, Ttl};
 

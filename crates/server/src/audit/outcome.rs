@@ -4,9 +4,9 @@
 
 use kunci_api::Code;
 use kunci_core::reply::{
-    AcquireRefusal, AcquireReply, CancelReply, ChangeAccessRefusal, ChangeAccessReply, CloseReply,
-    ForceReleaseReply, LeaseEnd, NotHolder, Obstacle, ReleaseReply, RenewReply, Repeated, SetPolicyReply,
-    TransferReply,
+    AccessLimit, AcquireRefusal, AcquireReply, CancelReply, ChangeAccessRefusal, ChangeAccessReply,
+    CloseReply, ForceReleaseReply, LeaseEnd, NotHolder, Obstacle, ReleaseReply, RenewReply, Repeated,
+    SetPolicyReply, TransferReply,
 };
 use kunci_types::{FencingToken, ProofFault};
 
@@ -167,13 +167,23 @@ pub(super) fn set_policy(reply: &SetPolicyReply) -> Option<DenialReason> {
     }
 }
 
+/// A list that is too long in itself stays so, and a retry can't help.
+pub(crate) fn code_of_limit(limit: AccessLimit) -> Code {
+    match limit {
+        AccessLimit::RulesOfRole | AccessLimit::PerCaller => Code::TooLarge,
+        AccessLimit::Callers | AccessLimit::Roles | AccessLimit::Tokens | AccessLimit::TokensOfCaller => {
+            Code::OverLimit
+        }
+    }
+}
+
 pub(super) fn change_access(reply: &ChangeAccessReply) -> Option<DenialReason> {
     let ChangeAccessReply::Refused(refusal) = reply else { return None };
     Some(DenialReason::of(match refusal {
         ChangeAccessRefusal::OtherRevision { .. } => Code::AccessChanged,
         ChangeAccessRefusal::SessionWithoutToken => Code::Unauthenticated,
         ChangeAccessRefusal::LastAdmin => Code::LastAdmin,
-        ChangeAccessRefusal::OverLimit { limit, .. } => crate::service::code_of_limit(*limit),
+        ChangeAccessRefusal::OverLimit { limit, .. } => code_of_limit(*limit),
         ChangeAccessRefusal::UnknownRole { .. }
         | ChangeAccessRefusal::UnknownCaller { .. }
         | ChangeAccessRefusal::BuiltInRole { .. }

@@ -9,9 +9,9 @@ use super::{ConfigError, GivenValue, Layers, Origin, Setting, ValueKind, address
 use crate::audit::{AuditSettings, Leaders, Renewals};
 use crate::clients::ClientTlsFiles;
 use crate::credentials::ProofSettings;
-use crate::doors::{DoorSettings, OpenDoors};
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
+use crate::protocols::{DoorSettings, OpenDoors};
 use kunci_replica::AgreementSettings;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

@@ -6,10 +6,10 @@ use super::keys::NodeBehindDoor;
 use super::stream::DoorStream;
 use super::watchers::KeyWatchers;
 use super::{Door, DoorSettings};
-use crate::clients::refusal::{self, Unserved};
 use crate::http::KeyRoute;
 use crate::metrics::{DoorMeasures, ProtocolMeasures};
 use crate::streams::{ClientStream, end};
+use crate::unserved::{self, Unserved};
 use futures::future::BoxFuture;
 use kunci_compat::DoorClient;
 use kunci_compat::etcd::EtcdDoor;
@@ -97,11 +97,11 @@ impl ForeignDoors {
         }
         let redis = async {
             let Some(server) = &self.redis else { return };
-            server.accept(redis, RedisDoor::serve, &stop, refusal::in_redis).await;
+            server.accept(redis, RedisDoor::serve, &stop, unserved::in_redis).await;
         };
         let etcd = async {
             let Some(server) = &self.etcd else { return };
-            server.accept(etcd, EtcdDoor::serve, &stop, refusal::in_http2).await;
+            server.accept(etcd, EtcdDoor::serve, &stop, unserved::in_http2).await;
         };
         // A task of its own, so that a flood of events doesn't delay new connections.
         let (route, watchers) = (self.route.clone(), Arc::clone(&self.watchers));

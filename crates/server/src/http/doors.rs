@@ -7,7 +7,7 @@ use super::connections::HttpConnections;
 use super::context::PeerClosed;
 use super::forward::PassedBody;
 use super::input::undeclared;
-use crate::doors::{Door, OpenDoors};
+use crate::protocols::{Door, OpenDoors};
 use crate::service::CallSource;
 use axum::body::Body;
 use axum::extract::{Request, State};

@@ -5,9 +5,9 @@
 
 use crate::audit::Audit;
 use crate::certificates::Certificates;
-use crate::doors::DoorSettings;
 use crate::http::HttpLimits;
 use crate::native::NativeLimits;
+use crate::protocols::DoorSettings;
 use futures::stream::{BoxStream, Stream, StreamExt as _};
 use kunci_process::Listener;
 use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig};

@@ -8,7 +8,7 @@ use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::clients::ClientTls;
 use crate::config::Settings;
-use crate::doors::OpenDoors;
+use crate::protocols::OpenDoors;
 use kunci_api::BEST_EFFORT;
 use kunci_replica::{Member, PeerEndpoint, PeerSecurity, PeerTls, ReplicaConfig, TlsError};
 use std::io;

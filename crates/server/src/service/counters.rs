@@ -3,7 +3,7 @@
 //! Owns: the numbers behind `/metrics`. Never: a label that grows with resources or owners.
 
 use super::rejections::Rejections;
-use super::wall_clock;
+use crate::wall_clock;
 use kunci_api::{Code, Problem};
 use kunci_core::access::AccessRefusal;
 use kunci_replica::measures::Counter;

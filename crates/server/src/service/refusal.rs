@@ -2,6 +2,7 @@
 //!
 //! Owns: the one way from each refusal of the log to its code and fields. Never: decides a refusal.
 
+use crate::audit::code_of_limit;
 use kunci_api::{Code, ModeFields, PolicyBody, Problem, TOKEN_NOT_IN_FORCE};
 use kunci_core::access::{AccessNeed, AccessRefusal, CallerProof, ProvenCaller};
 use kunci_core::reply::{
@@ -389,16 +390,6 @@ pub(super) fn access_unchanged(refusal: &ChangeAccessRefusal) -> Problem {
             };
             let detail = format!("there may be {max} {what} at most: remove what nobody uses");
             Problem { max: Some(*max), ..Problem::new(code_of_limit(*limit), detail) }
-        }
-    }
-}
-
-/// A list that is too long in itself stays so, and a retry can't help.
-pub(crate) fn code_of_limit(limit: AccessLimit) -> Code {
-    match limit {
-        AccessLimit::RulesOfRole | AccessLimit::PerCaller => Code::TooLarge,
-        AccessLimit::Callers | AccessLimit::Roles | AccessLimit::Tokens | AccessLimit::TokensOfCaller => {
-            Code::OverLimit
         }
     }
 }

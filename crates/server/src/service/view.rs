@@ -2,7 +2,7 @@
 //!
 //! Owns: which fields each has; a single exclusive lock has none about modes. Never: a lease id or a request id.
 
-use super::wall_clock;
+use crate::wall_clock;
 use kunci_api::{ClosureBody, EventBody, HolderBody, ListedBody, ModeFields, WaiterBody, prefix_or_resource};
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_core::key::ViewOf;

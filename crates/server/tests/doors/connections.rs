@@ -4,7 +4,7 @@ use crate::doors::support::{Resp, WholeNode, doors, grant_over_grpc};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_harness::http_node::{connect, until};
 use kunci_server::clients::{ClientTls, ClientTlsFiles};
-use kunci_server::doors::DoorSettings;
+use kunci_server::protocols::DoorSettings;
 use kunci_types::{AccessMode, CallerName, CallerRecord, Identity, RoleName};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, ServerName};

@@ -16,7 +16,7 @@ pub(crate) enum Unserved {
 }
 
 /// The answer to a connection of this protocol; `text` says what to do.
-pub(super) fn of(protocol: Protocol, why: Unserved, text: &str) -> Vec<u8> {
+pub(crate) fn of(protocol: Protocol, why: Unserved, text: &str) -> Vec<u8> {
     let code = match why {
         Unserved::Closed => Code::Invalid,
         Unserved::WithoutTls => Code::TlsRequired,
@@ -37,13 +37,13 @@ pub(super) fn of(protocol: Protocol, why: Unserved, text: &str) -> Vec<u8> {
 }
 
 /// The answer to a connection of no door.
-pub(super) fn unknown() -> Vec<u8> {
+pub(crate) fn unknown() -> Vec<u8> {
     let text = "this address speaks HTTP/1.1 and kunci's native protocol (docs/protocol.md); the connection began with neither";
     of(Protocol::Unknown, Unserved::Closed, text)
 }
 
 /// The answer to plain text where the node speaks TLS.
-pub(super) fn without_tls(protocol: Protocol) -> Vec<u8> {
+pub(crate) fn without_tls(protocol: Protocol) -> Vec<u8> {
     let scheme = if protocol == Protocol::Redis { "rediss" } else { "https" };
     let text = format!(
         "this node speaks TLS with its clients: use {scheme}:// or a client with TLS; nothing was read"

@@ -13,12 +13,12 @@ pub fn now_ms() -> u64 {
 }
 
 /// The time `ms` from now in RFC 3339, UTC, to the millisecond.
-pub(super) fn in_ms(ms: u64) -> String {
+pub(crate) fn in_ms(ms: u64) -> String {
     text(wall_now().checked_add(Duration::from_millis(ms)))
 }
 
 /// The time `ms` ago in RFC 3339, UTC, to the millisecond.
-pub(super) fn ms_ago(ms: u64) -> String {
+pub(crate) fn ms_ago(ms: u64) -> String {
     text(wall_now().checked_sub(Duration::from_millis(ms)))
 }
 

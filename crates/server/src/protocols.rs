@@ -1,0 +1,110 @@
+//! The protocols that a node can serve, and the settings of those for Redis and etcd.
+
+use std::fmt;
+
+/// A protocol that a node may serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Door {
+    /// JSON over HTTP/1.1, and the dashboard.
+    Http,
+    /// kunci's own lines of text.
+    Native,
+    /// RESP, for lock clients of Redis.
+    Redis,
+    /// gRPC and the JSON gateway, for lock clients of etcd.
+    Etcd,
+}
+
+impl Door {
+    /// All of them.
+    pub const ALL: [Self; 4] = [Self::Http, Self::Native, Self::Redis, Self::Etcd];
+
+    /// Its name in the setting `doors` and in metrics.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Http => "http",
+            Self::Native => "native",
+            Self::Redis => "redis",
+            Self::Etcd => "etcd",
+        }
+    }
+
+    /// What its clients are told while it is closed.
+    pub(crate) fn closed(self) -> String {
+        let name = self.as_str();
+        format!("the {name} door of this kunci node is closed: add {name} to its setting doors (--doors)")
+    }
+}
+
+/// The doors that are open; at least one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OpenDoors([bool; Door::ALL.len()]);
+
+impl OpenDoors {
+    /// Every door.
+    pub const ALL: Self = Self([true; Door::ALL.len()]);
+
+    /// Reads names with commas between them; `None` when one is no door's.
+    pub fn parse(text: &str) -> Option<Self> {
+        let door = |name: &str| Door::ALL.into_iter().find(|door| door.as_str() == name.trim());
+        let named: Vec<Door> = text.split(',').map(door).collect::<Option<_>>()?;
+        Some(Self(Door::ALL.map(|door| named.contains(&door))))
+    }
+
+    /// Whether this one is among them.
+    pub fn has(self, door: Door) -> bool {
+        self.iter().any(|open| open == door)
+    }
+
+    fn iter(self) -> impl Iterator<Item = Door> {
+        Door::ALL.into_iter().zip(self.0).filter_map(|(door, is_open)| is_open.then_some(door))
+    }
+}
+
+/// HTTP and the native protocol.
+impl Default for OpenDoors {
+    fn default() -> Self {
+        Self(Door::ALL.map(|door| matches!(door, Door::Http | Door::Native)))
+    }
+}
+
+/// As the setting spells them.
+impl fmt::Display for OpenDoors {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.iter().map(Door::as_str).collect::<Vec<_>>().join(","))
+    }
+}
+
+/// Which doors a node has open, and its limits for the foreign ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DoorSettings {
+    /// The doors that are open.
+    pub open: OpenDoors,
+    /// Whether the Redis door takes `KEYS`, `FLUSHDB` and `FLUSHALL`.
+    pub redis_flush: bool,
+    /// Open connections of the Redis door.
+    pub redis_connections_max: usize,
+    /// Open gRPC connections of the etcd door. Those of its gateway are HTTP's.
+    pub etcd_connections_max: usize,
+    /// Open watches of keys, of both doors together.
+    pub watches_max: usize,
+}
+
+impl DoorSettings {
+    /// These doors, with the default limits.
+    pub fn of(open: OpenDoors) -> Self {
+        Self {
+            open,
+            redis_flush: false,
+            redis_connections_max: 10_000,
+            etcd_connections_max: 10_000,
+            watches_max: 65_536,
+        }
+    }
+}
+
+impl Default for DoorSettings {
+    fn default() -> Self {
+        Self::of(OpenDoors::default())
+    }
+}
