@@ -10,8 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The files that are taken whole, below `crates/`.
-const FILES: [&str; 22] = [
-    "process/src/inline/task.rs",
+const FILES: [&str; 21] = [
     "replica/src/state_machine/access_in_force.rs",
     "replica/src/requests/batcher.rs",
     "replica/src/requests/call.rs",

@@ -45,7 +45,6 @@ pub(crate) fn run(args: ServerArgs) -> Result<Exit, Failure> {
         .enable_all()
         .build()
         .map_err(|error| Failure::new(Exit::Refused, format!("start the runtime: {error}")))?;
-    kunci_process::poll_tasks_inline(runtime.handle());
     runtime.spawn(async { Orphans::of_this_process().bury_all().await });
     let ended = runtime.block_on(node::run(&settings, given, Box::new(read)));
     // The remaining tasks have nothing left to do, and a second signal mustn't wait for them.

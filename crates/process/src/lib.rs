@@ -3,8 +3,7 @@
 //! Owns: starting tasks, whether and on which thread a task runs, what its process reaches outside, and the share of a process's
 //! resources that one client may take. Never: decides when a process dies or is paused; a simulated world does.
 //!
-//! A program is one process: there everything here is tokio's or the system's own, at the cost of a branch. Only
-//! [`poll_tasks_inline`] adds scheduling of our own, for a program that calls it. A simulated world
+//! A program is one process: there everything here is tokio's or the system's own, at the cost of a branch. A simulated world
 //! has many processes on one thread, each with its own clocks and its [`Host`]. The tasks that a task starts belong to its
 //! process.
 

@@ -3,15 +3,13 @@
 //! Owns: starting a task, and whether it is polled. Never: polls a task of a process that is dead or paused.
 
 use crate::current::{self, Scope};
-use crate::inline;
 use crate::process::{Parked, Process};
 use futures::future::BoxFuture;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::task::{AbortHandle, JoinError, JoinHandle, JoinSet};
 
-/// Starts a task that belongs to the caller's process. In a program this is `tokio::spawn`; after
-/// [`poll_tasks_inline`](crate::poll_tasks_inline) the thread that wakes the task may poll it too.
+/// Starts a task that belongs to the caller's process. In a program this is `tokio::spawn`.
 #[track_caller]
 pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
 where
@@ -72,7 +70,6 @@ struct ProcessTask<T> {
 
 impl<T: Send + 'static> ProcessTask<T> {
     fn new(process: Option<Process>, key: u64, future: BoxFuture<'static, T>) -> Self {
-        let future = if process.is_none() { inline::if_wanted(future) } else { future };
         Self { future: Some(future), process, key, parked: None }
     }
 }

@@ -3,6 +3,5 @@
 mod cluster;
 mod data_folder;
 mod log_store;
-mod log_store_inline;
 mod replica;
 mod snapshot_store;

@@ -10,7 +10,6 @@ mod of_audit;
 mod of_batcher;
 mod of_calls;
 mod of_events;
-mod of_inline;
 mod races;
 mod scheduled;
 mod stalls;
@@ -35,7 +34,6 @@ product_modules! {
     access_in_force batcher call clock events fair_queue holders late lead leadership log_answer observer pending_calls read
     state_machine frozen_states snapshot_maker term
     denial_budget queue
-    task
 }
 
 /// Measures decide nothing, so their atomics stay the real ones, at which no thread is switched.

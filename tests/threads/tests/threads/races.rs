@@ -14,7 +14,7 @@ pub(crate) struct Race {
 }
 
 #[allow(dead_code, reason = "only the build script reads it")]
-pub(crate) const ALL: [Race; 11] = [
+pub(crate) const ALL: [Race; 9] = [
     REGISTERED_LATE,
     CALLS_ENDED_FIRST,
     LISTENS_LATE,
@@ -24,8 +24,6 @@ pub(crate) const ALL: [Race; 11] = [
     CHANGE_MARKED_LATE,
     WRITER_SLEEPS_LATE,
     GAP_TAKEN_LATE,
-    WAKE_UP_IN_POLL_LOST,
-    RUNTIME_NAMED_LATE,
 ];
 
 pub(crate) const REGISTERED_LATE: Race = Race {
@@ -102,23 +100,4 @@ pub(crate) const GAP_TAKEN_LATE: Race = Race {
     file: "queue.rs",
     before: "let missing = std::mem::take(&mut waiting.missing);\n        match",
     code: "if PLANTED { drop(waiting); waiting = self.waiting(); }",
-};
-
-pub(crate) const WAKE_UP_IN_POLL_LOST: Race = Race {
-    name: "a task that is woken while it is polled isn't polled again",
-    file: "task.rs",
-    before: "TaskPhase::Polled => state.phase",
-    code: "TaskPhase::Polled if PLANTED => {}",
-};
-
-pub(crate) const RUNTIME_NAMED_LATE: Race = Race {
-    name: "the runtime's task leaves its waker after it has polled",
-    file: "task.rs",
-    before: "// First, so that the runtime learns",
-    code: "if PLANTED {
-        then_poll_woken(|| self.task.poll());
-        let output = lock(&self.output).take();
-        lock(&self.task.state).runtime = Some(context.waker().clone());
-        return output.map_or(Poll::Pending, Poll::Ready);
-    }",
 };

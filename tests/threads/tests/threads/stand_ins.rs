@@ -156,28 +156,3 @@ pub(crate) mod denied {
         pub(crate) origin: kunci_types::Origin,
     }
 }
-
-/// The tasks that a thread keeps. All threads of a test are one real thread, so the list has to be shuttle's.
-pub(crate) mod inline {
-    use crate::task::InlineTask;
-    use std::cell::RefCell;
-    use std::sync::Arc;
-
-    shuttle::thread_local! {
-        static KEPT: RefCell<Option<Vec<Arc<InlineTask>>>> = RefCell::new(None);
-    }
-
-    pub(crate) fn keep(task: &Arc<InlineTask>) -> bool {
-        KEPT.with(|kept| kept.borrow_mut().as_mut().map(|tasks| tasks.push(Arc::clone(task))).is_some())
-    }
-
-    /// The thread's time is over after one task.
-    pub(crate) fn then_poll_woken(work: impl FnOnce()) {
-        let next = || KEPT.with(|kept| kept.borrow_mut().as_mut().and_then(Vec::pop));
-        KEPT.with(|kept| kept.replace(Some(Vec::new())));
-        work();
-        next().inspect(InlineTask::poll);
-        std::iter::from_fn(next).for_each(|task| task.leave_to_runtime());
-        KEPT.with(RefCell::take);
-    }
-}

@@ -69,9 +69,7 @@ struct WriterThread(Option<JoinHandle<()>>);
 
 impl Drop for WriterThread {
     fn drop(&mut self) {
-        // A task that the writer polls may drop the log. The thread ends after that poll.
-        let other = self.0.take().filter(|writer| writer.thread().id() != std::thread::current().id());
-        drop(other.map(JoinHandle::join));
+        drop(self.0.take().map(JoinHandle::join));
     }
 }
 
@@ -185,13 +183,8 @@ impl Writing {
                         next = self.commands.try_recv().ok();
                     }
                     self.write(&bytes, end.position).await?;
-                    let is_idle = is_short(&bytes) && next.is_none() && self.commands.is_empty();
-                    let mut report = || {
-                        waiters.drain(..).for_each(|waiter| waiter.tell(Ok(())));
-                        self.mark.note(end);
-                    };
-                    // An idle writer runs the waiting tasks itself, so a follower answers from here. A busy one goes on syncing.
-                    if is_idle { kunci_process::wake_inline(report) } else { report() }
+                    waiters.drain(..).for_each(|waiter| waiter.tell(Ok(())));
+                    self.mark.note(end);
                 }
                 WriterCommand::Begin(begun) => {
                     if self.cut_padding()? {
