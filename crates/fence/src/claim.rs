@@ -81,23 +81,12 @@ fn resource_of(value: &[u8]) -> Result<ResourceName, Problem> {
 
 /// Decodes percent-encoding; `None` where it is broken.
 pub(crate) fn decoded(text: &[u8]) -> Option<Cow<'_, [u8]>> {
-    if !text.contains(&b'%') {
-        return Some(Cow::Borrowed(text));
-    }
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((first, after)) = rest.split_first() {
-        if *first != b'%' {
-            bytes.push(*first);
-            rest = after;
-            continue;
-        }
-        let (digits, after) = after.split_first_chunk::<2>()?;
-        let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-        bytes.push(digit(digits[0])? << 4 | digit(digits[1])?);
-        rest = after;
-    }
-    Some(Cow::Owned(bytes))
+    let has_digits =
+        |after: &[u8]| after.get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+    text.split(|byte| *byte == b'%')
+        .skip(1)
+        .all(has_digits)
+        .then(|| percent_encoding::percent_decode(text).into())
 }
 
 /// Accepts plain digits only: other spellings of a number could mean something else to the next program.

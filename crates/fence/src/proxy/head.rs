@@ -137,15 +137,8 @@ fn remove_one_hop(headers: &mut HeaderMap) {
 
 /// A name as a header carries it: percent-encoded where it isn't plain ASCII.
 fn encoded(name: &str) -> String {
-    let mut text = String::with_capacity(name.len());
-    for byte in name.bytes() {
-        if byte.is_ascii_graphic() && byte != b'%' {
-            text.push(char::from(byte));
-        } else {
-            text.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    text
+    const ENCODED: &percent_encoding::AsciiSet = &percent_encoding::CONTROLS.add(b' ').add(b'%');
+    percent_encoding::utf8_percent_encode(name, ENCODED).to_string()
 }
 
 #[cfg(test)]

@@ -13,20 +13,11 @@ fn invalid(field: &str, text: impl Into<String>) -> Invalid {
 /// # Errors
 /// When a `%` isn't followed by two hexadecimal digits, or the bytes aren't UTF-8.
 pub(super) fn decode(field: &str, encoded: &str) -> Result<String, Invalid> {
-    let mut bytes = Vec::with_capacity(encoded.len());
-    let mut rest = encoded.bytes();
-    while let Some(byte) = rest.next() {
-        if byte != b'%' {
-            bytes.push(byte);
-            continue;
-        }
-        let mut digit = || rest.next().and_then(|byte| char::from(byte).to_digit(16));
-        let (Some(high), Some(low)) = (digit(), digit()) else {
-            return Err(invalid(field, "a % isn't followed by two hexadecimal digits: send %25 for a %"));
-        };
-        // Two hexadecimal digits fit.
-        bytes.push(u8::try_from(high * 16 + low).unwrap_or_default());
+    let has_digits = |after: &str| after.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    if !encoded.split('%').skip(1).all(has_digits) {
+        return Err(invalid(field, "a % isn't followed by two hexadecimal digits: send %25 for a %"));
     }
+    let bytes = percent_encoding::percent_decode_str(encoded).collect();
     String::from_utf8(bytes).map_err(|error| {
         let at = error.utf8_error().valid_up_to();
         invalid(field, format!("the decoded text isn't UTF-8 at byte {at}"))

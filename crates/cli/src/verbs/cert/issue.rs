@@ -3,6 +3,7 @@
 //! Owns: their names, uses and validity. Never: reads or writes a file.
 
 use jiff::Timestamp;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType, date_time_ymd,
@@ -54,12 +55,9 @@ impl CertifiedNames {
     /// # Errors
     /// When the name can't stand in a certificate.
     pub(super) fn of_client(caller: &str) -> Result<Self, rcgen::Error> {
-        let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-._~/@".contains(byte);
-        let encoded = caller.bytes().map(|byte| match is_plain(&byte) {
-            true => char::from(byte).to_string(),
-            false => format!("%{byte:02X}"),
-        });
-        let name = format!("urn:kunci:caller:{}", encoded.collect::<String>());
+        const ENCODED: &AsciiSet =
+            &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/').remove(b'@');
+        let name = format!("urn:kunci:caller:{}", utf8_percent_encode(caller, ENCODED));
         let san = SanType::URI(name.as_str().try_into()?);
         Ok(Self { names: vec![name], sans: vec![san] })
     }
