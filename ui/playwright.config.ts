@@ -1,6 +1,6 @@
 // Tests in the Chromium of the system, against clusters that the tests start. Screenshots are kept in target/ui-screenshots.
 import { defineConfig } from "@playwright/test";
-import { within } from "./tests/world/latency";
+import { within } from "./tests/fixtures/latency";
 
 export default defineConfig({
   testDir: "tests",

@@ -1,10 +1,10 @@
 // Where access is required, the page shows nothing before a login, and offers what the rules allow.
 import type { Page } from "@playwright/test";
-import { Access } from "./world/access";
-import { Cluster } from "./world/cluster";
-import { within } from "./world/latency";
-import { expectFitsPhone, PHONE } from "./world/phone";
-import { expect, screens, test as base } from "./world/test";
+import { Access } from "./fixtures/access";
+import { Cluster } from "./fixtures/cluster";
+import { within } from "./fixtures/latency";
+import { expectFitsPhone, PHONE } from "./fixtures/phone";
+import { expect, screens, test as base } from "./fixtures/test";
 
 /** What a change of access may take until every page knows of it. */
 const KNOWN_MS = 2_000;

@@ -1,7 +1,7 @@
 // Each view shows what is there, names the call that shows the same, and has an address of its own.
-import { expect, screens, test } from "./world/test";
-import { within } from "./world/latency";
-import { Native } from "./world/native";
+import { expect, screens, test } from "./fixtures/test";
+import { within } from "./fixtures/latency";
+import { Native } from "./fixtures/native";
 
 test("the cluster: nodes with role, lag and disk, and its numbers", async ({ page, cluster }) => {
   await page.goto(`${cluster.url(0)}/`);

@@ -1,9 +1,9 @@
 // What goes wrong shows within five seconds: a dead leader, a node that is silent, a lost quorum, a hot queue, a stopped holder.
 import { spawn } from "node:child_process";
-import { Cluster, KUNCI, until } from "./world/cluster";
-import { within } from "./world/latency";
-import { Native } from "./world/native";
-import { expect, screens, test as base } from "./world/test";
+import { Cluster, KUNCI, until } from "./fixtures/cluster";
+import { within } from "./fixtures/latency";
+import { Native } from "./fixtures/native";
+import { expect, screens, test as base } from "./fixtures/test";
 
 /** From the fault to its being visible. */
 const SEEN_MS = 5_000;

@@ -1,5 +1,5 @@
 // Force release ends the lease that was looked at, after its token was typed and a reason given, and no other.
-import { expect, screens, test } from "./world/test";
+import { expect, screens, test } from "./fixtures/test";
 
 test("the lease ends when its token is confirmed and a reason is given", async ({ page, cluster }) => {
   const grant = await cluster.acquire("force/a", "worker-7");

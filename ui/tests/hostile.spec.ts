@@ -1,5 +1,5 @@
 // What comes from the cluster is text, whatever it looks like.
-import { expect, test } from "./world/test";
+import { expect, test } from "./fixtures/test";
 
 const MARKUP = `<img src=x onerror="document.title='caught'"><script>document.title='caught'</script>`;
 

@@ -1,5 +1,5 @@
 // Everything is reached without a pointer.
-import { expect, test } from "./world/test";
+import { expect, test } from "./fixtures/test";
 
 test("views, search, rows and a lock are reached by keys alone", async ({ page, cluster }) => {
   for (const name of ["a", "b", "c"]) await cluster.acquire(`keys/${name}`, "worker-1");

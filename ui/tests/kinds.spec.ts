@@ -1,9 +1,9 @@
 // Shared locks, permits, several locks at once, transfers and closures, wherever the page shows locks.
 import type { Page } from "@playwright/test";
 import type { ClosuresBody } from "../src/api/types";
-import { Native } from "./world/native";
-import { expectFitsPhone, PHONE } from "./world/phone";
-import { expect, screens, test } from "./world/test";
+import { Native } from "./fixtures/native";
+import { expectFitsPhone, PHONE } from "./fixtures/phone";
+import { expect, screens, test } from "./fixtures/test";
 
 const rowsOf = (page: Page, name: string) => page.getByRole("table", { name }).locator(".body .row");
 

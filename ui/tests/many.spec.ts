@@ -1,8 +1,8 @@
 // Ten thousand locks: the page has the rows that are visible, so scrolling costs no more than in a short list.
 import type { Locator } from "@playwright/test";
-import { expect, test } from "./world/test";
-import { CHECKS_LATENCY } from "./world/latency";
-import { Native } from "./world/native";
+import { expect, test } from "./fixtures/test";
+import { CHECKS_LATENCY } from "./fixtures/latency";
+import { Native } from "./fixtures/native";
 
 const LOCKS = 10_000;
 /** Rows that may exist at a time, in a window of 800 pixels. */

@@ -1,7 +1,7 @@
 // Whoever is on call has a phone: every view fits, says how things stand, and can be used with a thumb.
-import { Native } from "./world/native";
-import { expectFitsPhone, PHONE } from "./world/phone";
-import { expect, screens, test } from "./world/test";
+import { Native } from "./fixtures/native";
+import { expectFitsPhone, PHONE } from "./fixtures/phone";
+import { expect, screens, test } from "./fixtures/test";
 
 test.use({ viewport: PHONE, hasTouch: true });
 
