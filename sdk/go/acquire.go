@@ -1,4 +1,4 @@
-// One acquire, from its first request to a lock that the caller can rely on.
+// This file acquires a lock: it sends and repeats the request, and renews a late grant before returning it.
 
 package kunci
 
@@ -22,8 +22,9 @@ const requestIDBytes = 16
 //
 // The context bounds the wait, not the lock. The caller has to call [Lock.Release].
 //
-// The usual errors are [ErrTimedOut], [ErrCancelled], [ErrUnreachable], [ErrUnavailable] and
-// [ErrInvalid]. No error leaves a lock or a place in the queue behind, except as [RequestID] says.
+// The usual errors are [ErrTimedOut], [ErrCancelled], [ErrUnreachable], [ErrUnavailable] and [ErrInvalid].
+// After an error, the client leaves the queue and releases any grant in the background; see [RequestID]
+// for the exception.
 func (c *Client) Acquire(ctx context.Context, resource string, opts ...Option) (*Lock, error) {
 	p, err := c.plan(resource, opts)
 	if err != nil {
@@ -33,8 +34,8 @@ func (c *Client) Acquire(ctx context.Context, resource string, opts ...Option) (
 	return lock, err.orNil()
 }
 
-// TryAcquire is like [Client.Acquire], but never waits in the queue. It returns [ErrHeld] when another
-// client holds the resource or waits for it. [IsNotFree] covers this and the other reasons to wait.
+// TryAcquire is like [Client.Acquire], but never waits in the queue. It returns [ErrHeld] when another client holds the
+// resource or waits for it. [IsNotFree] also recognizes the other errors that mean the resource isn't free.
 func (c *Client) TryAcquire(ctx context.Context, resource string, opts ...Option) (*Lock, error) {
 	return c.Acquire(ctx, resource, trying(opts)...)
 }
@@ -64,8 +65,8 @@ func (c *Client) acquire(ctx context.Context, p plan) (*Lock, *Error) {
 	}
 }
 
-// goesOnAfter reports whether an error ends only its request id: the policy's longest wait is over,
-// or the lease was granted while no connection was up and has ended since.
+// goesOnAfter reports whether the acquire should continue under a new request id after this error: the policy's longest
+// wait is over, or the lease was granted while no connection was up and has ended since.
 func (p *plan) goesOnAfter(err *Error) bool {
 	if p.Try || p.RequestID != "" {
 		return false
@@ -73,7 +74,7 @@ func (p *plan) goesOnAfter(err *Error) bool {
 	return err.Kind == ErrLeaseEnded || err.Code == "timed_out" && p.Wait == 0
 }
 
-// request acquires under one request id, and takes it back if it may outlive an error.
+// request acquires under one request id. After an error it cancels the request if the cluster may still have it.
 func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 	drawn := p.RequestID == ""
 	if drawn {
@@ -108,7 +109,7 @@ func (c *Client) request(ctx context.Context, p plan) (lock *Lock, err *Error) {
 func drawRequestID() (string, *Error) {
 	var bits [requestIDBytes]byte
 	if _, err := rand.Read(bits[:]); err != nil {
-		return "", invalid(fmt.Errorf("draw a request id: %w", err))
+		return "", invalid(fmt.Errorf("generate a request id: %w", err))
 	}
 	return hex.EncodeToString(bits[:]), nil
 }
@@ -134,7 +135,7 @@ func (c *Client) handOut(ctx context.Context, p plan, reply links.Reply) (_ *Loc
 	return l, nil
 }
 
-// renewFirst renews a lease that isn't handed out yet, for as long as it and the patience last.
+// renewFirst renews a lease before the caller gets it. It retries until the lease or the retry timeout ends.
 func (c *Client) renewFirst(ctx context.Context, l *Lock) (renewer.Renewed, *Error) {
 	giveUpAt := time.Now().Add(min(l.timing.TTL, c.patience))
 	round := c.pool.Start(ctx, l.request(wire.Renew), l.timing.AnswerWithin)

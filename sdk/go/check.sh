@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Checks and packs the Go library, and builds its conformance player against the installed module.
+# Checks and packs the Go library, and builds its conformance driver against the installed module.
 # It needs Go and a C compiler (for the race detector), downloads nothing, and writes to target/sdk/go.
 set -euo pipefail
-# The tests run in several folders, so a relative path has to be resolved first.
+# The tests run in several directories, so a relative path has to be resolved first.
 [[ ${KUNCI_BIN:-} != [!/]*/* ]] || KUNCI_BIN=$PWD/$KUNCI_BIN
 cd "$(dirname "${BASH_SOURCE[0]}")"
 here=$PWD

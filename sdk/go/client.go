@@ -1,4 +1,4 @@
-// The client, from Connect to Close.
+// This file creates and closes a client.
 
 package kunci
 
@@ -10,9 +10,9 @@ import (
 	"kunci.example/kunci-client/internal/links"
 )
 
-// A Client talks to one cluster. It is safe for concurrent use, and one is enough for a process: all
-// goroutines share its connections. Up to 3,072 acquires wait at the cluster; further ones wait in
-// the client for a place there.
+// A Client talks to one cluster. It is safe for concurrent use, and one is enough for a process: all goroutines share
+// its connections. Up to 3,072 acquires can wait at the cluster. Further ones wait in the client until one of those
+// ends.
 type Client struct {
 	owner    string
 	patience time.Duration
@@ -62,12 +62,11 @@ func Connect(ctx context.Context, config Config) (*Client, error) {
 // answers at the same endpoints.
 func (c *Client) ClusterID() string { return c.pool.Cluster() }
 
-// Close ends the calls that wait, and refuses new ones, with [ErrClosed]. It returns when the cancels
-// and releases under way are done, each within 10 s. Call it before the program ends, or they may
-// not be sent.
+// Close makes waiting calls and new calls fail with [ErrClosed]. It returns when pending cancellations and releases are
+// done, which takes at most 10 s each. Call it before the program exits, or they may not be sent.
 //
-// Close releases no lock: work that is under way keeps its lock, and the client renews it. The
-// client's connections and goroutines end with its last lock, or before Close returns if it has none.
+// Close doesn't release held locks, and the client keeps renewing them. The client's connections and goroutines end
+// with its last lock, or before Close returns if it has none.
 //
 // Close may be called again. Its error is always nil.
 func (c *Client) Close() error {

@@ -18,18 +18,18 @@ func TestSettingsThatCannotWorkAreRefused(t *testing.T) {
 	t.Parallel()
 	here := []string{"127.0.0.1:1"}
 	for words, config := range map[string]kunci.Config{
-		"found no address":     {Endpoints: []string{" "}},
-		"native protocol only": {Endpoints: []string{"http://127.0.0.1:1/a"}},
-		"needs TLS":            {Endpoints: []string{"https://127.0.0.1:1"}},
-		"limit of 4 MiB":       {Endpoints: here, CAFile: "/dev/zero"},
-		"is no address":        {Endpoints: []string{"127.0.0.1"}},
-		"white space":          {Endpoints: here, Owner: "w "},
-		"patience of -1s":      {Endpoints: here, Patience: -time.Second},
-		"set both":             {Endpoints: here, CertFile: "a"},
-		"over TLS only":        {Endpoints: here, CertFile: "a", KeyFile: "b"},
-		"has no certificate":   {Endpoints: here, CAFile: "go.mod"},
-		"set only one":         {Endpoints: here, AccessToken: "a", AccessTokenFile: "b"},
-		"a single word":        {Endpoints: here, AccessTokenFile: "go.mod"},
+		"found no address":      {Endpoints: []string{" "}},
+		"native protocol only":  {Endpoints: []string{"http://127.0.0.1:1/a"}},
+		"needs TLS":             {Endpoints: []string{"https://127.0.0.1:1"}},
+		"limit of 4 MiB":        {Endpoints: here, CAFile: "/dev/zero"},
+		"isn't an address":      {Endpoints: []string{"127.0.0.1"}},
+		"white space":           {Endpoints: here, Owner: "w "},
+		"patience of -1s":       {Endpoints: here, Patience: -time.Second},
+		"set both":              {Endpoints: here, CertFile: "a"},
+		"certificate needs TLS": {Endpoints: here, CertFile: "a", KeyFile: "b"},
+		"has no certificate":    {Endpoints: here, CAFile: "go.mod"},
+		"set only one":          {Endpoints: here, AccessToken: "a", AccessTokenFile: "b"},
+		"a single word":         {Endpoints: here, AccessTokenFile: "go.mod"},
 	} {
 		says(t, is(t, errOf(kunci.Connect(background, config)), kunci.ErrInvalid), words)
 	}

@@ -30,16 +30,17 @@ var (
 
 // A Config has the settings of a [Client]. Only Endpoints is required.
 type Config struct {
-	// Endpoints are addresses of nodes, each as host:port. One is enough to find the leader; several
-	// outlive the loss of one. An address may begin with http://, or with https:// if CAFile is set;
-	// the client speaks the native protocol all the same. One entry may have several with commas.
+	// Endpoints are addresses of nodes, each as host:port. One is enough to find the leader; with several, the client
+	// keeps working when a node fails. An address may begin with http://, or with https:// if CAFile is set, but the
+	// client always uses the native protocol. One entry may contain several addresses, separated by commas.
 	Endpoints []string
 
-	// Owner names this client to people: 1 to 128 bytes. The default is the host name and process id.
+	// Owner is the name under which others see this client's locks: 1 to 128 bytes. The default is the host name and
+	// process id.
 	Owner string
 
-	// Patience is how long an acquire is repeated while nodes answer that they can't decide, as during
-	// an election. The default is 5 s.
+	// Patience is the retry timeout: how long an acquire is retried while nodes answer that they are unavailable, for
+	// example during a leader election. The default is 5 s.
 	Patience time.Duration
 
 	// BestEffort lets the client take locks on a cluster without a quorum, where a lock may get two
@@ -47,12 +48,11 @@ type Config struct {
 	// and the code "best_effort".
 	BestEffort bool
 
-	// CAFile turns on TLS 1.3. It is a PEM file with the authorities of the nodes' certificates.
-	// CertFile and KeyFile are the certificate that the client shows, if any. All three are read again
-	// for each connection.
+	// CAFile turns on TLS 1.3. It is a PEM file with the CA certificates that signed the nodes' certificates. CertFile
+	// and KeyFile are the optional client certificate and its key. All three are read again for each connection.
 	CAFile, CertFile, KeyFile string
 
-	// AccessToken proves who the client is, where the cluster requires access.
+	// AccessToken authenticates the client to a cluster with access control.
 	AccessToken Secret
 
 	// AccessTokenFile has the access token, in place of AccessToken. It is read again when a node
@@ -66,17 +66,17 @@ type Config struct {
 	Clock Clock
 }
 
-// A Clock is the time by which a client counts its leases. It must be safe for concurrent use.
+// A Clock measures the time of a client's leases. It must be safe for concurrent use.
 type Clock interface {
 	// Now returns the time since a fixed instant. It never goes back, and never blocks.
 	Now() time.Duration
-	// OnAdvance has f called each time that the clock was moved ahead, until stop is called.
+	// OnAdvance calls f each time the clock is moved forward, until stop is called.
 	OnAdvance(f func()) (stop func())
 }
 
-// SystemClock returns the default clock, which goes on while the machine is suspended. On Linux it
-// follows CLOCK_BOOTTIME or CLOCK_MONOTONIC_RAW, whichever says that more time has passed. Elsewhere
-// it does the same with Go's wall clock and monotonic clock, so setting the date ahead may cost a lock.
+// SystemClock returns the default clock, which keeps running while the machine is suspended. On Linux it follows
+// CLOCK_BOOTTIME or CLOCK_MONOTONIC_RAW, whichever has advanced more. Elsewhere it does the same with Go's wall clock
+// and monotonic clock, so setting the date forward may lose a lock.
 func SystemClock() Clock { return systemClock{} }
 
 type systemClock struct{}
@@ -128,7 +128,7 @@ func (c *Config) addresses() (addresses []string, err error) {
 			// A URL may have a password in it, so it isn't repeated.
 			return nil, errors.New("an endpoint is a URL, and this client speaks the native protocol only: " + expected)
 		case !isAddress(endpoint):
-			return nil, fmt.Errorf("endpoint %q is no address: %s", endpoint, expected)
+			return nil, fmt.Errorf("endpoint %q isn't an address: %s", endpoint, expected)
 		default:
 			addresses = append(addresses, endpoint)
 		}
@@ -148,14 +148,14 @@ func isAddress(endpoint string) bool {
 	return err == nil && number > 0
 }
 
-// resolvePaths expands ~/, which no shell has done for a path from a file of settings. It refuses a
-// secret in the place of a path, because the error for a missing file would repeat it.
+// resolvePaths expands ~/, because no shell does that for a path from a configuration file. It refuses a secret that
+// was given as a path, because the error for a missing file would print it.
 func (c *Config) resolvePaths() error {
 	for name, path := range map[string]*string{
 		"CAFile": &c.CAFile, "CertFile": &c.CertFile, "KeyFile": &c.KeyFile, "AccessTokenFile": &c.AccessTokenFile,
 	} {
 		if fileContent.MatchString(*path) {
-			return fmt.Errorf("Config.%s is no path: expected the name of a file, not its content", name)
+			return fmt.Errorf("Config.%s isn't a path: expected the name of a file, not its content", name)
 		}
 		if rest, ok := strings.CutPrefix(*path, "~/"); ok {
 			_, missing := os.Lstat(*path)
@@ -175,7 +175,7 @@ func (c *Config) tls() (*links.TLS, error) {
 		files := &links.TLS{CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile}
 		return files, files.Load()
 	case c.CertFile != "":
-		return nil, errors.New("a certificate is shown over TLS only: name the cluster's authority in Config.CAFile")
+		return nil, errors.New("a client certificate needs TLS: name the cluster's authority in Config.CAFile")
 	default:
 		return nil, nil
 	}

@@ -1,4 +1,4 @@
-// A function that runs under a lock.
+// This file runs a function under a lock.
 
 package kunci
 

@@ -1,4 +1,4 @@
-// Every way to leave a body.
+// Tests each way in which the function given to Do can end.
 
 package kunci_test
 

@@ -1,10 +1,9 @@
 // Package kunci is the client of kunci, a distributed lock service.
 //
 // [Connect] returns a [Client], and [Client.Do] runs a function under a lock. [Client.Acquire] and
-// [Client.TryAcquire] return the [Lock] itself, [Client.AcquireAll] takes several, and
-// [Client.Election] elects a leader. [Shared] and [Permits] let a resource have many holders, and
-// [Lock.Transfer] passes a lock on. Package [kunci.example/kunci-client/kuncitest] has a server for
-// tests.
+// [Client.TryAcquire] return the [Lock] itself, [Client.AcquireAll] takes several, and [Client.Election]
+// elects a leader. [Shared] and [Permits] let a resource have many holders, and [Lock.Transfer] hands a
+// lock to another process. Package [kunci.example/kunci-client/kuncitest] has a server for tests.
 //
 // # What holding a lock means
 //
@@ -13,14 +12,14 @@
 //
 //   - calls [Lock.Check] before each step,
 //   - stops when the lock's context ends, and
-//   - sends [Lock.Token] with each write, so that the protected resource can refuse an earlier
-//     holder. Only this stops every late write.
+//   - sends [Lock.Token] with each write, so that the protected resource can refuse an earlier holder.
+//     Only the token stops every write of a former holder.
 //
 // # Contexts
 //
-// The context of a call bounds that call alone, as with [net.Dialer.DialContext]. When it ends
-// during an acquire, the client cancels the request at the cluster, and releases a grant that came
-// first. A lock has a context of its own, [Lock.Context], whose cause says why it was lost.
+// The context of a call bounds that call alone, as with [net.Dialer.DialContext]. When it ends during an
+// acquire, the client cancels the request at the cluster, and releases the lock if it was already granted.
+// A lock has a context of its own, [Lock.Context], whose cause says why it was lost.
 //
 // # Errors
 //

@@ -38,7 +38,7 @@ func (e *Election) Campaign(ctx context.Context) (*Lock, error) {
 		return nil, err
 	}
 	if p.Wait != 0 || p.RequestID != "" {
-		return nil, invalid(errors.New("a campaign asks again until its context ends: leave out Wait and RequestID"))
+		return nil, invalid(errors.New("a campaign retries until its context ends: leave out Wait and RequestID"))
 	}
 	if p.Kind != nil {
 		return nil, invalid(errors.New("an election has one leader: leave out Shared and Permits"))

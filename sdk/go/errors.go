@@ -1,4 +1,4 @@
-// Errors. Each answers two questions: did it happen, and may I try again?
+// This file defines the errors. Each says whether the request took effect, and whether to try again.
 
 package kunci
 
@@ -27,10 +27,10 @@ const (
 	ErrTimedOut       Kind = "timed_out"       // the wait is over, or the context's deadline has passed
 	ErrCancelled      Kind = "cancelled"       // the request or its context was cancelled
 	ErrLeaseEnded     Kind = "lease_ended"     // the lease ended before the caller got the lock
-	ErrUncertain      Kind = "uncertain"       // the lock is still held, but renewals don't get through
+	ErrUncertain      Kind = "uncertain"       // the lock is still held, but renewals are failing
 	ErrLost           Kind = "lost"            // the lock isn't held any more
 	ErrUnreachable    Kind = "unreachable"     // no node answered on any connection
-	ErrUnavailable    Kind = "unavailable"     // nodes answered, but none could decide in time
+	ErrUnavailable    Kind = "unavailable"     // nodes answered, but stayed unavailable for too long
 	ErrRefused        Kind = "refused"         // a node, or the client, refused for the reason in Error.Code
 	ErrClosed         Kind = "closed"          // the client is closed
 )
@@ -38,8 +38,8 @@ const (
 // Error returns the name of the kind.
 func (k Kind) Error() string { return string(k) }
 
-// IsNotFree reports whether err only says that a try would have had to wait: it is [ErrHeld],
-// [ErrLockDelay], [ErrResourceClosed] or [ErrWaitersAhead].
+// IsNotFree reports whether err only means that the resource isn't free now: it is [ErrHeld], [ErrLockDelay],
+// [ErrResourceClosed] or [ErrWaitersAhead].
 func IsNotFree(err error) bool {
 	return errors.Is(err, ErrHeld) || errors.Is(err, ErrLockDelay) ||
 		errors.Is(err, ErrResourceClosed) || errors.Is(err, ErrWaitersAhead)
@@ -49,18 +49,18 @@ func IsNotFree(err error) bool {
 type Certainty string
 
 const (
-	// NotApplied says that the request took no effect, and never will.
+	// NotApplied means that the request had no effect, and never will.
 	NotApplied Certainty = "not_applied"
-	// Unknown says that it may have, or still may. The client undoes an acquire in the background. If
-	// that fails too, the lease expires.
+	// Unknown means that the request may have taken effect, or still may. The client cancels such an acquire in the
+	// background. If that fails too, the lease expires.
 	Unknown Certainty = "unknown"
 )
 
-// A Retry says whether to try again. The client has already repeated the request as often as made
-// sense, so another try is a new request.
+// A Retry says whether to try again. The client's own retries are used up, so another try is a new
+// request.
 type Retry string
 
-// The answers to "may I try again?".
+// The values of [Retry].
 const (
 	RetryNever   Retry = "never"   // the same request would fail again
 	RetryAnytime Retry = "anytime" // at once, or later
@@ -82,7 +82,7 @@ type Error struct {
 	causes []error
 }
 
-// Error returns one line for people. It has no lease id and no access token.
+// Error returns a one-line message. It never contains a lease id or an access token.
 func (e *Error) Error() string {
 	// Parts of the text come from the network, and must not control a terminal or forge a log line.
 	return "kunci: " + strings.Map(func(r rune) rune {
@@ -179,7 +179,7 @@ func bestEffort(certainty Certainty) *Error {
 func astray() *Error {
 	return &Error{
 		Kind: ErrRefused, Code: "outcome_unknown", Certainty: Unknown, Retry: RetryAnytime,
-		detail: "the node answered something else than what was asked; check that client and node fit",
+		detail: "the node's answer doesn't match the request; check that client and node are compatible",
 	}
 }
 

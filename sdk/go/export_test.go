@@ -1,4 +1,4 @@
-// What the tests of package kunci_test need from inside.
+// Exports internals for the tests of package kunci_test.
 
 package kunci
 

@@ -1,4 +1,4 @@
-// The keeper gives the renewer its clock and its network, and tells each lock what became of it.
+// The keeper runs the renewer: it supplies the time, sends the renewals, and updates the state of each lock.
 
 package kunci
 

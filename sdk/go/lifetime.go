@@ -1,4 +1,4 @@
-// What keeps a closed client running, and when it stops.
+// This file counts a client's running tasks, so that a closed client stops only after the last one.
 
 package kunci
 

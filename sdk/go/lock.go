@@ -1,4 +1,4 @@
-// A held lock, as its holder sees it.
+// This file defines Lock, the holder's view of a lease.
 
 package kunci
 
@@ -13,11 +13,10 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
-// A Lock is a lease that the client renews until it is released or lost. It is safe for concurrent
-// use. A lock that the program forgets to release is renewed for as long as the process lives, up to
-// the policy's limit on the total hold.
+// A Lock is a lease that the client renews until it is released or lost. It is safe for concurrent use. A lock that the
+// program forgets to release is renewed for as long as the process lives, up to the policy's maximum hold time.
 //
-// Having this value is no proof that the lock is still held. See the package's documentation.
+// Having this value doesn't prove that the lock is still held. See the package documentation.
 type Lock struct {
 	grantName
 	also    []string // the other resources
@@ -60,29 +59,29 @@ func (l *Lock) hold(ctx context.Context, grant renewer.Renewed) {
 	l.client.keeper.keep(l, grant)
 }
 
-// Resource returns the name of the locked resource; of several, the first of [Lock.Resources].
+// Resource returns the name of the locked resource. For a lock on several, it returns the first of [Lock.Resources].
 func (l *Lock) Resource() string { return l.resource }
 
-// Resources returns the names of all locked resources, in the order of their bytes.
+// Resources returns the names of all locked resources, sorted by their bytes.
 func (l *Lock) Resources() []string { return append([]string{l.resource}, l.also...) }
 
 // Owner returns the name under which others see the lock. For an adopted lock it returns the client's
 // owner, while others see the one that the transfer named.
 func (l *Lock) Owner() string { return l.owner }
 
-// Token returns the fencing token, 1 to 2^53-1. The protected resource remembers the largest token
-// that it has seen, and refuses smaller ones.
+// Token returns the fencing token, 1 to 2^53-1. Send it with each write. The protected resource remembers the largest
+// token that it has seen, and refuses smaller ones.
 //
-// That of an exclusive lock is larger than that of every earlier grant. With [Shared] or [Permits] it
-// is the epoch: an unbroken run of holders shows the token of its first, so none fences another out.
+// The token of an exclusive lock is larger than that of every earlier grant. With [Shared] or [Permits], holders that
+// overlap without a gap all get the token of the first one (the epoch), so a fence accepts them all.
 func (l *Lock) Token() uint64 { return l.epoch }
 
-// GrantToken returns the lease's own token, by which a [Status], the audit and an operator name it.
-// For an exclusive lock it equals [Lock.Token]. Don't show it to a fence.
+// GrantToken returns the token of this particular lease, which identifies it in a [Status], in the audit log and to
+// operators. For an exclusive lock it equals [Lock.Token]. Don't use it for fencing.
 func (l *Lock) GrantToken() uint64 { return l.token }
 
-// QueueLength returns how many requests waited at the last renewal, so that a holder can give way. It
-// is zero before the first renewal. Of several resources, the longest queue counts.
+// QueueLength returns how many requests were waiting at the last renewal, so that a holder can decide to release early.
+// It is zero before the first renewal. For a lock on several resources, it is the longest queue.
 func (l *Lock) QueueLength() int { return int(l.queueLength.Load()) }
 
 // LeaseID returns the proof of ownership. Anyone who has it can renew and release the lock.
@@ -91,18 +90,18 @@ func (l *Lock) LeaseID() Secret { return Secret(*l.leaseID) }
 // String returns the resource and the fencing token.
 func (l *Lock) String() string { return fmt.Sprintf("lock on %q with token %d", l.resource, l.epoch) }
 
-// Context returns a context that is cancelled when the lock is lost or released, also when no node
-// answers. Its [context.Cause] is then an [*Error] of kind [ErrLost], with the [Reason]. It has the
-// values of the acquire's context, but neither its deadline nor its cancellation.
+// Context returns a context that is cancelled when the lock is lost or released, even if no node answers. Its
+// [context.Cause] is then an [*Error] of kind [ErrLost], with the [Reason]. It has the values of the acquire's context,
+// but neither its deadline nor its cancellation.
 //
-// After a suspend of the machine the context ends within 250 ms; [Lock.Check] knows at once.
+// After the machine resumes from a suspend, the context ends within 250 ms; [Lock.Check] fails at once.
 func (l *Lock) Context() context.Context { return l.ctx }
 
 // State reads the clock, and returns the state at this moment. A released lock is [Lost].
 func (l *Lock) State() State { return l.look().state }
 
-// Remaining returns how long the lock is certainly held if no further renewal gets through, or zero
-// once it is lost. It counts from before the request was sent, less 1 % of the TTL and 20 ms.
+// Remaining returns how long the lock is certainly held if no further renewal succeeds, or zero once it is lost. The
+// time is measured from before the request was sent, minus a margin of 1 % of the TTL and 20 ms.
 func (l *Lock) Remaining() time.Duration { return l.look().remaining }
 
 // Check returns nil if new work may start, and otherwise [ErrUncertain] or [ErrLost]. It reads the
@@ -147,8 +146,8 @@ func (l *Lock) Changed() <-chan struct{} {
 	return l.changed
 }
 
-// IsFinal reports whether the policy's limit on the total hold is near: no renewal extends the lease
-// any more, and the lock will be lost after [Lock.Remaining].
+// IsFinal reports whether the lease has had its last renewal, because the policy's maximum hold time is near. The lock
+// will be lost after [Lock.Remaining].
 func (l *Lock) IsFinal() bool { return l.look().final }
 
 // Final returns a channel that is closed when [Lock.IsFinal] becomes true.

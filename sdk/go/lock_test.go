@@ -1,4 +1,4 @@
-// What a holder sees.
+// Tests a lock from its holder's point of view.
 
 package kunci_test
 

@@ -25,12 +25,11 @@ const (
 // asks for the exclusive lock waits for itself. Of Shared and [Permits], the last one given counts.
 func Shared() Option { return func(o *options) { o.mode = &wire.Kind{Shared: true} } }
 
-// Permits asks for count of a resource's total permits, with 1 ≤ count ≤ total ≤ 1,000,000. While
-// anybody holds or waits with another total, or with [Shared], the error is [ErrRefused] with the code
-// "other_mode".
+// Permits asks for count of a resource's total permits, with 1 ≤ count ≤ total ≤ 1,000,000. While anybody holds or
+// waits with another total, or with [Shared], the error is [ErrRefused] with the code "other_mode".
 //
-// Permits limit load, and don't protect data: no fence stops a paused holder whose permits have gone
-// to another.
+// Permits limit load, but don't protect data: fencing can't stop a paused holder whose permits were granted to another
+// client.
 func Permits(count, total int) Option {
 	return func(o *options) { o.mode = &wire.Kind{Permits: count, PermitsOf: total} }
 }

@@ -14,8 +14,8 @@ import (
 
 const ttlDefault = 30 * time.Second
 
-// An Option sets one property of a lock. The call that gets an option which can't work returns
-// [ErrInvalid]. The cluster counts times in whole milliseconds.
+// An Option sets one property of a lock. A call that gets an invalid option returns [ErrInvalid]. The cluster counts
+// times in whole milliseconds.
 type Option func(*options)
 
 // options has nil for what the caller left out.
@@ -40,22 +40,20 @@ func Wait(d time.Duration) Option { return func(o *options) { o.wait = &d } }
 // Owner sets the name under which others see the lock: 1 to 128 bytes. The default is Config.Owner.
 func Owner(name string) Option { return func(o *options) { o.owner = name } }
 
-// LockDelay sets how long the resource stays closed after the lease expires or an operator ends it.
-// The default is not at all.
+// LockDelay sets how long the lease still blocks others after it expires or an operator ends it. The default is zero.
 func LockDelay(d time.Duration) Option { return func(o *options) { o.lockDelay = d } }
 
 // RenewEvery sets how often the lease is renewed: 10 ms to half of the TTL. The default is a third.
 // Renewals come up to a tenth earlier, at random.
 func RenewEvery(d time.Duration) Option { return func(o *options) { o.renewEvery = &d } }
 
-// RequestID sets the id of an acquire: 1 to 128 bytes. A process that stored the id can
-// ask again after a restart, with the same owner and options, and gets the same lease. Draw it at
-// random for each acquire, as the client does by default, and keep it as secret as a lease id. Don't
-// use an id again after a release or a loss, or in two calls at once: they would share one lease, and
-// either may end it. With an id, a wait without limit ends at the policy's longest wait.
+// RequestID sets the id of an acquire: 1 to 128 bytes. A process that stored the id can ask again after a restart, with
+// the same owner and options, and gets the same lease. Generate a random id for each acquire, as the client does by
+// default, and keep it as secret as a lease id. Don't reuse an id after a release or a loss, or in two calls at once:
+// they would share one lease, and either could end it. With an id, an unlimited wait ends at the policy's longest wait.
 //
-// When such an acquire is cancelled or its outcome is unknown, it leaves the queue as any other does.
-// But a grant that came first isn't released: a repeated request gets it, or it expires.
+// When such an acquire is cancelled or its outcome is unknown, it leaves the queue like any other. But if the lock was
+// already granted, it isn't released: a repeated request gets it, or it expires.
 func RequestID(id string) Option { return func(o *options) { o.requestID = &id } }
 
 // trying returns the options for an acquire that doesn't queue. It leaves the caller's slice alone.

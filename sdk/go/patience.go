@@ -1,7 +1,7 @@
-// How long a request is repeated, and the error when no node has decided it.
+// This file retries a request until a node decides it or the retry timeout ends, and builds the error.
 //
-// Repeating is safe, because each request that changes something has a request id or a lease id.
-// These times bound waits for the network, so they don't use the clock of leases.
+// Retrying is safe, because each request that changes something has a request id or a lease id. These timeouts limit
+// waits for the network, so they don't use the lease clock.
 
 package kunci
 
@@ -59,8 +59,8 @@ func (p *patience) note(err error) {
 // waited notes that the request may have been in the queue, so that earlier refusals no longer count.
 func (p *patience) waited() { p.certainty, p.undecidedSince = Unknown, time.Time{} }
 
-// pause returns how long to pause after the last refusal, or false when the patience is over. The
-// pause grows with the outage, so that a thousand clients don't disturb the election of a leader.
+// pause returns how long to pause after the last error, or false when the retry timeout is over. The pause grows with
+// the outage, so that a thousand clients don't disturb the election of a leader.
 func (p *patience) pause(now time.Time) (time.Duration, bool) {
 	if p.undecidedSince.IsZero() {
 		p.undecidedSince = now

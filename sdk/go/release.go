@@ -1,4 +1,4 @@
-// Releases of locks, and cancels of requests that may have been granted.
+// This file releases locks, and cancels requests that may have been granted.
 
 package kunci
 
@@ -17,11 +17,12 @@ import (
 // [ErrUnavailable], the lease expires by itself.
 func (l *Lock) Release() error { return l.ReleaseAndStayClosed(0) }
 
-// ReleaseAndStayClosed is like [Lock.Release], but the lease keeps others out until d after its grant,
-// as a job needs that must not run again too soon. Tries get [ErrLockDelay] meanwhile. If that time has
-// passed, this is a plain release.
+// ReleaseAndStayClosed is like [Lock.Release], but the lease still blocks conflicting requests until d after it was
+// granted. Use it for a job that must not run again too soon. Until then, [Client.TryAcquire] returns [ErrLockDelay].
+// If that time has already passed, this is a plain release.
 //
-// If d is beyond the cluster's policy, usually 24 h, a plain release follows and the error is [ErrInvalid].
+// If d exceeds the cluster's policy, usually 24 h, the lock is released without the delay and the error is
+// [ErrInvalid].
 func (l *Lock) ReleaseAndStayClosed(d time.Duration) error {
 	l.releaseOnce.Do(func() {
 		release := l.request(wire.Release)
@@ -71,7 +72,7 @@ func (c *Client) release(request wire.Request) *Error {
 		request.Close = 0
 		c.release(request)
 	} else {
-		c.warn("a lock wasn't released; its lease runs out", request.Key, err)
+		c.warn("a lock wasn't released; its lease will expire", request.Key, err)
 	}
 	return err
 }
@@ -80,7 +81,7 @@ func (c *Client) release(request wire.Request) *Error {
 func (c *Client) takeBack(cancel wire.Request, releaseGrant bool) {
 	reply, err := c.insist(context.Background(), cancel)
 	if err != nil {
-		c.warn("a request wasn't cancelled; what it may have been granted runs out", cancel.Key, err)
+		c.warn("a request wasn't cancelled; if it was granted, its lease will expire", cancel.Key, err)
 	} else if releaseGrant && reply.IsUsableGrant() {
 		c.release(wire.Request{Op: wire.Release, Key: cancel.Key, LeaseID: reply.LeaseID})
 	}

@@ -1,4 +1,4 @@
-// The bound on the acquires that wait at the cluster.
+// This file limits how many acquires of one client wait at the cluster.
 
 package kunci
 

@@ -17,12 +17,13 @@ import (
 
 const resourcesMax = 16
 
-// AcquireAll is like [Client.Acquire] for one exclusive lock on 1 to 16 different resources, in any
-// order. It takes one place in all their queues, and gets all or none. The lock has one token, and is
-// renewed, released and lost as a whole. The request must fit into a line of 4,096 bytes.
+// AcquireAll is like [Client.Acquire] for one exclusive lock on 1 to 16 different resources, in any order. It waits in
+// all their queues at once, and gets all or none. The lock has one token, and is renewed, released and lost as a whole.
+// The request must fit into a line of 4,096 bytes.
 //
-// While the request waits, it blocks each queue in which it is first. So a program that holds one lock
-// and then waits for another can deadlock with it, even in the order of names: ask for all at once.
+// While the request waits, it blocks each queue in which it is first. So it can deadlock with a program that holds one
+// lock and then waits for another, even if that program locks in sorted order. Such a program must ask for all its
+// locks at once too.
 func (c *Client) AcquireAll(ctx context.Context, resources []string, opts ...Option) (*Lock, error) {
 	p, err := c.planAll(resources, opts)
 	if err != nil {

@@ -8,22 +8,22 @@ type State string
 // The states of a lock. An uncertain lock is held again when a renewal is answered.
 const (
 	Held      State = "held"      // no lease that conflicts with this one can have been granted
-	Uncertain State = "uncertain" // still held, but renewals don't get through: start no new work
+	Uncertain State = "uncertain" // still held, but renewals are failing: start no new work
 	Lost      State = "lost"      // not held, and never again; another client may hold the resource
 )
 
 // A Reason says why a lock isn't held any more.
 type Reason string
 
-// The reasons of a loss. A later release may add more.
+// The reasons for a loss. A later release may add more.
 const (
 	ReasonDeadline    Reason = "deadline"    // no renewal was answered before the client's own deadline
-	ReasonHoldLimit   Reason = "hold_limit"  // the policy's limit on the total hold is reached
+	ReasonHoldLimit   Reason = "hold_limit"  // the policy's maximum hold time is reached
 	ReasonReleased    Reason = "released"    // the lease was released
 	ReasonExpired     Reason = "expired"     // the cluster says that its time ran out
 	ReasonForced      Reason = "forced"      // an operator ended it
 	ReasonAbandoned   Reason = "abandoned"   // the cluster ended it, since its grant reached no client
-	ReasonTransferred Reason = "transferred" // it was passed on to another holder
+	ReasonTransferred Reason = "transferred" // it was transferred to another holder
 	ReasonUnknown     Reason = "unknown"     // it ended long ago, or belongs to another cluster
 )
 
@@ -49,7 +49,7 @@ func (r Reason) explain() string {
 	case ReasonForced:
 		return "an operator ended it"
 	case ReasonAbandoned:
-		return "it was ended because its grant had reached nobody in time"
+		return "it was ended because its grant reached no client in time"
 	case ReasonTransferred:
 		return "it was transferred"
 	default:

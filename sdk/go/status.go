@@ -9,7 +9,7 @@ import (
 	"kunci.example/kunci-client/internal/wire"
 )
 
-// A Status says whether a resource is held, and by whom. Of several holders it names the oldest.
+// A Status says whether a resource is held, and by whom. If there are several holders, it names the oldest.
 type Status struct {
 	Held      bool
 	Holder    string        // the owner of the current lease, if Held
@@ -18,15 +18,15 @@ type Status struct {
 	LockDelay time.Duration // how long a lock-delay or a release still keeps a free resource closed
 	Waiters   int           // the length of the queue
 
-	Mode        Mode // of the current leases, if Held
+	Mode        Mode // the mode of the current leases, if Held
 	Holders     int  // how many leases there are
 	PermitsUsed int  // with ModePermits: how many are taken
-	PermitsOf   int  // and how many there are
+	PermitsOf   int  // with ModePermits: the total
 	Closed      bool // an operator has closed the resource, so it gives no new grants
 }
 
-// Status asks the leader about a resource. A free resource is no error. The error is [ErrUnreachable]
-// or [ErrUnavailable] when no node decides within 5 s.
+// Status asks the leader about a resource. A free resource isn't an error. The error is [ErrUnreachable]
+// or [ErrUnavailable] when no node can serve the request within 5 s.
 func (c *Client) Status(ctx context.Context, resource string) (Status, error) {
 	if err := wire.CheckResource(resource); err != nil {
 		return Status{}, invalid(err)

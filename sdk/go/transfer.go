@@ -1,4 +1,4 @@
-// Passing a lock on to another process, and taking it over there.
+// This file transfers a lock to another process, and adopts it there.
 
 package kunci
 
@@ -17,8 +17,8 @@ import (
 // A NextHolder says to whom a lock is transferred.
 type NextHolder struct {
 	Owner  string        // the name under which others will see the lock: 1 to 128 bytes
-	TTL    time.Duration // of the new lease, and so the time to adopt it; by default the lock's
-	Caller string        // on a cluster with access: whose lease it will be; by default this client's
+	TTL    time.Duration // the TTL of the new lease, and so the time to adopt it; by default the lock's
+	Caller string        // with access control: the caller who gets the lease; by default this one
 }
 
 // Transferred is a lease that nobody renews until [Client.Adopt] gets it. Send it to one process, for
@@ -46,13 +46,15 @@ func (t Transferred) MarshalJSON() ([]byte, error) {
 // for a field of another value.
 func (t Transferred) LogValue() slog.Value { return slog.AnyValue(transferredFields(t)) }
 
-// Transfer passes the lock on, ahead of all waiters, as a new lease with a larger [Lock.GrantToken].
-// The policy's limit on the total hold still counts from the first grant.
+// Transfer hands the lock to another holder, ahead of all waiters, as a new lease with a larger [Lock.GrantToken]. The
+// policy's maximum hold time still counts from the first grant.
 //
-// The lock is lost with [ReasonTransferred] before the request is sent, so end the work under it first.
-// The request is repeated for 5 s, as that of [Lock.Release] is. If it fails, the old lease is released;
-// after an error that is [Unknown] there may be a new one, which expires. Only a NextHolder that the
-// client itself refuses leaves the lock held, so keep a deferred Release: it never ends the new lease.
+// The lock is lost with [ReasonTransferred] before the request is sent, so finish the work under it first. The request
+// is retried for 5 s, like a release. If it fails, the old lease is released. After an error that is [Unknown], a new
+// lease may exist, and it expires.
+//
+// The lock stays held only if the client finds the NextHolder invalid before sending anything. So keep a deferred
+// Release: it never ends the new lease.
 func (l *Lock) Transfer(to NextHolder) (Transferred, error) {
 	if err := to.check(); err != nil {
 		return Transferred{}, invalid(err)
@@ -105,10 +107,11 @@ func (l *Lock) transfer(request wire.Request) (Transferred, *Error) {
 	return Transferred{}, refusal
 }
 
-// Adopt takes over a lease that [Lock.Transfer] returned. It renews the lease first, since nothing else
-// tells how long it lasts, and tries that for 5 s. The caller has to call [Lock.Release].
+// Adopt takes over a lease that [Lock.Transfer] returned. It first renews the lease to learn how long it lasts, and
+// retries that for 5 s. The caller has to call [Lock.Release].
 //
-// The error is [ErrLeaseEnded] if the lease is over. No error releases it, so Adopt may be called again.
+// The error is [ErrLeaseEnded] if the lease has ended. A failed Adopt doesn't release the lease, so it may be called
+// again.
 func (c *Client) Adopt(ctx context.Context, lease Transferred) (*Lock, error) {
 	l, err := c.lockOf(lease)
 	if err != nil {

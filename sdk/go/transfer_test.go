@@ -1,4 +1,4 @@
-// Transfers, beyond what the conformance play shows.
+// Tests the cases of a transfer that the conformance scenario doesn't cover.
 
 package kunci_test
 

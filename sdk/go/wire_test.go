@@ -1,4 +1,4 @@
-// Plays docs/wire.txt. It is in this package, because a refusal's meaning is an Error.
+// Runs the examples of docs/wire.txt. The test is in this package, because error answers are parsed into an Error.
 
 package kunci
 

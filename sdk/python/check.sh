@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the Python library, and leaves its wheel, reference, public names and players in target/sdk/python.
+# Checks the Python library, and leaves its wheel, reference, public names and conformance drivers in target/sdk/python.
 # It needs Python 3.11 or later (PYTHON, or python3) and the program kunci (KUNCI_BIN).
 set -euo pipefail
 

@@ -1,4 +1,4 @@
-"""Builds the reference with pdoc, in the folder that the argument names."""
+"""Builds the reference with pdoc, in the directory that the argument names."""
 
 import sys
 from pathlib import Path

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the library, and leaves its package, reference docs, public names and player in target/sdk/typescript.
+# Checks the library, and leaves its package, reference, public names and conformance driver in target/sdk/typescript.
 set -euo pipefail
 
 sdk=$(cd "$(dirname "$0")" && pwd)
@@ -19,7 +19,7 @@ tsc
 npm pack --loglevel=warn --pack-destination "$out/dist"
 wait "$docs"
 
-# The project has the package alone. Its examples find vitest and Node's types in the folder above it.
+# The project has the package alone. Its examples find vitest and Node's types in the directory above it.
 ln -s "$sdk/node_modules" "$out/node_modules"
 echo '{ "private": true, "type": "module" }' | tee "$out/build/package.json" > "$out/project/package.json"
 npm install --offline --no-audit --no-fund --prefix "$out/project" "$out"/dist/*.tgz

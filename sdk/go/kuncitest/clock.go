@@ -1,4 +1,4 @@
-// The time of a server and of its clients.
+// This file moves and stops the clocks of a test server and its clients.
 
 package kuncitest
 
@@ -33,7 +33,7 @@ func (s *Server) Freeze() {
 	s.clock.setFrozen(true)
 }
 
-// Unfreeze lets the clocks go on from where they stand.
+// Unfreeze restarts the clocks from the time at which they stopped.
 func (s *Server) Unfreeze() {
 	s.t.Helper()
 	s.clock.setFrozen(false)

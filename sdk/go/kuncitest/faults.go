@@ -1,4 +1,4 @@
-// What a test can make happen to leases, answers, connections and the leader.
+// This file injects faults into leases, answers, connections and leadership.
 
 package kuncitest
 
@@ -93,8 +93,8 @@ func (s *Server) DelayAnswers(next Next, d time.Duration) {
 	s.answers(next, fields{"do": "delay", "ms": d.Milliseconds()})
 }
 
-// RefuseAnswers refuses the requests with a code such as "no_leader" or "forbidden", and doesn't
-// apply them. For a resource that is held or a lease that has ended, use [Server.Hold] or [Server.Lose].
+// RefuseAnswers makes the requests fail with a code such as "no_leader" or "forbidden", and doesn't apply them. To test
+// a held resource or an ended lease, use [Server.Hold] or [Server.Lose].
 func (s *Server) RefuseAnswers(next Next, code string) {
 	s.t.Helper()
 	s.answers(next, fields{"do": "refuse", "code": code})
@@ -140,7 +140,7 @@ func (s *Server) RestoreLeader() {
 }
 
 // Reset ends all leases, waits and faults, unfreezes the clocks, and empties the journal. Clients stay
-// connected, and fencing tokens go on growing.
+// connected, and fencing tokens keep growing.
 func (s *Server) Reset() {
 	s.t.Helper()
 	s.clock.setFrozen(false)

@@ -50,7 +50,7 @@ type Server struct {
 // An Option changes how the server starts.
 type Option struct{ flag string }
 
-// RequireAccess makes the server refuse clients that don't show Server.AccessToken.
+// RequireAccess makes the server refuse clients that don't send Server.AccessToken.
 func RequireAccess() Option { return Option{"--access"} }
 
 // Start returns a server that is ready, and closes it when the test ends. The server also ends when

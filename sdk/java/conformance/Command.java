@@ -9,7 +9,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import kunci.client.LockRequest;
 
-/** One line of the harness: a verb and its fields. */
+/** One line of the harness: a command and its fields. */
 record Command(String verb, Map<String, String> fields) {
   static Command parse(String line) {
     String[] words = line.split(" ");

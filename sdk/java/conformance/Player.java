@@ -35,7 +35,7 @@ import kunci.client.NextHolder;
 import kunci.client.TestClock;
 import kunci.client.Transferred;
 
-/** The player of {@code docs/conformance.md}. It uses only the library's public interface. */
+/** The driver of {@code docs/conformance.md}. It uses only the library's public interface. */
 final class Player {
   static final PrintStream OUT = new PrintStream(System.out, true, UTF_8);
   static final ExecutorService THREADS = Executors.newCachedThreadPool();

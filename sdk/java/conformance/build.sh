@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds FOLDER/player against a jar of the client: `build.sh JAR FOLDER`, with absolute paths and KUNCI_BIN.
+# Builds DIR/player against a jar of the client: `build.sh JAR DIR`, with absolute paths and KUNCI_BIN.
 set -euo pipefail
 client=$1 out=$2
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData)
@@ -10,7 +10,7 @@ jar "${quick[@]/#/-J}" -cf "$out/player.jar" -C "$out/player-classes" .
 printf '#!/usr/bin/env bash\nexec java %s\n' "$(printf '%q ' "-XX:SharedArchiveFile=$out/player.jsa" "${player[@]}")" >"$out/player"
 chmod +x "$out/player"
 
-# The harness starts a JVM for each client. An archive of the classes of one short play lets them start sooner.
+# The harness starts a JVM for each client. An archive of the classes of one short scenario lets them start sooner.
 coproc server { exec "$KUNCI_BIN" test-server; }
 read -r -t 60 announcement <&"${server[0]}"
 [[ $announcement =~ \"endpoint\":\"([^\"]+) ]]

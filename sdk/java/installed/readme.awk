@@ -1,4 +1,4 @@
-# Turns the README's code blocks into files of the project in the folder `project`.
+# Turns the README's code blocks into files of the project in the directory `project`.
 #
 # A Java block that declares a class becomes that class. Any other becomes a test that extends ReadmeSetting.
 # The XML blocks go to standard output.

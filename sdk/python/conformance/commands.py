@@ -1,4 +1,4 @@
-"""What both players share: the commands and answers of docs/conformance.md, and the clock."""
+"""The clock, commands and answers that both drivers of docs/conformance.md share."""
 
 import os
 import sys
@@ -21,7 +21,7 @@ _CLIENT_OPTIONS = {
 }
 _saying = threading.Lock()
 
-# The verb `drop` does this on purpose.
+# The command `drop` does this on purpose.
 warnings.filterwarnings("ignore", "the lock on .* was dropped")
 
 

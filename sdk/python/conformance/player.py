@@ -1,4 +1,4 @@
-"""The player of docs/conformance.md for `Client`. The method `do_x` plays the verb `x`."""
+"""The conformance driver for `Client`. `do_x` runs the command `x` of docs/conformance.md."""
 
 import threading
 import time

@@ -1,4 +1,4 @@
-"""The player of docs/conformance.md for `AsyncClient`. The method `do_x` plays the verb `x`."""
+"""The conformance driver for `AsyncClient`. `do_x` runs the command `x` of docs/conformance.md."""
 
 import asyncio
 import time

@@ -1,4 +1,4 @@
-"""Checks after every test that the library left nothing behind, and has a node with TLS."""
+"""Provides a node with TLS, and checks after every test that the library left nothing behind."""
 
 import os
 import re

@@ -72,7 +72,7 @@ def endless_line(connection: socket.socket) -> None:
         (endless_line, "the end of the line"),
         ("HTTP/1.1 400 Bad Request\r\n", "is a kunci server's"),
         ("\xff\x00\n", "can't be read"),
-        ("P P TAG\n", "another answer than a welcome"),
+        ("P P TAG\n", "the first answer isn't a welcome"),
         ("W H version=2 TAG\n", "no cluster yet"),
         ("E ? code=overloaded applied=no\n", "overloaded"),
         (lambda _: None, "closed by the server"),

@@ -103,6 +103,6 @@ def test_a_second_block_with_one_lock_call_is_refused(kunci: TestServer) -> None
     with kunci.client() as client:
         block = client.lock("r", owner="first")
         with block:
-            with pytest.raises(RuntimeError, match="serves one block"), block:
+            with pytest.raises(RuntimeError, match="works only once"), block:
                 pass
             assert holder(kunci) == "first"

@@ -1,4 +1,4 @@
-"""Modes, several resources and transfers: what the conformance play can't see."""
+"""Tests modes, several resources and transfers, beyond the conformance scenario."""
 
 from concurrent.futures import Future
 

@@ -65,8 +65,8 @@ def test_a_wrong_stop_or_timeout_is_named(kunci: TestServer) -> None:
         ({"ca": True}, "ca is of type bool"),
         ({"clock": 5}, "clock is of type int"),
         ({"access_token": TOKEN.encode()}, "access_token is of type bytes"),
-        ({"access_token_file": TOKEN}, "access_token_file is no path"),
-        ({"ca": "a", "certificate": "b", "key": "-----BEGIN secret"}, "key is no path"),
+        ({"access_token_file": TOKEN}, "access_token_file isn't a path"),
+        ({"ca": "a", "certificate": "b", "key": "-----BEGIN secret"}, "key isn't a path"),
     ],
 )
 def test_a_wrong_option_is_named_without_its_secret(options: Any, message: str) -> None:

@@ -55,7 +55,7 @@ def test_a_wait_that_means_nothing_is_refused(wait: float) -> None:
     ("options", "message"),
     [
         ({"certificate": "a"}, "name both"),
-        ({"certificate": "a", "key": "b"}, "over TLS only"),
+        ({"certificate": "a", "key": "b"}, "certificate needs TLS"),
         ({"ca": __file__}, "expected a PEM file"),
         ({"access_token": "secret words"}, "a single word"),
         ({"access_token_file": __file__}, "a single word"),

@@ -1,4 +1,4 @@
-"""Plays docs/wire.txt."""
+"""Runs the examples of docs/wire.txt."""
 
 import re
 

@@ -1,4 +1,4 @@
-// A command of the harness: a verb, and fields with percent-encoded values.
+// Parses a command of the harness: a name, and fields with percent-encoded values.
 
 export class Command {
   readonly verb: string;

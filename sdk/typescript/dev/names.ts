@@ -1,4 +1,5 @@
-// Prints the public names of the package in the folder that the argument names, for tests/compatibility/typescript.txt.
+// Prints the public names of the package in the directory that the argument names, for
+// tests/compatibility/typescript.txt.
 
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";

@@ -1,4 +1,4 @@
-// Stops a call at whatever it waits for, and listens to the callers' signals.
+// Cancels a call wherever it is waiting, and listens to the callers' abort signals.
 
 import { addAbortListener } from "node:events";
 import { clearTimeout } from "node:timers";

@@ -1,4 +1,4 @@
-// The client: the public calls, and the choice of its engine.
+// Defines the public client, and chooses whether it runs on the event loop or on a worker thread.
 
 import { systemClock } from "./clock.js";
 import { Core } from "./core.js";
@@ -78,8 +78,8 @@ export class Client implements AsyncDisposable {
    * Waits in the queue for the lock. A lock isn't reentrant: a second acquire waits for the first one's release.
    * The option `signal` stops the wait, and has no effect on a lock that was handed out.
    *
-   * @throws {@link KunciError} when the wait is over, no server can decide, or an option is invalid. No error
-   * leaves a lock behind, except under a chosen {@link TryOptions.requestId}.
+   * @throws {@link KunciError} when the wait is over, no server is available, or an option is invalid. After an error,
+   * the client releases any grant in the background, unless you chose the {@link TryOptions.requestId}.
    */
   async acquire(resource: string, options: AcquireOptions = {}): Promise<HeldLock> {
     return new HeldLock(await this.#acquire(specOf(resource, options, this.owner), options), "program");
@@ -105,7 +105,7 @@ export class Client implements AsyncDisposable {
    * @throws {@link LockLostError} when the lock was lost, and `body` returned or was stopped by `lock.signal`.
    */
   async with<T>(resource: string, options: AcquireOptions, body: (lock: HeldLock) => T | PromiseLike<T>): Promise<T> {
-    if (typeof body !== "function") throw invalid("the body is no function: expected with(resource, options, body)");
+    if (typeof body !== "function") throw invalid("the body isn't a function: expected with(resource, options, body)");
     refuseGenerator(body);
     return runUnder(await this.#acquire(specOf(resource, options, this.owner), options), options.signal, body);
   }
@@ -113,9 +113,9 @@ export class Client implements AsyncDisposable {
   /**
    * Waits for one exclusive lock on 1 to 16 different resources, which are granted at once.
    *
-   * The request has the same place in all their queues, so two such requests never wait for each other. It blocks
-   * the queues where it is first, so it can deadlock with a program that holds one lock and then waits for another:
-   * ask for all at once there too.
+   * The request has the same position relative to other requests in all their queues, so two such requests never wait
+   * for each other. It blocks the queues where it is first, so it can deadlock with a program that holds one lock and
+   * then waits for another. Such a program must ask for all its locks at once too.
    *
    * @throws {@link KunciError} as {@link acquire} does. The names must fit a request of 4,096 bytes.
    */
@@ -139,11 +139,11 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Renews a lease that {@link HeldLock.transfer} has passed on, and then returns its lock. Adopt it only once. An
-   * adoption that fails releases nothing, and may be repeated.
+   * Renews a lease that {@link HeldLock.transfer} returned, and then returns its lock. Adopt it only once. An adoption
+   * that fails releases nothing, and may be repeated.
    *
    * @throws {@link KunciError} of the kind `lease_ended` when the lease has ended, or of another when the value is
-   * malformed, the server refuses, or none decides.
+   * malformed, the server refuses, or all servers are unavailable.
    */
   async adopt(transferred: Transferred, options: Abortable = {}): Promise<HeldLock> {
     const signal = signalOf(options);
@@ -156,7 +156,7 @@ export class Client implements AsyncDisposable {
   /**
    * Returns the holder and the queue of a resource.
    *
-   * @throws {@link KunciError} when the server refuses, or none decides within 5 s.
+   * @throws {@link KunciError} when the server refuses, or all are unavailable for 5 s.
    */
   async status(resource: string, options: Abortable = {}): Promise<Status> {
     return this.#core.status(checkResource(resource), signalOf(options));
@@ -174,9 +174,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Refuses new calls, ends those that wait, and resolves when the releases and cancellations in the background
-   * are done, which takes 10 s at most. Locks that are still held stay held and renewed, because their work may
-   * go on: the connections end with the last of them.
+   * Refuses new calls, ends waiting calls, and resolves when pending releases and cancellations are done, which takes
+   * at most 10 s. Held locks stay held and renewed, because their work may continue. The connections close when the
+   * last of them ends.
    */
   close(): Promise<void> {
     return this.#core.close();

@@ -1,4 +1,4 @@
-// The life of a client: the calls under way, the locks that are held, and when its engine may stop.
+// Tracks a client's pending calls and held locks, and decides when its engine may stop.
 
 import { Cancellation, onAbort } from "./cancellation.js";
 import type { Clock } from "./clock.js";

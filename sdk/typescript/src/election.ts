@@ -56,7 +56,7 @@ export class Election {
    * @throws The body's own error after resigning, or the error of {@link campaign}.
    */
   async run<T>(body: (lock: HeldLock) => T | PromiseLike<T>, options: Abortable = {}): Promise<T | undefined> {
-    if (typeof body !== "function") throw invalid("the body is no function: expected run(body, options)");
+    if (typeof body !== "function") throw invalid("the body isn't a function: expected run(body, options)");
     const signal = signalOf(options);
     refuseGenerator(body);
     while (!signal?.aborted) {

@@ -1,4 +1,4 @@
-// The errors of the library. Each answers two questions: did it happen, and may I try again?
+// The library's errors. Each says whether the request took effect, and whether to try again.
 
 import type { Ending, Loss } from "./lease/state.js";
 
@@ -11,10 +11,11 @@ import type { Ending, Loss } from "./lease/state.js";
  * - `timed_out`: the wait was over before the resource was free.
  * - `cancelled`: the request, or an earlier one with its id, was cancelled.
  * - `lease_ended`: the lease ended before the caller got the lock.
- * - `uncertain`: the lock is still held, but its renewals don't get through.
+ * - `uncertain`: the lock is still held, but its renewals are failing.
  * - `lost`: the lock isn't held any more. The error is a {@link LockLostError}.
  * - `unreachable`: every connection has failed.
- * - `unavailable`: servers were reached, but none could decide within the client's patience.
+ * - `unavailable`: servers were reached, but stayed unavailable until the retry timeout
+ *   ({@link ClientOptions.patienceMs}) ended.
  * - `refused`: a server refused for another reason, which {@link KunciError.code} names. The code `best_effort` is
  *   the client's own: see {@link ClientOptions.bestEffort}.
  * - `closed`: the client is closed.
@@ -56,9 +57,9 @@ export class KunciError extends Error {
 
   /** What went wrong. */
   readonly kind: ErrorKind;
-  /** Whether the request took effect nevertheless. */
+  /** Whether the request may have taken effect despite the error. */
   readonly certainty: Certainty;
-  /** Whether to try again. The client has already repeated this request as often as made sense. */
+  /** Whether to try again. The client's own retries are already used up. */
   readonly retry: Retry;
   /** How long to pause before the next try, in milliseconds, when {@link retry} is `after`. */
   readonly retryAfterMs: number | undefined;
@@ -109,7 +110,7 @@ const LOSS_IN_WORDS: Record<Loss, string> = {
   released: "it was released",
   expired: "it has expired",
   forced: "an operator ended it",
-  abandoned: "it was ended because its grant had reached nobody in time",
+  abandoned: "it was ended because its grant reached no client in time",
   transferred: "it was transferred",
   unknown: "the server doesn't know it",
 };
@@ -151,7 +152,7 @@ export function bestEffort(certainty: Certainty): KunciError {
 
 /** The error for an answer that doesn't fit its request, whose outcome is then unknown. */
 export function wrongAnswer(): KunciError {
-  const message = "the server answered something else than what was asked; check that client and server fit";
+  const message = "the server's answer doesn't match the request; check that the versions are compatible";
   return new KunciError(message, { kind: "refused", code: "outcome_unknown", certainty: "unknown", retry: "anytime" });
 }
 

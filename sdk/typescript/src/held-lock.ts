@@ -8,7 +8,7 @@ import type { LockState, Loss } from "./lease/state.js";
 import { closeMsOf, type ReleaseOptions, recipientOf, type TransferOptions } from "./options.js";
 import { hideLeaseId, type Transferred } from "./transferred.js";
 
-/** It only warns: the work may still go on, and a release would let another holder in beside it. */
+/** Warns of a forgotten lock, but doesn't release it: the work under it may still be running. */
 const forgotten = new FinalizationRegistry<Holding>((holding) => {
   if (holding.read().loss) return;
   const advice = "use `await using`, client.with() or release()";
@@ -18,19 +18,21 @@ const forgotten = new FinalizationRegistry<Holding>((holding) => {
 /**
  * A lock that is renewed in the background until it is released or lost.
  *
- * This object is no proof that the lock is still held: the process may have been paused, or cut off from the
- * cluster, for longer than the lease lasts. Work that must not overlap calls {@link check} before each step,
- * stops at {@link signal}, and sends {@link token} with each write.
+ * This object doesn't prove that the lock is still held: the process may have been paused, or cut off from the cluster,
+ * for longer than the lease lasts. Work that must not overlap calls {@link check} before each step, stops at
+ * {@link signal}, and sends {@link token} with each write.
  */
 export class HeldLock implements AsyncDisposable {
-  /** The locked resource; of several, the first. */
+  /** The locked resource. For a lock on several resources, the first. */
   readonly resource: string;
   /** The owner, as other clients see it. An adopted lock names the owner of its client. */
   readonly owner: string;
   /**
-   * The fencing token: larger than that of every earlier holder, and at most `Number.MAX_SAFE_INTEGER`, so it is
-   * exact. The protected resource remembers the largest token that it has seen, and refuses smaller ones.
-   * An unbroken run of shared holders, or holders of permits, has one token: its fence epoch.
+   * The fencing token. Send it with each write: the protected resource remembers the largest token that it has seen,
+   * and refuses smaller ones. It is at most `Number.MAX_SAFE_INTEGER`, so it is exact.
+   *
+   * The token of an exclusive lock is larger than that of every earlier holder. Shared holders or holders of permits
+   * that overlap without a gap all get the same token (the epoch).
    */
   readonly token: number;
   readonly #holding: Holding;
@@ -51,7 +53,7 @@ export class HeldLock implements AsyncDisposable {
     return resourcesOf(this.#holding.names);
   }
 
-  /** The lease's own token, which operators see. That of an exclusive lock is {@link token}. */
+  /** The token of this particular lease, which operators see. For an exclusive lock it equals {@link token}. */
   get grantToken(): number {
     return this.#holding.names.token;
   }
@@ -72,14 +74,17 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * How long the lock is certainly held if no renewal gets through, in milliseconds; 0 once it is lost. It
-   * counts from before the last answered request was sent, less 1 % of the TTL and 30 ms.
+   * How long the lock is certainly held if no renewal succeeds, in milliseconds; 0 once it is lost. It counts from
+   * before the last answered request was sent, minus a margin of 1 % of the TTL and 30 ms.
    */
   get remainingMs(): number {
     return this.#holding.read().remainingMs;
   }
 
-  /** Whether the policy's limit on the total hold is near: the lock will be lost after {@link remainingMs}. */
+  /**
+   * Whether the lease has had its last renewal, because the policy's maximum hold time is near. The lock will be lost
+   * after {@link remainingMs}.
+   */
   get isFinal(): boolean {
     return this.#holding.read().isFinal;
   }
@@ -96,7 +101,7 @@ export class HeldLock implements AsyncDisposable {
    * Returns if new work may start.
    *
    * @throws {@link LockLostError} when the lock is lost or released.
-   * @throws {@link KunciError} of the kind `uncertain` while renewals don't get through.
+   * @throws {@link KunciError} of the kind `uncertain` while renewals are failing.
    */
   check(): void {
     const { state, remainingMs } = this.#holding.read();
@@ -109,13 +114,13 @@ export class HeldLock implements AsyncDisposable {
     return this.#lost;
   }
 
-  /** Resolves with `true` as soon as {@link isFinal} is, or with `false` if the lock ends before that. */
+  /** Resolves with `true` as soon as {@link isFinal} is true, or with `false` if the lock ends before that. */
   final(): Promise<boolean> {
     this.#final ??= this.#holding.until(({ isFinal, loss }) => (isFinal || loss ? isFinal : undefined));
     return this.#final;
   }
 
-  /** Yields the state now, and then whenever it is another than the one yielded last. It ends after `lost`. */
+  /** Yields the current state, and then each state that differs from the one yielded last. It ends after `lost`. */
   async *states(): AsyncGenerator<LockState, void, void> {
     let last: LockState | undefined;
     while (last !== "lost") {
@@ -129,8 +134,8 @@ export class HeldLock implements AsyncDisposable {
    * of the first.
    *
    * @throws {@link LockLostError} when the lock had been lost or transferred before.
-   * @throws {@link KunciError} of the kind `invalid` when `closeMs` is malformed, and the lock stays held; or when
-   * the policy allows no such time, and the lock was released without it.
+   * @throws {@link KunciError} of the kind `invalid` when `closeMs` is malformed, and the lock stays held; or when the
+   * time exceeds the policy's limit, and the lock was released without it.
    * @throws {@link KunciError} when no server confirmed the release. The lease expires then.
    */
   async release(options?: ReleaseOptions): Promise<void> {
@@ -140,14 +145,15 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Passes the lock on to another owner, past the queue. Send the result to who calls {@link Client.adopt}.
+   * Transfers the lock to another owner, ahead of all waiters. Send the result to the process that calls
+   * {@link Client.adopt}.
    *
    * This lock is lost, as `transferred`, before anything is sent, and whatever the answer is. Its scope ends
    * without an error or a warning.
    *
    * @throws {@link LockLostError} when the lock had ended before.
-   * @throws {@link KunciError} when an argument is malformed, and the lock stays held; when a server refused, and
-   * the lease was released; or when none decided within 5 s, and the lease expires.
+   * @throws {@link KunciError} when an argument is malformed, and the lock stays held; when a server refused, and the
+   * lease was released; or when all were unavailable for 5 s, and the lease expires.
    */
   async transfer(toOwner: string, options: TransferOptions = {}): Promise<Transferred> {
     const to = recipientOf(toOwner, options);

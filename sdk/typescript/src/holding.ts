@@ -1,6 +1,6 @@
-// The state behind a held lock: its one end, and who is told of it.
+// The state behind a held lock. It records once how the lock ended, and notifies the listeners.
 //
-// The engine refers to this and never to the `HeldLock`, so that the garbage collector can show a lock that the
+// The engine refers to this and never to the `HeldLock`, so that the garbage collector can detect a lock that the
 // program has forgotten.
 
 import type { Core } from "./core.js";

@@ -16,16 +16,16 @@ import type { Mode, Recipient } from "./wire/request.js";
 /** The options of a client. */
 export interface ClientOptions {
   /**
-   * The addresses of the cluster's nodes, each as `host:port`: an array, or one string with commas. One is
-   * enough to find the leader; several survive the loss of one. The default is the environment variable
+   * The addresses of the cluster's nodes, each as `host:port`: an array, or one string with commas. One is enough to
+   * find the leader; with several, the client keeps working when a node fails. The default is the environment variable
    * `KUNCI_ENDPOINTS`, and without it `127.0.0.1:7400`.
    */
   readonly endpoints?: string | readonly string[] | undefined;
-  /** The owner of this client's locks, for people to read: 1 to 128 bytes. The default is `host-pid`. */
+  /** The name under which others see this client's locks: 1 to 128 bytes. The default is `host-pid`. */
   readonly owner?: string | undefined;
   /**
-   * How long an acquire is repeated while servers answer that they can't decide, as during an election, in
-   * milliseconds. The default is 5,000.
+   * The retry timeout, in milliseconds: how long an acquire is retried while servers answer that they are unavailable,
+   * for example during a leader election. The default is 5,000.
    */
   readonly patienceMs?: number | undefined;
   /**
@@ -39,13 +39,13 @@ export interface ClientOptions {
    * environment variable `KUNCI_BEST_EFFORT` (`1`, `true`, `0` or `false`), and without it `false`.
    */
   readonly bestEffort?: boolean | undefined;
-  /** The path of a PEM file with the authorities of the nodes' certificates. It turns TLS 1.3 on. */
+  /** The path of a PEM file with the CA certificates that signed the nodes' certificates. It turns TLS 1.3 on. */
   readonly ca?: string | undefined;
   /** The path of this client's certificate, in PEM. It needs {@link ca} and {@link key}. */
   readonly certificate?: string | undefined;
   /** The path of the certificate's key, in PEM. All three files are read again for each connection. */
   readonly key?: string | undefined;
-  /** The access token that proves the caller. */
+  /** The access token with which the client authenticates. */
   readonly accessToken?: string | undefined;
   /** The path of a file with the access token. It is read again when a node refuses the token. */
   readonly accessTokenFile?: string | undefined;
@@ -61,7 +61,7 @@ export interface ClientOptions {
 
 /** The option of every call that waits. */
 export interface Abortable {
-  /** Stops the call, which then rejects with the signal's reason and takes its request back. */
+  /** Stops the call, which then cancels its request and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -75,17 +75,16 @@ export interface LeaseOptions {
   /** How often the lease is renewed, in milliseconds: 10 to half of the TTL. The default is a third. */
   readonly renewEveryMs?: number | undefined;
   /**
-   * How long the resource stays closed after the lease expires or an operator ends it, in milliseconds. The
-   * default is 0.
+   * How long the lease still blocks others after it expires or an operator ends it, in milliseconds. The default is 0.
    */
   readonly lockDelayMs?: number | undefined;
-  /** The owner of the lock, for people to read: 1 to 128 bytes. The default is the client's owner. */
+  /** The name under which others see the lock: 1 to 128 bytes. The default is the client's owner. */
   readonly owner?: string | undefined;
 }
 
 /** Some of the permits of a resource. */
 export interface Permits {
-  /** How many: 1 to {@link of}. */
+  /** How many permits to take: 1 to {@link of}. */
   readonly count: number;
   /** How many the resource has: at most 1,000,000. All who hold or wait must name the same number. */
   readonly of: number;
@@ -94,24 +93,26 @@ export interface Permits {
 /** How a resource is held. Without either option the lock is exclusive. */
 export interface ModeOptions {
   /**
-   * Holds the resource beside other shared holders, as a reader. There is no upgrade: a shared holder that asks
+   * Holds the resource together with other shared holders, as a reader. There is no upgrade: a shared holder that asks
    * for the exclusive lock waits for itself.
    */
   readonly shared?: boolean | undefined;
-  /** Takes some of the resource's permits. No fence counts permits: they limit load, and protect no data. */
+  /**
+   * Takes some of the resource's permits. Permits limit load, but don't protect data, because fencing can't count them.
+   */
   readonly permits?: Permits | undefined;
 }
 
 /** The options of an acquire that doesn't wait. */
 export interface TryOptions extends LeaseOptions, ModeOptions, Abortable {
   /**
-   * The id by which the cluster knows the request: 1 to 128 bytes. A process that starts again with the same
-   * owner and id gets the same grant, or its place in the queue. So keep the id as secret as a lease id, and
-   * take a new one after a release or a loss: a release that is still under way would end the repeat's lease. The
-   * default is 128 random bits.
+   * The id by which the cluster knows the request: 1 to 128 bytes. A process that starts again with the same owner and
+   * id gets the same grant, or its place in the queue. So keep the id as secret as a lease id, and take a new one after
+   * a release or a loss: a release that is still under way would end the lease of the repeated request. The default is
+   * 128 random bits.
    *
-   * After an abort or an error, the client cancels such a request but never releases its grant, because a repeat
-   * may hold it already. Without a repeat, that lease expires.
+   * After an abort or an error, the client cancels such a request but never releases its grant, because a repeated
+   * request may hold it already. Otherwise that lease expires.
    */
   readonly requestId?: string | undefined;
 }
@@ -125,8 +126,9 @@ export interface AcquireOptions extends TryOptions {
 /** The options of a release. */
 export interface ReleaseOptions {
   /**
-   * Keeps the resource closed until so many milliseconds after the lock's grant, so that a job doesn't run again
-   * too soon. What a shared lock or permits left free stays free. The default is 0.
+   * Blocks conflicting requests until this many milliseconds after the lock was granted, so that a job doesn't run
+   * again too soon. After a shared lock, other readers still get in, and permits that this lock didn't take stay free.
+   * The default is 0.
    */
   readonly closeMs?: number | undefined;
 }
@@ -301,7 +303,7 @@ function bestEffortOf({ bestEffort }: ClientOptions): boolean {
 function tlsFilesOf({ ca, certificate, key }: ClientOptions): TlsFiles | undefined {
   if (certificate === undefined && key === undefined) return ca === undefined ? undefined : { ca: pathOf("ca", ca) };
   if (certificate === undefined || key === undefined) throw invalid("only one of certificate and key is set: set both");
-  if (ca === undefined) throw invalid("a certificate is shown over TLS only: name the cluster's authority with ca");
+  if (ca === undefined) throw invalid("a client certificate needs TLS: name the cluster's authority with ca");
   return { ca: pathOf("ca", ca), own: { certificate: pathOf("certificate", certificate), key: pathOf("key", key) } };
 }
 
@@ -309,7 +311,7 @@ function tlsFilesOf({ ca, certificate, key }: ClientOptions): TlsFiles | undefin
 function pathOf(option: string, path: string): string {
   // `node:tls` takes the content under the same names, and the error for a missing file would repeat it.
   if (typeof path !== "string" || /-----BEGIN|^\s*kunci_[0-9a-f]{16}_/.test(path)) {
-    throw invalid(`${option} is no path: expected the name of a file, not its content`);
+    throw invalid(`${option} isn't a path: expected the name of a file, not its content`);
   }
   // No shell has expanded a path from a file of settings.
   return resolve(path.startsWith("~/") && !existsSync(path) ? join(homedir(), path.slice(2)) : path);

@@ -5,9 +5,9 @@ import type { Permits } from "./options.js";
 /** Whether a resource is held, and by whom. */
 export type Status = HeldStatus | FreeStatus;
 
-/** The status of a resource that is held. Of several leases it names the oldest. */
+/** The status of a resource that is held. If there are several leases, it describes the oldest. */
 export interface HeldStatus {
-  /** Tells this status from a {@link FreeStatus}. */
+  /** Distinguishes this status from a {@link FreeStatus}. */
   readonly held: true;
   /** The owner of the current lease. */
   readonly holder: string;
@@ -21,22 +21,22 @@ export interface HeldStatus {
   readonly mode: string;
   /** How many leases it has. */
   readonly holderCount: number;
-  /** In the mode `permits`: how many are taken, and of how many. */
+  /** In the mode `permits`: the number of permits taken, and the total. */
   readonly permits: Permits | undefined;
   /** How many requests wait. */
   readonly queueLength: number;
-  /** Whether an operator has closed the resource, so that it gives no new grants. */
+  /** Whether an operator has blocked new grants on the resource with `kunci close`. */
   readonly isClosed: boolean;
 }
 
 /** The status of a resource that nobody holds. */
 export interface FreeStatus {
-  /** Tells this status from a {@link HeldStatus}. */
+  /** Distinguishes this status from a {@link HeldStatus}. */
   readonly held: false;
   /** How long a lock-delay or a release with `closeMs` still keeps the resource closed, in milliseconds, or 0. */
   readonly lockDelayMs: number;
   /** How many requests wait: for the resource to open, for other resources, or without a connection. */
   readonly queueLength: number;
-  /** Whether an operator has closed the resource, so that it gives no new grants. */
+  /** Whether an operator has blocked new grants on the resource with `kunci close`. */
   readonly isClosed: boolean;
 }

@@ -1,4 +1,4 @@
-// Work under way, whose end somebody may want to wait for.
+// Tracks running tasks, so that a caller can wait for them to end.
 
 export class Tasks {
   readonly #running = new Set<Promise<unknown>>();

@@ -1,4 +1,4 @@
-// A lease on its way from one holder to the next.
+// A lease that was transferred and isn't adopted yet.
 
 import { inspect } from "node:util";
 import { invalid } from "./errors.js";
@@ -14,7 +14,7 @@ export interface Transferred {
   readonly resources: readonly string[];
   /** The new lease id, which is a secret. `console.log` of the original leaves it out; JSON and copies have it. */
   readonly leaseId: string;
-  /** The new lease's own token. */
+  /** The token of the new lease, as in {@link HeldLock.grantToken}. */
   readonly grantToken: number;
   /** The fencing token. */
   readonly token: number;

@@ -1,4 +1,4 @@
-// What a holder is told, and what leaves `with`, `await using` and an election.
+// Tests how a holder is notified, and which result or error comes out of `with`, `await using` and an election.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";

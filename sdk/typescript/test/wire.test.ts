@@ -1,4 +1,4 @@
-// Plays `docs/wire.txt`, and what its pairs can't say: how bytes become lines.
+// Runs the examples of `docs/wire.txt`, and tests how bytes are split into lines.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,4 +1,4 @@
-// Pack writes the module in the current folder as a GOPROXY tree.
+// Pack writes the module in the current directory as a GOPROXY tree.
 //
 //	pack DIST MODULE VERSION [LICENCE...]
 //

@@ -1,6 +1,7 @@
 //go:build linux
 
-// Player lets the conformance harness drive the library. docs/conformance.md has its commands.
+// This program is the driver through which the conformance harness calls the library. docs/conformance.md lists its
+// commands.
 package main
 
 import (

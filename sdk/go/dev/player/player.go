@@ -1,6 +1,6 @@
 //go:build linux
 
-// The commands, each as a program would use the library.
+// This file runs the harness's commands, using the library as a program would.
 
 package main
 
@@ -25,7 +25,7 @@ type leapingClock struct {
 
 func (c *leapingClock) Now() time.Duration { return c.Clock.Now() + time.Duration(c.ahead.Load()) }
 
-// A slot has what the player keeps under one key.
+// A slot has what the driver keeps under one key.
 type slot struct {
 	lock   atomic.Pointer[kunci.Lock]
 	leads  atomic.Bool

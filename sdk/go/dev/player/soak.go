@@ -1,6 +1,6 @@
 //go:build linux
 
-// The soak: many clients report from when to when they believed in a lock.
+// The soak test: many clients take locks, and report the intervals in which they believed they held them.
 
 package main
 

@@ -1,4 +1,4 @@
-# Turns the Go examples of README.md into files in the folder `out`, beside world_test.go.
+# Turns the Go examples of README.md into files in the directory `out`, beside world_test.go.
 # The whole program becomes main.go, a test stays a test, and any other example becomes the body of one.
 BEGIN {
 	tests = out "/readme_test.go"

@@ -1,4 +1,4 @@
-// What the examples of README.md take for granted. extract.awk puts them beside this file.
+// Defines the names that the examples of README.md use. extract.awk puts the examples beside this file.
 
 package main
 
@@ -34,7 +34,8 @@ func myWorker(ctx context.Context, _ *kunci.Lock) error {
 	return ctx.Err()
 }
 
-// inWorld runs an example with a client, with endpoints that speak TLS, and in a folder with the files for them.
+// inWorld runs an example with a client, with endpoints that speak TLS, and in a directory with the files for
+// them.
 func inWorld(t *testing.T, example func(context.Context, *kunci.Client, []string) error) {
 	server := kuncitest.Start(t, kuncitest.RequireAccess())
 	before, err := os.Getwd()

@@ -51,8 +51,8 @@ func run(ledger io.Writer, steps int, ttl time.Duration) error {
 
 	return client.Do(ctx, "orders/42", func(ctx context.Context, lock *kunci.Lock) error {
 		for number := 1; number <= steps; number++ {
-			// This waits while renewals don't get through. It also reads a clock that goes on while the
-			// machine sleeps, so a worker that wakes up after an hour learns of its loss here.
+			// This waits while renewals are failing. It also reads a clock that goes on while the machine sleeps, so a
+			// worker that wakes up after an hour learns of its loss here.
 			if err := lock.WaitHeld(ctx); err != nil {
 				return err
 			}

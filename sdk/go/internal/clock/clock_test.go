@@ -1,4 +1,4 @@
-// The clock, on sources that a test moves and on the machine's.
+// Tests the clock, on fake time sources and on the machine's own.
 
 package clock
 

@@ -1,6 +1,6 @@
 //go:build !linux
 
-// The clocks of systems on which Go offers none but those of package time.
+// The clock sources on other systems, where Go offers only those of package time.
 
 package clock
 

@@ -1,4 +1,4 @@
-// One connection, from its welcome to its end: tags, and which answer belongs to which call.
+// This file runs one open connection, and matches each answer to its call by the tag.
 
 package links
 

@@ -1,4 +1,4 @@
-// One address, kept connected for as long as the client lives.
+// This file keeps one address connected for as long as the client lives.
 
 package links
 

@@ -1,4 +1,4 @@
-// How a connection notices that its node has fallen silent.
+// This file detects that a connection's node has stopped answering.
 
 package links
 

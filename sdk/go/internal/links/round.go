@@ -1,4 +1,4 @@
-// The tries of one request: redirects, time limits, and answers that come late.
+// This file runs the attempts of one request: it follows redirects, applies timeouts, and accepts late answers.
 
 package links
 

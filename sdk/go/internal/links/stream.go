@@ -1,4 +1,4 @@
-// From an address to a stream of answers: TCP, TLS, and the hello.
+// This file opens a connection: TCP, TLS, and the protocol's hello.
 
 package links
 

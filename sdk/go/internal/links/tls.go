@@ -1,4 +1,4 @@
-// TLS with the nodes: whom the client trusts, and which certificate it shows.
+// This file sets up TLS: the trusted CA certificates, and the client certificate.
 
 package links
 
@@ -78,7 +78,7 @@ func explainTLS(err error) error {
 	case errors.As(err, new(tls.RecordHeaderError)):
 		advice = "leave out Config.CAFile for a cluster without TLS"
 	case errors.As(err, &op) && op.Op == "remote error":
-		advice = "check that Config.CertFile is in force, and signed by the node's --client-ca"
+		advice = "check that Config.CertFile is valid now, and signed by the node's --client-ca"
 	default:
 		return err
 	}

@@ -1,4 +1,4 @@
-// The access token that a client shows. No error repeats it.
+// The access token that a client sends. No error repeats it.
 
 package links
 
@@ -74,7 +74,7 @@ func checkToken(text string) (string, error) {
 	text = strings.TrimSpace(text)
 	invisible := func(r rune) bool { return r <= ' ' || r > '~' }
 	if text == "" || len(text) > tokenBytesMax || strings.ContainsFunc(text, invisible) {
-		return "", errors.New("isn't one: expected a single word, as `kunci access token new` prints it")
+		return "", errors.New("is malformed: expected a single word, as `kunci access token new` prints it")
 	}
 	return text, nil
 }

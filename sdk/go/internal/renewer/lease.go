@@ -17,7 +17,7 @@ type Renewed struct {
 	Final     bool // no later renewal extends the lease
 }
 
-// Failed says that a try told nothing about the lease.
+// Failed says that an attempt gave no information about the lease.
 type Failed struct {
 	Connections int  // how many the client has
 	Refused     bool // a server can't decide now, so asking the others at once would only add load

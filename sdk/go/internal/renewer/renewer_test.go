@@ -1,4 +1,4 @@
-// Plays docs/renewer.txt.
+// Runs the scenarios of docs/renewer.txt.
 
 package renewer
 

@@ -1,4 +1,4 @@
-// Leases in the order of a time.
+// This file keeps leases sorted by a time.
 
 package renewer
 

@@ -1,4 +1,4 @@
-// The times that follow from a TTL.
+// This file derives the timing of renewals from a TTL.
 
 package renewer
 

@@ -1,4 +1,4 @@
-// What a line from a node means.
+// This file defines the answers that a node can send.
 
 package wire
 

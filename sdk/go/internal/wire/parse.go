@@ -1,4 +1,4 @@
-// From a line to an answer. Fields that a result doesn't need are passed over unread.
+// This file parses a line into an answer. It skips fields that the result doesn't need.
 
 package wire
 
@@ -89,7 +89,7 @@ func (p *parser) fields(a *Answer) {
 	case Welcome:
 		p.require("version")
 		a.Version, a.Cluster, a.Leader = p.number("version"), p.text("cluster"), p.text("leader")
-		// An agreement of a later version may promise as little as priority does.
+		// A replication mode of a later version may guarantee as little as priority does.
 		_, named := p.find("agreement")
 		a.BestEffort = named && p.text("agreement") != "quorum"
 	case Ended:

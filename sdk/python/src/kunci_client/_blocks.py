@@ -34,7 +34,7 @@ class _Block(Generic[T]):
         try:
             return self._unused.pop()
         except IndexError:
-            raise RuntimeError("the result of lock() serves one block: call lock() again") from None
+            raise RuntimeError("the result of lock() works only once: call lock() again") from None
 
     # A type checker would take this to mean that every attribute exists.
     if not TYPE_CHECKING:

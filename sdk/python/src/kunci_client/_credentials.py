@@ -1,4 +1,4 @@
-"""Whom a client believes, and how it proves who it is. Files may be replaced while it runs."""
+"""Loads TLS certificates and access tokens. Their files may be replaced while a client runs."""
 
 import re
 import ssl
@@ -23,7 +23,7 @@ _ADVICE = {
 
 
 class AccessToken:
-    """The access token that a client shows, if it has one."""
+    """The access token that a client sends, if it has one."""
 
     def __init__(self, given: str | None, file: Path | None) -> None:
         if given is not None and file is not None:

@@ -1,4 +1,4 @@
-"""Errors. Each one answers two questions: did it happen, and may I try again?"""
+"""The library's errors. Each says whether the request took effect, and whether to try again."""
 
 from enum import StrEnum
 from typing import ClassVar
@@ -12,11 +12,11 @@ class Certainty(StrEnum):
     NOT_APPLIED = "not_applied"
     """It didn't take effect, and it won't."""
     UNKNOWN = "unknown"
-    """It may have. The client undoes an acquire in the background; else the lease expires."""
+    """It may have taken effect. The client cancels such an acquire, or else its lease expires."""
 
 
 class Retry(StrEnum):
-    """Whether to try again. The client has already repeated the request as often as made sense."""
+    """Whether to try again. The client's own retries are already used up."""
 
     NEVER = "never"
     """The same request would fail again."""
@@ -30,7 +30,7 @@ class KunciError(Exception):
     """The base of this library's errors. They can be pickled, and never contain a secret."""
 
     kind: ClassVar[str] = "error"
-    """The name of the error's class that all kunci libraries share, such as `timed_out`."""
+    """The kind of error, such as `timed_out`. All kunci libraries use the same names."""
 
     def __init__(
         self,
@@ -42,9 +42,9 @@ class KunciError(Exception):
     ) -> None:
         super().__init__(message)
         self.code: str | None = code
-        """The server's code, such as `forbidden`; `None` when no server refused."""
+        """The server's error code, such as `forbidden`, or `None` if no server sent one."""
         self.certainty: Certainty = certainty
-        """Whether the request took effect nevertheless."""
+        """Whether the request may have taken effect despite the error."""
         self.retry: Retry = retry if isinstance(retry, Retry) else Retry.AFTER
         """Whether to try again."""
         self.retry_after: float = 0.0 if isinstance(retry, Retry) else retry
@@ -84,7 +84,7 @@ class Unreachable(KunciError):
 
 
 class Unavailable(KunciError):
-    """Servers were reached, but none could decide within the client's patience."""
+    """Servers were reached, but stayed unavailable until the retry timeout (`patience`) ended."""
 
     kind = "unavailable"
 
@@ -129,7 +129,7 @@ class LockInDoubt(KunciError):
 
 
 class LockUncertain(LockInDoubt):
-    """The lock is still held, but renewals don't get through."""
+    """The lock is still held, but renewals are failing."""
 
     kind = "uncertain"
 

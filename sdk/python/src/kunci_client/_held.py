@@ -1,4 +1,4 @@
-"""What the held locks of both interfaces share: everything that doesn't wait."""
+"""The part of a held lock that threads and asyncio share: everything that doesn't wait."""
 
 import sys
 import warnings
@@ -21,7 +21,7 @@ class Holding:
 
     @property
     def resource(self) -> str:
-        """The locked resource; of several, the first."""
+        """The locked resource. For a lock on several resources, the first."""
         return self._lease.resource
 
     @property
@@ -31,16 +31,17 @@ class Holding:
 
     @property
     def token(self) -> int:
-        """The fencing token, 1 to 2**53 - 1: larger than that of every earlier holder.
+        """The fencing token, 1 to 2**53 - 1. Send it with each write.
 
-        Send it with each write. The protected resource refuses a smaller one than it has seen.
-        An unbroken run of shared holders, or holders of permits, has one token: its fence epoch.
+        The protected resource refuses a token smaller than one it has seen. The token of an
+        exclusive lock is larger than that of every earlier holder. Shared holders or holders of
+        permits that overlap without a gap all get the same token (the epoch).
         """
         return self._lease.token
 
     @property
     def grant_token(self) -> int:
-        """The lease's own token, which operators see. That of an exclusive lock is `token`."""
+        """The token of this lease, which operators see. For an exclusive lock it equals `token`."""
         return self._lease.grant_token
 
     @property
@@ -55,12 +56,12 @@ class Holding:
 
     @property
     def queue_length(self) -> int:
-        """How many waited at the last renewal, in the longest of its queues; 0 before the first."""
+        """The length of the lock's longest queue at the last renewal, or 0 before the first."""
         return self._lease.queue_length
 
     @property
     def state(self) -> State:
-        """The state now, by the clock."""
+        """The current state, computed from the clock."""
         return self._lease.look()[0]
 
     @property
@@ -73,23 +74,24 @@ class Holding:
     def remaining(self) -> float:
         """The seconds for which the lock is certainly held without a renewal; 0 once it is lost.
 
-        It counts from before the last answered request was sent, less 1 % of the TTL and 20 ms.
+        It counts from before the last answered request was sent, minus a margin of 1 % of the TTL
+        and 20 ms.
         """
         return self._lease.look()[1] / SECOND
 
     @property
     def is_final(self) -> bool:
-        """Whether the policy's limit on the total hold is near: no renewal adds to `remaining`."""
+        """Whether renewals have ended because the policy's maximum hold time is near."""
         return self._lease.facts.is_final
 
     def check(self) -> None:
         """Returns if new work may start. Call it before each step. It asks no server.
 
-        This is no proof: the process may be paused right afterwards. Only the fencing token stops
-        every late holder.
+        The process may still be paused, and lose the lock, right after the check. Only the fencing
+        token stops every write of a former holder.
 
         Raises:
-            LockUncertain: Renewals don't get through.
+            LockUncertain: Renewals are failing.
             LockLost: The lock is lost or released.
         """
         state, remaining = self._lease.look()

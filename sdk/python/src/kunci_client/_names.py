@@ -1,4 +1,4 @@
-"""The rules for names and addresses. A text that breaks them is refused, never rewritten."""
+"""Validates names and addresses. Invalid text is refused, never rewritten."""
 
 import os
 import re
@@ -77,7 +77,7 @@ def split_address(address: str) -> tuple[str, int]:
         )
     found = _ADDRESS.fullmatch(address)
     if found is None or not 0 < int(found[3]) < 1 << 16:
-        raise Invalid(f"{address!r} is no address: {_EXPECTED}")
+        raise Invalid(f"{address!r} isn't an address: {_EXPECTED}")
     return found[1] or found[2], int(found[3])
 
 

@@ -36,20 +36,20 @@ class ClientOptions(TypedDict, total=False):
     """The keyword arguments of `Client` and `AsyncClient`."""
 
     owner: str | None
-    """The owner of the client's locks, for people to read: 1 to 128 bytes. Default: `host-pid`."""
+    """The name under which others see the client's locks: 1 to 128 bytes. Default: `host-pid`."""
     patience: Duration
-    """How long an acquire is repeated while servers can't decide. Default: 5 s."""
+    """The retry timeout: how long an acquire is retried on unavailable servers. Default: 5 s."""
     best_effort: bool
     """Whether to take locks on a cluster without a quorum, where a lock may get two holders when a
     node dies or the network splits. Default: acquires there raise `Refused`, code `best_effort`."""
     ca: str | os.PathLike[str] | None
-    """Turns TLS on: the PEM file of the cluster's authority, read for each connection."""
+    """Turns TLS on: the PEM file of the cluster's CA certificate, read for each connection."""
     certificate: str | os.PathLike[str] | None
     """The PEM file of this client's certificate, read for each connection. Needs `ca` and `key`."""
     key: str | os.PathLike[str] | None
     """The PEM file of the certificate's key, without a password."""
     access_token: str | None
-    """The access token to show."""
+    """The access token with which the client authenticates."""
     access_token_file: str | os.PathLike[str] | None
     """A file with the access token. It is read again when a node refuses the token."""
     clock: Callable[[], int] | None
@@ -65,15 +65,18 @@ class LockOptions(TypedDict, total=False):
     owner: str | None
     """The owner of this lock: 1 to 128 bytes. Default: the client's owner."""
     lock_delay: Duration
-    """How long the resource stays closed after the lease expires or is forced. Default: 0."""
+    """How long the lease still blocks others after it expires or is force-released. Default: 0."""
     renew_every: Duration | None
     """How often the lease is renewed: 10 ms to half of the TTL. Default: a third of the TTL."""
     shared: bool
-    """Whether to hold the resource beside other shared holders, as a reader. There is no upgrade:
-    a shared holder that asks for the exclusive lock waits for itself. Default: exclusive."""
+    """Whether to hold the resource together with other shared holders, as a reader. There is no
+    upgrade: a shared holder that asks for the exclusive lock waits for itself. Default: exclusive.
+    """
     permits: tuple[int, int] | None
     """`(k, n)` takes k of the resource's n permits, with 1 <= k <= n <= 1,000,000. All who hold or
-    wait must name the same n. No fence counts permits: they limit load, and protect no data."""
+    wait must name the same n. Permits limit load, but don't protect data, because fencing can't
+    count them.
+    """
 
 
 class Settings:
@@ -98,7 +101,7 @@ class Settings:
         if (certificate is None) != (key is None):
             raise Invalid("found only one of certificate and key: name both")
         if certificate and not ca:
-            raise Invalid("a certificate is shown over TLS only: name the cluster's authority, ca")
+            raise Invalid("a client certificate needs TLS: name the cluster's authority with ca")
         self.tls = Tls(ca, certificate, key) if ca else None
 
 
@@ -239,7 +242,7 @@ def _path(options: Mapping[str, object], name: str) -> Path | None:
         raise wrong_type(name, given, "the name of a file, as a str or a Path")
     # The error for a missing file would repeat the secret.
     if _FILE_CONTENT.search(text) or "\0" in text:
-        raise Invalid(f"{name} is no path: expected the name of a file, not its content")
+        raise Invalid(f"{name} isn't a path: expected the name of a file, not its content")
     # No shell has expanded a path from a file of settings.
     if text.startswith("~/") and not os.path.lexists(text):
         text = os.path.expanduser(text)  # noqa: PTH111  # `Path` raises without a home.

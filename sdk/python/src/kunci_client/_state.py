@@ -1,4 +1,4 @@
-"""The states of a lock at its holder, and the reasons of a loss. The renewer decides them."""
+"""The states of a lock, and the reasons for a loss."""
 
 from enum import StrEnum
 from typing import NamedTuple
@@ -8,9 +8,9 @@ class State(StrEnum):
     """Whether a lock is held."""
 
     HELD = "held"
-    """No other client can have been granted what this lock excludes."""
+    """No other client can have been granted a conflicting lock."""
     UNCERTAIN = "uncertain"
-    """The lock is still held, but renewals don't get through. Start no new work."""
+    """The lock is still held, but renewals are failing. Start no new work."""
     LOST = "lost"
     """The lock isn't held any more, and never will be. Another client may hold the resource."""
 
@@ -21,7 +21,7 @@ class Loss(StrEnum):
     DEADLINE = "deadline"
     """No renewal was answered before the client's own deadline."""
     HOLD_LIMIT = "hold_limit"
-    """The policy's limit on the total hold is reached."""
+    """The policy's maximum hold time is reached."""
     EXPIRED = "expired"
     """The server says that the lease's time ran out."""
     FORCED = "forced"
@@ -31,7 +31,7 @@ class Loss(StrEnum):
     RELEASED = "released"
     """The lock was released, by its holder or by a program that has its lease id."""
     TRANSFERRED = "transferred"
-    """The lock was passed on, by its holder or by a program that has its lease id."""
+    """The lock was transferred, by its holder or by a program that has its lease id."""
     UNKNOWN = "unknown"
     """The server doesn't know the lease: it ended long ago, or belongs to another cluster."""
     FORKED = "forked"
@@ -46,7 +46,7 @@ EXPLANATIONS = {
     Loss.HOLD_LIMIT: "the policy's limit on holding it is reached",
     Loss.EXPIRED: "it has expired",
     Loss.FORCED: "an operator ended it",
-    Loss.ABANDONED: "its grant had reached nobody in time",
+    Loss.ABANDONED: "its grant reached no client in time",
     Loss.RELEASED: "it was released",
     Loss.TRANSFERRED: "it was transferred",
     Loss.UNKNOWN: "the server doesn't know it",

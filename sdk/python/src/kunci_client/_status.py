@@ -1,4 +1,4 @@
-"""The status of a resource, as the cluster tells it."""
+"""The status of a resource, as the cluster reports it."""
 
 from dataclasses import dataclass
 
@@ -10,9 +10,9 @@ class Holder:
     owner: str
     """The owner of the lease."""
     token: int
-    """Its own token, as in `HeldLock.grant_token`."""
+    """The token of this lease, as in `HeldLock.grant_token`."""
     remaining: float
-    """The seconds that it lasts if it isn't renewed."""
+    """The seconds until the lease expires if it isn't renewed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,10 +26,10 @@ class Status:
     holder_count: int
     """The number of current leases."""
     permits: tuple[int, int] | None
-    """In the mode `permits`: how many are taken, and of how many."""
+    """In the mode `permits`: the number of permits taken, and the total."""
     queue_length: int
     """The number of waiters."""
     lock_delay: float
-    """The seconds for which a lock-delay, or a release with `close_for`, still keeps it closed."""
+    """The seconds for which a lock-delay or a release with `close_for` still prevents grants."""
     is_closed: bool
-    """Whether an operator has closed the resource, so that it gives no new grants."""
+    """Whether an operator has blocked new grants on the resource with `kunci close`."""

@@ -1,4 +1,4 @@
-"""A lease on its way from one holder to the next."""
+"""A lease that was transferred and isn't adopted yet."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -19,7 +19,7 @@ class Transferred:
     lease_id: str = field(repr=False)
     """The new lease id. It is enough to renew and release the lock, so keep it secret."""
     grant_token: int
-    """The new lease's own token."""
+    """The token of the new lease, as in `HeldLock.grant_token`."""
     token: int
     """The fencing token."""
     ttl: float

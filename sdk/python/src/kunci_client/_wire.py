@@ -1,6 +1,6 @@
 """The lines of the native protocol: requests to bytes, and bytes to answers.
 
-`docs/wire.txt` fixes them for all kunci libraries. No `repr` and no error here shows a line,
+`docs/wire.txt` specifies them for all kunci libraries. No `repr` and no error here shows a line,
 because lines hold lease ids and access tokens.
 """
 
@@ -283,7 +283,7 @@ def _outcome(result: str, op: str, fields: _Fields) -> Outcome:
             return Moved(fields.text("leader"))
         case "W":
             version = fields.number("version")
-            # An agreement of a later version may promise as little as `priority` does.
+            # A replication mode of a later version may guarantee as little as `priority` does.
             is_best_effort = fields.text_if("agreement") not in (None, "quorum")
             return Welcome(
                 version, fields.text_if("cluster"), fields.text_if("leader"), is_best_effort

@@ -1,4 +1,4 @@
-// The engine on the current thread's event loop. It owns the calls with a fixed time, such as a release.
+// Runs the engine on the current thread's event loop, including the calls with a fixed timeout, such as a release.
 
 import { setImmediate } from "node:timers";
 import { Cancellation } from "../cancellation.js";
@@ -49,7 +49,7 @@ export class LoopEngine implements Engine, AcquireContext {
   async adopt(spec: LockSpec, grant: GrantNames, cancellation: Cancellation): Promise<KeptLease> {
     const request = { op: "N", resource: spec.resource, leaseId: grant.leaseId, ttlMs: spec.timing.ttlMs } as const;
     const sentAt = this.links.clock.now();
-    // Unlike an acquirer, this caller may lack the right to renew, and has to be told so.
+    // Unlike an acquirer, this caller may lack the right to renew, and must get that error.
     const outcome = await this.#insist(request, cancellation);
     if (outcome.type !== "renewed") throw outcome.type === "refused" ? errorOf(outcome) : wrongAnswer();
     return new Acquisition(this, spec, cancellation).adopt(grant, { ...outcome, sentAt });

@@ -1,4 +1,4 @@
-// How long a request is repeated, and the error at the end. It neither sleeps nor sends.
+// Decides how long a request is retried, and builds the final error. It neither sleeps nor sends.
 
 import { type Certainty, KunciError, unreachable } from "../errors.js";
 import type { Failed, Passing } from "../links/round.js";
@@ -36,7 +36,7 @@ export class Patience {
     this.certainty = "unknown";
   }
 
-  /** Returns the pause after a passing refusal, or throws when the patience is over. */
+  /** Returns the pause after a temporary error, or throws when the retry timeout is over. */
   pauseAfter({ afterMs }: Passing, now: number): number {
     this.#refusedSince ??= now;
     const refusedMs = now - this.#refusedSince;

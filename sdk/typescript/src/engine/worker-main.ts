@@ -1,4 +1,4 @@
-// The program of a client's worker thread: it runs an engine, and carries out the orders of the main thread.
+// The entry point of a client's worker thread: it runs an engine, and executes the main thread's commands.
 
 import { parentPort, workerData } from "node:worker_threads";
 import { Cancellation } from "../cancellation.js";

@@ -1,4 +1,4 @@
-// Items by their times: a binary heap from which any item can be taken out.
+// A binary heap of items ordered by time, from which any item can be removed.
 
 interface Entry<T> {
   readonly item: T;

@@ -1,11 +1,11 @@
-// The three states of a lock and the reasons of a loss, as they follow from the facts and the time.
+// Computes the state of a lock, and the reason for a loss, from the facts of its lease and the time.
 
 /**
  * Whether a lock is held.
  *
- * - `held`: no other client can have been granted what this lock excludes.
- * - `uncertain`: it is still held, but renewals don't get through. Start no new work.
- * - `lost`: it isn't held any more, and never again. A released lock has this state too.
+ * - `held`: no other client can have been granted a conflicting lock.
+ * - `uncertain`: it is still held, but renewals are failing. Start no new work.
+ * - `lost`: it isn't held any more, and never will be again. A released lock has this state too.
  */
 export type LockState = "held" | "uncertain" | "lost";
 
@@ -19,7 +19,7 @@ export type Ending = "released" | "expired" | "forced" | "abandoned" | "transfer
  * Why a lock was lost: an {@link Ending}, or one of the client's own reasons.
  *
  * - `deadline`: no renewal was answered in time.
- * - `hold_limit`: the policy's limit on the total hold is reached, as the last renewal had said.
+ * - `hold_limit`: the policy's maximum hold time is reached, as the last renewal had said.
  * - `client_gone`: the client's worker thread has died, or its test server was closed.
  */
 export type Loss = Ending | "deadline" | "hold_limit" | "client_gone";

@@ -1,4 +1,4 @@
-// The times that follow from a TTL, and which choices can work together.
+// Derives the timing of renewals from a TTL, and checks that the options are consistent.
 
 import { invalid } from "../errors.js";
 

@@ -1,4 +1,4 @@
-// The access token that a client shows, and the search for a newer one. No message repeats it.
+// Holds a client's access token, and reads its file again for a newer one. No message contains the token.
 
 import { invalid, messageOf, warn } from "../errors.js";
 import { readSmallFile } from "./files.js";
@@ -47,5 +47,5 @@ function check(what: string, text: string): string {
   if (typeof text !== "string" && !Buffer.isBuffer(text)) throw invalid(`${what} is no string: expected its text`);
   const token = String(text).trim();
   if (/^[!-~]{1,1024}$/.test(token)) return token;
-  throw invalid(`${what} isn't one: expected a single word, as \`kunci access token new\` prints it`);
+  throw invalid(`${what} is malformed: expected a single word, as \`kunci access token new\` prints it`);
 }

@@ -1,4 +1,4 @@
-// One connection, from its hello to its end: tags, which answer belongs to which call, and noticing silence.
+// Runs one connection: it matches each answer to its call by the tag, and detects a node that has stopped answering.
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
@@ -171,7 +171,7 @@ export class Connection {
       this.#limit = undefined;
       this.#events.opened(outcome.type === "welcome" ? outcome : undefined);
     } else {
-      this.close(outcome.type === "refused" ? detailOf(outcome) : "another answer than a welcome");
+      this.close(outcome.type === "refused" ? detailOf(outcome) : "the first answer isn't a welcome");
     }
   }
 

@@ -1,4 +1,4 @@
-// The form of a node's address.
+// Parses the addresses of nodes.
 
 import { isIPv6 } from "node:net";
 import { invalid } from "../errors.js";
@@ -27,7 +27,7 @@ export function parseEndpoints(endpoints: string | readonly string[], hasTls: bo
     // A URL may have a password in it, so it isn't repeated.
     if (/:\/\/|@/.test(text)) throw invalid(`an endpoint is a URL, and this client speaks no HTTP: ${EXPECTED}`);
     const address = parseAddress(text);
-    if (!address) throw invalid(`${JSON.stringify(text)} is no address: ${EXPECTED}`);
+    if (!address) throw invalid(`${JSON.stringify(text)} isn't an address: ${EXPECTED}`);
     return address;
   });
 }

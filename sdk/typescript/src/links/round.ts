@@ -1,4 +1,4 @@
-// The tries of one request, once over each connection: redirects, and answers that come late.
+// Runs the attempts of one request, one on each connection. It follows redirects and accepts late answers.
 
 import type { Cancellation } from "../cancellation.js";
 import type { Outcome } from "../wire/answer.js";

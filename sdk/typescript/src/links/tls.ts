@@ -1,4 +1,4 @@
-// TLS with the nodes: whom the client believes, which certificate it shows, and errors that say what to do.
+// Sets up TLS with the trusted CA certificates and the client certificate, and explains TLS errors.
 
 import { X509Certificate } from "node:crypto";
 import { isIP, type Socket } from "node:net";

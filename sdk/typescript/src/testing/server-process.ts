@@ -77,7 +77,9 @@ export class ServerProcess {
 export async function inTime<T>(what: string, work: Promise<T>): Promise<T> {
   let limit: TimeLimit | undefined;
   const over = new Promise<never>((_, reject) => {
-    limit = new TimeLimit(STEP_WITHIN_MS, () => reject(new Error(`waited ${STEP_WITHIN_MS} ms in vain for ${what}`)));
+    limit = new TimeLimit(STEP_WITHIN_MS, () =>
+      reject(new Error(`timed out after ${STEP_WITHIN_MS} ms waiting for ${what}`)),
+    );
   });
   try {
     return await keepAlive(Promise.race([work, over]));

@@ -10,8 +10,8 @@ import { TestClock } from "./test-clock.js";
 import type { AnswerFilter, HoldOptions, Journal, Operation, TestContext, TestServerOptions } from "./types.js";
 
 /**
- * One node of the real product, in a process of its own on loopback. Each method rejects with the server's
- * reason when it refuses, and after 30 s without an answer.
+ * A real kunci node in its own process, on loopback. Each method rejects with the server's reason when the server
+ * refuses it, or after 30 s without an answer.
  */
 export class TestServer implements AsyncDisposable {
   /** The server's address, as `host:port`. */
@@ -57,9 +57,9 @@ export class TestServer implements AsyncDisposable {
   }
 
   /**
-   * Moves the clock of the clients, and then the server's, ahead by `ms` milliseconds in one step. A lock whose
-   * deadline falls into the step is lost before the server hands it on. The renewals that the step makes due
-   * have had their first try when this resolves, so many short steps keep a lock.
+   * Moves the clients' clock, and then the server's, forward by `ms` milliseconds in one step. A lock whose deadline
+   * falls within the step is lost before the server grants it to another client. When this resolves, renewals that
+   * became due have been tried once, so a lock survives many short steps.
    */
   async advance(ms: number): Promise<void> {
     const advanceMs = checkMs("the advance", ms);
@@ -135,7 +135,7 @@ export class TestServer implements AsyncDisposable {
     await this.#process.control("hold", { release: resource });
   }
 
-  /** Lets no node lead for `ms` milliseconds of real time from now on, as in an election. */
+  /** Makes the server act as during a leader election, for `ms` milliseconds of real time. */
   async noLeader(ms: number): Promise<void> {
     await this.#process.control("leader", { do: "none", ms });
   }
@@ -145,7 +145,7 @@ export class TestServer implements AsyncDisposable {
     await this.#process.control("leader", { do: "back" });
   }
 
-  /** Ends all leases, waits and faults, empties the journal, and lets the clocks run. Tokens go on growing. */
+  /** Ends all leases, waits and faults, empties the journal, and lets the clocks run. Fencing tokens keep growing. */
   async reset(): Promise<void> {
     this.#clock.unfreeze();
     await this.#process.control("reset", {});

@@ -4,7 +4,7 @@
 export interface TestServerOptions {
   /** The path of the program `kunci`. The default is the environment variable `KUNCI_BIN`, and then `PATH`. */
   readonly binary?: string | undefined;
-  /** Whether the server requires an access token. Its own clients show one. */
+  /** Whether the server requires an access token. Its own clients send one. */
   readonly access?: boolean | undefined;
 }
 
@@ -22,7 +22,7 @@ export type TestContext =
 /** A kind of request. */
 export type Operation = "acquire" | "renew" | "release" | "transfer" | "cancel" | "status";
 
-/** Which requests of an operation a fault meets. */
+/** Selects the requests of an operation that get a fault. */
 export interface AnswerFilter {
   /** How many of the next requests. The default is 1. */
   readonly count?: number | undefined;
@@ -56,6 +56,6 @@ export interface JournalEntry {
   readonly request: string;
   /** The line of the answer, also if it was dropped; `null` while there is none. */
   readonly answer: string | null;
-  /** The fault that it has met. */
+  /** The fault that was injected into it. */
   readonly fault: "drop" | "delay" | "refuse" | null;
 }

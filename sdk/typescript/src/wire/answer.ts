@@ -1,4 +1,4 @@
-// Answers, and what a line has to have to be one. `docs/wire.txt` has the rules.
+// Parses and validates the server's answers. `docs/wire.txt` has the rules.
 
 import { type Ending, isEnding } from "../lease/state.js";
 import type { Status } from "../status.js";
@@ -143,7 +143,7 @@ function currentLease(fields: Fields): NonNullable<Refusal["current"]> {
 
 function welcome(fields: Fields): Welcome {
   const version = fields.number("version");
-  // An agreement of a later version may promise as little as `priority` does.
+  // A replication mode of a later version may guarantee as little as `priority` does.
   const isBestEffort = (fields.textIf("agreement") ?? "quorum") !== "quorum";
   return { type: "welcome", version, cluster: fields.textIf("cluster"), leader: fields.textIf("leader"), isBestEffort };
 }

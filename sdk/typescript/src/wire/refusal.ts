@@ -1,4 +1,4 @@
-// The meaning of a refusal: whether it passes, whether it ends a lease, and its error. See `docs/errors.md`.
+// Classifies a server's error: whether it is temporary, whether the lease ended, and its kind. See `docs/errors.md`.
 
 import { type Certainty, type ErrorKind, KunciError } from "../errors.js";
 import { type Ending, isEnding } from "../lease/state.js";

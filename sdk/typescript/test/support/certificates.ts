@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { KUNCI, temporaryFolder } from "./helpers.js";
 
-/** Returns the folder, which also has `client-report.pem` and its key, and the TLS options of the node. */
+/** Returns the directory, which also has `client-report.pem` and its key, and the TLS options of the node. */
 export function certificates(t: TestContext, host: string) {
   const folder = temporaryFolder(t);
   for (const command of ["cert ca", `cert node 1 --host ${host}`, "cert client report"]) {

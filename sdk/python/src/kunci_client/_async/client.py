@@ -32,8 +32,8 @@ class AsyncClient:
         """Checks the options. Neither a thread nor a connection exists before the first use.
 
         Args:
-            endpoints: The nodes, each as `host:port`, in a list or with commas between them. One
-                is enough to find the leader; several survive the loss of one.
+            endpoints: The nodes, each as `host:port`, in a list or with commas between them. One is
+                enough to find the leader; with several, the client keeps working when a node fails.
             **options: See `ClientOptions`.
 
         Raises:
@@ -61,10 +61,10 @@ class AsyncClient:
     ) -> AsyncIterator[AsyncHeldLock]:
         """Holds a lock during an `async with` block. The arguments are those of `acquire`.
 
-        At a loss the task is cancelled, and the block leaves as `LockLost`. Any other cancellation,
+        At a loss the task is cancelled, and the block raises `LockLost`. Any other cancellation,
         such as that of `asyncio.timeout`, passes through. As with a timeout, a generator must not
-        yield inside the block. The end of the block releases the lock. An error of the block
-        always wins, and a release that no server confirms is only logged.
+        yield inside the block. The end of the block releases the lock. The block's own error takes
+        precedence, and a release that no server confirms is only logged.
 
         As a decorator of an `async def` it holds the lock during each call.
 
@@ -87,23 +87,23 @@ class AsyncClient:
     ) -> AsyncHeldLock:
         """Waits for a lock, in the order of arrival. Locks aren't reentrant.
 
-        After an error or a cancellation nothing stays behind: the client cancels the
-        request in the background, and releases a grant that came first.
+        After an error or a cancellation, the client cancels the request in the background, and
+        releases the lock if it was already granted.
 
         Args:
             resource: 1 to 256 bytes of UTF-8 in NFC, without control characters, and without
                 white space at its ends.
             wait: The longest wait, at least 1 ms. `None` sets no limit.
             request_id: 1 to 128 bytes. With the same id and owner, a restarted program gets the
-                same grant. So a grant that this call doesn't return isn't released: a repeat gets
-                it, or it expires. Never use one id for two acquires, and keep it as secret as a
-                lease id. With it, a wait without limit ends at the policy's longest wait. By
-                default each acquire has 128 fresh random bits.
+                same grant. So if this call fails after the grant, the lock isn't released: a
+                repeated request gets it, or it expires. Never use one id for two acquires, and keep
+                it as secret as a lease id. With it, a wait without limit ends at the policy's
+                longest wait. By default each acquire has 128 fresh random bits.
             **options: See `LockOptions`.
 
         Raises:
             TimedOut: The wait is over.
-            KunciError: An argument is invalid, a server refused, or none could decide.
+            KunciError: An argument is invalid, a server refused, or all were unavailable.
         """
         job = self._core.acquire(want(resource, wait, options, request_id))
         return await take(job)
@@ -145,9 +145,10 @@ class AsyncClient:
     ) -> AsyncHeldLock:
         """Waits for one exclusive lock on 1 to 16 different resources, which are granted at once.
 
-        The request has the same place in all their queues, so two such requests never wait for
-        each other. It blocks the queues where it is first, so it can deadlock with a program that
-        holds one lock and then waits for another: ask for all at once there too.
+        The request has the same position relative to other requests in all their queues, so two
+        such requests never wait for each other. It blocks the queues where it is first, so it can
+        deadlock with a program that holds one lock and then waits for another. Such a program must
+        ask for all its locks at once too.
 
         Arguments and errors are those of `acquire`. The names must fit a request of 4,096 bytes.
         """
@@ -167,13 +168,13 @@ class AsyncClient:
         return None
 
     async def adopt(self, transferred: Transferred) -> AsyncHeldLock:
-        """Renews a lease that `AsyncHeldLock.transfer` has passed on, and then returns its lock.
+        """Renews a lease that `AsyncHeldLock.transfer` returned, and then returns its lock.
 
         Only one client may adopt it. An adoption that fails releases nothing, and may be repeated.
 
         Raises:
             LeaseEnded: The lease has ended.
-            KunciError: The value is malformed, a server refused, or none could decide.
+            KunciError: The value is malformed, a server refused, or all were unavailable.
         """
         return await take(self._core.adopt(transferred))
 

@@ -36,8 +36,8 @@ class AsyncElection:
         """Awaits `body` each time that this candidate becomes the leader.
 
         At a loss the body is cancelled, and the candidate campaigns again. It does so too when the
-        body leaves with the error of its lock's `check`. When the body ends in any other way, or
-        the task is cancelled, the candidate resigns.
+        body raises the error of its lock's `check`. When the body ends in any other way, or the
+        task is cancelled, the candidate resigns.
 
         Returns:
             What the body returned as leader.

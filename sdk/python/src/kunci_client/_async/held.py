@@ -24,7 +24,7 @@ class AsyncFlag(BaseFlag):
     async def wait(self) -> bool:
         """Waits until the condition holds, and returns `True` then.
 
-        Returns `False` when the lock is lost and the condition can't come.
+        Returns `False` when the lock is lost and the condition can no longer become true.
         """
         changed = asyncio.Event()
         wake = partial(call_on, asyncio.get_running_loop(), changed.set)
@@ -76,7 +76,7 @@ class AsyncHeldLock(Holding):
 
     @property
     def uncertain(self) -> AsyncFlag:
-        """Set while renewals don't get through."""
+        """Set while renewals are failing."""
         return AsyncFlag(self, lambda state: state is State.UNCERTAIN)
 
     @property
@@ -90,12 +90,12 @@ class AsyncHeldLock(Holding):
         return AsyncFlag(self, lambda _: self.is_final)
 
     def on_lost(self, callback: Callable[[Loss], object]) -> Callable[[], None]:
-        """Has the running loop call `callback` once with the reason when the lock is lost.
+        """Schedules `callback` once on the running loop, with the reason, when the lock is lost.
 
         The callback is a plain function. A transfer calls it; the holder's own release doesn't.
 
         Returns:
-            A function that takes the callback back, unless the loop has it already.
+            A function that unregisters the callback, unless it is already scheduled on the loop.
         """
         check_callback(callback)
         loop, context = asyncio.get_running_loop(), contextvars.copy_context()
@@ -107,13 +107,14 @@ class AsyncHeldLock(Holding):
         If the task is cancelled meanwhile, the release goes on in the background.
 
         Args:
-            close_for: The resource stays closed until so long after the lock's grant, so that a
-                job doesn't run again too soon. What a shared lock or permits left free stays free.
+            close_for: Blocks conflicting requests until this long after the lock was granted, so
+                that a job doesn't run again too soon. After a shared lock, other readers still get
+                in, and permits that this lock didn't take stay free.
 
         Raises:
             LockLost: The lock had been lost or transferred before.
-            Invalid: `close_for` is no `Duration`, and the lock stays held. Or the policy allows no
-                such time, and the lock was released without it.
+            Invalid: `close_for` isn't a valid `Duration`, and the lock stays held. Or the time
+                exceeds the policy's limit, and the lock was released without it.
             KunciError: No server confirmed the release. The lease isn't renewed, and expires.
         """
         await self._begin_release(nanoseconds("close_for", close_for)).wait_async()
@@ -121,7 +122,7 @@ class AsyncHeldLock(Holding):
     async def transfer(
         self, to_owner: str, *, ttl: Duration | None = None, caller: str | None = None
     ) -> Transferred:
-        """Passes the lock on, past the queue. Send the result to who calls `AsyncClient.adopt`.
+        """Transfers the lock, ahead of all waiters. Pass the result to `AsyncClient.adopt`.
 
         This lock is lost, as `transferred`, before anything is sent, and whatever the answer is.
         Its block ends without an error. After a cancellation the lease is released.
@@ -134,7 +135,7 @@ class AsyncHeldLock(Holding):
         Raises:
             LockLost: The lock had ended before.
             KunciError: An argument is malformed, and the lock stays held. Or a server refused, and
-                the lease was released. Or none decided within 5 s, and the lease expires.
+                the lease was released. Or all were unavailable for 5 s, and the lease expires.
         """
         job = TransferJob(self._lease, recipient(to_owner, caller, ttl))
         try:
@@ -175,7 +176,7 @@ class AsyncHeldLock(Holding):
 
 
 async def take(job: Job[Lease]) -> AsyncHeldLock:
-    """Awaits an acquire. The job answers for the lease until a held lock does."""
+    """Awaits an acquire. The job is responsible for the lease until a held lock takes it."""
     try:
         return AsyncHeldLock(await job.wait_async())
     except BaseException:

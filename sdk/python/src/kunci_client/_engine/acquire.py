@@ -41,7 +41,7 @@ async def adopt(wanted: Wanted, transferred: Transferred, engine: Engine) -> Lea
     request = wire.renew(wanted.resource, grant.lease_id, ttl_ms)
     await engine.links.first_lookup()
     sent_at = engine.clock()
-    # Unlike an acquirer, this caller may lack the right to renew, and has to be told so.
+    # Unlike an acquirer, this caller may lack the right to renew, and must get that error.
     outcome = await insist(engine.links, request)
     if not isinstance(outcome, wire.Renewed):
         raise error_of(outcome)
@@ -164,7 +164,7 @@ def _is_exact(term: Term, timing: Timing, engine: Engine) -> bool:
 
 
 async def _renew_at_once(request: wire.Request, timing: Timing, engine: Engine) -> Term:
-    """Repeats a renewal for as long as the client's patience and the lease last."""
+    """Retries a renewal until the retry timeout or the lease ends."""
     links = engine.links
     give_up_at = links.loop.time() + min(timing.ttl / SECOND, engine.patience)
     failed = 0

@@ -1,4 +1,4 @@
-"""One request on one link, and the ways in which it can stay without an answer."""
+"""One request on one link, and the reasons why it may get no answer."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""One connection, from its hello to its end: lines out, answers to their calls, and pings."""
+"""Runs one connection: writes requests, matches answers to their calls, and sends pings."""
 
 import asyncio
 from collections import OrderedDict
@@ -179,7 +179,7 @@ class Connection(asyncio.BufferedProtocol):
             case wire.Refusal():
                 self.close(describe(outcome))
             case _:
-                self.close("another answer than a welcome")
+                self.close("the first answer isn't a welcome")
 
     def _use_room(self) -> None:
         if self._is_retired and not self._unanswered:

@@ -1,4 +1,4 @@
-"""Repeats one request until a server has decided it, and words the error when none does.
+"""Repeats one request until a server has decided it, and builds the error if none does.
 
 Repeating is safe, because each request names a request id or a lease, or only reads.
 """
@@ -52,7 +52,7 @@ class Patience:
         self._refused_since, self.certainty = None, Certainty.UNKNOWN
 
     def pause_after(self, passing: Passing, now: float) -> float:
-        """Returns how long to pause, or raises when the patience is over."""
+        """Returns how long to pause, or raises when the retry timeout is over."""
         if self._refused_since is None:
             self._refused_since = now
         refused_for = now - self._refused_since
@@ -77,7 +77,7 @@ class Patience:
 async def decide(
     links: Links, request: wire.Request, wait: Wait | int, patience: Patience
 ) -> Decision:
-    """Repeats an acquire until it is decided, each link has failed, or the patience is over."""
+    """Retries an acquire until it is decided, each link has failed, or the retry timeout ends."""
     now = links.loop.time
     waits_for, within = _limits(wait)
     # One slow try may have been a wait in the queue, but all tries together have a limit.

@@ -1,6 +1,7 @@
 """The parts of one client in one process, its tasks, and its end.
 
-A closed engine takes no requests. It stops when its last lease and its last chore are gone.
+A closed engine takes no requests. It stops when its last lease and its last background task have
+ended.
 """
 
 import asyncio

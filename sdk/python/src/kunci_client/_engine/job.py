@@ -1,7 +1,7 @@
-"""Work that a caller hands to the engine and waits for. Callers and the engine meet only here.
+"""A job is work that a caller hands to the engine and waits for.
 
-A caller does two things, each a single `post`: it starts a job, and it may abandon it. So wherever
-an interrupt or a cancellation hits the caller, the engine knows what there is to undo.
+A caller can start a job and abandon it, each with a single `post`. So wherever an interrupt or a
+cancellation hits the caller, the engine knows what to undo.
 """
 
 import asyncio
@@ -112,7 +112,7 @@ class RequestJob(Job[T]):
 
     def result_unawaited(self) -> T:
         if self._engine.reactor.needs_this_thread():
-            raise RuntimeError("a finalizer may release locks and close clients, but ask nothing")
+            raise RuntimeError("a finalizer may only release locks and close clients")
         raise Closed
 
     def _start(self) -> None:

@@ -216,7 +216,7 @@ class Reactor:
             try:
                 self._inbox.popleft()()
             except Exception:
-                warn("an order failed, which is a bug in kunci_client: %s", traceback.format_exc())
+                warn("a task failed, which is a bug in kunci_client: %s", traceback.format_exc())
 
     def _wake_callers(self) -> None:
         while self._outbox:

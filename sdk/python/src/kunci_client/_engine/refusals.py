@@ -1,4 +1,4 @@
-"""What a refusal means: whether it passes, whether a lease has ended, and which error it is."""
+"""Classifies a server's error: whether it is temporary, whether the lease ended, and its class."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -134,7 +134,7 @@ def best_effort(certainty: Certainty) -> Refused:
 def astray() -> Refused:
     """Returns the error for an answer that doesn't fit its request."""
     return Refused(
-        "the server answered something else than what was asked: check that it fits this client",
+        "the server's answer doesn't match the request: check that the versions are compatible",
         code="outcome_unknown",
         certainty=Certainty.UNKNOWN,
         retry=Retry.ANYTIME,

@@ -26,7 +26,7 @@ async def release(
         if close_for and isinstance(error, Invalid):
             # The policy allows no such time. The lease goes on, and nobody renews it.
             return await release(links, resource, lease) or error.with_traceback(None)
-        warn("the lock on %r wasn't released, so its lease runs out: %s", resource, str(error))
+        warn("the lock on %r wasn't released, so its lease will expire: %s", resource, str(error))
         return error.with_traceback(None)
 
 
@@ -37,6 +37,8 @@ async def cancel(
     try:
         outcome = await insist(links, wire.cancel(resource, request_id=request_id, owner=owner))
     except KunciError as error:
-        warn("a request for %r wasn't cancelled, so any grant runs out: %s", resource, str(error))
+        warn(
+            "a request for %r wasn't cancelled, so any grant will expire: %s", resource, str(error)
+        )
         return None
     return outcome if isinstance(outcome, wire.Granted) and outcome.is_usable() else None

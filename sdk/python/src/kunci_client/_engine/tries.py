@@ -138,7 +138,7 @@ class Tries:
             resolve(self._news)
 
     def _judge(self, call: Call, outcome: wire.Outcome) -> Decision | Passing:
-        """Tells whether an answer decides, and notes what it says about the leader."""
+        """Returns whether an answer decides, and notes what it says about the leader."""
         if passes := passing(outcome):
             if passes.refusal.code in NO_LEADER:
                 self._links.view.leads_no_more(call.link.address)

@@ -39,7 +39,7 @@ class Election:
         """Calls `body` on this thread each time that this candidate becomes the leader.
 
         Python can't stop a thread, so the body has to watch its lock, and `stop` if there is one.
-        When it returns after a loss, or leaves with the error of its lock's `check`, the candidate
+        When it returns after a loss, or raises the error of its lock's `check`, the candidate
         campaigns again. When it ends in any other way, the candidate resigns.
 
         Returns:

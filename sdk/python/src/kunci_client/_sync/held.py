@@ -27,7 +27,8 @@ class Flag(BaseFlag):
     def wait(self, timeout: Duration | None = None) -> bool:
         """Blocks until the condition holds, and returns `True` then.
 
-        Returns `False` after `timeout`, or when the lock is lost and the condition can't come.
+        Returns `False` after `timeout`, or when the lock is lost and the condition can no longer
+        become true.
         """
         if timeout is not None and not hasattr(seconds(timeout), "__float__"):
             raise wrong_type("timeout", timeout, "a number of seconds, a timedelta or None")
@@ -53,7 +54,7 @@ class HeldLock(Holding):
 
     @property
     def uncertain(self) -> Flag:
-        """Set while renewals don't get through."""
+        """Set while renewals are failing."""
         return Flag(self, lambda state: state is State.UNCERTAIN)
 
     @property
@@ -73,7 +74,7 @@ class HeldLock(Holding):
         A transfer calls it. The holder's own release doesn't, and neither does a fork.
 
         Returns:
-            A function that takes the callback back.
+            A function that unregisters the callback.
         """
         check_callback(callback)
         if not threads_are_greenlets() or self._lease.ending():
@@ -91,13 +92,14 @@ class HeldLock(Holding):
         After a `KeyboardInterrupt` the release goes on in the background.
 
         Args:
-            close_for: The resource stays closed until so long after the lock's grant, so that a
-                job doesn't run again too soon. What a shared lock or permits left free stays free.
+            close_for: Blocks conflicting requests until this long after the lock was granted, so
+                that a job doesn't run again too soon. After a shared lock, other readers still get
+                in, and permits that this lock didn't take stay free.
 
         Raises:
             LockLost: The lock had been lost or transferred before.
-            Invalid: `close_for` is no `Duration`, and the lock stays held. Or the policy allows no
-                such time, and the lock was released without it.
+            Invalid: `close_for` isn't a valid `Duration`, and the lock stays held. Or the time
+                exceeds the policy's limit, and the lock was released without it.
             KunciError: No server confirmed the release. The lease isn't renewed, and expires.
         """
         closed = nanoseconds("close_for", close_for) if close_for else 0
@@ -110,7 +112,7 @@ class HeldLock(Holding):
     def transfer(
         self, to_owner: str, *, ttl: Duration | None = None, caller: str | None = None
     ) -> Transferred:
-        """Passes the lock on, past the queue. Send the result to who calls `Client.adopt`.
+        """Transfers the lock, ahead of all waiters. Pass the result to `Client.adopt`.
 
         This lock is lost, as `transferred`, before anything is sent, and whatever the answer is.
         Its block ends without an error. After a `KeyboardInterrupt` the lease is released.
@@ -123,7 +125,7 @@ class HeldLock(Holding):
         Raises:
             LockLost: The lock had ended before.
             KunciError: An argument is malformed, and the lock stays held. Or a server refused, and
-                the lease was released. Or none decided within 5 s, and the lease expires.
+                the lease was released. Or all were unavailable for 5 s, and the lease expires.
         """
         job = TransferJob(self._lease, recipient(to_owner, caller, ttl))
         try:
@@ -152,7 +154,7 @@ class HeldLock(Holding):
 
 
 def take(job: Job[Lease], stop: threading.Event | None = None) -> HeldLock:
-    """Waits for an acquire. The job answers for the lease until a held lock does."""
+    """Waits for an acquire. The job is responsible for the lease until a held lock takes it."""
     try:
         return HeldLock(job.wait(stop))
     except BaseException:

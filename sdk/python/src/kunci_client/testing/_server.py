@@ -36,7 +36,7 @@ class JournalEntry:
     answer: str | None = field(repr=False)
     """The line of its answer, even if that was dropped; `None` while there is none."""
     fault: Literal["drop", "delay", "refuse"] | None
-    """The fault that hit it."""
+    """The fault that was injected into it."""
 
 
 class TestServer:
@@ -61,7 +61,7 @@ class TestServer:
         self.endpoint: str = self._process.endpoint
         """The server's `host:port`."""
         self.access_token: str | None = self._process.access_token
-        """The access token that the server requires, if any. Its clients show it by default."""
+        """The access token that the server requires, if any. Its clients send it by default."""
 
     def client(self, **options: Unpack[ClientOptions]) -> Client:
         """Returns a client whose clock moves with the server's. It is closed with the server."""
@@ -78,7 +78,7 @@ class TestServer:
     def advance(self, by: Duration) -> None:
         """Moves the clients' clock and then the server's, so that a holder's deadline comes first.
 
-        Nothing is renewed during the leap. So a leap beyond the TTL loses a lock, as a pause does.
+        Nothing is renewed in between, so a step longer than the TTL loses a lock, as a pause would.
         """
         leap = nanoseconds("the leap", by)
         self._process.post("clock", prepare=True)
@@ -92,7 +92,7 @@ class TestServer:
         self._clock.freeze()
 
     def unfreeze(self) -> None:
-        """Lets both clocks go on from where they stand."""
+        """Restarts both clocks from the time at which they stopped."""
         self._clock.unfreeze()
         self._process.post("clock", frozen=False)
 
@@ -111,24 +111,24 @@ class TestServer:
         self._process.post("lose", resource=lock.resource, how=how, fencingToken=lock.grant_token)
         if not Flag(lock, lambda state: state is State.LOST).wait(WITHIN):
             raise TestServerError(f"{lock!r} hasn't heard of its loss: restore the links first")
-        # The engine has told all other watchers once it takes its next order.
+        # The engine has notified all other watchers once it takes its next order.
         _run_on(lock._lease.engine, lambda _: None)
 
     def drop_answers(self, op: Operation, *, count: int = 1, resource: str | None = None) -> None:
-        """Applies the next `count` such requests, for `resource` if given, and answers none."""
+        """Applies the next `count` requests of type `op` (for `resource`), and never answers."""
         self._process.post("answers", op=op, do="drop", count=count, resource=resource)
 
     def delay_answers(
         self, op: Operation, by: Duration, *, count: int = 1, resource: str | None = None
     ) -> None:
-        """Applies the next `count` such requests, and answers so much later, in real time."""
+        """Applies the next `count` requests of type `op`, and delays their answers in real time."""
         ms = nanoseconds("the delay", by) // MS
         self._process.post("answers", op=op, do="delay", ms=ms, count=count, resource=resource)
 
     def refuse_answers(
         self, op: Operation, code: str = "no_leader", *, count: int = 1, resource: str | None = None
     ) -> None:
-        """Refuses the next `count` such requests with `code`, and applies none."""
+        """Fails the next `count` requests of type `op` with `code`, without applying them."""
         self._process.post("answers", op=op, do="refuse", code=code, count=count, resource=resource)
 
     def cut_links(self) -> None:
@@ -140,7 +140,7 @@ class TestServer:
         self._process.post("links", do="silent")
 
     def restore_links(self) -> None:
-        """Ends the silence."""
+        """Ends `silence_links`."""
         self._process.post("links", do="back")
 
     def hold(self, resource: str, *, owner: str = "other", ttl: Duration = 3_600) -> int:
@@ -154,7 +154,7 @@ class TestServer:
         self._process.post("hold", release=resource)
 
     def no_leader(self, duration: Duration) -> None:
-        """Has the server act as during an election, for so long in real time. Returns at once."""
+        """Makes the server act as during an election, for `duration` of real time. Doesn't wait."""
         self._process.post("leader", do="none", ms=nanoseconds("the duration", duration) // MS)
 
     def restore_leader(self) -> None:
@@ -162,7 +162,10 @@ class TestServer:
         self._process.post("leader", do="back")
 
     def reset(self) -> None:
-        """Ends all leases, waits, faults and a freeze, and empties the journal. Tokens grow on."""
+        """Ends all leases, waits, faults and a freeze, and empties the journal.
+
+        Fencing tokens keep growing.
+        """
         self._clock.unfreeze()
         self._process.post("reset")
 
@@ -174,7 +177,10 @@ class TestServer:
         ]
 
     def close(self) -> None:
-        """Releases its clients' locks, closes them, and ends the server. Not in a forked child."""
+        """Releases the clients' locks, closes the clients, and stops the server.
+
+        In a forked child it does nothing.
+        """
         if self._open_in != os.getpid():
             return
         self._open_in = None

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The names that the README's examples take for granted. */
+/** Defines the names that the README's examples use. */
 @ExtendWith(KunciExtension.class)
 abstract class ReadmeSetting {
   @TempDir Path secrets;

@@ -4,7 +4,7 @@ import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 
-/** The access token that a client shows, and the file in which a newer one may be. */
+/** The access token that a client sends, and the file in which a newer one may be. */
 final class AccessToken {
   /** No token is longer, so a file that was named by mistake isn't sent to a server. */
   private static final int BYTES_MAX = 1_024;
@@ -35,7 +35,7 @@ final class AccessToken {
   }
 
   /**
-   * Tells whether there is another token than the refused one. It reads the file, so it runs on a
+   * Returns whether there is another token than the refused one. It reads the file, so it runs on a
    * worker.
    */
   boolean hasReplaced(Secret refused) {
@@ -65,7 +65,7 @@ final class AccessToken {
     String token = text.strip();
     if (token.length() > BYTES_MAX || !token.matches("[!-~]+")) {
       throw Errors.invalid(
-          what + " isn't one: expected a single word, as `kunci access token new` prints it");
+          what + " is malformed: expected a single word, as `kunci access token new` prints it");
     }
     return new Secret(token);
   }

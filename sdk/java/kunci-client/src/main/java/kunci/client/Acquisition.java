@@ -6,7 +6,7 @@ import java.util.concurrent.CompletableFuture;
 /**
  * One acquire, from its first request to a lock that the caller can rely on. It runs on the loop.
  *
- * <p>Any thread may fail or cancel the result. That takes back the request which a server may know.
+ * <p>Any thread may fail or cancel the result. The client then cancels the request at the server.
  */
 final class Acquisition {
   private final Core core;

@@ -82,7 +82,7 @@ record AnswerLine(OptionalLong tag, Answer answer) {
               fields.number("version"),
               fields.textIfAny("cluster"),
               fields.textIfAny("leader"),
-              // An agreement of a later version may promise as little as priority does.
+              // A replication mode of a later version may guarantee as little as priority does.
               !fields.textIfAny("agreement").orElse("quorum").equals("quorum"));
       case 'P' -> new Answer.Pong();
       case 'L' ->

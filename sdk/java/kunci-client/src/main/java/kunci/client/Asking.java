@@ -5,8 +5,8 @@ import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 
 /**
- * Repeats an acquire under one request id until a server decides it or the patience ends. It runs
- * on the loop.
+ * Retries an acquire under one request id until a server decides it or the retry timeout ends. It
+ * runs on the loop.
  */
 final class Asking {
   /** A server refuses a try that it couldn't propose within this time. */

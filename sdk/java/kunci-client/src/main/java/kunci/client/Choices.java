@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 
-/** The options of a lock as the caller gave them, unchecked. Null leaves one to the library. */
+/** The options of a lock as the caller gave them, unchecked. Null means the default. */
 record Choices(
     Duration ttl,
     Duration waitUpTo,

@@ -1,6 +1,6 @@
 package kunci.client;
 
-/** How much of a resource an acquire asks for. */
+/** The mode of an acquire, and its number of permits. */
 sealed interface Claim {
   Claim EXCLUSIVE = new Exclusive();
   Claim SHARED = new Shared();

@@ -49,13 +49,13 @@ public final class Client implements AutoCloseable {
   }
 
   /**
-   * Describes a request for one exclusive lock on several resources. It takes one place in all
-   * their queues, and gets all or none. The lock has one token, and is renewed, released and lost
-   * as a whole.
+   * Describes a request for one exclusive lock on several resources. It waits in all their queues
+   * at once, and gets all or none. The lock has one token, and is renewed, released and lost as a
+   * whole.
    *
-   * <p>While the request waits, it blocks each queue in which it is first. So a program that holds
-   * one lock and then waits for another can deadlock with it, even in the order of names: ask for
-   * all at once.
+   * <p>While the request waits, it blocks each queue in which it is first. So it can deadlock with
+   * a program that holds one lock and then waits for another, even if that program locks in sorted
+   * order. Such a program must ask for all its locks at once too.
    *
    * @param resources 1 to 16 different names in any order, which fit into a request of 4,096 bytes
    */
@@ -64,11 +64,11 @@ public final class Client implements AutoCloseable {
   }
 
   /**
-   * Takes over a lease that {@link HeldLock#transfer} returned. It renews the lease first, since
-   * nothing else tells how long it lasts. That takes 5 s at most, and an interrupt doesn't end it.
+   * Takes over a lease that {@link HeldLock#transfer} returned. It first renews the lease to learn
+   * how long it lasts. That takes 5 s at most, and an interrupt doesn't end it.
    *
-   * @throws KunciException {@link ErrorKind#LEASE_ENDED} when the lease is over. No error releases
-   *     it, so it may be adopted again
+   * @throws KunciException {@link ErrorKind#LEASE_ENDED} when the lease is over. A failed call
+   *     doesn't release the lease, so it may be repeated
    */
   public HeldLock adopt(Transferred lease) {
     return Futures.join(core.adopt(lease));
@@ -141,14 +141,18 @@ public final class Client implements AutoCloseable {
     private Builder() {}
 
     /**
-     * Names the owner of the locks, for people: 1 to 128 bytes. The default is {@code host-pid}.
+     * Sets the name under which others see the locks: 1 to 128 bytes. The default is {@code
+     * host-pid}.
      */
     public Builder owner(String owner) {
       this.owner = Objects.requireNonNull(owner, "owner");
       return this;
     }
 
-    /** Sets how long an acquire is repeated while servers can't decide. The default is 5 s. */
+    /**
+     * Sets the retry timeout: how long an acquire is retried while servers answer that they are
+     * unavailable, for example during a leader election. The default is 5 s.
+     */
     public Builder patience(Duration patience) {
       this.patience = Objects.requireNonNull(patience, "patience");
       return this;
@@ -165,7 +169,8 @@ public final class Client implements AutoCloseable {
     }
 
     /**
-     * Turns TLS on, and trusts the authorities in this PEM file, which is read for each connection.
+     * Turns TLS on, and trusts the CA certificates in this PEM file, which is read for each
+     * connection.
      */
     public Builder ca(Path file) {
       this.ca = Objects.requireNonNull(file, "file");
@@ -173,8 +178,8 @@ public final class Client implements AutoCloseable {
     }
 
     /**
-     * Shows a certificate. Both files are PEM as {@code kunci cert client} writes them, the key in
-     * unencrypted PKCS #8. They are read for each connection. This needs {@link #ca}.
+     * Sets the client certificate. Both files are PEM as {@code kunci cert client} writes them, the
+     * key in unencrypted PKCS #8. They are read for each connection. This needs {@link #ca}.
      */
     public Builder certificate(Path certificate, Path key) {
       this.certificate = Objects.requireNonNull(certificate, "certificate");
@@ -182,7 +187,7 @@ public final class Client implements AutoCloseable {
       return this;
     }
 
-    /** Proves who the client is with this access token. */
+    /** Authenticates the client with this access token. */
     public Builder accessToken(String token) {
       Objects.requireNonNull(token, "token");
       accessToken = () -> AccessToken.given(token);
@@ -190,7 +195,7 @@ public final class Client implements AutoCloseable {
     }
 
     /**
-     * Proves who the client is with the access token in a file. The file is read again when a node
+     * Authenticates the client with the access token in a file. The file is read again when a node
      * refuses the token, so it can be replaced while locks are held.
      */
     public Builder accessTokenFile(Path file) {
@@ -225,7 +230,7 @@ public final class Client implements AutoCloseable {
 
     /**
      * Makes a client that connects at its first request, for programs that must start while the
-     * cluster is away.
+     * cluster is unreachable.
      *
      * @param endpoints as for {@link #connect}
      * @throws KunciException when an option is invalid
@@ -234,7 +239,7 @@ public final class Client implements AutoCloseable {
       List<Endpoint> nodes = Endpoint.parseAll(ca != null, endpoints);
       String name = owner == null ? Names.defaultOwner() : Names.owner(owner);
       if (certificate != null && ca == null) {
-        throw Errors.invalid("a certificate is shown over TLS only: name the authority with ca()");
+        throw Errors.invalid("a client certificate needs TLS: name the authority with ca()");
       }
       Tls tls =
           ca == null

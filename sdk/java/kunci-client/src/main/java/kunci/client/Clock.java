@@ -1,9 +1,6 @@
 package kunci.client;
 
-/**
- * The time on which leases are counted. Timers and the client's patience use {@link
- * System#nanoTime}.
- */
+/** The clock for leases. Timers and the retry timeout use {@link System#nanoTime}. */
 interface Clock {
   /** How much of a suspend a clock may miss. Leases count from this much earlier. */
   long RESOLUTION = 10 * Nanos.MILLI;

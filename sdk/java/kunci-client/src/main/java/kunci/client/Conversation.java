@@ -7,8 +7,8 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * One connection after its welcome: which answer belongs to which call, and whether the server has
- * fallen silent. It belongs to the loop.
+ * Runs one open connection: it matches each answer to its call, and detects a server that has
+ * stopped answering. It belongs to the loop.
  */
 final class Conversation implements Connection.Listener {
   /** The tag of hellos and pings. */
@@ -224,7 +224,7 @@ final class Conversation implements Connection.Listener {
         if (now < endsAt && unanswered.values().stream().anyMatch(Call::isWanted)) {
           watch.ringAfter(Nanos.SECOND);
         } else {
-          broke("it was given up");
+          broke("the client closed it");
         }
       }
       case SILENT, CLOSED -> {}

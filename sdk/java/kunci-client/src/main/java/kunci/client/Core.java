@@ -11,10 +11,11 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 
 /**
- * The parts of one client, the way onto its loop, and its end.
+ * Holds the parts of one client, submits work to its {@link Loop}, and closes it.
  *
  * <p>Any thread may submit work and close. Everything else, and all state of the links and the
- * keeper, belongs to the loop's thread and needs no locks.
+ * keeper, belongs to the loop's thread and needs no locks. A request goes from {@link Acquisition}
+ * or {@link Keeper} through {@link Round} and {@link Link} to a {@link Conversation}.
  */
 final class Core {
   final String owner;

@@ -63,7 +63,7 @@ public final class Election implements AutoCloseable {
   /**
    * Campaigns, and runs the body on this thread while this candidate leads. At a loss it interrupts
    * the body, waits for its end, and campaigns again. It also resigns and campaigns again when the
-   * body leaves because {@link HeldLock#check} found the leader's lock uncertain. It resigns and
+   * body throws because {@link HeldLock#check} found the leader's lock uncertain. It resigns and
    * returns when the body ends by itself, or this election is closed.
    *
    * <p>An interrupt from elsewhere ends it too. But a thread has one interrupt status, so an

@@ -40,7 +40,7 @@ record Endpoint(String host, int port) {
       }
       // A list that a script made often ends in a comma.
       if (!text.isBlank()) {
-        String fault = "`" + text + "` is no address: " + EXPECTED;
+        String fault = "`" + text + "` isn't an address: " + EXPECTED;
         all.add(
             parse(text.strip().replaceFirst("/$", "")).orElseThrow(() -> Errors.invalid(fault)));
       }

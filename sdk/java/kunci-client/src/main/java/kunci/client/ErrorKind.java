@@ -10,13 +10,16 @@ public enum ErrorKind {
   CANCELLED,
   /** The lease ended before the caller got the lock. */
   LEASE_ENDED,
-  /** Renewals don't get through; see {@link LockUncertainException}. */
+  /** Renewals are failing; see {@link LockUncertainException}. */
   UNCERTAIN,
   /** The lock is lost; see {@link LockLostException}. */
   LOST,
   /** No server could be reached: as many tries as there are connections failed in a row. */
   UNREACHABLE,
-  /** Servers were reached, but none could decide within the client's patience. */
+  /**
+   * Servers were reached, but stayed unavailable until the retry timeout ended; see {@link
+   * Client.Builder#patience}.
+   */
   UNAVAILABLE,
   /**
    * A server refused for another reason, which {@link KunciException#code} names. The code {@code

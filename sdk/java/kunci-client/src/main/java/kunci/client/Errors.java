@@ -77,7 +77,7 @@ final class Errors {
         Retry.ANYTIME,
         0,
         "outcome_unknown",
-        "the server answered something else than what was asked; check that client and server fit");
+        "the server's answer doesn't match the request; check that the versions are compatible");
   }
 
   /** The same for a request of a holder, to whom the end of the lease is a loss. */

@@ -11,7 +11,7 @@ import java.util.function.Consumer;
 /**
  * A lock that is renewed in the background until it is released or lost. It belongs to no thread.
  *
- * <p>This object is no proof that the lock is still held: the process may have been paused or cut
+ * <p>This object doesn't prove that the lock is still held: the process may have been paused or cut
  * off for longer than the lease lasts. Call {@link #check} before each step, and send {@link
  * #token} with each write, so that the protected resource can refuse an earlier holder.
  *
@@ -32,7 +32,9 @@ public final class HeldLock implements AutoCloseable {
     this.holding = holding;
   }
 
-  /** Returns the locked resource; of several, the first of {@link #resources}. */
+  /**
+   * Returns the locked resource. For a lock on several, it returns the first of {@link #resources}.
+   */
   public String resource() {
     return holding.resource;
   }
@@ -43,25 +45,26 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Returns the fencing token: 1 to 2<sup>53</sup> − 1. That of an exclusive lock is larger than
-   * that of every earlier grant. For a shared lock or permits it is the epoch: an unbroken run of
-   * holders shows the token of its first, so none fences another out.
+   * Returns the fencing token: 1 to 2<sup>53</sup> − 1. The token of an exclusive lock is larger
+   * than that of every earlier grant. Shared holders or holders of permits that overlap without a
+   * gap all get the token of the first one (the epoch), so a fence accepts them all.
    */
   public long token() {
     return holding.epoch;
   }
 
   /**
-   * Returns the lease's own token, by which a status, the audit and an operator name it. For an
-   * exclusive lock it equals {@link #token}. Don't show it to a fence.
+   * Returns the token of this particular lease, which identifies it in a status, in the audit log
+   * and to operators. For an exclusive lock it equals {@link #token}. Don't use it for fencing.
    */
   public long grantToken() {
     return holding.token;
   }
 
   /**
-   * Returns how many requests waited at the last renewal, so that a holder can give way. It is zero
-   * before the first renewal. Of several resources, the longest queue counts.
+   * Returns how many requests were waiting at the last renewal, so that a holder can decide to
+   * release early. It is zero before the first renewal. For a lock on several resources, it is the
+   * longest queue.
    */
   public long queueLength() {
     return holding.queueLength;
@@ -80,7 +83,9 @@ public final class HeldLock implements AutoCloseable {
     return holding.owner;
   }
 
-  /** Returns the state by the clock now. A released lock is {@link LockState#LOST}. */
+  /**
+   * Returns the current state, computed from the clock. A released lock is {@link LockState#LOST}.
+   */
   public LockState state() {
     return holding.state();
   }
@@ -91,8 +96,9 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Returns how long the lock is certainly held if no renewal gets through; zero once it is lost.
-   * The time counts from before the last answered request was sent, less 1 % of the TTL and 30 ms.
+   * Returns how long the lock is certainly held if no renewal succeeds; zero once it is lost. The
+   * time counts from before the last answered request was sent, minus a margin of 1 % of the TTL
+   * and 30 ms.
    */
   public Duration remaining() {
     return Duration.ofNanos(holding.remaining());
@@ -101,7 +107,7 @@ public final class HeldLock implements AutoCloseable {
   /**
    * Returns if new work may start. It asks no server.
    *
-   * @throws LockUncertainException while renewals don't get through
+   * @throws LockUncertainException while renewals are failing
    * @throws LockLostException when the lock is lost or released
    */
   public void check() {
@@ -143,8 +149,8 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Tells whether the policy's limit on the total hold is near: no renewal extends the lease any
-   * more, and the lock will be lost after {@link #remaining}.
+   * Returns whether the lease has had its last renewal, because the policy's maximum hold time is
+   * near. The lock will be lost after {@link #remaining}.
    */
   public boolean isFinal() {
     return holding.isFinal();
@@ -165,10 +171,10 @@ public final class HeldLock implements AutoCloseable {
    * <p>It waits for a server, for 10 s at most, when the lease has to be extended.
    *
    * @param atLeast the lease lasts this long without this process, as far as the policy's longest
-   *     TTL and its limit on the total hold allow
+   *     TTL and its maximum hold time allow
    * @param atMost after this time the client releases the lock, which is lost with {@link
-   *     Loss#HOLD_LIMIT}. Later renewals reach beyond it only by the policy's shortest TTL or by 1
-   *     % of the TTL and 70 ms, but a server never shortens the lease that there is
+   *     Loss#HOLD_LIMIT}. Later renewals extend the lease past that time by at most the policy's
+   *     shortest TTL, or 1 % of the TTL and 70 ms, but a server never shortens an existing lease
    * @throws LockLostException when the lock is lost or released
    * @throws KunciException when the times are invalid, or no server confirmed the extension
    */
@@ -204,9 +210,9 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Does the same as {@link #release}, but the lease keeps others out until so long after its
-   * grant, as a job needs that must not run again too soon. If that time has passed, this is a
-   * plain release.
+   * Does the same as {@link #release}, but the lease still blocks conflicting requests until this
+   * long after it was granted. Use it for a job that must not run again too soon. If that time has
+   * passed, this is a plain release.
    *
    * @throws KunciException also when the time is beyond the policy (24 h by default); then the kind
    *     is {@link ErrorKind#INVALID}, and a plain release has followed
@@ -224,8 +230,8 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Passes the lock on, ahead of all waiters, as a new lease with a larger {@link #grantToken}. The
-   * policy's limit on the total hold still counts from the first grant.
+   * Transfers the lock to another holder, ahead of all waiters, as a new lease with a larger {@link
+   * #grantToken}. The policy's maximum hold time still counts from the first grant.
    *
    * <p>The lock is lost with {@link Loss#TRANSFERRED} before the request is sent, so end the work
    * under it first. {@link #close} then does nothing, and a body of {@link LockRequest#call} that
@@ -234,8 +240,8 @@ public final class HeldLock implements AutoCloseable {
    * @return what the next holder passes to {@link Client#adopt}
    * @throws LockLostException when the lock was lost or released before
    * @throws KunciException when the transfer failed. The old lease is then released; after {@link
-   *     Certainty#UNKNOWN} there may be a new one, which expires. Only a next holder that the
-   *     client itself refuses leaves the lock held
+   *     Certainty#UNKNOWN} there may be a new one, which expires. The lock stays held only if the
+   *     client finds the next holder invalid before sending anything
    */
   public Transferred transfer(NextHolder to) {
     return Futures.join(passOn(to));
@@ -269,7 +275,8 @@ public final class HeldLock implements AutoCloseable {
   }
 
   /**
-   * Ends a lock that reached no caller. A lease that a repeat may hold is only no longer renewed.
+   * Ends a lock that no caller received. If a repeated request may hold the lease, this only stops
+   * renewing it.
    */
   void discard() {
     if (holding.mayBeRepeated) {

@@ -4,8 +4,8 @@ import java.time.Duration;
 import java.util.Optional;
 
 /**
- * An error of a request or a lock. Each one answers two questions: did it happen ({@link
- * #certainty}), and may I try again ({@link #retry})?
+ * An error of a request or a lock. {@link #certainty} says whether the request may have taken
+ * effect, and {@link #retry} whether to try again.
  */
 public sealed class KunciException extends RuntimeException
     permits LockLostException, LockUncertainException {
@@ -41,17 +41,17 @@ public sealed class KunciException extends RuntimeException
     return kind;
   }
 
-  /** Returns the server's code, such as {@code forbidden}, when a refusal caused this error. */
+  /** Returns the server's error code, such as {@code forbidden}, if it sent one. */
   public Optional<String> code() {
     return Optional.ofNullable(code);
   }
 
-  /** Tells whether the request may have taken effect nevertheless. */
+  /** Returns whether the request may have taken effect despite the error. */
   public Certainty certainty() {
     return certainty;
   }
 
-  /** Tells whether to try again. */
+  /** Returns whether to try again. */
   public Retry retry() {
     return retry;
   }

@@ -68,7 +68,7 @@ final class Lease {
     }
   }
 
-  /** Tells whether every connection has failed once more. */
+  /** Returns whether every connection has failed once more. */
   private boolean countFailure(int connections) {
     boolean isRound = ++failedInARow % Math.max(connections, 1) == 0;
     if (isRound) {

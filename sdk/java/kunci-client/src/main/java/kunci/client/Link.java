@@ -136,7 +136,7 @@ final class Link {
     if (opening != null) {
       opening.cancel();
     }
-    notOpened("its address gave way to a newer one");
+    notOpened("its address was replaced by a newer one");
     retry.cancel();
   }
 

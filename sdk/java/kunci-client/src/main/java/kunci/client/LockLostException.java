@@ -17,7 +17,7 @@ public final class LockLostException extends KunciException {
     this.reason = reason;
   }
 
-  /** Returns the resource of the lock; of several, the first by name. */
+  /** Returns the resource of the lock. For a lock on several, it returns the first by name. */
   public String resource() {
     return resource;
   }

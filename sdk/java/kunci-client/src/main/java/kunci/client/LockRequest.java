@@ -11,8 +11,8 @@ import java.util.function.Supplier;
  * A request for a lock on one resource or several. It is immutable: each option returns a new one,
  * and each can be acquired many times.
  *
- * <p>No error, interrupt or cancellation leaves a lock behind: the client cancels the request on
- * the server, and releases a grant that came first, unless the caller chose the {@link #requestId}.
+ * <p>After an error, an interrupt or a cancellation, the client cancels the request on the server,
+ * and releases the lock if it was already granted, unless the caller chose the {@link #requestId}.
  *
  * <p>Locks aren't reentrant: a second request for the same resource waits like any other.
  */
@@ -40,13 +40,16 @@ public final class LockRequest {
     return with(choices.withWait(Objects.requireNonNull(wait, "wait")));
   }
 
-  /** Names the owner, for people: 1 to 128 bytes. The default is the client's owner. */
+  /**
+   * Sets the name under which others see the lock: 1 to 128 bytes. The default is the client's
+   * owner.
+   */
   public LockRequest owner(String owner) {
     return with(choices.withOwner(Objects.requireNonNull(owner, "owner")));
   }
 
   /**
-   * Keeps the resource closed for this long after the lease expires or is ended by force. The
+   * Sets how long the lease still blocks others after it expires or an operator ends it. The
    * default is zero; the default policy allows up to 60 s.
    */
   public LockRequest lockDelay(Duration delay) {
@@ -73,8 +76,8 @@ public final class LockRequest {
    * waits with another total, or as a shared holder, the request is refused with the code {@code
    * other_mode}.
    *
-   * <p>Permits limit load, and don't protect data: no fence stops a paused holder whose permits
-   * have gone to another.
+   * <p>Permits limit load, but don't protect data: fencing can't stop a paused holder whose permits
+   * were granted to another client.
    *
    * @param count 1 to the total
    * @param total how many permits the resource has: 1,000,000 at most
@@ -85,11 +88,11 @@ public final class LockRequest {
 
   /**
    * Sets the request id, 1 to 128 bytes, so that another process with the same owner can repeat
-   * this request and get the same grant. Draw it at random, use it for one acquire, and keep it as
-   * secret as a lease id. With it, a wait without limit ends at the policy's longest wait.
+   * this request and get the same grant. Generate it at random, use it for one acquire, and keep it
+   * as secret as a lease id. With it, a wait without limit ends at the policy's longest wait.
    *
    * <p>When such an acquire is given up or fails, the client cancels its wait but releases no
-   * grant, because a repeat may hold that already. The grant is left for a repeat, or expires.
+   * grant, because a repeated request may hold it already. Otherwise that lease expires.
    */
   public LockRequest requestId(String requestId) {
     return with(choices.withRequestId(Objects.requireNonNull(requestId, "requestId")));
@@ -98,7 +101,7 @@ public final class LockRequest {
   /**
    * Waits for the lock.
    *
-   * @throws KunciException when the wait is over, no server can decide, or an option is invalid
+   * @throws KunciException when the wait is over, no server is available, or an option is invalid
    * @throws InterruptedException when the thread is interrupted before or while it waits
    */
   public HeldLock acquire() throws InterruptedException {
@@ -122,8 +125,8 @@ public final class LockRequest {
    * an interrupt doesn't end that.
    *
    * @return the lock, or nothing when the request would have to wait: for a holder, an earlier
-   *     waiter, a lock-delay or a closure
-   * @throws KunciException when no server can decide, or an option is invalid
+   *     waiter, a lock-delay, or an operator's {@code kunci close}
+   * @throws KunciException when no server is available, or an option is invalid
    */
   public Optional<HeldLock> tryAcquire() {
     return Futures.join(startTry());

@@ -2,7 +2,7 @@ package kunci.client;
 
 import java.time.Duration;
 
-/** A lock is still held, but its renewals don't get through, so no new work should start. */
+/** A lock is still held, but its renewals are failing, so no new work should start. */
 public final class LockUncertainException extends KunciException {
   private static final long serialVersionUID = 1;
 

@@ -4,17 +4,17 @@ package kunci.client;
 public enum Loss {
   /** The client's own deadline passed without a renewal. */
   DEADLINE("no renewal was answered before its deadline"),
-  /** The policy's limit on the total hold is reached, or that of {@link HeldLock#keepBetween}. */
+  /** The policy's maximum hold time is reached, or that of {@link HeldLock#keepBetween}. */
   HOLD_LIMIT("the limit on holding it is reached"),
   /** The server said that the lease's time ran out. */
   EXPIRED("it has expired"),
   /** An operator ended the lease. */
   FORCED("an operator ended it"),
   /** The server ended the lease, because its grant reached no client in time. */
-  ABANDONED("it was ended because its grant had reached nobody in time"),
+  ABANDONED("it was ended because its grant reached no client in time"),
   /** The lease was released, by this program or by another with its lease id. */
   RELEASED("it was released"),
-  /** The lock was passed on, by this program or by another with its lease id. */
+  /** The lock was transferred, by this program or by another with its lease id. */
   TRANSFERRED("it was transferred"),
   /** The server doesn't know the lease: it ended long ago, or belongs to another cluster. */
   UNKNOWN("the server doesn't know it"),

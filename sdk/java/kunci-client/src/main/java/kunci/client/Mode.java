@@ -11,7 +11,7 @@ public enum Mode {
   /** See {@link LockRequest#permits}. */
   PERMITS;
 
-  /** Reads a server's word. That of a later version gives nothing. */
+  /** Parses the mode that a server sent. A mode of a later version gives an empty result. */
   static Optional<Mode> read(String word) {
     return switch (word) {
       case "exclusive" -> Optional.of(EXCLUSIVE);

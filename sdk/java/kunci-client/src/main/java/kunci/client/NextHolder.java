@@ -20,7 +20,7 @@ public final class NextHolder {
     this.caller = caller;
   }
 
-  /** Names the next owner, for people: 1 to 128 bytes. */
+  /** Sets the name under which others will see the lock: 1 to 128 bytes. */
   public static NextHolder of(String owner) {
     return new NextHolder(Objects.requireNonNull(owner, "owner"), null, null);
   }
@@ -30,7 +30,10 @@ public final class NextHolder {
     return new NextHolder(owner, Objects.requireNonNull(ttl, "ttl"), caller);
   }
 
-  /** Says whose lease it will be, on a cluster with access. The default is this client's caller. */
+  /**
+   * Sets the caller who will own the lease, on a cluster with access control. The default is this
+   * client's caller.
+   */
   public NextHolder caller(String caller) {
     return new NextHolder(owner, ttl, Objects.requireNonNull(caller, "caller"));
   }

@@ -80,7 +80,7 @@ final class Opening implements Connection.Listener {
       throw new ProtocolException(
           line.answer() instanceof Answer.Refused refused
               ? refused.words()
-              : "another answer than a welcome");
+              : "the first answer isn't a welcome");
     }
   }
 

@@ -3,8 +3,8 @@ package kunci.client;
 import java.util.OptionalLong;
 
 /**
- * The tries of one request that no server has decided, and the error that they add up to. It reads
- * no clock.
+ * Collects the failed attempts of one request, and builds the final error from them. It reads no
+ * clock.
  */
 final class Patience {
   private static final long PAUSE_MAX = Nanos.SECOND;
@@ -46,7 +46,9 @@ final class Patience {
     certainty = Certainty.UNKNOWN;
   }
 
-  /** Notes a refusal, and returns the pause before the next try, unless the patience is over. */
+  /**
+   * Notes an error, and returns the pause before the next try, unless the retry timeout is over.
+   */
   OptionalLong pauseAfter(Outcome.Passing passing, long now) {
     refused(passing);
     refusedSince = OptionalLong.of(refusedSince.orElse(now));

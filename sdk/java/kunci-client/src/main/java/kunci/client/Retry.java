@@ -1,14 +1,11 @@
 package kunci.client;
 
-/**
- * Whether to try again. The client has repeated the request as often as made sense, so each try is
- * a new request.
- */
+/** Whether to try again. The client's own retries are used up, so each try is a new request. */
 public enum Retry {
   /** The same request would fail again. */
   NEVER,
-  /** At any time. */
+  /** Another try may succeed at any time. */
   ANYTIME,
-  /** After {@link KunciException#retryAfter}. */
+  /** Another try may succeed after {@link KunciException#retryAfter}. */
   AFTER
 }

@@ -24,7 +24,7 @@ public record Status(
     Duration lockDelay,
     boolean isClosed,
     long queueLength) {
-  /** Tells whether somebody holds the resource. */
+  /** Returns whether somebody holds the resource. */
   public boolean isHeld() {
     return holder.isPresent();
   }

@@ -9,7 +9,7 @@ import java.util.concurrent.locks.ReentrantLock;
  * A clock for tests, which runs like the real one until it is moved or frozen.
  *
  * <p>Prefer {@code TestServer} of the artifact {@code kunci-junit}, which moves the server's clock
- * too. A client whose clock is frozen alone believes in leases that have ended.
+ * too. If only the client's clock is frozen, the client treats expired leases as held.
  */
 public final class TestClock {
   private final Set<Runnable> renewers = ConcurrentHashMap.newKeySet();
@@ -32,12 +32,12 @@ public final class TestClock {
     update(() -> shown += Nanos.of("the time", time));
   }
 
-  /** Lets the clock stand still, unless it is moved. */
+  /** Stops the clock. Then only {@link #advance} and {@link #leap} move it. */
   public void freeze() {
     update(() -> isFrozen = true);
   }
 
-  /** Lets the clock go on from where it stands. */
+  /** Restarts the clock from the time at which it stopped. */
   public void unfreeze() {
     update(() -> isFrozen = false);
   }

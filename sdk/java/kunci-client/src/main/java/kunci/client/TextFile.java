@@ -26,7 +26,7 @@ final class TextFile {
       return null;
     }
     if (CONTENT.matcher(given.toString()).find()) {
-      throw Errors.invalid(option + " is no path: expected the name of a file, not its content");
+      throw Errors.invalid(option + " isn't a path: expected the name of a file, not its content");
     }
     if (given.startsWith("~") && given.getNameCount() > 1 && !Files.exists(given)) {
       Path home = given.getFileSystem().getPath(System.getProperty("user.home"));

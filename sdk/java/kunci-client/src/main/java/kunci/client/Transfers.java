@@ -4,7 +4,7 @@ import java.time.Duration;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 
-/** Passes leases on, and takes them over. It runs on the loop. */
+/** Transfers and adopts leases. It runs on the loop. */
 final class Transfers {
   private Transfers() {}
 

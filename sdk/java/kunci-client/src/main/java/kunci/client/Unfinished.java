@@ -15,7 +15,7 @@ import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 
-/** Handles the results of a body that stand for work which isn't done when the body returns. */
+/** Handles a body that returns unfinished work, such as a future or a stream. */
 final class Unfinished {
   /** This keeps an endless stream from using up the memory. */
   private static final int ELEMENTS_MAX = 1_000_000;

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** TLS with the files of {@code kunci cert}. The conformance play has the real nodes. */
+/** Tests TLS with the files of {@code kunci cert}. The conformance scenario uses real nodes. */
 class TlsTest {
   @TempDir static Path folder;
 

@@ -15,7 +15,7 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Reads the files in {@code docs} that every library plays. */
+/** Reads the test vectors in {@code docs} that every library runs. */
 final class Vectors {
   private Vectors() {}
 

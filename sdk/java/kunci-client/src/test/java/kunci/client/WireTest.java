@@ -19,7 +19,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
 
-/** Plays {@code docs/wire.txt}. */
+/** Runs the examples of {@code docs/wire.txt}. */
 class WireTest {
   @TestFactory
   Stream<DynamicTest> everyLineHasItsMeaning() throws IOException {

@@ -20,7 +20,7 @@ public final class KunciExtension implements ParameterResolver {
 
   private final Supplier<TestServer> starter;
 
-  /** Makes an extension whose servers let everybody in. */
+  /** Makes an extension whose servers require no access token. */
   public KunciExtension() {
     this(TestServer::start);
   }

@@ -10,8 +10,8 @@ public enum Operation {
   RELEASE,
   /** A transfer. */
   TRANSFER,
-  /** The cancel of an acquire. */
+  /** The cancellation of an acquire. */
   CANCEL,
-  /** A question for the status. */
+  /** A status query. */
   STATUS
 }

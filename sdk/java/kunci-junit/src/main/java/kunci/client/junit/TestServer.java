@@ -23,7 +23,7 @@ import kunci.client.TestClock;
  *
  * <p>The program is {@code $KUNCI_BIN}, or else {@code kunci} on the {@code PATH}. It ends with
  * this JVM at the latest. Any thread may call any method. Methods throw {@link
- * IllegalStateException} when the server refuses an order or can't be reached. This class needs no
+ * IllegalStateException} when the server refuses a command or can't be reached. This class needs no
  * JUnit.
  */
 public final class TestServer implements AutoCloseable {
@@ -44,7 +44,7 @@ public final class TestServer implements AutoCloseable {
     return new TestServer();
   }
 
-  /** Starts a server that requires an access token. Clients of this fixture show it. */
+  /** Starts a server that requires an access token. Clients of this fixture send it. */
   public static TestServer startWithAccess() {
     return new TestServer("--access");
   }
@@ -75,7 +75,7 @@ public final class TestServer implements AutoCloseable {
   }
 
   /**
-   * Moves the clocks ahead by whole milliseconds, the clients' first. No renewal gets through in
+   * Moves the clocks ahead by whole milliseconds, the clients' first. Nothing is renewed in
    * between, so a time beyond the TTL loses a lock.
    */
   public void advance(Duration time) {
@@ -198,7 +198,8 @@ public final class TestServer implements AutoCloseable {
   }
 
   /**
-   * Ends all leases, waits and faults, unfreezes, and empties the journal. Tokens go on growing.
+   * Ends all leases, waits and faults, unfreezes, and empties the journal. Fencing tokens keep
+   * growing.
    */
   public void reset() {
     clock.unfreeze();
@@ -241,7 +242,10 @@ public final class TestServer implements AutoCloseable {
     return constant.name().toLowerCase(Locale.ROOT);
   }
 
-  /** Some coming requests, whose answers can be dropped, delayed or refused. It is immutable. */
+  /**
+   * A selection of future requests, whose answers can be dropped, delayed or refused. It is
+   * immutable.
+   */
   public final class Answers {
     private final Map<String, Object> order;
 
@@ -254,7 +258,7 @@ public final class TestServer implements AutoCloseable {
       return with("resource", resource);
     }
 
-    /** Selects so many requests in place of one. */
+    /** Selects this many requests instead of one. */
     public Answers times(int count) {
       return with("count", count);
     }

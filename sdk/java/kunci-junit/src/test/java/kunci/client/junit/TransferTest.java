@@ -19,7 +19,7 @@ import kunci.client.NextHolder;
 import kunci.client.Transferred;
 import org.junit.jupiter.api.Test;
 
-/** Transfers, beyond what the conformance play shows. */
+/** Tests the cases of a transfer that the conformance scenario doesn't cover. */
 class TransferTest extends WithServer {
   private static final NextHolder GREEN = NextHolder.of("green");
 

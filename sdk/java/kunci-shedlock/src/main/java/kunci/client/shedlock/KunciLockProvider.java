@@ -30,9 +30,9 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * during the task, a lease that is shorter than this time is extended first, as far as the policy's
  * longest TTL allows.
  *
- * <p>No lock outlasts the policy's limit on the total hold (24 h by default). ShedLock can't stop a
- * task, so a task that is cut off from the cluster for longer than the TTL goes on without its
- * lock; the client logs that. An extension doesn't change the TTL.
+ * <p>No lock outlasts the policy's maximum hold time (24 h by default). ShedLock can't stop a task,
+ * so a task that is cut off from the cluster for longer than the TTL goes on without its lock; the
+ * client logs that. An extension doesn't change the TTL.
  */
 public final class KunciLockProvider implements ExtensibleLockProvider {
   /** The shortest TTL that any policy allows. */
@@ -63,7 +63,7 @@ public final class KunciLockProvider implements ExtensibleLockProvider {
   /**
    * Takes the lock if it is free.
    *
-   * @throws KunciException when no server can decide; then the task doesn't run
+   * @throws KunciException when no server is available; then the task doesn't run
    */
   @Override
   public Optional<SimpleLock> lock(LockConfiguration times) {

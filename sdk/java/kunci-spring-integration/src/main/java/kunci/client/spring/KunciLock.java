@@ -21,7 +21,7 @@ import kunci.client.LockState;
  * A kunci lock that belongs to a thread and is reentrant, like {@link ReentrantLock}.
  *
  * <p>Unlike a local lock it can fail. Each way to lock throws {@link KunciException} when no server
- * can decide. When the lease was lost, locking again and the last {@link #unlock} throw {@link
+ * is available. When the lease was lost, locking again and the last {@link #unlock} throw {@link
  * LockLostException}; this is how Spring's leader initiator learns of a loss.
  */
 public final class KunciLock implements Lock {
@@ -50,7 +50,7 @@ public final class KunciLock implements Lock {
   }
 
   /**
-   * Waits for the lock. An interrupt is kept for later, and doesn't cost the place in the queue.
+   * Waits for the lock. An interrupt doesn't end the wait; the thread's interrupt status is kept.
    */
   @Override
   public void lock() {

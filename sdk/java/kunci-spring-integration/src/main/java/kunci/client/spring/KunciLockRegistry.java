@@ -39,8 +39,8 @@ public final class KunciLockRegistry implements LockRegistry<KunciLock> {
    * Returns the lock for a key. All objects that this registry returns for one key are the same
    * lock.
    *
-   * @throws IllegalArgumentException when the key is no string, because other objects may have
-   *     another text in each process
+   * @throws IllegalArgumentException when the key isn't a string, because the text of other objects
+   *     may differ between processes
    */
   @Override
   public KunciLock obtain(Object key) {
