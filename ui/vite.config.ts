@@ -10,9 +10,9 @@ function licenses(): Plugin {
     name: "licenses",
     generateBundle() {
       const texts = SHIPPED.map((name) => {
-        const folder = `node_modules/${name}`;
-        const { version } = JSON.parse(readFileSync(`${folder}/package.json`, "utf8")) as { version: string };
-        return `${name} ${version}\n\n${readFileSync(`${folder}/LICENSE`, "utf8").trim()}\n`;
+        const directory = `node_modules/${name}`;
+        const { version } = JSON.parse(readFileSync(`${directory}/package.json`, "utf8")) as { version: string };
+        return `${name} ${version}\n\n${readFileSync(`${directory}/LICENSE`, "utf8").trim()}\n`;
       });
       this.emitFile({ type: "asset", fileName: "ui/licenses.txt", source: texts.join(`\n${"-".repeat(80)}\n\n`) });
     },

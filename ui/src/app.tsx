@@ -1,4 +1,4 @@
-// The page: the top line, what is wrong, and the view that the URL names.
+// Lays out the page: the top bar, the banners, and the view that the URL names.
 import { useEffect } from "preact/hooks";
 import { Banner } from "./parts/banner";
 import { TopBar } from "./parts/bar";
@@ -59,7 +59,7 @@ function Current({ at }: { at: Route }) {
       return (
         <View title="No such view">
           <Empty>
-            There is no view at <Foreign text={at.path} />. <a href="#/cluster">To the cluster</a>
+            There is no view at <Foreign text={at.path} />. <a href="#/cluster">Go to the cluster view</a>
           </Empty>
         </View>
       );

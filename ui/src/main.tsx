@@ -1,4 +1,4 @@
-// The page's beginning: what goes on all the time, and then the page itself.
+// The entry point: starts the background polling and renders the page.
 import { render } from "preact";
 import { App } from "./app";
 import { listen } from "./parts/keys";

@@ -58,7 +58,7 @@ test("a login lasts over a reload and until somebody logs out, and the page keep
   await expect(page.getByRole("alert")).toContainText("begins with kunci_");
   await field(page).fill(token.replace(/.{4}$/, "AAAA"));
   await page.keyboard.press("Enter");
-  await expect(page.getByRole("alert")).toContainText("doesn't take this access token");
+  await expect(page.getByRole("alert")).toContainText("doesn't accept this access token");
 
   await logIn(page, token);
   await expect(page.locator(".who")).toHaveText("ada");
@@ -114,7 +114,7 @@ test("who may see some locks is told which, and loses no other view to that", as
   await access.role("orders-reader", [{ rights: ["read"], prefix: "orders/" }]);
   await page.goto(`${cluster.url(0)}/#/events`);
   await logIn(page, await access.caller("otto", ["orders-reader"]));
-  await expect(page.locator(".banner")).toContainText("the right monitor");
+  await expect(page.locator(".banner")).toContainText("the `monitor` right");
   await expect(page.locator(".note")).toContainText("it has it for");
   await page.goto(`${cluster.url(0)}/#/locks`);
   await expect(page.locator(".note")).toContainText("it has it for");

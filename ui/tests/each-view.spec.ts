@@ -11,17 +11,17 @@ test("the cluster: nodes with role, lag and disk, and its numbers", async ({ pag
   await expect(page.locator("tr[data-healthy=true]")).toHaveCount(3);
   await expect(rows.first()).toContainText("free");
   await expect(rows.nth(1)).toContainText("ok");
-  await expect(page.locator(".tile", { hasText: "held locks" }).locator(".value")).toHaveText(/^[\d\u2009]+$/);
+  await expect(page.locator(".tile", { hasText: "leases" }).locator(".value")).toHaveText(/^[\d\u2009]+$/);
   await expect(page.locator("[data-state=live]")).toBeVisible();
   await expect(page.locator(".curls")).toContainText(`curl ${cluster.url(0)}/cluster`);
   await expect(page.locator(".banner p")).toHaveText(["Locks are served: all 3 nodes are up, and 1 may fail."]);
   const policy = page.getByRole("region", { name: "Policy" }).locator(".facts div");
   await expect(policy.filter({ hasText: "holders" })).toContainText("1\u2009024");
-  await expect(policy.filter({ hasText: "closed by a release" })).toContainText("1 d 0 h");
+  await expect(policy.filter({ hasText: "closed after a release" })).toContainText("1 d 0 h");
   // Another member's dashboard is one step away.
   await rows.nth(1).getByRole("link").click();
   await expect(page).toHaveURL(new RegExp(`^${cluster.url(1)}/`));
-  await expect(page.locator("tr", { hasText: "this one" })).toHaveAttribute("data-node", String(await cluster.id(1)));
+  await expect(page.locator("tr", { hasText: "this node" })).toHaveAttribute("data-node", String(await cluster.id(1)));
 });
 
 test("locks: by prefix, with holder, token, a time that counts down and the number of waiters", async ({ page, cluster }) => {
@@ -70,7 +70,7 @@ test("one lock: its holder, its waiters in order, its history; by a deep link", 
   const waiters = page.getByRole("table", { name: "Waiters" }).locator(".body .row");
   await expect(waiters.first()).toContainText("waiter-0");
   await expect(waiters.nth(1)).toContainText("waiter-1");
-  await expect(waiters.first()).toContainText("open");
+  await expect(waiters.first().getByRole("cell").last()).toHaveText("connected");
   const past = page.getByRole("table", { name: "History" }).locator(".body .row");
   await expect(past.last()).toContainText("granted");
   await expect(past.last()).toContainText("worker-1");
@@ -83,7 +83,7 @@ test("one lock: its holder, its waiters in order, its history; by a deep link", 
   await expect(audited.first()).toContainText("granted");
   await expect(audited.first()).toContainText("127.0.0.1");
   native.close();
-  await expect(waiters.first()).toContainText("gone");
+  await expect(waiters.first()).toContainText("disconnected");
 });
 
 test("a lock that nobody holds has an answer too", async ({ page, cluster }) => {
@@ -94,7 +94,7 @@ test("a lock that nobody holds has an answer too", async ({ page, cluster }) => 
   await expect(page.locator(".empty")).toContainText("There is no view");
 });
 
-test("hot resources: the longest queue first, and whether it grows", async ({ page, cluster }) => {
+test("hot locks: the longest queue first, and whether it grows", async ({ page, cluster }) => {
   await cluster.acquire("hot/small", "worker-1");
   await cluster.acquire("hot/large", "worker-2");
   const native = await Native.open(cluster);
@@ -139,7 +139,7 @@ test("events come live, by prefix, and can be paused", async ({ page, cluster })
   await cluster.acquire("live/b", "worker-1");
   await page.waitForTimeout(600);
   await expect(rows).toHaveCount(2);
-  await page.getByRole("button", { name: "Go on" }).click();
+  await page.getByRole("button", { name: "Resume" }).click();
   await expect(page.locator("[data-stream=open]")).toBeVisible();
   await cluster.acquire("live/c", "worker-1");
   await expect(rows.first()).toContainText("live/c");
@@ -156,9 +156,9 @@ test("rates and latencies are drawn from this node's metrics", async ({ page, cl
     const grant = await cluster.acquire(`rates/${number % 7}`, "worker-1");
     await cluster.release(`rates/${number % 7}`, grant.leaseId);
   }
-  const grants = page.locator(".plot", { hasText: "Grants and ends" });
+  const grants = page.locator(".plot", { hasText: "Leases granted and ended" });
   await expect(grants.locator(".line0 b")).toHaveText(/^[1-9][\d.]*( k)?\/s$/);
-  const fsync = page.locator(".plot", { hasText: "Fsync here" });
+  const fsync = page.locator(".plot", { hasText: "Fsync latency" });
   await expect(fsync.locator(".line1 b")).toHaveText(/ (µs|ms|s)$/);
   await expect(grants.locator("canvas")).toBeVisible();
   // Drawn in the colours of the legend, not in the canvas's own black.
@@ -189,7 +189,7 @@ test("events begin anew when the node is of another cluster than before", async 
   });
   await page.goto(`${cluster.url(0)}/#/events`);
   await expect(page.locator(".rows .body .row", { hasText: "old/1" })).toBeVisible();
-  await expect(page.locator(".note.warn")).toContainText("another cluster than before");
+  await expect(page.locator(".note.warn")).toContainText("a different cluster");
   await expect(page.locator("[data-stream=open]")).toBeVisible();
   await expect(page.locator(".rows .body .row", { hasText: "old/1" })).toHaveCount(0);
   expect(asked.slice(0, 3)).toEqual(["", "?after=7&cluster=c1", ""]);

@@ -46,7 +46,7 @@ test("a successor isn't hit: the dialog says that the lease is over", async ({ p
   await dialog.getByLabel("Reason").fill("stuck");
   await cluster.release("force/c", grant.leaseId);
   const next = await cluster.acquire("force/c", "worker-8");
-  await expect(dialog.getByRole("alert")).toContainText(`token ${next.fencingToken} is`);
+  await expect(dialog.getByRole("alert")).toContainText(`token ${next.fencingToken} now holds the lock`);
   await expect(dialog.getByRole("button", { name: "End this lease" })).toBeDisabled();
   expect((await cluster.status("force/c")).fencingToken).toBe(next.fencingToken);
 });

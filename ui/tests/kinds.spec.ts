@@ -23,7 +23,7 @@ test("lists show modes and how many hold, and a lock shows each holder and what 
   await native.queue("modes/gpus", 1, () => "driver-update");
   await native.queue("modes/gpus", 1, () => "backup", "also=modes/alone,modes/prices");
   await page.goto(`${cluster.url(0)}/#/locks?prefix=modes/`);
-  await expect(page.locator(".held-by")).toHaveText(["writer-1", /^7 of 10 permits\s*trainer-1\s*\+1$/, /^shared\s*reader-1\s*\+2$/]);
+  await expect(page.locator(".held-by")).toHaveText(["writer-1", /^7 of 10 permits\s*trainer-1, trainer-2$/, /^shared\s*reader-1, reader-2, reader-3$/]);
 
   await page.getByRole("link", { name: "modes/gpus" }).click();
   await expect(page.locator(".holder dd")).toHaveText(["permits", "7 of 10", String(first.fencingToken)]);
@@ -59,7 +59,7 @@ test("force release ends the lease of one reader, and the others stay", async ({
   await holders.filter({ hasText: "reader-3" }).press("Enter");
   await expect(dialog).toContainText("reader-3");
   await cluster.release("readers", leaving.leaseId);
-  await expect(dialog.getByRole("alert")).toContainText("isn't current any more: others hold the lock");
+  await expect(dialog.getByRole("alert")).toContainText("has already ended: others hold the lock");
 });
 
 test("closures stand above every view with reason and end, and mark their locks, until they are opened", async ({ page, cluster }) => {
@@ -67,10 +67,10 @@ test("closures stand above every view with reason and end, and mark their locks,
   await cluster.call("PUT", "/closures/migration", { prefix: "shop/", reason: "moving to the new database", forMs: 7_170_000 });
   await cluster.call("PUT", "/closures/payouts", { resource: "payouts", reason: "the bank is down" });
   await page.goto(`${cluster.url(1)}/#/locks?prefix=shop/`);
-  const closures = page.getByRole("region", { name: "Closures" }).locator("p");
+  const closures = page.getByRole("region", { name: "Maintenance blocks" }).locator("p");
   await expect(closures).toHaveText([
-    "Closed: all that begin with shop/ · moving to the new database · time left: 1 h 59 m · id migration",
-    "Closed: payouts · the bank is down · until it is opened · id payouts",
+    "Closed for maintenance: all locks that begin with shop/ · moving to the new database · time left: 1 h 59 m · id migration",
+    "Closed for maintenance: payouts · the bank is down · until it is opened · id payouts",
   ]);
   await expect(page.locator(".held-by")).toHaveText(/^closed\s*worker-1$/);
   await screens(page, "closures");
@@ -80,7 +80,7 @@ test("closures stand above every view with reason and end, and mark their locks,
   await expect(page.locator(".head .state")).toHaveText("closed");
   await expect(page.locator(".note.warn")).toContainText("the bank is down");
   await expect(closures).toHaveCount(3);
-  await page.getByRole("button", { name: "Show all 4 closures" }).click();
+  await page.getByRole("button", { name: "Show all 4 maintenance blocks" }).click();
   await expect(closures.nth(3)).toContainText("<img src=x>⟨U+202E⟩");
 
   await cluster.call("DELETE", "/closures/payouts");
@@ -98,8 +98,8 @@ test("events and the audit log tell of a transfer, a release that keeps closed, 
   await cluster.call("DELETE", "/closures/night");
   const ofLeases = [/released.*closed for 1 h 59 m/, /granted.*worker-2/, /transferred.*worker-1.*to worker-2/, /granted.*worker-1/];
   await expect(rowsOf(page, "Events")).toHaveText([
-    /opened\s*all that begin with relay\/.*id night/,
-    /closed\s*all that begin with relay\/.*backup · closed for 1 h 00 m · id night/,
+    /opened\s*all locks that begin with relay\/.*id night/,
+    /closed\s*all locks that begin with relay\/.*backup · closed for 1 h 00 m · id night/,
     ...ofLeases,
   ]);
 

@@ -55,6 +55,10 @@ test("ten thousand locks scroll about as fast as a thousand, and few rows exist"
   expect(many.most).toBeLessThan(ROWS_MAX);
   if (CHECKS_LATENCY) expect(many.median).toBeLessThan(SLOWER_MAX * few.median);
   native.close();
+
+  // The view of the cluster reads one page of the list, and says that there are more.
+  await page.goto(`${cluster.url(0)}/#/cluster`);
+  await expect(page.locator(".tile[href='#/locks'] .value")).toHaveText("more than 1\u2009000");
 });
 
 test("a lock that appears in the middle of the list is shown there", async ({ page, cluster }) => {

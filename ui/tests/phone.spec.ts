@@ -1,6 +1,6 @@
-// Whoever is on call has a phone: every view fits, says how things stand, and can be used with a thumb.
+// Tests the dashboard on a screen that is 375 px wide.
 import { Native } from "./fixtures/native";
-import { expectFitsPhone, PHONE } from "./fixtures/phone";
+import { expectFitsPhone, expectUncut, PHONE } from "./fixtures/phone";
 import { expect, screens, test } from "./fixtures/test";
 
 test.use({ viewport: PHONE, hasTouch: true });
@@ -15,7 +15,7 @@ test("on a phone no view is wider than the screen, and what is tapped is 44 px h
   const views: [path: string, title: string, content: string][] = [
     ["cluster", "Cluster", "table.nodes"],
     ["locks", "Locks", row],
-    ["hot", "Hot resources", row],
+    ["hot", "Hot locks", row],
     ["expiring", "Expiring soon", row],
     ["events", "Events", row],
     ["rates", "Rates and latencies", ".plot"],
@@ -44,5 +44,54 @@ test("on a phone the list of locks shows who has each, for how long, and how man
   await expect(cells.nth(1)).toHaveText("worker-7");
   await expect(cells.nth(2)).toHaveText(/\d+ m \d+ s/);
   await expect(cells.nth(3)).toHaveText("0");
+});
+
+test("on a phone long names are shown in full, wherever they differ", async ({ page, cluster }) => {
+  const stem = "long/tenants/acme-corporation/invoices/2026-11";
+  const names = [`${stem}/eu/batch-0001`, `${stem}/eu/batch-0002`, `${stem}/us/batch-0001`, `long/${"W".repeat(100)}1${"W".repeat(100)}`];
+  const owner = "invoice-worker-7d9f8b6c5d-production-eu-west-x2x9k";
+  const expectNames = async () => {
+    for (const name of names) {
+      const row = page.locator(".rows .body .row", { hasText: name }).first();
+      await expectUncut(row.getByText(name, { exact: true }));
+      await expectUncut(row.getByText(owner, { exact: true }));
+    }
+  };
+  await page.goto(`${cluster.url(0)}/#/events?prefix=long/`);
+  await expect(page.locator("[data-stream=open]")).toBeVisible();
+  const grants = [];
+  for (const name of names) grants.push({ name, ...(await cluster.acquire(name, owner, { leaseDurationMs: 100_000 })) });
+  await expectNames();
+  await screens(page, "phone-events");
+  const native = await Native.open(cluster);
+  for (const name of names) await native.queue(name, 2, (index) => `${owner}-${index}`);
+  for (const view of ["locks?prefix=long/", "hot"]) {
+    await page.goto(`${cluster.url(0)}/#/${view}`);
+    await expect(page.locator(`.rows.${view.split("?")[0]}`)).toBeVisible();
+    await expectNames();
+    await expectFitsPhone(page, view);
+  }
+  await screens(page, "phone-hot");
+  await page.getByRole("link", { name: `${stem}/us/batch-0001` }).tap();
+  await expectUncut(page.getByRole("table", { name: "Waiters" }).getByText(`${owner}-1`));
+  await screens(page, "phone-lock");
+  native.close();
+  for (const { name, leaseId } of grants) await cluster.release(name, leaseId);
+});
+
+test("on a phone the holders of a shared lock are named, in the list and in the view of the lock", async ({ page, cluster }) => {
+  const readers = ["report-eu-1", "report-eu-2", "report-us-1", "report-us-2"];
+  for (const reader of readers.slice(0, 3)) await cluster.acquire("billing/price-list", reader, { mode: "shared" });
+  for (const month of ["10", "11"]) await cluster.acquire(`billing/acme-corporation/invoices/2026-${month}`, `worker-${month}`);
+  await cluster.acquire("billing/exports", "exporter-1", { permits: 2, permitsOf: 5 });
+  await page.goto(`${cluster.url(0)}/#/locks?prefix=billing/`);
+  const row = page.locator(".rows .body .row", { hasText: "price-list" });
+  for (const reader of readers.slice(0, 3)) await expectUncut(row.getByText(reader));
   await screens(page, "phone");
+
+  await cluster.acquire("billing/price-list", "report-us-2", { mode: "shared" });
+  await expect(row.locator(".held-by")).toHaveText(/report-eu-1, report-eu-2, report-us-1\s*and 1 more$/);
+  await row.getByRole("link").tap();
+  for (const reader of readers) await expectUncut(page.getByRole("table", { name: "Holders" }).getByText(reader));
+  await screens(page, "phone-holders");
 });

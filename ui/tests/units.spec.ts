@@ -10,7 +10,7 @@ import { service } from "../src/state/service";
 
 function answer(names: string[], next?: string): Answer<ListBody> {
   const locks = names.map((resource) => ({ resource, held: true, queueLength: 0 }));
-  return { body: { locks, revision: 1, ...(next === undefined ? {} : { next }) }, sentAt: 0, position: "" };
+  return { body: { locks, revision: 1, ...(next === undefined ? {} : { next }) }, sentAt: 0 };
 }
 
 const names = (pages: Pages) => pages.all.flatMap((page) => page.locks.map((lock) => lock.resource));

@@ -1,4 +1,4 @@
-// One call of the public interface, and what can become of it.
+// Sends requests to the node's HTTP API and turns failures into errors.
 import type { Problem } from "./types";
 
 /** An answer, and when it was asked for: what it says of remaining times counts from before that. */
@@ -6,8 +6,6 @@ export interface Answer<T> {
   body: T;
   /** On the page's clock, in ms. */
   sentAt: number;
-  /** `<log index>.<place>`: which state was seen. */
-  position: string;
 }
 
 /** The node answered, and refused. */
@@ -58,7 +56,7 @@ export async function get<T>(path: string, signal?: AbortSignal): Promise<Answer
 export async function getText(path: string, signal?: AbortSignal): Promise<Answer<string>> {
   const { response, sentAt } = await ask(path, {}, signal);
   if (!response.ok) return read<string>(response, sentAt);
-  return { body: await finished(response.text()), sentAt, position: positionOf(response) };
+  return { body: await finished(response.text()), sentAt };
 }
 
 /** Declared as JSON, which a page of another site can't send: see docs/http.md. */
@@ -92,12 +90,8 @@ async function read<T>(response: Response, sentAt: number): Promise<Answer<T>> {
   try {
     body = JSON.parse(text);
   } catch {
-    throw new Unanswered(`the answer (${response.status}) isn't the node's`);
+    throw new Unanswered(`the response (status ${response.status}) isn't JSON, so it may come from a proxy`);
   }
   if (!response.ok) throw new Refusal(response.status, body as Problem);
-  return { body: body as T, sentAt, position: positionOf(response) };
-}
-
-function positionOf(response: Response): string {
-  return response.headers.get("kunci-position") ?? "";
+  return { body: body as T, sentAt };
 }

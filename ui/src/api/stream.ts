@@ -1,4 +1,4 @@
-// The stream of events. By fetch, not EventSource: a refusal can be read, and kinds that this page doesn't know come through.
+// Follows the event stream. It uses fetch because EventSource hides error responses and events of unknown kinds.
 import { pauseAfter, Refusal } from "./call";
 import type { LockEvent, Problem } from "./types";
 

@@ -1,4 +1,4 @@
-// This node's numbers over the last minutes, taken every two seconds while somebody looks at the page.
+// Samples this node's metrics every two seconds while the page is visible, and computes rates and quantiles.
 import { signal } from "@preact/signals";
 import { getText } from "../api/call";
 import { poll } from "../state/poll";

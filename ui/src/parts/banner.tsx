@@ -1,4 +1,4 @@
-// How things stand, above every view: first whether locks are served, then what else there is to look at.
+// The banner above every view, which says whether locks are served and lists warnings.
 import { dashboardOf, findings, others } from "../state/cluster";
 
 export function Banner() {
@@ -25,7 +25,7 @@ function Elsewhere() {
   return (
     <>
       {" "}
-      Look at it from{" "}
+      Open the dashboard of{" "}
       {links.map(({ id, link }, index) => (
         <>
           {index > 0 && " or "}

@@ -1,4 +1,4 @@
-// The line at the top: where one is, which node answers, and whether it does.
+// The top bar: the menu, the state of this node, and the logged-in user.
 import { cluster, denied, OLD_MS, silentMs } from "../state/cluster";
 import { route } from "../state/route";
 import { logOut, who } from "../state/session";
@@ -32,7 +32,7 @@ export function TopBar() {
       <button type="button" class="quiet" aria-label={`Theme: ${theme.value}`} onClick={() => choose(next)} title={`colours: ${theme.value}; click for ${next}`}>
         ◐<span class="wide"> Theme: {theme.value}</span>
       </button>
-      <button type="button" class="quiet" onClick={() => (helpIsOpen.value = true)} aria-label="Keys">
+      <button type="button" class="quiet" onClick={() => (helpIsOpen.value = true)} aria-label="Keyboard shortcuts">
         ?
       </button>
     </header>
@@ -45,7 +45,7 @@ function Here() {
   const body = answer?.body;
   const silent = silentMs.value > OLD_MS;
   const leaderless = body !== undefined && body.leader === null;
-  const state = silent ? "no answer" : leaderless ? "no leader" : body || denied.value ? "live" : "asking…";
+  const state = silent ? "no answer" : leaderless ? "no leader" : body || denied.value ? "live" : "connecting…";
   return (
     <span class="here">
       {body?.clusterId && (
@@ -69,7 +69,7 @@ function Who() {
   if (me.caller === undefined) return me.mode === "trial" ? <a href="#/login">Log in</a> : null;
   return (
     <>
-      <span class="who wide" title="Who you are for this cluster">
+      <span class="who wide" title="The name that this cluster knows you by">
         <Foreign text={me.caller} />
       </span>
       {me.by === "session" && (

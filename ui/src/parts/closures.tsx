@@ -1,4 +1,4 @@
-// Closures, above every view: from outside, one that was forgotten looks like a cluster that is down.
+// Shows maintenance blocks ("closures" in the API) above every view, because a forgotten one looks like an outage.
 import { useState } from "preact/hooks";
 import { Refusal } from "../api/call";
 import type { Closure, ClosuresBody, Scope } from "../api/types";
@@ -17,7 +17,7 @@ export function Closures() {
   const { closures } = answer.body;
   if (closures.length === 0) return null;
   return (
-    <section class="closures" aria-label="Closures">
+    <section class="closures" aria-label="Maintenance blocks">
       {(showsAll ? closures : closures.slice(0, SHOWN)).map((closure) => (
         <p key={closure.id}>
           <Closed closure={closure} sentAt={answer.sentAt} />
@@ -25,7 +25,7 @@ export function Closures() {
       ))}
       {closures.length > SHOWN && (
         <button type="button" aria-expanded={showsAll} onClick={() => setShowsAll(!showsAll)}>
-          {showsAll ? "Show fewer" : `Show all ${closures.length} closures`}
+          {showsAll ? "Show fewer" : `Show all ${closures.length} maintenance blocks`}
         </button>
       )}
     </section>
@@ -38,7 +38,7 @@ export function Closed({ closure, sentAt }: { closure: Closure; sentAt: number }
   return (
     <>
       <b>
-        Closed: <ScopeName scope={closure} />
+        Closed for maintenance: <ScopeName scope={closure} />
       </b>
       {" · "}
       <Foreign text={reason} />
@@ -58,7 +58,7 @@ export function ScopeName({ scope }: { scope: Scope }) {
   if (!scope.prefix) return <>all locks</>;
   return (
     <>
-      all that begin with <Foreign text={scope.prefix} />
+      all locks that begin with <Foreign text={scope.prefix} />
     </>
   );
 }

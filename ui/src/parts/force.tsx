@@ -1,4 +1,4 @@
-// Force release: ends the lease that was looked at, and no other.
+// The dialog for a forced release, which ends only the lease whose token the user confirms.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { lockPath, post, Refusal } from "../api/call";
 import type { ForcedBody } from "../api/types";
@@ -22,7 +22,7 @@ interface ForceProps {
 
 function instead(current: number[]): string {
   if (current.length === 0) return "nobody holds the lock";
-  return current.length === 1 ? `token ${current[0]} is` : "others hold the lock";
+  return current.length === 1 ? `token ${current[0]} now holds the lock` : "others hold the lock";
 }
 
 export function Force({ meant, current, onClose, onDone }: ForceProps) {
@@ -45,7 +45,7 @@ export function Force({ meant, current, onClose, onDone }: ForceProps) {
       setState("done");
     } catch (error) {
       const code = error instanceof Refusal ? `${error.problem.code}: ` : "";
-      const unknown = error instanceof Refusal ? "" : ". Whether it took effect isn't known: look at the lock again";
+      const unknown = error instanceof Refusal ? "" : ". The lease may or may not have ended: check the lock again";
       setFailure(`${code}${error instanceof Error ? error.message : String(error)}${unknown}`);
       setState("asking");
     }
@@ -61,7 +61,7 @@ export function Force({ meant, current, onClose, onDone }: ForceProps) {
       <form onSubmit={onSubmit}>
         <h2 id="force-title">Force release</h2>
         <dl class="facts">
-          <dt>resource</dt>
+          <dt>lock</dt>
           <dd>
             <Foreign text={meant.resource} />
           </dd>
@@ -79,12 +79,12 @@ export function Force({ meant, current, onClose, onDone }: ForceProps) {
         ) : (
           <>
             <p>
-              The holder isn't stopped by this: it may go on for a while in the belief that it has the lock. Only what compares
-              fencing tokens turns its writes away.
+              This doesn't stop the holder's process, which may keep working as if it had the lock. Only a resource that checks
+              fencing tokens rejects its writes.
             </p>
             {over && (
               <p class="note bad" role="alert">
-                The lease with token {meant.token} isn't current any more: {instead(current)}.
+                The lease with token {meant.token} has already ended: {instead(current)}.
               </p>
             )}
             <label>

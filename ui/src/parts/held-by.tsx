@@ -1,11 +1,17 @@
-// The holders of a lock in one cell of a list. An exclusive lock is the usual one, and has no mark.
-import type { Listed } from "../api/types";
+// Shows a lock's mode and holders in one cell of a list.
+import { Fragment } from "preact";
+import { lockPath } from "../api/call";
+import type { Listed, StatusBody } from "../api/types";
+import { usePoll } from "../state/poll";
 import { Foreign } from "./text";
 import { count } from "./words";
 
-/** Who holds a lock and how, or why nobody does. Of several holders it names one. */
+/** A list names this many holders of a lock and counts the rest. The view of the lock has more. */
+const NAMED_MAX = 3;
+const EVERY_MS = 10_000;
+
+/** Who holds a lock and in which mode, or why nobody does. */
 export function HeldBy({ lock }: { lock: Listed }) {
-  const others = (lock.holderCount ?? 1) - 1;
   return (
     <span class="held-by">
       {lock.closure && <span class="state warn">closed</span>}
@@ -13,13 +19,42 @@ export function HeldBy({ lock }: { lock: Listed }) {
       {lock.mode === "shared" && <span class="tag">shared</span>}
       {lock.permitsOf !== undefined && (
         <span class="tag">
-          {count(lock.permitsUsed ?? 0)} of {count(lock.permitsOf)}
-          <span class="wide"> permits</span>
+          {count(lock.permitsUsed ?? 0)} of {count(lock.permitsOf)} permits
         </span>
       )}
-      {lock.held ? <Foreign text={lock.holder ?? ""} /> : <Nobody lock={lock} />}
-      {others > 0 && <span class="dim">+{count(others)}</span>}
+      <Holders lock={lock} />
     </span>
+  );
+}
+
+function Holders({ lock }: { lock: Listed }) {
+  if (!lock.held) return <Nobody lock={lock} />;
+  if ((lock.holderCount ?? 1) === 1) return <Foreign text={lock.holder ?? ""} />;
+  // A new key makes it ask again at once when the list shows that the holders have changed.
+  return <Several key={`${lock.fencingToken} ${lock.holderCount}`} lock={lock} />;
+}
+
+/** The response for a list has only one holder of each lock, so the others come from the lock's status. */
+function Several({ lock }: { lock: Listed }) {
+  const holders = usePoll<StatusBody>(lockPath(lock.resource), EVERY_MS).answer?.body.holders ?? [];
+  const others = holders.filter((one) => one.fencingToken !== lock.fencingToken).map((one) => one.holder);
+  const names = [lock.holder ?? "", ...others].slice(0, NAMED_MAX);
+  const unnamed = (lock.holderCount ?? 1) - names.length;
+  return (
+    <>
+      <span class="names">
+        {names.map((name, index) => (
+          <Fragment key={index}>
+            {index > 0 && " "}
+            <span>
+              <Foreign text={name} />
+              {index < names.length - 1 && ","}
+            </span>
+          </Fragment>
+        ))}
+      </span>
+      {unnamed > 0 && <span class="dim">and {count(unnamed)} more</span>}
+    </>
   );
 }
 

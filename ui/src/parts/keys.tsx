@@ -1,4 +1,4 @@
-// Keys that work in every view, and the help that names them.
+// Keyboard shortcuts and their help dialog.
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { signal } from "@preact/signals";
 import { go } from "../state/route";
@@ -54,12 +54,12 @@ function search(): void {
 }
 
 const KEYS = [
-  ["1 … 6", "the views, in the order of their names above"],
-  ["/", "search locks, or narrow down events"],
-  ["Esc", "out of the search field, into the rows"],
-  ["↓ ↑ or j k", "from row to row; Page Down, Page Up, Home and End too"],
+  ["1 … 6", "switch to a view, in the order of the menu"],
+  ["/", "search locks, or filter events"],
+  ["Esc", "leave the search field for the first row"],
+  ["↓ ↑ or j k", "move between rows; Page Down, Page Up, Home and End too"],
   ["Enter", "open the lock of a row"],
-  ["Alt ←", "back, as everywhere in a browser: each view has an address"],
+  ["Alt ←", "go back to the previous view"],
   ["?", "this help"],
 ];
 
@@ -73,7 +73,7 @@ export function Help() {
   return (
     <dialog ref={dialog} onClose={() => (helpIsOpen.value = false)} aria-labelledby="help-title">
       <form method="dialog">
-        <h2 id="help-title">Keys</h2>
+        <h2 id="help-title">Keyboard shortcuts</h2>
         <dl class="keys">
           {KEYS.map(([keys, what]) => (
             <div key={keys}>

@@ -1,4 +1,4 @@
-// What happened, in one word that is also told by its colour.
+// Shows the kind of an event as a coloured label.
 const LEVELS: Record<string, string> = {
   granted: "good",
   opened: "good",

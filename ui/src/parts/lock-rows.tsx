@@ -15,7 +15,7 @@ interface LockRowsProps {
   empty: ComponentChildren;
 }
 
-const HEAD = ["resource", "holder", "token", "remaining", "", "held for", "waiting"];
+const HEAD = ["lock", "holder", "token", "remaining", "", "held for", "waiting"];
 
 export function LockRows({ label, count: rows, at, onVisible, empty }: LockRowsProps) {
   const cells = (index: number) => {

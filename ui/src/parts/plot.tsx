@@ -70,7 +70,7 @@ export function Plot({ title, about, times, lines, form }: PlotProps) {
         })}
       </ul>
       <div class="canvas" ref={box} aria-hidden="true" hidden={isEmpty} />
-      {isEmpty && <Empty>None since this page was opened.</Empty>}
+      {isEmpty && <Empty>No data since this page was opened.</Empty>}
     </section>
   );
 }

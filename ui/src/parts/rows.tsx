@@ -1,7 +1,8 @@
-// A table of which only the visible rows exist, and that the arrow keys walk through.
+// A table that renders only its visible rows and can be used with the arrow keys.
 import type { ComponentChildren, TargetedKeyboardEvent } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { rowHeight } from "../state/screen";
+import { useRowHeight } from "./row-height";
 
 /** Rows beyond what is visible, so that scrolling shows no gap. */
 const SPARE = 12;
@@ -27,17 +28,22 @@ interface RowsProps {
 
 export function Rows(props: RowsProps) {
   const { label, columns, head, count, cells, name, onVisible, empty, most, mark } = props;
-  const tall = rowHeight.value;
+  const headHeight = rowHeight.value;
   const box = useRef<HTMLDivElement>(null);
   const [top, setTop] = useState(0);
   const [height, setHeight] = useState(600);
+  const [width, setWidth] = useState(0);
+  const tall = useRowHeight(box, width, count === 0);
   const [active, setActive] = useState(0);
   const wanted = useRef<number | null>(null);
 
   useLayoutEffect(() => {
     const element = box.current;
     if (!element) return undefined;
-    const measure = new ResizeObserver(() => setHeight(element.clientHeight));
+    const measure = new ResizeObserver(() => {
+      setHeight(element.clientHeight);
+      setWidth(element.offsetWidth);
+    });
     measure.observe(element);
     return () => measure.disconnect();
   }, []);
@@ -66,9 +72,9 @@ export function Rows(props: RowsProps) {
     const next = Math.max(0, Math.min(count - 1, to));
     if (!element || count === 0) return;
     // The head stays above the rows.
-    const [begin, end] = [element.scrollTop, element.scrollTop + element.clientHeight - tall];
+    const [begin, end] = [element.scrollTop, element.scrollTop + element.clientHeight - headHeight];
     if (next * tall < begin) element.scrollTop = next * tall;
-    else if ((next + 1) * tall > end) element.scrollTop = (next + 1) * tall - element.clientHeight + tall;
+    else if ((next + 1) * tall > end) element.scrollTop = (next + 1) * tall - element.clientHeight + headHeight;
     wanted.current = next;
     setActive(next);
   };
@@ -88,7 +94,7 @@ export function Rows(props: RowsProps) {
     event.preventDefault();
   };
 
-  const size = most === undefined ? {} : { height: `${tall * (Math.min(Math.max(count, 2), most) + 1) + 2}px` };
+  const size = most === undefined ? {} : { height: `${headHeight + tall * Math.min(Math.max(count, 2), most) + 2}px` };
   return (
     <div
       class={`rows ${columns} ${most === undefined ? "fills" : ""}`}
@@ -116,7 +122,7 @@ export function Rows(props: RowsProps) {
             key={name(index)}
             data-index={index}
             aria-rowindex={index + 2}
-            style={{ transform: `translateY(${index * tall}px)` }}
+            style={{ height: `${tall}px`, transform: `translateY(${index * tall}px)` }}
             tabIndex={index === at ? 0 : -1}
             onFocusIn={() => {
               wanted.current = null;

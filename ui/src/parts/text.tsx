@@ -27,7 +27,7 @@ export function Remaining({ ms, sentAt, of }: { ms: number; sentAt: number; of?:
   const left = ms - (now.value - sentAt);
   const part = of ? Math.min(1, Math.max(0, left / of)) : 1;
   const level = left <= 0 ? "bad" : part < 1 / 3 ? "warn" : "";
-  return <span class={`time ${level}`}>{left <= 0 ? "due" : duration(left)}</span>;
+  return <span class={`time ${level}`}>{left <= 0 ? "ending" : duration(left)}</span>;
 }
 
 /** Counts up. */

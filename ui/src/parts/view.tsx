@@ -1,4 +1,4 @@
-// The head that every view has: its title, which state is shown and how old that is, and the same by curl.
+// The frame of every view: its title, the age of its data, and the curl commands that get the same data.
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { Refusal } from "../api/call";
@@ -17,13 +17,12 @@ interface Seen {
 /** Which state is shown, and whether it is old. */
 export function Freshness({ polled, everyMs }: Seen) {
   const { answer, error } = polled;
-  if (!answer) return <span class="fresh">{error ? "nothing read yet" : "reading…"}</span>;
+  if (!answer) return <span class="fresh">{error ? "no data yet" : "loading…"}</span>;
   const age = now.value - answer.sentAt;
   const old = age > OLD_MS + everyMs;
   return (
     <span class={`fresh ${old ? "bad" : ""}`} data-old={old}>
-      revision {count(answer.body.revision)}
-      {answer.position && ` · position ${answer.position}`} · {old ? `old: ${duration(age)}` : "live"}
+      revision {count(answer.body.revision)} · {old ? `${duration(age)} old` : "live"}
     </span>
   );
 }
@@ -88,7 +87,7 @@ export function View({ title, seen, curl = [], tools, children, fills = false }:
       </div>
       {seen && <Failed error={seen.polled.error} />}
       {children}
-      <footer class="curls" aria-label="The same by curl">
+      <footer class="curls" aria-label="curl commands for this view">
         {curl.map((one) => (
           <Curl key={one.path} {...one} />
         ))}

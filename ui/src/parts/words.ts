@@ -1,4 +1,4 @@
-// Numbers and untrusted texts, as a person reads them.
+// Formats numbers, durations and untrusted text for display.
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

@@ -1,4 +1,4 @@
-// The page's clock: one beat for everything that counts down.
+// One timer that drives every countdown on the page.
 import { signal } from "@preact/signals";
 
 const BEAT_MS = 250;

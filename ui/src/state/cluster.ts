@@ -1,4 +1,4 @@
-// How the cluster stands, asked of this node once a second, whatever view is open.
+// Polls the cluster's status once a second, in every view.
 import { computed, signal } from "@preact/signals";
 import { get, Refusal } from "../api/call";
 import type { ClusterBody, ClusterNode } from "../api/types";
@@ -64,7 +64,7 @@ export const findings = computed<Finding[]>(() => {
     return found;
   }
   if (denied.value && !denied.value.isUnauthenticated) {
-    found.push({ level: "warn", text: "Whether locks are served isn't shown to you: that takes the right monitor." });
+    found.push({ level: "warn", text: "You can't see the health of the cluster, because your roles lack the `monitor` right." });
   }
   if (!answer) return found;
   const body = answer.body;

@@ -53,10 +53,10 @@ export function useEvents(prefix: string, paused: boolean): Followed {
           if (arrived.length > 2 * KEPT) arrived = arrived.slice(-KEPT);
         },
         interrupted: (note) => tell({ state: "interrupted", note }),
-        gap: (why) => tell({ state: "interrupted", note: `events were lost in between: ${why}` }),
+        gap: (why) => tell({ state: "interrupted", note: `some events were missed: ${why}` }),
         otherHistory: (why) => {
           arrived = [];
-          setShown({ ...NOTHING, state: "interrupted", note: `this is another cluster than before, events begin anew: ${why}` });
+          setShown({ ...NOTHING, state: "interrupted", note: `this node now belongs to a different cluster, so the list starts again: ${why}` });
         },
       },
       end.signal,

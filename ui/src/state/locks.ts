@@ -1,4 +1,4 @@
-// The list of locks behind the view: reads on where somebody scrolls, and again what is visible.
+// Loads the list of locks as the user scrolls, and refreshes the visible part.
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { get, pauseAfter, type Answer } from "../api/call";
 import type { ListBody } from "../api/types";

@@ -1,4 +1,4 @@
-// Asking again and again, never twice at a time, and not while nobody looks.
+// Repeats a request while the page is visible, with at most one in flight.
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { get, pauseAfter, type Answer } from "../api/call";
 

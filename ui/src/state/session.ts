@@ -1,4 +1,4 @@
-// Who looks at the page, and what the rules allow. That decides what is offered; the node decides what is done.
+// Login, logout and the user's rights. The rights only decide which buttons appear; the node enforces them.
 import { signal } from "@preact/signals";
 import { get, post, Refusal } from "../api/call";
 import type { WhoAmIBody } from "../api/types";
@@ -39,13 +39,13 @@ export function may(right: string, resource: string): boolean {
  */
 export async function logIn(token: string): Promise<void> {
   if (!/^kunci_[0-9a-f]{16}_[\w-]{43}$/.test(token)) {
-    throw new Error("This isn't a whole access token: it begins with kunci_ and has 66 characters.");
+    throw new Error("This isn't a complete access token, which begins with kunci_ and has 66 characters.");
   }
   try {
     await post("login", {}, { authorization: `Bearer ${token}` });
   } catch (error) {
     if (!(error instanceof Refusal && error.isUnauthenticated)) throw error;
-    throw new Error("The cluster doesn't take this access token: it was removed, or its time is over. Use another one.");
+    throw new Error("The cluster doesn't accept this access token: it is wrong, was removed or has expired. Use another one.");
   }
   try {
     await get("whoami");

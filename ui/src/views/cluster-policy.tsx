@@ -12,15 +12,15 @@ export function ClusterPolicy() {
   return (
     <section aria-label="Policy">
       <h2>
-        Policy <span class="dim">the most that it allows for one lock</span>
+        Policy <span class="dim">upper limits for one lock</span>
       </h2>
       <dl class="facts numbers">
         <Fact name="holders">{count(policy.holdersPerResourceMax)}</Fact>
         <Fact name="waiters">{count(policy.waitersPerResourceMax)}</Fact>
         <Fact name="TTL">{duration(policy.ttlMsMax)}</Fact>
-        <Fact name="wait">{duration(policy.waitMsMax)}</Fact>
+        <Fact name="wait time">{duration(policy.waitMsMax)}</Fact>
         <Fact name="lock-delay">{duration(policy.lockDelayMsMax)}</Fact>
-        <Fact name="closed by a release">{duration(policy.closeMsMax)}</Fact>
+        <Fact name="time closed after a release">{duration(policy.closeMsMax)}</Fact>
       </dl>
     </section>
   );

@@ -1,11 +1,14 @@
-// The cluster: its nodes, and its numbers as this node knows them.
+// The view of the cluster: its nodes and its main metrics.
 import { Empty, Fact, Foreign } from "../parts/text";
 import { View } from "../parts/view";
 import { bytes, count, duration, seconds, short } from "../parts/words";
-import type { ClusterBody, ClusterNode } from "../api/types";
+import type { ClusterBody, ClusterNode, ListBody } from "../api/types";
 import { gauge, history, latest, quantile, rate } from "../metrics/history";
 import { now } from "../state/clock";
 import { cluster, dashboardOf, leaderChange } from "../state/cluster";
+import { EVERY_MS } from "../state/locks";
+import { PAGE } from "../state/pages";
+import { usePoll } from "../state/poll";
 import { ClusterPolicy } from "./cluster-policy";
 
 export function ClusterView() {
@@ -15,7 +18,7 @@ export function ClusterView() {
     <View
       title="Cluster"
       seen={{ polled: { answer, error }, everyMs: 1_000 }}
-      curl={[{ path: "cluster" }, { path: "metrics" }, { path: "policy" }, { path: "closures" }]}
+      curl={[{ path: "cluster" }, { path: "locks" }, { path: "metrics" }, { path: "policy" }, { path: "closures" }]}
     >
       {body ? (
         <>
@@ -24,7 +27,7 @@ export function ClusterView() {
           <ClusterPolicy />
         </>
       ) : (
-        <Empty>{error ? "" : "Asking this node…"}</Empty>
+        <Empty>{error ? "" : "Loading…"}</Empty>
       )}
     </View>
   );
@@ -42,7 +45,7 @@ function Nodes({ body }: { body: ClusterBody }) {
           <th>dashboard</th>
           <th>zone</th>
           <th class="right">priority</th>
-          <th class="right">applied</th>
+          <th class="right">applied index</th>
           <th class="right">lag</th>
           <th>disk</th>
         </tr>
@@ -59,20 +62,20 @@ function Nodes({ body }: { body: ClusterBody }) {
 function NodeRow({ node, body, most }: { node: ClusterNode; body: ClusterBody; most: number }) {
   const here = node.id === body.nodeId || body.nodeId === null;
   const link = dashboardOf(node);
-  // Of a node that nothing was heard of lately nothing is known.
+  // The applied index of a node that hasn't answered lately is unknown.
   const unknown = !node.healthy && node.appliedIndex === 0;
   return (
     <tr class={node.healthy ? "" : "down"} data-node={node.id} data-role={node.role} data-healthy={node.healthy}>
       <td>
-        {node.id} {here && <span class="tag">this one</span>}
+        {node.id} {here && <span class="tag">this node</span>}
       </td>
       <td>{node.role === "leader" ? <b class="leader">leader</b> : node.role}</td>
       <td>{node.healthy ? <span class="state good">up</span> : <span class="state bad">down</span>}</td>
-      <td class="mono">{link && !here ? <a href={link}>{node.address}</a> : <Foreign text={node.address || "not known"} />}</td>
+      <td class="mono">{link && !here ? <a href={link}>{node.address}</a> : <Foreign text={node.address || "unknown"} />}</td>
       <td>{node.zone ? <Foreign text={node.zone} /> : <span class="dim">none</span>}</td>
       <td class="right">{node.priority}</td>
-      <td class="right">{unknown ? <span class="dim">not known</span> : count(node.appliedIndex)}</td>
-      <td class="right">{unknown ? <span class="dim">not known</span> : count(most - node.appliedIndex)}</td>
+      <td class="right">{unknown ? <span class="dim">unknown</span> : count(node.appliedIndex)}</td>
+      <td class="right">{unknown ? <span class="dim">unknown</span> : count(most - node.appliedIndex)}</td>
       <td>
         <Disk node={node} here={here} />
       </td>
@@ -80,17 +83,17 @@ function NodeRow({ node, body, most }: { node: ClusterNode; body: ClusterBody; m
   );
 }
 
-/** This node tells its free space; of the others it is known whether they are in trouble. */
+/** Shows the free space of this node, and for other nodes only whether the disk has a problem. */
 function Disk({ node, here }: { node: ClusterNode; here: boolean }) {
   const free = here ? latest("kunci_disk_free_bytes") : null;
   if (node.disk === "stuck") return <span class="state bad">doesn't answer</span>;
   if (node.disk === "low") return <span class="state bad">nearly full{free === null ? "" : `: ${bytes(free)} free`}</span>;
   if (free !== null) return <>{bytes(free)} free</>;
-  return node.disk === "ok" ? <>ok</> : <span class="dim">not known</span>;
+  return node.disk === "ok" ? <>ok</> : <span class="dim">unknown</span>;
 }
 
 function Numbers({ body }: { body: ClusterBody }) {
-  if (history.value.length === 0) return <Empty>Reading this node's numbers…</Empty>;
+  if (history.value.length === 0) return <Empty>Loading metrics…</Empty>;
   const last = (points: (number | null)[]) => points.at(-1) ?? null;
   const perSecond = (value: number | null) => (value === null ? "–" : `${short(value)}/s`);
   const time = (value: number | null) => (value === null ? "–" : seconds(value));
@@ -99,24 +102,24 @@ function Numbers({ body }: { body: ClusterBody }) {
   return (
     <>
       <div class="tiles">
-        <Tile label="held locks" value={whole(last(gauge("kunci_leases")))} href="#/locks" />
+        <LocksTile />
+        <Tile label="leases (one per holder)" value={whole(last(gauge("kunci_leases")))} href="#/expiring" />
         <Tile label="waiters" value={whole(last(gauge("kunci_waiters")))} href="#/hot" />
         <Tile label="grants" value={perSecond(last(rate("kunci_events_total", { kind: "granted" })))} href="#/rates" />
-        <Tile label="commit, 99 %" value={time(last(quantile("kunci_commit_duration_seconds", 0.99)))} href="#/rates" />
+        <Tile label="commit latency, p99" value={time(last(quantile("kunci_commit_duration_seconds", 0.99)))} href="#/rates" />
       </div>
       <dl class="facts numbers">
         <Fact name={leaderChange.value ? "last election" : "elections"}>{lastElection()}</Fact>
-        <Fact name="leases lost at renewal">{whole(renewals)}</Fact>
+        <Fact name="renewals that found no lease">{whole(renewals)}</Fact>
         <Fact name="expiries">{perSecond(last(rate("kunci_events_total", { kind: "expired" })))}</Fact>
         <Fact name="renewals">{perSecond(last(rate("kunci_renewals_total")))}</Fact>
-        <Fact name="resources waited for">{whole(last(gauge("kunci_contended_resources")))}</Fact>
-        <Fact name="fsync here, 99 %">{time(last(quantile("kunci_fsync_duration_seconds", 0.99)))}</Fact>
-        <Fact name="log and snapshot here">
+        <Fact name="locks with waiters">{whole(last(gauge("kunci_contended_resources")))}</Fact>
+        <Fact name="fsync on this node, p99">{time(last(quantile("kunci_fsync_duration_seconds", 0.99)))}</Fact>
+        <Fact name="log and snapshot on this node">
           {size(latest("kunci_log_bytes"))} and {size(latest("kunci_snapshot_bytes"))}
         </Fact>
-        <Fact name="term">
-          {whole(latest("kunci_term"))}, {whole(latest("kunci_leader_changes_total"))} leader changes seen here
-        </Fact>
+        <Fact name="term">{whole(latest("kunci_term"))}</Fact>
+        <Fact name="leader changes seen">{whole(latest("kunci_leader_changes_total"))}</Fact>
         <Fact name="cluster time">{duration(body.clusterTimeMs)}</Fact>
       </dl>
     </>
@@ -130,14 +133,22 @@ function size(value: number | null): string {
 function lastElection(): string {
   const seen = leaderChange.value;
   if (seen && seen.to !== null) {
-    const from = seen.from === null ? "nobody" : `node ${seen.from}`;
+    const from = seen.from === null ? "no leader" : `node ${seen.from}`;
     return `${from} → node ${seen.to}, ${duration(now.value - seen.at)} ago`;
   }
   const [elections, took] = [latest("kunci_elections_total"), latest("kunci_election_duration_seconds_sum")];
   const times = latest("kunci_election_duration_seconds_count");
   if (elections === null) return "–";
   const each = took !== null && times ? `, ${seconds(took / times)} each` : "";
-  return `${elections} since this node began${each}`;
+  return `${elections} since this node started${each}`;
+}
+
+/** Counts the list that the view of locks shows. `kunci_leases` differs: a lock may have several leases, and a lease several locks. */
+function LocksTile() {
+  const { answer, error } = usePoll<ListBody>(`locks?limit=${PAGE}`, EVERY_MS);
+  const body = error ? undefined : answer?.body;
+  const value = body ? `${body.next === undefined ? "" : "more than "}${count(body.locks.length)}` : "–";
+  return <Tile label="locks" value={value} href="#/locks" />;
 }
 
 function Tile({ label, value, href }: { label: string; value: string; href: string }) {

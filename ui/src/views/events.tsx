@@ -1,4 +1,4 @@
-// What happens, as it happens.
+// The view of live events.
 import { useState } from "preact/hooks";
 import type { LockEvent } from "../api/types";
 import { ScopeName } from "../parts/closures";
@@ -12,8 +12,8 @@ import { clockTime, count, duration } from "../parts/words";
 import { cluster } from "../state/cluster";
 import { useEvents, type Arrived } from "../state/events";
 
-const HEAD = ["revision", "seen at", "what", "resource", "owner", "token", "more"];
-const STATES = { opening: "opening the stream…", open: "live", interrupted: "interrupted" };
+const HEAD = ["revision", "seen at", "event", "lock", "owner", "token", "details"];
+const STATES = { opening: "connecting…", open: "live", interrupted: "interrupted" };
 
 export function EventsView({ prefix }: { prefix: string }) {
   const [paused, setPaused] = useState(false);
@@ -29,7 +29,7 @@ export function EventsView({ prefix }: { prefix: string }) {
         <>
           <Search view="events" prefix={prefix} />
           <button type="button" aria-pressed={paused} onClick={() => setPaused(!paused)}>
-            {paused ? "Go on" : "Pause"}
+            {paused ? "Resume" : "Pause"}
           </button>
           <span class={state === "interrupted" && !paused ? "bad" : "dim"} role="status" data-stream={paused ? "paused" : state}>
             {paused ? "paused" : STATES[state]} · {count(seen)} since this view was opened
@@ -37,7 +37,7 @@ export function EventsView({ prefix }: { prefix: string }) {
         </>
       }
     >
-      {!paused && state === "interrupted" && <p class="note warn">{leader === null ? "No leader: the stream goes on with the next one." : note}</p>}
+      {!paused && state === "interrupted" && <p class="note warn">{leader === null ? "No leader: events resume when one is elected." : note}</p>}
       <Rows
         label="Events"
         columns="events"
@@ -45,7 +45,7 @@ export function EventsView({ prefix }: { prefix: string }) {
         count={events.length}
         name={(index) => String(events[index]?.revision ?? index)}
         cells={(index) => eventCells(events[index])}
-        empty={<Empty>{paused ? "Paused before anything happened." : "Nothing has happened since this view was opened. What comes is shown at once."}</Empty>}
+        empty={<Empty>{paused ? "Paused. No events so far." : "No events since this view was opened. New ones appear here."}</Empty>}
       />
     </View>
   );

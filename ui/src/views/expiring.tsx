@@ -1,4 +1,4 @@
-// The leases that end next. A healthy holder renews at a third of its TTL: who is here for long has stopped renewing.
+// The view of the leases that end next, where a holder that has stopped renewing stands out.
 import { LockRows } from "../parts/lock-rows";
 import { Empty } from "../parts/text";
 import { View } from "../parts/view";
@@ -17,7 +17,7 @@ export function ExpiringView() {
       fills
       seen={{ polled: { answer, error }, everyMs: EVERY_MS }}
       curl={[{ path: PATH }]}
-      tools={<span class="dim">the next 200 to end. Marked: less than a third of the lease is left, so its holder is late to renew</span>}
+      tools={<span class="dim">The locks whose leases end next, up to 200. A lease is highlighted when less than a third is left: its holder is late to renew.</span>}
     >
       <LockRows
         label="Expiring soon"
@@ -26,7 +26,7 @@ export function ExpiringView() {
           const lock = locks[index];
           return lock && answer ? { lock, sentAt: answer.sentAt } : undefined;
         }}
-        empty={<Empty>{answer ? "No lease is current, so none ends." : error ? "" : "Reading…"}</Empty>}
+        empty={<Empty>{answer ? "There are no leases." : error ? "" : "Loading…"}</Empty>}
       />
     </View>
   );

@@ -11,9 +11,9 @@ import { usePoll } from "../state/poll";
 
 const EVERY_MS = 2_000;
 const PATH = "hot?limit=100";
-/** Growth is told over about this long. */
+/** The growth of a queue is measured over about this long. */
 const OVER_MS = 20_000;
-const HEAD = ["resource", "waiting", "in 20 s", "holder", "token", "remaining"];
+const HEAD = ["lock", "waiting", "last 20 s", "holder", "token", "remaining"];
 
 export function HotView() {
   const { answer, error } = usePoll<ListBody>(PATH, EVERY_MS);
@@ -21,14 +21,14 @@ export function HotView() {
   const locks = answer?.body.locks ?? [];
   return (
     <View
-      title="Hot resources"
+      title="Hot locks"
       fills
       seen={{ polled: { answer, error }, everyMs: EVERY_MS }}
       curl={[{ path: PATH }]}
       tools={<span class="dim">longest queue first</span>}
     >
       <Rows
-        label="Hot resources"
+        label="Hot locks"
         columns="hot"
         head={HEAD}
         count={locks.length}
@@ -46,7 +46,7 @@ export function HotView() {
             lock.held ? <Remaining ms={lock.remainingMs ?? 0} sentAt={answer.sentAt} of={lock.ttlMs} /> : "",
           ];
         }}
-        empty={<Empty>{answer ? "Nobody waits for anything." : error ? "" : "Reading…"}</Empty>}
+        empty={<Empty>{answer ? "No lock has waiters." : error ? "" : "Loading…"}</Empty>}
       />
     </View>
   );

@@ -1,4 +1,4 @@
-// A lock's further past, from the audit log of this node: read when it is asked for, since that is work on a disk.
+// A lock's records in this node's audit log, loaded only on request because the node reads them from disk.
 import { useState } from "preact/hooks";
 import { get } from "../api/call";
 import type { AuditBody, AuditRecord } from "../api/types";
@@ -9,7 +9,7 @@ import { Empty, Foreign } from "../parts/text";
 import { Curl, Failed } from "../parts/view";
 
 const LIMIT = 100;
-const HEAD = ["wall time", "what", "owner", "asked from", "token", "more"];
+const HEAD = ["time", "event", "owner", "client", "token", "details"];
 
 interface Known {
   records: AuditRecord[];
@@ -38,7 +38,7 @@ export function LockAudit({ resource }: { resource: string }) {
   return (
     <section aria-label="Audit log">
       <h2>
-        Audit log <span class="dim">of this node, with wall times and addresses; newest first</span>
+        Audit log <span class="dim">of this node, newest first</span>
       </h2>
       <Failed error={error} />
       {known && (
@@ -50,7 +50,7 @@ export function LockAudit({ resource }: { resource: string }) {
           most={16}
           name={(index) => String(index)}
           cells={(index) => recordCells(records[index])}
-          empty={<Empty>This node has recorded nothing of it{known.next === undefined ? "." : ", as far as was looked."}</Empty>}
+          empty={<Empty>This node has no records of this lock{known.next === undefined ? "." : " in the part of the log that was read."}</Empty>}
         />
       )}
       {(known === null || known.next !== undefined) && (

@@ -49,7 +49,7 @@ export function LockView({ resource }: { resource: string }) {
       tools={
         <>
           {body && <Stands body={body} />}
-          <a href={toPrefix("events", resource)}>its events, live</a>
+          <a href={toPrefix("events", resource)}>Live events</a>
           {mayForce && !hasList && (
             <button type="button" class="danger" disabled={token === null} onClick={force}>
               Force release…
@@ -60,16 +60,16 @@ export function LockView({ resource }: { resource: string }) {
     >
       {body?.closure && (
         <p class="note warn">
-          Nobody new gets this lock; holders and waiters stay. <Closed closure={body.closure} sentAt={sentAt} />
+          This lock isn't granted while it is closed. Its holders and waiters stay. <Closed closure={body.closure} sentAt={sentAt} />
         </p>
       )}
-      {!body && <Empty>{status.error ? "" : "Reading…"}</Empty>}
+      {!body && <Empty>{status.error ? "" : "Loading…"}</Empty>}
       {body && !hasList && <OnlyHolder body={body} sentAt={sentAt} />}
       {body && hasList && <LockHolders body={body} sentAt={sentAt} onForce={mayForce ? forceOne : null} />}
       <h2>Waiters {queue.answer && <span class="dim">{count(queue.answer.body.waiters.length)}</span>}</h2>
       <Waiters polled={queue} />
       <h2>
-        What happened <span class="dim">the last {HISTORY_MAX}, as far as events are kept; newest first</span>
+        History <span class="dim">up to {HISTORY_MAX} recent events, newest first</span>
       </h2>
       <Past polled={past} />
       {may("audit", resource) && <LockAudit resource={resource} />}
@@ -133,7 +133,7 @@ function Waiters({ polled }: { polled: Polled<QueueBody> }) {
     <Rows
       label="Waiters"
       columns="waiters"
-      head={["place", "owner", "wants", "waiting for", "gives up in", "its call"]}
+      head={["place", "owner", "wants", "waited", "times out in", "client"]}
       count={waiters.length}
       most={10}
       name={(index) => `${waiters[index]?.position}`}
@@ -146,10 +146,10 @@ function Waiters({ polled }: { polled: Polled<QueueBody> }) {
           waiter.resourceCount === undefined ? modeWords(waiter) : `${waiter.resourceCount} locks at once`,
           <Elapsed ms={waiter.waitedMs} sentAt={answer.sentAt} />,
           <Remaining ms={waiter.waitRemainingMs} sentAt={answer.sentAt} />,
-          waiter.attached ? "open" : <span class="warn">gone: passed over</span>,
+          waiter.attached ? "connected" : <span class="warn" title="Skipped until it reconnects">disconnected</span>,
         ];
       }}
-      empty={<Empty>{answer ? "Nobody waits." : error ? "Not read." : "Reading…"}</Empty>}
+      empty={<Empty>{answer ? "Nobody waits." : error ? "Could not be loaded." : "Loading…"}</Empty>}
     />
   );
 }
@@ -164,7 +164,7 @@ function Past({ polled }: { polled: Polled<HistoryBody> }) {
     <Rows
       label="History"
       columns="past"
-      head={["revision", "at", "ago", "what", "owner", "token", "more"]}
+      head={["revision", "time", "ago", "event", "owner", "token", "details"]}
       count={events.length}
       most={16}
       name={(index) => `${events[events.length - 1 - index]?.revision}`}
@@ -181,7 +181,7 @@ function Past({ polled }: { polled: Polled<HistoryBody> }) {
           <Details of={event} />,
         ];
       }}
-      empty={<Empty>{answer ? "No event of it is kept any more, or there never was one. `kunci audit` may know." : error ? "Not read." : "Reading…"}</Empty>}
+      empty={<Empty>{answer ? "This lock has no recent events. The audit log may have older ones." : error ? "Could not be loaded." : "Loading…"}</Empty>}
     />
   );
 }

@@ -4,7 +4,6 @@ import { Search } from "../parts/search";
 import { Empty, Foreign } from "../parts/text";
 import { View } from "../parts/view";
 import { count } from "../parts/words";
-import { latest } from "../metrics/history";
 import { EVERY_MS, useLocks } from "../state/locks";
 
 export function LocksView({ prefix }: { prefix: string }) {
@@ -21,7 +20,7 @@ export function LocksView({ prefix }: { prefix: string }) {
         <>
           <Search view="locks" prefix={prefix} />
           <span class="dim" data-count={rows}>
-            {answer && howMany(rows, pages.isWhole, prefix)}
+            {answer && howMany(rows, pages.isWhole)}
           </span>
         </>
       }
@@ -31,24 +30,22 @@ export function LocksView({ prefix }: { prefix: string }) {
         count={rows}
         at={(index) => pages.at(index)}
         onVisible={onVisible}
-        empty={<Empty>{answer ? <Nothing prefix={prefix} /> : error ? "" : "Reading…"}</Empty>}
+        empty={<Empty>{answer ? <Nothing prefix={prefix} /> : error ? "" : "Loading…"}</Empty>}
       />
     </View>
   );
 }
 
-function howMany(rows: number, isWhole: boolean, prefix: string): string {
+function howMany(rows: number, isWhole: boolean): string {
   if (isWhole) return rows === 1 ? "1 lock" : `${count(rows)} locks`;
-  const held = latest("kunci_leases");
-  const of = held === null || prefix !== "" || held < rows ? "" : ` of about ${count(held)}`;
-  return `the first ${count(rows)}${of}; scroll for more`;
+  return `more than ${count(rows)} locks; scroll to load the rest`;
 }
 
 function Nothing({ prefix }: { prefix: string }) {
   if (prefix === "") return <>Nobody holds a lock, and nobody waits for one.</>;
   return (
     <>
-      No lock whose name begins with <Foreign text={prefix} /> is held or waited for. Case counts.
+      No lock whose name begins with <Foreign text={prefix} /> is held or waited for. The search is case-sensitive.
     </>
   );
 }

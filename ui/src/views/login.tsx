@@ -1,4 +1,4 @@
-// The way in, where the cluster wants to know who looks.
+// The login form, for a cluster that requires authentication.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { logIn } from "../state/session";
 
@@ -51,7 +51,7 @@ function LoginForm() {
         />
       </label>
       <p class="dim" id="login-help">
-        Whoever administers this cluster makes one for you, with <code>kunci access token new</code>. You stay logged in for 12
+        The cluster's administrator creates one with <code>kunci access token new</code>. You stay logged in for 12
         hours.
       </p>
       {failure && (
@@ -70,7 +70,7 @@ function LoginForm() {
 function Unsafe() {
   return (
     <p class="note bad" role="alert">
-      This page came in plain text, so an access token isn't safe here. Open it with https://, or through an SSH tunnel as
+      This page was loaded without TLS, so an access token isn't safe here. Open it with https://, or through an SSH tunnel as
       http://localhost.
     </p>
   );
