@@ -3,12 +3,12 @@
 //! Owns: how a breach reads here. Never: a rule; those are in the oracle's `invariants`.
 
 use kunci_harness::assert_latency;
-use kunci_oracle::{ParsedAnswer, RecordedCall, Summary, falsify, judge};
+use kunci_oracle::{ParsedAnswer, RecordedCall, Summary, check_history, falsify};
 use std::collections::BTreeMap;
 
 /// Checks everything. Fails with every breach, up to a page of them.
 pub(crate) fn expect_clean(calls: &[RecordedCall], seed: u64) -> Summary {
-    let (summary, breaches) = judge(calls, seed);
+    let (summary, breaches) = check_history(calls, seed);
     println!("{summary}");
     if !breaches.is_empty() {
         breaches.iter().take(40).for_each(|breach| eprintln!("{breach}"));

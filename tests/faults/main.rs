@@ -1,8 +1,8 @@
 //! Real processes and real faults: three nodes in network namespaces of their own, under a recorded workload whose
 //! history must be explained by the log's order and the guarantees S1 to S8.
 //!
-//! Read `cases` for what is shown, `world` for the faults, `workload` for the load and `checks` for what a history
-//! must keep to. Everything needs root and Linux, and the programs in `world/programs.rs`; nothing is skipped.
+//! Read `cases` for what is shown, `testbed` for the faults, `workload` for the load and `checks` for what a history
+//! must keep to. Everything needs root and Linux, and the programs in `testbed/programs.rs`; nothing is skipped.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -18,5 +18,5 @@ mod client;
 mod clock;
 mod run;
 mod store;
+mod testbed;
 mod workload;
-mod world;

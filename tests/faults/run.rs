@@ -3,7 +3,7 @@
 //! Owns: that runs come one after another (their times matter), and where a failing one leaves its history, its
 //! nodes' words and how to run it again.
 
-use crate::world::{leftovers, programs};
+use crate::testbed::{leftovers, programs};
 use kunci_oracle::History;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -14,7 +14,7 @@ pub(crate) use prober::Prober;
 
 use crate::client::Caller;
 use crate::clock::now_us;
-use crate::world::World;
+use crate::testbed::Testbed;
 use jobs::Worker;
 use kunci_oracle::Random;
 use kunci_oracle::{History, Operation};
@@ -63,11 +63,11 @@ pub(crate) struct Workload {
 
 impl Workload {
     /// Lets them begin.
-    pub(crate) fn start(world: &World, plan: &Plan, history: &History) -> Self {
+    pub(crate) fn start(testbed: &Testbed, plan: &Plan, history: &History) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let (plan, history, addresses) = (plan.clone(), history.clone(), world.addresses());
+        let (plan, history, addresses) = (plan.clone(), history.clone(), testbed.addresses());
         let stopping = Arc::clone(&stop);
-        let thread = world.begin_inside(move || work(plan, history, addresses, stopping));
+        let thread = testbed.begin_inside(move || work(plan, history, addresses, stopping));
         Self { stop, thread: Some(thread) }
     }
 

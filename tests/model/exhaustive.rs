@@ -10,7 +10,7 @@ mod model_words;
 use kunci_core::command::{Command, Entry, SetPolicy};
 use kunci_core::{DUE_PER_ENTRY_MAX, LockTable, Restore};
 use kunci_types::{ClusterTime, LockMode, Permits, Policy, Revision};
-use model_memory::{Judge, Known, Memory};
+use model_memory::{Known, Memory, StepChecker};
 use stateright::{Checker, Model, Property};
 use std::hash::{Hash, Hasher};
 use std::ops::RangeInclusive;
@@ -89,19 +89,19 @@ enum Action {
 
 /// A table and what it said. Equal when the tables' digests are: a digest covers every bit of the state.
 #[derive(Clone, Debug)]
-struct World {
+struct Fixture {
     table: LockTable,
     digest: u128,
     memory: Memory,
 }
 
-impl PartialEq for World {
+impl PartialEq for Fixture {
     fn eq(&self, other: &Self) -> bool {
         self.digest == other.digest && self.memory == other.memory
     }
 }
 
-impl Hash for World {
+impl Hash for Fixture {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.digest.hash(state);
         self.memory.hash(state);
@@ -109,21 +109,21 @@ impl Hash for World {
 }
 
 impl Model for Bound {
-    type State = World;
+    type State = Fixture;
     type Action = Action;
 
-    fn init_states(&self) -> Vec<World> {
+    fn init_states(&self) -> Vec<Fixture> {
         let mut table = LockTable::new();
         table.set_due_max(self.due_max);
         let policy = Policy { waiter_grace_ms: GRACE_MS, ..Policy::default() };
         let set = Command::SetPolicy(SetPolicy { replaces: Revision::ZERO, policy });
         table.apply(&Entry::new(ClusterTime::START, vec![set]));
-        vec![World { digest: table.digest(), table, memory: Memory::default() }]
+        vec![Fixture { digest: table.digest(), table, memory: Memory::default() }]
     }
 
-    fn actions(&self, world: &World, actions: &mut Vec<Action>) {
-        let memory = &world.memory;
-        let may_step = world.table.now().as_ms() < self.steps * STEP_MS;
+    fn actions(&self, fixture: &Fixture, actions: &mut Vec<Action>) {
+        let memory = &fixture.memory;
+        let may_step = fixture.table.now().as_ms() < self.steps * STEP_MS;
         for (request, known) in memory.requests[..self.asks.len()].iter().enumerate() {
             // Of two clients that ask alike, the first begins: the other histories are the same under other names.
             let has_double = request > 0 && self.asks[request - 1] == self.asks[request];
@@ -159,29 +159,29 @@ impl Model for Bound {
             actions.push(Action::Step);
         }
         // A sample: a restore costs as much as a dozen commands.
-        if world.digest.is_multiple_of(16) {
+        if fixture.digest.is_multiple_of(16) {
             actions.push(Action::Restore);
         }
     }
 
-    fn next_state(&self, world: &World, action: Action) -> Option<World> {
-        let mut next = world.clone();
+    fn next_state(&self, fixture: &Fixture, action: Action) -> Option<Fixture> {
+        let mut next = fixture.clone();
         if action == Action::Restore {
-            self.check_restored(world);
+            self.check_restored(fixture);
             return None;
         }
         let entry = self.entry(&mut next, action);
         let applied = next.table.apply(&entry);
-        Judge::new(self, &next.table, &mut next.memory, action).entry(&applied);
+        StepChecker::new(self, &next.table, &mut next.memory, action).entry(&applied);
         next.digest = next.table.digest();
         Some(next)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("every promise is kept", |_, world: &World| world.memory.broken.is_none()),
-            Property::sometimes("the bound is wide enough", |bound: &Self, world: &World| {
-                (bound.reaches)(&world.memory)
+            Property::always("every promise is kept", |_, fixture: &Fixture| fixture.memory.broken.is_none()),
+            Property::sometimes("the bound is wide enough", |bound: &Self, fixture: &Fixture| {
+                (bound.reaches)(&fixture.memory)
             }),
         ]
     }
@@ -209,23 +209,23 @@ impl Bound {
     }
 
     /// The table read back from its snapshot does the same as the table, whatever comes next.
-    fn check_restored(&self, world: &World) {
-        world.table.check();
+    fn check_restored(&self, fixture: &Fixture) {
+        fixture.table.check();
         let mut restore = Restore::default();
-        for chunk in world.table.snapshot().chunks() {
+        for chunk in fixture.table.snapshot().chunks() {
             restore.chunk(&chunk).unwrap();
         }
         let mut restored = restore.finish().unwrap();
         restored.set_due_max(self.due_max);
-        assert_eq!(restored.digest(), world.digest);
+        assert_eq!(restored.digest(), fixture.digest);
         let mut actions = Vec::new();
-        self.actions(world, &mut actions);
+        self.actions(fixture, &mut actions);
         for action in actions.into_iter().filter(|action| *action != Action::Restore) {
-            let mut original = world.clone();
+            let mut original = fixture.clone();
             let entry = self.entry(&mut original, action);
-            let mut twin = restored.clone();
-            assert_eq!(twin.apply(&entry), original.table.apply(&entry));
-            assert_eq!(twin.digest(), original.table.digest());
+            let mut reference = restored.clone();
+            assert_eq!(reference.apply(&entry), original.table.apply(&entry));
+            assert_eq!(reference.digest(), original.table.digest());
         }
     }
 }

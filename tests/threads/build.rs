@@ -99,8 +99,8 @@ fn with_races(name: &str, mut text: String) -> String {
             println!("cargo::warning=the race `{}` needs `{}` once in {name}", race.name, race.before);
             continue;
         }
-        let is_planted = format!("crate::explore::is_planted({:?})", race.name);
-        let code = race.code.replace("PLANTED", &is_planted).replace('\n', " ");
+        let is_injected = format!("crate::explore::is_injected({:?})", race.name);
+        let code = race.code.replace("INJECTED", &is_injected).replace('\n', " ");
         text = text.replace(race.before, &format!("{code} {}", race.before));
     }
     text

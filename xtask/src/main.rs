@@ -190,7 +190,7 @@ enum Task {
     /// `cargo xtask conformance --help` is the harness's own; docs/conformance.md explains it.
     #[command(disable_help_flag = true)]
     Conformance {
-        /// What the harness takes: `play --only suspend target/sdk/go/player`, for example.
+        /// What the harness takes: `scenarios --only suspend target/sdk/go/player`, for example.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },

@@ -28,7 +28,7 @@ const WORKER_PLAYER: &str = "target/sdk/typescript/player worker";
 const SECONDS_MAX: &str = "600";
 
 /// Most scenarios wait most of the time. The room is for a machine that CI shares with others.
-const PLAY: [&str; 5] = ["play", "--jobs", "10", "--room", "6"];
+const SCENARIOS: [&str; 5] = ["scenarios", "--jobs", "10", "--room", "6"];
 
 /// Runs the checks of these languages, or of all when none is named.
 pub(crate) fn check(repo: &Repo, only: &[String]) -> anyhow::Result<()> {
@@ -57,7 +57,7 @@ pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyho
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {
-        [] => [&PLAY[..], &[WORKER_PLAYER]].concat(),
+        [] => [&SCENARIOS[..], &[WORKER_PLAYER]].concat(),
         ["soak"] | ["soak", "--seed", _] => arguments,
         _ => return harness(repo, &arguments),
     };

@@ -9,8 +9,8 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// Lets the simulator seed tokio's own generator (see tests/sim/src/runtime.rs), and plant bugs (tests/sim/src/plants.rs).
-const FLAG: &str = "--cfg tokio_unstable --cfg kunci_plants";
+/// Lets the simulator seed tokio's own generator (see tests/sim/src/runtime.rs), and plant bugs (tests/sim/src/bugs.rs).
+const FLAG: &str = "--cfg tokio_unstable --cfg kunci_inject";
 
 /// The members that are built in the profile `sim`. Each command names all, so that all get the same features and share what
 /// is compiled.
@@ -18,7 +18,7 @@ pub(crate) const PACKAGES: [&str; 5] =
     ["kunci-cli", "kunci-conformance", "kunci-model", "kunci-sim", "kunci-system-tests"];
 
 /// The checks of the simulator itself: whether a seed always gives the same world, and whether planted bugs are found.
-const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-plants"]];
+const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-injected-bugs"]];
 
 /// The seeds of every CI run.
 const SEEDS: [&str; 3] = ["--seeds", "0..300", "--check-coverage"];

@@ -1,4 +1,4 @@
-//! docs/guarantees.md, docs/time.md, docs/clients.md and docs/security.md name tests that exist.
+//! docs/guarantees.md, docs/clients.md and docs/security.md name tests that exist.
 
 #![expect(clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
@@ -18,8 +18,7 @@ fn named_tests(page: &str) -> Vec<(&str, &str)> {
 
 #[test]
 fn every_test_that_the_pages_name_is_a_test() {
-    check(include_str!("../../../docs/guarantees.md"), 60);
-    check(include_str!("../../../docs/time.md"), 10);
+    check(include_str!("../../../docs/guarantees.md"), 70);
     check(include_str!("../../../docs/clients.md"), 30);
     check(include_str!("../../../docs/security.md"), 8);
 }
@@ -42,7 +41,7 @@ fn check(page: &str, named_min: usize) {
 }
 
 #[test]
-fn every_guarantee_of_the_contract_has_its_place() {
+fn every_guarantee_has_its_place() {
     let page = include_str!("../../../docs/guarantees.md");
     for id in ["S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8", "S9", "S10", "L1", "L2", "L3", "L4"] {
         assert_eq!(page.matches(&format!("\n### {id} ")).count(), 1, "{id}");

@@ -34,7 +34,6 @@ fn pages() -> Vec<(String, String)> {
     files.extend([root().join("README.md"), root().join("deploy/README.md")]);
     let name = |path: &Path| path.file_name().unwrap().to_string_lossy().into_owned();
     let files = files.iter().filter(|path| !OF_DEVELOPERS.contains(&name(path).as_str()));
-    let files = files.filter(|path| !path.components().any(|part| part.as_os_str() == "decisions"));
     files.map(|path| (name(path), std::fs::read_to_string(path).unwrap())).collect()
 }
 

@@ -18,7 +18,7 @@ const fn s(seconds: u64) -> Duration {
 }
 
 fn acquires(fake: &Fake) -> Vec<Acquire> {
-    let seen = &fake.world().seen;
+    let seen = &fake.fixture().seen;
     let acquires = seen.iter().filter_map(|seen| match &seen.request {
         Request::Acquire(acquire) => Some(acquire.clone()),
         _ => None,
@@ -108,7 +108,7 @@ async fn a_wait_out_of_policy_is_refused() {
 #[tokio::test(start_paused = true)]
 async fn trying_waiting_and_waiting_without_limit_are_three_things() {
     let fake = Fake::three();
-    fake.world().table.wait_max = Some(s(60));
+    fake.fixture().table.wait_max = Some(s(60));
     fake.taken_by_another("r", s(200));
     let client = fake.client().await;
 
@@ -166,7 +166,7 @@ async fn a_waiter_leaves_a_node_that_has_fallen_silent() {
     fake.lead(B);
     fake.weather(A, NodeCondition::Mute);
     let turned_at = Instant::now();
-    fake.until("it asks B", |fake| fake.world().seen.iter().any(|seen| seen.node == B)).await;
+    fake.until("it asks B", |fake| fake.fixture().seen.iter().any(|seen| seen.node == B)).await;
     assert!(turned_at.elapsed() < s(6), "within the waiter grace: {:?}", turned_at.elapsed());
     drop(waiting.await.unwrap().unwrap());
     assert_eq!(request_ids(&fake).len(), 1);
@@ -196,7 +196,7 @@ async fn an_unknown_outcome_is_resolved_by_the_same_request_id() {
 #[tokio::test(start_paused = true)]
 async fn a_grant_that_comes_late_is_the_lock() {
     let fake = Fake::three();
-    fake.world().delay = Duration::from_millis(2_300);
+    fake.fixture().delay = Duration::from_millis(2_300);
     let client = fake.client().await;
     let lock = client.lock("r").ttl(s(10)).try_acquire().await.unwrap();
     assert_eq!((request_ids(&fake).len(), lock.token().get()), (1, 1));
@@ -276,7 +276,7 @@ async fn two_waits_for_one_key_on_one_connection_get_their_own_answers() {
             }
         };
         assert_eq!(long.state(), State::Held);
-        assert_eq!(fake.world().table.held(), 1, "no grant went astray");
+        assert_eq!(fake.fixture().table.held(), 1, "no grant went astray");
     }
 }
 
@@ -393,10 +393,10 @@ async fn an_acquire_is_unreachable_only_after_as_many_tries_as_connections() {
     fake.all(&NodeCondition::Refused);
     fake.cut_all();
     sleep(Duration::from_millis(2_900)).await;
-    let before: usize = fake.world().connects.values().sum();
+    let before: usize = fake.fixture().connects.values().sum();
     let error = client.lock("r").acquire().await.unwrap_err();
     assert_eq!((error.kind(), error.certainty()), (&ErrorKind::Unreachable, Certainty::NotApplied));
-    let tries = fake.world().connects.values().sum::<usize>() - before;
+    let tries = fake.fixture().connects.values().sum::<usize>() - before;
     assert!(tries >= 3, "{tries} tries");
     fake.lead(C);
     sleep(Duration::from_millis(100)).await;
@@ -428,14 +428,14 @@ async fn many_who_ask_in_vain_are_told_and_make_no_storm() {
         let client = fake.client().await;
         fake.weather(A, weather.clone());
         fake.cut(A);
-        let before = fake.world().connects[A];
+        let before = fake.fixture().connects[A];
         let began_at = Instant::now();
         let asking: Vec<_> = (0..200).map(|_| waits(&client, s(60))).collect();
         for asking in asking {
             let error = asking.await.unwrap().unwrap_err();
             assert_eq!(error.kind(), &ErrorKind::Unreachable);
         }
-        let (took, tries) = (began_at.elapsed(), fake.world().connects[A] - before);
+        let (took, tries) = (began_at.elapsed(), fake.fixture().connects[A] - before);
         assert!(took <= s(5), "{took:?} at {weather:?}");
         assert!(tries <= 10, "{tries} tries in {took:?} at {weather:?}");
     }
@@ -507,17 +507,17 @@ async fn a_leader_is_found_by_redirects_and_a_circle_is_left() {
     let lock = client.lock("r").ttl(s(6)).acquire().await.unwrap();
     sleep(s(30)).await;
     assert_eq!(lock.state(), State::Held);
-    let to_a = fake.world().seen.iter().filter(|seen| seen.node == A).count();
+    let to_a = fake.fixture().seen.iter().filter(|seen| seen.node == A).count();
     assert_eq!(to_a, 1, "once it is known, the leader is asked at once");
     lock.release().await.unwrap();
 
     fake.weather(A, NodeCondition::Follows(B));
     fake.weather(B, NodeCondition::Follows(C));
     fake.weather(C, NodeCondition::Follows(A));
-    let before = fake.world().seen.len();
+    let before = fake.fixture().seen.len();
     let error = client.lock("q").acquire().await.unwrap_err();
     assert_eq!(error.kind(), &ErrorKind::Unavailable(Code::NoLeader));
-    let asked = fake.world().seen.len() - before;
+    let asked = fake.fixture().seen.len() - before;
     assert!((25..=100).contains(&asked), "{asked} requests in 5 s");
 }
 

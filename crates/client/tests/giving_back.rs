@@ -31,12 +31,12 @@ async fn no_renewal_follows_a_release() {
         sleep(Duration::from_millis(round % 7 * 80)).await;
         lock.release().await.unwrap();
         assert_eq!(fake.holder("r"), None);
-        fake.world().fates.clear();
+        fake.fixture().fates.clear();
     }
     sleep(s(60)).await;
-    let world = fake.world();
+    let fixture = fake.fixture();
     let mut released = std::collections::BTreeSet::new();
-    for seen in &world.seen {
+    for seen in &fixture.seen {
         match &seen.request {
             Request::Release { proof, .. } => drop(released.insert(format!("{:?}", lease_of(proof)))),
             Request::Renew { lease_id, .. } => {
@@ -73,7 +73,7 @@ async fn nothing_is_left_running_when_the_last_handle_is_gone() {
         );
         lock.release().await.unwrap();
         drop(other);
-        fake.until("released", |fake| fake.world().table.held() == 0).await;
+        fake.until("released", |fake| fake.fixture().table.held() == 0).await;
     }
     sleep(s(30)).await;
     assert_eq!(tokio::runtime::Handle::current().metrics().num_alive_tasks(), before);
@@ -155,7 +155,7 @@ async fn a_lock_that_was_lost_by_its_deadline_is_still_given_back() {
     let lock = hold(&client, s(5)).await;
     fake.all(&NodeCondition::Mute);
     lock.lost().await;
-    fake.world().table.final_after = Some(s(600));
+    fake.fixture().table.final_after = Some(s(600));
     fake.end("r", "expired");
     fake.lead(B);
     drop(lock);

@@ -110,10 +110,10 @@ async fn a_lock_is_kept_while_every_answer_is_slow() {
         let slow = Duration::from_millis(ms);
         for slow_from_the_beginning in [false, true] {
             let fake = Fake::three();
-            fake.world().delay = if slow_from_the_beginning { slow } else { Duration::ZERO };
+            fake.fixture().delay = if slow_from_the_beginning { slow } else { Duration::ZERO };
             let client = fake.client().await;
             let lock = hold(&client, ttl).await;
-            fake.world().delay = slow;
+            fake.fixture().delay = slow;
             let (renewals, connects) = (fake.count(Op::Renew), fake.connects());
             kept(&lock, s(120)).await;
             assert_eq!(lock.check(), Ok(()), "{ms} ms");
@@ -172,16 +172,16 @@ async fn a_lock_outlives_the_node_that_served_it() {
         }
         let turned_at = Instant::now();
         fake.until("renewed by B", |fake| {
-            fake.world().seen.iter().any(|seen| seen.node == B && seen.when > turned_at)
+            fake.fixture().seen.iter().any(|seen| seen.node == B && seen.when > turned_at)
         })
         .await;
         assert!(turned_at.elapsed() <= s(4), "renewed after {:?}", turned_at.elapsed());
         kept(&lock, s(60)).await;
         assert_eq!(lock.state(), State::Held);
         // C79: the hung node is tried again every 3 s, not before each request.
-        let before = fake.world().connects[A];
+        let before = fake.fixture().connects[A];
         sleep(s(30)).await;
-        let tries = fake.world().connects[A] - before;
+        let tries = fake.fixture().connects[A] - before;
         assert!((5..=10).contains(&tries), "{tries} tries in 30 s at {weather:?}");
     }
 }
@@ -196,7 +196,7 @@ async fn a_node_without_quorum_is_left_for_the_others() {
     fake.weather(A, NodeCondition::Refuses("no_quorum"));
     kept(&lock, s(60)).await;
     assert_eq!(lock.state(), State::Held);
-    let of = |node| fake.world().seen.iter().filter(|seen| seen.node == node).count();
+    let of = |node| fake.fixture().seen.iter().filter(|seen| seen.node == node).count();
     assert!(of(A) < 5, "asked A {} times", of(A));
 }
 
@@ -204,7 +204,7 @@ async fn a_node_without_quorum_is_left_for_the_others() {
 #[tokio::test(start_paused = true)]
 async fn a_lock_outlives_every_one_of_its_connections() {
     for fake in [Fake::three(), Fake::one()] {
-        fake.world().closes_after = Some(s(1));
+        fake.fixture().closes_after = Some(s(1));
         let client = fake.client().await;
         let lock = hold(&client, s(6)).await;
         kept(&lock, s(60)).await;
@@ -220,8 +220,8 @@ async fn a_rebuilt_cluster_is_a_loss_and_then_a_new_beginning() {
     let client = fake.client().await;
     let lock = hold(&client, s(10)).await;
     assert_eq!(client.cluster_id().as_deref(), Some("one"));
-    fake.world().table.wipe();
-    fake.world().cluster = "two".to_owned();
+    fake.fixture().table.wipe();
+    fake.fixture().cluster = "two".to_owned();
     fake.cut_all();
 
     assert_eq!(timeout(s(5), lock.lost()).await.unwrap(), Loss::Ended(Ending::Unknown));
@@ -236,7 +236,7 @@ async fn the_hold_limit_is_said_before_it_is_reached() {
     let fake = Fake::three();
     let client = fake.client().await;
     let lock = hold(&client, s(9)).await;
-    fake.world().table.final_after = Some(s(8));
+    fake.fixture().table.final_after = Some(s(8));
     assert_eq!(lock.until_final().await, Ok(()));
     assert!(lock.is_final());
     assert_eq!(lock.state(), State::Held);
@@ -255,7 +255,7 @@ async fn a_forgotten_lock_is_kept_until_the_hold_limit_and_no_longer() {
     std::mem::forget(hold(&client, s(9)).await);
     sleep(s(3_600)).await;
     assert_eq!(fake.holder("r").as_deref(), Some("me"));
-    fake.world().table.final_after = Some(s(8));
+    fake.fixture().table.final_after = Some(s(8));
     fake.until("it is free again", |fake| fake.holder("r").is_none()).await;
     let renewals = fake.count(Op::Renew);
     sleep(s(60)).await;
@@ -295,7 +295,7 @@ async fn a_holder_knows_of_its_loss_before_the_next_one_begins() {
             let lock = hold(&client, ttl).await;
             sleep(ttl / 3 * 5 + ttl / 20 * phase).await;
             assert_eq!(lock.state(), State::Held);
-            fake.world().renewals_vanish = true;
+            fake.fixture().renewals_vanish = true;
             let next = tokio::spawn(other.lock("r").ttl(ttl).acquire());
             let lost = async {
                 lock.lost().await;
@@ -305,7 +305,7 @@ async fn a_holder_knows_of_its_loss_before_the_next_one_begins() {
             let (lost_at, (next, began_at)) = tokio::join!(lost, begun);
             let margin = began_at.checked_duration_since(lost_at).unwrap();
             assert!(margin >= Duration::from_millis(15), "only {margin:?} apart with a ttl of {ttl:?}");
-            fake.world().renewals_vanish = false;
+            fake.fixture().renewals_vanish = false;
             next.release().await.unwrap();
         }
     }

@@ -47,13 +47,13 @@ impl LockTable {
         let (mut early, mut replies) = (early.into_iter(), Vec::with_capacity(entry.commands.len()));
         for (at, command) in commands {
             if at.is_multiple_of(READ_AHEAD) {
-                self.books.read_ahead(entry.commands[at..].iter().take(READ_AHEAD).filter_map(request_of));
+                self.store.read_ahead(entry.commands[at..].iter().take(READ_AHEAD).filter_map(request_of));
             }
             if comes_before_time(command) {
                 replies.extend(early.next());
                 continue;
             }
-            #[cfg(kunci_plants)]
+            #[cfg(kunci_inject)]
             self.overlook_keys(command);
             if is_behind {
                 self.catch_up_for(&mut effects, command);

@@ -4,7 +4,6 @@
 //! file, or the choice of the revision.
 
 use crate::access::AccessState;
-use crate::books::Books;
 use crate::closure::ClosureRecord;
 use crate::fingerprint::RetryFingerprint;
 use crate::head::Head;
@@ -12,6 +11,7 @@ use crate::holding::{Holding, HoldingKind};
 use crate::key::record::{KeyEnd, KeyRecord};
 use crate::request::LeaseTerms;
 use crate::request_key::RequestKey;
+use crate::store::RecordStore;
 use crate::table::LockTable;
 use kunci_types::{
     AccessTokenKind, Caller, CloseFor, ClosureId, ClusterTime, FencingToken, LeaseId, LockDelay, LockSet,
@@ -50,8 +50,8 @@ impl LockTable {
                 until: Some(head.now.plus_ms(close_for.as_ms())),
             });
         }
-        let mut table = Self::of(head, without_logins(&self.access), Books::default());
-        let records = self.books.records();
+        let mut table = Self::of(head, without_logins(&self.access), RecordStore::default());
+        let records = self.store.records();
         let of_leases = records.all_holdings().map(|holding| self.delay_of_holding(holding));
         // A signal wakes waiters, and nobody works under it.
         let keys = records.all_keys().filter(|key| !key.value.form().is_signal());
@@ -64,7 +64,7 @@ impl LockTable {
     /// How long a restore closes all resources unless it is told otherwise: the TTL that a lease gets by default, or the longest
     /// TTL of a session. The keys of a session stand in queues under other names than their lock's, so closing these isn't enough.
     pub fn close_after_restore(&self) -> CloseFor {
-        let sessions = self.books.records().sessions.into_iter();
+        let sessions = self.store.records().sessions.into_iter();
         let ttls = sessions.map(|(_, session)| session.countdown.ttl.as_ms());
         CloseFor::from_ms(ttls.fold(self.head.policy.ttl_ms_default, u64::max))
     }
@@ -84,7 +84,7 @@ impl LockTable {
     fn delay_of_key(&self, key: &KeyRecord) -> Holding {
         let countdown = match key.end {
             KeyEnd::Time(countdown) => Some(countdown),
-            KeyEnd::Session(id) => self.books.session(id).map(|session| session.countdown),
+            KeyEnd::Session(id) => self.store.session(id).map(|session| session.countdown),
             KeyEnd::Never => None,
         };
         let life_ms = countdown.map_or(self.head.policy.key_life_ms_max, |countdown| countdown.ttl.as_ms());

@@ -30,7 +30,7 @@ impl LockTable {
 
     /// The same without the forgetting of ended requests, which no other request can see.
     pub(crate) fn next_change(&self) -> Option<ClusterTime> {
-        let (head, index) = (&self.head, self.books.index());
+        let (head, index) = (&self.head, self.store.index());
         let deadlines = [
             head.pending_grace.map(|pending_grace| pending_grace.since),
             head.return_period.map(|return_period| return_period.until),
@@ -50,14 +50,14 @@ impl LockTable {
     }
 
     fn next_forgetting(&self) -> Option<ClusterTime> {
-        Some(self.books.records().outcomes.oldest_end()?.plus_ms(self.head.policy.retry_window_ms))
+        Some(self.store.records().outcomes.oldest_end()?.plus_ms(self.head.policy.retry_window_ms))
     }
 
     pub(crate) fn apply_due(&mut self, effects: &mut Effects) {
         let (now, mut budget) = (self.now(), DueBudget::of(self.due_max));
         self.give_grace(&mut budget);
         self.end_return_period(effects, &mut budget);
-        while let Some(((at, _), request)) = self.books.index().waits.first_key_value()
+        while let Some(((at, _), request)) = self.store.index().waits.first_key_value()
             && *at <= now
             && budget.take()
         {
@@ -66,13 +66,13 @@ impl LockTable {
                 answers.unwrap_or_else(|| broken("I6: a wait ends of a request that doesn't wait")),
             );
         }
-        while let Some((&(at, token), resource)) = self.books.index().deadlines.first_key_value()
+        while let Some((&(at, token), resource)) = self.store.index().deadlines.first_key_value()
             && at <= now
             && budget.take()
         {
             budget.count_answers(self.end_holding(effects, &resource.clone(), token));
         }
-        while let Some(&(at, id)) = self.books.index().keys.session_deadlines.first()
+        while let Some(&(at, id)) = self.store.index().keys.session_deadlines.first()
             && at <= now
             && budget.take()
         {
@@ -95,7 +95,7 @@ impl LockTable {
             self.access.revision = self.add_event(effects, EventKind::AccessChanged);
         }
         while self.next_forgetting().is_some_and(|at| at <= now) && budget.take() {
-            self.books.pop_outcome();
+            self.store.pop_outcome();
         }
     }
 
@@ -105,14 +105,14 @@ impl LockTable {
             return;
         };
         // A waiter that didn't reconnect has kept its place in the index, so none is left out.
-        let unseen = self.books.index().waits.range((Bound::Excluded(period.seen), Bound::Unbounded));
+        let unseen = self.store.index().waits.range((Bound::Excluded(period.seen), Bound::Unbounded));
         let waits: Vec<_> = unseen.take(budget.count()).map(|(at, request)| (*at, request.clone())).collect();
         let rest = (waits.len() == budget.count()).then(|| waits.last().map_or(period.seen, |(at, _)| *at));
         self.head.return_period = rest.map(|seen| ReturnPeriod { seen, ..period });
         let mut detached = Vec::new();
         for (_, request) in waits {
             budget.take();
-            if let Some(waiter) = self.books.waiter(&request).cloned()
+            if let Some(waiter) = self.store.waiter(&request).cloned()
                 && matches!(waiter.attachment, Attachment::Attached { term, .. } if term < self.head.term)
             {
                 effects.step();
@@ -128,7 +128,7 @@ impl LockTable {
 
     /// Ends the wait of a request if its time is over, and then returns how many other waiters that has answered.
     fn end_wait_if_over(&mut self, effects: &mut Effects, request: &RequestKey) -> Option<usize> {
-        let waiter = self.books.waiter(request)?.clone();
+        let waiter = self.store.waiter(request)?.clone();
         let failure = WaitFailure::by_time(&waiter, self.now())?;
         effects.step();
         self.end_wait(effects, &waiter, failure);
@@ -137,15 +137,15 @@ impl LockTable {
 
     /// Ends a lease, a delay or a key whose time is over, and returns how many waiters that has answered.
     fn end_holding(&mut self, effects: &mut Effects, resource: &ResourceName, token: FencingToken) -> usize {
-        let Some(holding) = self.books.holding(resource, token).cloned() else {
-            let key = self.books.key(resource).filter(|key| key.token == token).cloned();
+        let Some(holding) = self.store.holding(resource, token).cloned() else {
+            let key = self.store.key(resource).filter(|key| key.token == token).cloned();
             let key = key.unwrap_or_else(|| broken("I4: a deadline of a holding that isn't there"));
             return self.key_is_due(effects, &key);
         };
         effects.step();
         match holding.lease() {
             Some(_) => self.end_lease(effects, &holding, LeaseEnding::Expired),
-            None => self.books.set_holding(&holding.terms.locks, token, None),
+            None => self.store.set_holding(&holding.terms.locks, token, None),
         }
         self.hand_off(effects, &holding.terms.locks)
     }
@@ -185,7 +185,7 @@ impl LockTable {
             | Command::RaiseFeatureLevel(_)
             | Command::ChangeAccess(_) => return,
         };
-        let terms = request.and_then(|request| Some(self.books.request(&request)?.terms().clone()));
+        let terms = request.and_then(|request| Some(self.store.request(&request)?.terms().clone()));
         if let Some(terms) = &terms {
             self.end_wait_if_over(effects, &terms.request);
         }
@@ -214,7 +214,7 @@ impl LockTable {
         resource: &ResourceName,
         time: ClusterTime,
     ) -> Vec<(ClusterTime, FencingToken)> {
-        let holdings = self.books.holdings(resource).into_iter().flat_map(Holdings::iter);
+        let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
         let mut ends: Vec<_> = holdings
             .map(|holding| (holding.until, holding.token))
             .filter(|(until, _)| *until <= time)

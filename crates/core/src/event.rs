@@ -256,9 +256,9 @@ impl Event {
         let EventKind::Resource { resource, owner, change, span, requester, .. } = &self.kind else {
             return None;
         };
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         if matches!(change, ResourceChange::Expired { .. })
-            && crate::planted::is(crate::planted::Bug::WatchMissesDelete)
+            && crate::injected::is(crate::injected::Bug::WatchMissesDelete)
         {
             return None;
         }

@@ -15,7 +15,7 @@ impl LockTable {
         // Only leases that end within the grace can need it.
         let horizon = pending.since.plus_ms(self.head.policy.failover_grace_ms);
         let from = pending.seen.map_or(Bound::Unbounded, Bound::Excluded);
-        let unseen = self.books.index().deadlines.range((from, Bound::Unbounded));
+        let unseen = self.store.index().deadlines.range((from, Bound::Unbounded));
         let ending = unseen.take_while(|((at, _), _)| *at < horizon).take(budget.count());
         let ending: Vec<_> = ending.map(|(place, resource)| (*place, resource.clone())).collect();
         for ((_, token), resource) in &ending {
@@ -30,11 +30,11 @@ impl LockTable {
     /// this out of turn, before it decides about the lease.
     pub(crate) fn give_grace_to(&mut self, resource: &ResourceName, token: FencingToken) {
         let Some(PendingGrace { since, .. }) = self.head.pending_grace else { return };
-        let Some(holding) = self.books.lease(resource, token) else { return };
+        let Some(holding) = self.store.lease(resource, token) else { return };
         let lease = holding.current();
         let graced = since.plus_ms(self.head.policy.failover_grace_ms.min(lease.ttl.as_ms()));
-        #[cfg(kunci_plants)]
-        let graced = if crate::planted::is(crate::planted::Bug::GraceWithoutBound) {
+        #[cfg(kunci_inject)]
+        let graced = if crate::injected::is(crate::injected::Bug::GraceWithoutBound) {
             since.plus_ms(3_600_000)
         } else {
             graced

@@ -2,7 +2,6 @@
 //!
 //! Owns: the only place where tokens are minted and leases made. Never: checks a proof, or decides who is next.
 
-use crate::books::RequestState;
 use crate::broken::broken;
 use crate::effects::Effects;
 use crate::event::{ResourceChange, Span, SpanOf};
@@ -11,6 +10,7 @@ use crate::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
 use crate::reply::{Grant, LeaseEnd, Repeated, WaitEnd};
 use crate::request::{LeaseTerms, RequestRecord};
 use crate::request_key::RequestKey;
+use crate::store::RequestState;
 use crate::table::LockTable;
 use kunci_types::{Attempt, CloseFor, ClusterTime, FencingToken, LockSet, Owner, Reason};
 use triomphe::Arc;
@@ -81,25 +81,25 @@ impl LockTable {
     pub(crate) fn enter_lease(&mut self, holding: &Holding) {
         self.put_holding(holding);
         let record = RequestRecord::Granted { terms: holding.terms.clone(), token: holding.token };
-        self.books.set_request(&holding.terms.request, RequestState::Current(record));
+        self.store.set_request(&holding.terms.request, RequestState::Current(record));
     }
 
     pub(crate) fn put_holding(&mut self, holding: &Holding) {
-        self.books.set_holding(&holding.terms.locks, holding.token, Some(holding));
+        self.store.set_holding(&holding.terms.locks, holding.token, Some(holding));
     }
 
     /// The fence epoch of the holders that a new lease joins.
     fn running_epoch(&self, locks: &LockSet) -> Option<FencingToken> {
-        #[cfg(kunci_plants)]
-        if crate::planted::is(crate::planted::Bug::EpochIsToken) {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::EpochIsToken) {
             return None;
         }
-        if locks.mode().is_exclusive() { None } else { self.books.holdings(locks.first())?.fence_epoch() }
+        if locks.mode().is_exclusive() { None } else { self.store.holdings(locks.first())?.fence_epoch() }
     }
 
     /// Repeats the grant of a request whose lease is current.
     pub(crate) fn grant_again(&mut self, request: &RequestKey) -> Grant {
-        let Some(holding) = self.books.lease_of(request) else {
+        let Some(holding) = self.store.lease_of(request) else {
             broken("I5: a request is granted and its resource isn't held");
         };
         // An earlier call may have delivered this grant, and this one does. From now on it may be known to the client,
@@ -130,12 +130,12 @@ impl LockTable {
         };
         let held = Span { ms: now.ms_since(holding.current().granted_at), of: SpanOf::Lease(how) };
         self.add_events(effects, terms, &change, Some(held));
-        self.books.set_holding(&terms.locks, token, delay.as_ref());
+        self.store.set_holding(&terms.locks, token, delay.as_ref());
         let end = RequestEnd::Lease { how, token, lease: hash_of_lease(terms.lease_id) };
-        self.books.set_request(&terms.request, RequestState::Ended(OutcomeRecord::of(terms, now, end)));
-        #[cfg(kunci_plants)]
-        if crate::planted::is(crate::planted::Bug::ExpiredLeasesCount) && how == LeaseEnd::Expired {
-            self.books.count_again(&terms.request);
+        self.store.set_request(&terms.request, RequestState::Ended(OutcomeRecord::of(terms, now, end)));
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::ExpiredLeasesCount) && how == LeaseEnd::Expired {
+            self.store.count_again(&terms.request);
         }
     }
 }
@@ -151,7 +151,7 @@ fn delay_after(holding: &Holding, ending: LeaseEnding<'_>, now: ClusterTime) -> 
         }
         LeaseEnding::Abandoned | LeaseEnding::Transferred(_) => return None,
     };
-    #[cfg(kunci_plants)]
-    let until = crate::planted::end_of_delay(holding, now, until);
+    #[cfg(kunci_inject)]
+    let until = crate::injected::end_of_delay(holding, now, until);
     (until > now).then(|| holding.with(until, kind))
 }

@@ -35,10 +35,10 @@ impl LockTable {
     ) -> usize {
         let mut answers = 0;
         while let Some(waiter) =
-            self.books.queue(resource).and_then(|queue| self.next_in_turn(queue)).cloned()
+            self.store.queue(resource).and_then(|queue| self.next_in_turn(queue)).cloned()
         {
-            #[cfg(kunci_plants)]
-            if crate::planted::loses_wake_up(self.head.revision, answers) {
+            #[cfg(kunci_inject)]
+            if crate::injected::loses_wake_up(self.head.revision, answers) {
                 break;
             }
             // The wait may be over without having been ended yet.
@@ -75,7 +75,7 @@ impl LockTable {
     pub(crate) fn continue_hand_offs(&mut self, effects: &mut Effects) {
         let Some(mut from) = self.head.pending_hand_off.clone().map(Bound::Included) else { return };
         loop {
-            let next = self.books.index().queues.range((from, Bound::Unbounded)).next();
+            let next = self.store.index().queues.range((from, Bound::Unbounded)).next();
             self.head.pending_hand_off = next.map(|(resource, _)| resource.clone());
             let Some(resource) = self.head.pending_hand_off.clone().filter(|_| effects.hand_offs.take())
             else {

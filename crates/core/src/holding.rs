@@ -255,8 +255,8 @@ impl Holdings {
         let leases = |holding: Option<&Holding>| u32::from(holding.and_then(Holding::lease).is_some());
         let permits = |holding: Option<&Holding>| holding.map_or(0, Holding::permit_count);
         self.lease_count = self.lease_count + leases(new) - leases(replaced.as_ref());
-        #[cfg(kunci_plants)]
-        if crate::planted::is(crate::planted::Bug::PermitLeaks) && new.is_none() {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::PermitLeaks) && new.is_none() {
             return true;
         }
         self.permits_used = self.permits_used + permits(new) - permits(replaced.as_ref());

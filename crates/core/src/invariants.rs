@@ -3,10 +3,10 @@
 //!
 //! Never: input from outside. That is validated; a broken invariant is a bug, and the replica stops.
 
-use crate::books::Queue;
 use crate::holding::{Holding, Holdings, Occupants};
 use crate::key::record::{KeyEnd, KeyRecord};
 use crate::request::RequestRecord;
+use crate::store::Queue;
 use crate::table::LockTable;
 use kunci_types::ResourceName;
 
@@ -18,7 +18,7 @@ impl LockTable {
     pub fn check(&self) {
         self.check_resources();
         // I8: the indexes equal those that a restore would derive.
-        assert!(self.books.is_consistent(), "I8: the index differs from what the state derives");
+        assert!(self.store.is_consistent(), "I8: the index differs from what the state derives");
         assert!(
             self.access == self.access.derived_again(),
             "I8: what is known of callers differs from what their records derive"
@@ -27,11 +27,11 @@ impl LockTable {
 
     /// Checks every holding and every queue.
     pub(crate) fn check_resources(&self) {
-        #[cfg(kunci_plants)]
-        if crate::planted::is_unseen() {
+        #[cfg(kunci_inject)]
+        if crate::injected::is_unseen() {
             return;
         }
-        for (resource, holdings) in self.books.records().leased() {
+        for (resource, holdings) in self.store.records().leased() {
             let epoch = holdings.fence_epoch();
             for holding in holdings.iter() {
                 self.check_holding(resource, holdings, holding);
@@ -50,8 +50,8 @@ impl LockTable {
                 "I8: {resource} miscounts its holders"
             );
         }
-        self.books.records().all_keys().for_each(|key| self.check_key(key));
-        for (resource, queue) in &self.books.index().queues {
+        self.store.records().all_keys().for_each(|key| self.check_key(key));
+        for (resource, queue) in &self.store.index().queues {
             self.check_queue(resource, queue);
         }
     }
@@ -59,11 +59,11 @@ impl LockTable {
     /// Checks a resource that has just changed: its oldest and newest holding, and the head of its queue. O(log n),
     /// however many hold or wait.
     pub(crate) fn check_resource(&self, resource: &ResourceName) {
-        #[cfg(kunci_plants)]
-        if crate::planted::is_unseen() {
+        #[cfg(kunci_inject)]
+        if crate::injected::is_unseen() {
             return;
         }
-        match self.books.occupants(resource) {
+        match self.store.occupants(resource) {
             Some(Occupants::Leases(holdings)) => {
                 self.check_holding(resource, holdings, holdings.oldest());
                 if let Some(newest) = holdings.newest_other() {
@@ -73,7 +73,7 @@ impl LockTable {
             Some(Occupants::Key(key)) => self.check_key(key),
             None => {}
         }
-        if let Some(queue) = self.books.queue(resource) {
+        if let Some(queue) = self.store.queue(resource) {
             self.check_queue(resource, queue);
         }
     }
@@ -95,12 +95,12 @@ impl LockTable {
         // I5 (S1, S5): a holding is the same on all its resources, and the request of a lease knows that it is granted.
         for other in terms.locks.resources().iter().filter(|other| *other != resource) {
             assert!(
-                self.books.holding(other, *token) == Some(holding),
+                self.store.holding(other, *token) == Some(holding),
                 "I5: {resource} is held without {other}"
             );
         }
         let Some(lease) = holding.lease() else { return };
-        let is_granted = matches!(self.books.request(&terms.request), Some(RequestRecord::Granted { token: known, .. }) if known == token);
+        let is_granted = matches!(self.store.request(&terms.request), Some(RequestRecord::Granted { token: known, .. }) if known == token);
         assert!(is_granted, "I5: the request that holds {resource} doesn't know it");
         // I9 (S9): a fence epoch is the lease's own token, or that of an earlier lease that it joined.
         let has_joined = lease.fence_epoch < *token && !mode.is_exclusive();
@@ -108,7 +108,7 @@ impl LockTable {
     }
 
     fn check_key(&self, key: &KeyRecord) {
-        let (KeyRecord { name, token, changed, .. }, index) = (key, self.books.index());
+        let (KeyRecord { name, token, changed, .. }, index) = (key, self.store.index());
         // I2 (S2): a key was created before it was changed, and neither is of the future.
         let is_in_order = token.revision() <= *changed && *changed <= self.head.revision;
         assert!(is_in_order, "I2: the key {name} has token {token} and was changed at {changed}");
@@ -120,7 +120,7 @@ impl LockTable {
             // I10 (L1): the session of a key is there, and knows the key.
             KeyEnd::Session(id) => {
                 let is_known = index.keys.of_session.get(&id).is_some_and(|names| names.contains(name));
-                assert!(is_known && self.books.session(id).is_some(), "I10: {name} has outlived its session");
+                assert!(is_known && self.store.session(id).is_some(), "I10: {name} has outlived its session");
             }
             KeyEnd::Never => {}
         }
@@ -128,7 +128,7 @@ impl LockTable {
 
     /// I4 (S7, L1): the index knows when a holding ends.
     pub(crate) fn check_deadline(&self, holding: &Holding) {
-        let is_known = self.books.index().deadlines.contains_key(&(holding.until, holding.token));
+        let is_known = self.store.index().deadlines.contains_key(&(holding.until, holding.token));
         assert!(is_known, "I4: {} never expires", holding.terms.locks.first());
     }
 
@@ -139,7 +139,7 @@ impl LockTable {
             queue.attached.first_key_value().into_iter().chain(queue.all.first_key_value())
         {
             // I6 (S6): a queued request waits, at this place.
-            let waits = self.books.waiter(request).is_some_and(|waiter| waiter.place == *place);
+            let waits = self.store.waiter(request).is_some_and(|waiter| waiter.place == *place);
             assert!(
                 waits && queue.all.contains_key(place),
                 "I6: revision {place} is queued for {resource} and doesn't wait"

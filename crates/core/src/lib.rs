@@ -17,7 +17,6 @@ pub mod view;
 
 mod apply;
 mod backup;
-mod books;
 mod broken;
 mod budget;
 mod closure;
@@ -30,19 +29,20 @@ mod grant;
 mod hand_off;
 mod head;
 mod holding;
+#[cfg(kunci_inject)]
+pub mod injected;
 mod invariants;
 mod limits;
 mod maps;
 mod merge;
 mod obstacle;
 mod outcome;
-#[cfg(kunci_plants)]
-pub mod planted;
 mod proof;
 mod request;
 mod request_key;
 mod snapshot;
 mod state_bytes;
+mod store;
 mod table;
 mod turn;
 mod unchanged;

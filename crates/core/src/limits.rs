@@ -3,11 +3,11 @@
 //! One namespace or network may use as much of a limit as it leaves for all others, which is at most half. So a client
 //! that takes everything it can still leaves room for new ones.
 
-use crate::books::usage::{ByteUsage, LockUsage};
 use crate::outcome::NamespaceBucket;
 use crate::reply::OverLimit;
 use crate::request::LeaseTerms;
 use crate::state_bytes::{self, OUTCOME_BYTES};
+use crate::store::usage::{ByteUsage, LockUsage};
 use crate::table::LockTable;
 use core::slice;
 use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, Origin, ResourceName};
@@ -40,7 +40,7 @@ impl LockTable {
 
     /// One network, and one caller, may have as many sessions as it leaves for all others.
     pub(crate) fn check_room_for_session(&self, origin: &Origin) -> Result<(), OverLimit> {
-        let (usage, max) = (&self.books.index().usage.sessions, self.head.policy.sessions_max);
+        let (usage, max) = (&self.store.index().usage.sessions, self.head.policy.sessions_max);
         let of_source = origin.address.and_then(|address| usage.sources.get(&ClientNetwork::of(address)));
         let of_caller = origin.caller.as_ref().and_then(|caller| usage.callers.get(caller.as_str()));
         require(
@@ -55,7 +55,7 @@ impl LockTable {
         caller: Option<&CallerName>,
         source: Option<ClientNetwork>,
     ) -> Result<(), OverLimit> {
-        let (policy, usage) = (&self.head.policy, &self.books.index().usage.leases);
+        let (policy, usage) = (&self.head.policy, &self.store.index().usage.leases);
         self.check_leases_of(caller, resources)?;
         let (of_namespace, max) = (of_namespace_with(usage, resources), policy.leases_per_namespace_max);
         require(of_namespace <= max, OverLimit::LeasesOfNamespace { max })?;
@@ -80,8 +80,8 @@ impl LockTable {
         resources: &[ResourceName],
     ) -> Result<(), OverLimit> {
         let may_fill_all = self.feature_level() < LEVEL_OF_TRANSFER_SHARE;
-        #[cfg(kunci_plants)]
-        let may_fill_all = may_fill_all || crate::planted::is(crate::planted::Bug::TransfersFillLimit);
+        #[cfg(kunci_inject)]
+        let may_fill_all = may_fill_all || crate::injected::is(crate::injected::Bug::TransfersFillLimit);
         if may_fill_all {
             return self.check_leases_of(to, resources);
         }
@@ -95,19 +95,19 @@ impl LockTable {
         caller: Option<&CallerName>,
         resources: &[ResourceName],
     ) -> Option<(u64, u64)> {
-        let (limits, used) = self.of_caller_with(caller, &self.books.index().usage.leases, resources)?;
+        let (limits, used) = self.of_caller_with(caller, &self.store.index().usage.leases, resources)?;
         Some((used, limits.leases_max.unwrap_or(self.head.policy.leases_per_caller_max)))
     }
 
     pub(crate) fn check_room_for_waiter(&self, caller: &Caller, terms: &LeaseTerms) -> Result<(), OverLimit> {
-        let (policy, usage) = (&self.head.policy, &self.books.index().usage.waiters);
+        let (policy, usage) = (&self.head.policy, &self.store.index().usage.waiters);
         let resources = terms.locks.resources();
         if let Some((limits, used)) = self.of_caller_with(caller.proven(), usage, resources) {
             let max = limits.waiters_max.unwrap_or(policy.waiters_per_caller_max);
             require(used <= max, OverLimit::WaitersOfCaller { max })?;
         }
         let max = policy.waiters_per_resource_max;
-        let has_room = resources.iter().all(|resource| self.books.queue_length(resource) < max);
+        let has_room = resources.iter().all(|resource| self.store.queue_length(resource) < max);
         require(has_room, OverLimit::WaitersOfResource { max })?;
         let (of_namespace, max) = (of_namespace_with(usage, resources), policy.waiters_per_namespace_max);
         require(of_namespace <= max, OverLimit::WaitersOfNamespace { max })?;
@@ -132,7 +132,7 @@ impl LockTable {
         source: Option<ClientNetwork>,
         bytes: u64,
     ) -> Result<(), OverLimit> {
-        let (usage, max) = (&self.books.index().usage.state, self.head.policy.state_bytes_max);
+        let (usage, max) = (&self.store.index().usage.state, self.head.policy.state_bytes_max);
         require(
             names.iter().all(|name| bytes <= room(usage, name, source, max)),
             OverLimit::StateBytes { max },
@@ -145,7 +145,7 @@ impl LockTable {
         source: Option<ClientNetwork>,
     ) -> Result<(), OverLimit> {
         let max = (self.head.policy.state_bytes_max / STATE_PER_CANCELS).max(OUTCOME_BYTES);
-        let room = room(&self.books.index().usage.cancels, resource, source, max);
+        let room = room(&self.store.index().usage.cancels, resource, source, max);
         require(OUTCOME_BYTES <= room, OverLimit::CancelBytes { max })
     }
 

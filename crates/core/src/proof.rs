@@ -1,10 +1,10 @@
 //! Whether a caller's proof is of a current lease.
 
-use crate::books::OutcomeKey;
 use crate::command::Proof;
 use crate::holding::Holding;
 use crate::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
 use crate::reply::NotHolder;
+use crate::store::OutcomeKey;
 use crate::table::LockTable;
 use kunci_types::{FencingToken, ResourceName};
 
@@ -20,12 +20,12 @@ impl LockTable {
     /// Finds the current lease of `resource` that `proof` is of; otherwise tells how the proof's lease ended.
     pub(crate) fn prove(&self, resource: &ResourceName, proof: &Proof) -> Result<&Holding, NotHolder> {
         let lease = match proof {
-            Proof::LeaseId(lease_id) => self.books.lease_by_id(resource, *lease_id),
+            Proof::LeaseId(lease_id) => self.store.lease_by_id(resource, *lease_id),
             Proof::OwnerToken { .. } if !self.head.policy.owner_token_proof => {
                 return Err(NotHolder::ProofNotAllowed);
             }
             Proof::OwnerToken { caller, owner, token } => {
-                let lease = self.books.lease(resource, *token);
+                let lease = self.store.lease(resource, *token);
                 lease.filter(|lease| lease.terms.owner == *owner && lease.terms.request.is_of(caller))
             }
         };
@@ -37,7 +37,7 @@ impl LockTable {
             Proof::LeaseId(lease_id) => (OutcomeKey::Lease(hash_of_lease(*lease_id)), None),
             Proof::OwnerToken { caller, token, .. } => (OutcomeKey::Token(*token), Some(caller)),
         };
-        let outcomes = self.books.outcomes(key).filter(|outcome| outcome.is_for(resource));
+        let outcomes = self.store.outcomes(key).filter(|outcome| outcome.is_for(resource));
         let own = outcomes.filter(|outcome| caller.is_none_or(|caller| outcome.request.is_of(caller)));
         match own.max_by_key(OutcomeRecord::recency).map(|outcome| outcome.end) {
             Some(RequestEnd::Lease { how, .. }) => NotHolder::Ended(how),

@@ -88,8 +88,10 @@ impl Waiter {
     pub(crate) fn due(&self) -> ClusterTime {
         match self.attachment {
             Attachment::Attached { .. } => self.until,
-            #[cfg(kunci_plants)]
-            Attachment::Detached { .. } if crate::planted::is(crate::planted::Bug::WaitersStay) => self.until,
+            #[cfg(kunci_inject)]
+            Attachment::Detached { .. } if crate::injected::is(crate::injected::Bug::WaitersStay) => {
+                self.until
+            }
             Attachment::Detached { until } => until.min(self.until),
         }
     }

@@ -118,8 +118,8 @@ impl RequestDigest {
 /// Calls `with` with the text of a key.
 fn with_text<T>(caller: &Caller, request_id: &RequestId, with: impl FnOnce(&[u8]) -> T) -> T {
     let name = caller.name();
-    #[cfg(kunci_plants)]
-    let name = crate::planted::name_in_requests(name);
+    #[cfg(kunci_inject)]
+    let name = crate::injected::name_in_requests(name);
     let parts = [&[kind_of(caller)], name.as_bytes(), &[SEPARATOR as u8], request_id.as_str().as_bytes()];
     let (mut text, mut length) = ([0; SHORT_BYTES_MAX], 0);
     for part in parts {

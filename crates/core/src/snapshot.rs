@@ -3,7 +3,6 @@
 //! Owns: which bytes equal states have. Never: a file, a checksum (see the replica).
 
 use crate::access::AccessState;
-use crate::books::{BookRecords, Books};
 use crate::codec::access::{changes_of, read_change, write_change};
 use crate::codec::head::{read_head, write_head};
 use crate::codec::key_record::{read_key, read_session, write_key, write_session};
@@ -16,6 +15,7 @@ use crate::holding::Holding;
 use crate::key::record::{KeyRecord, SessionRecord};
 use crate::outcome::OutcomeQueue;
 use crate::request::Waiter;
+use crate::store::{BookRecords, RecordStore};
 use crate::table::LockTable;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -56,13 +56,13 @@ impl LockTable {
         Snapshot {
             head: self.head.clone(),
             access: self.access.clone(),
-            records: self.books.records().clone(),
+            records: self.store.records().clone(),
             counts: self.record_counts(),
         }
     }
 
     fn record_counts(&self) -> RecordCounts {
-        let (index, outcomes) = (self.books.index(), self.books.records().outcomes.len());
+        let (index, outcomes) = (self.store.index(), self.store.records().outcomes.len());
         let [deadlines, waits, outcomes] =
             [index.deadlines.len(), index.waits.len(), outcomes].map(|count| count as u64);
         [self.access.len(), deadlines, waits, outcomes, self.session_count(), self.key_count()]
@@ -127,8 +127,11 @@ impl Snapshot {
     /// # Panics
     /// When one is broken.
     pub fn check(&self) {
-        let table =
-            LockTable::of(self.head.clone(), self.access.clone(), Books::without_outcomes(&self.records));
+        let table = LockTable::of(
+            self.head.clone(),
+            self.access.clone(),
+            RecordStore::without_outcomes(&self.records),
+        );
         table.check_resources();
     }
 
@@ -190,7 +193,7 @@ impl Restore {
                         WAITERS => table.restore_waiter(read_waiter(&mut reader)?)?,
                         SESSIONS => table.restore_session(read_session(&mut reader)?)?,
                         KEYS => table.restore_key(read_key(&mut reader)?)?,
-                        _ => table.books.push_outcome(read_outcome(&mut reader)?),
+                        _ => table.store.push_outcome(read_outcome(&mut reader)?),
                     }
                 }
             }
@@ -224,7 +227,7 @@ impl Restore {
 impl LockTable {
     fn restore_holding(&mut self, holding: &Holding) -> Result<(), DecodeError> {
         let others =
-            holding.terms.locks.resources().iter().filter_map(|resource| self.books.occupants(resource));
+            holding.terms.locks.resources().iter().filter_map(|resource| self.store.occupants(resource));
         if others
             .map(|occupants| occupants.holdings()?.iter().next_back())
             .any(|newest| newest.is_none_or(|newest| newest.token >= holding.token))
@@ -242,29 +245,29 @@ impl LockTable {
     }
 
     fn restore_session(&mut self, session: SessionRecord) -> Result<(), DecodeError> {
-        if self.books.session(session.id).is_some() {
+        if self.store.session(session.id).is_some() {
             return Err(DecodeError::Meaningless {
                 what: "a second session of one id",
                 found: session.id.get(),
             });
         }
-        self.books.set_session(session.id, Some(session));
+        self.store.set_session(session.id, Some(session));
         Ok(())
     }
 
     fn restore_key(&mut self, key: KeyRecord) -> Result<(), DecodeError> {
-        if self.books.occupants(&key.name).is_some() {
+        if self.store.occupants(&key.name).is_some() {
             return Err(DecodeError::Meaningless {
                 what: "a key whose name is taken",
                 found: key.token.get(),
             });
         }
-        self.books.set_key(&key.name.clone(), Some(&Arc::new(key)));
+        self.store.set_key(&key.name.clone(), Some(&Arc::new(key)));
         Ok(())
     }
 
     fn restore_waiter(&mut self, waiter: Waiter) -> Result<(), DecodeError> {
-        if self.books.request(&waiter.terms.request).is_some() {
+        if self.store.request(&waiter.terms.request).is_some() {
             return Err(DecodeError::Meaningless {
                 what: "a second place of one request",
                 found: waiter.place.get(),
@@ -286,5 +289,5 @@ fn read_beginning(reader: &mut ByteReader<'_>) -> Result<(LockTable, RecordCount
     for count in &mut counts {
         *count = reader.u64("number of records")?;
     }
-    Ok((LockTable::of(head, access, Books::default()), counts))
+    Ok((LockTable::of(head, access, RecordStore::default()), counts))
 }

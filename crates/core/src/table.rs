@@ -1,10 +1,10 @@
 //! The lock table: all state. `apply` changes it, and `view` reads it.
 
 use crate::access::AccessState;
-use crate::books::Books;
 use crate::budget::DUE_PER_ENTRY_MAX;
 use crate::closure::ClosureMap;
 use crate::head::Head;
+use crate::store::RecordStore;
 use kunci_types::{ClusterTime, FencingToken, LeaseEnd, Policy, Revision};
 
 /// The feature level of this release: it knows every command up to it.
@@ -22,7 +22,7 @@ pub const FEATURE_LEVEL_FIRST: u32 = 1;
 pub struct LockTable {
     pub(crate) head: Head,
     pub(crate) access: AccessState,
-    pub(crate) books: Books,
+    pub(crate) store: RecordStore,
     /// [`DUE_PER_ENTRY_MAX`], but for tests.
     pub(crate) due_max: usize,
     /// `None`, but for tests: see [`LockTable::set_forced_end`].
@@ -54,11 +54,11 @@ impl LockTable {
             policy: Policy::default(),
             policy_revision: Revision::ZERO,
         };
-        Self::of(head, AccessState::default(), Books::default())
+        Self::of(head, AccessState::default(), RecordStore::default())
     }
 
-    pub(crate) fn of(head: Head, access: AccessState, books: Books) -> Self {
-        Self { head, access, books, due_max: DUE_PER_ENTRY_MAX, forced_end: None }
+    pub(crate) fn of(head: Head, access: AccessState, store: RecordStore) -> Self {
+        Self { head, access, store, due_max: DUE_PER_ENTRY_MAX, forced_end: None }
     }
 
     /// The cluster time of the last applied entry.

@@ -4,11 +4,11 @@
 //! All queues have their waiters in one order, that of their places. So the earliest attached waiter is first in all its
 //! queues, and requests for several resources neither deadlock nor starve.
 
-use crate::books::Queue;
 use crate::holding::{Holdings, Occupants};
 use crate::reply::{HeldBy, Obstacle};
 use crate::request::Waiter;
 use crate::request_key::RequestKey;
+use crate::store::Queue;
 use crate::table::LockTable;
 use crate::view::{HeldView, View};
 use kunci_types::{LockMode, LockSet, ResourceName};
@@ -22,16 +22,16 @@ impl LockTable {
     ) -> Option<&'a ResourceName> {
         let holders_max = self.head.policy.holders_per_resource_max;
         let fits = |resource| {
-            self.books.occupants(resource).is_none_or(|occupants| {
+            self.store.occupants(resource).is_none_or(|occupants| {
                 occupants.holdings().is_some_and(|holdings| holdings.fits(locks.mode(), holders_max))
             })
         };
         let is_first =
-            |resource| self.books.queue(resource).and_then(Queue::head).is_none_or(|head| head == request);
+            |resource| self.store.queue(resource).and_then(Queue::head).is_none_or(|head| head == request);
         let is_open = |resource| self.head.closures.over(resource).is_none();
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         let (is_first, is_open) = (
-            |resource| is_first(resource) || crate::planted::barges(locks.mode()),
+            |resource| is_first(resource) || crate::injected::barges(locks.mode()),
             |resource| is_open(resource) || self.ignores_closures(request),
         );
         locks.resources().iter().find(|resource| !(fits(resource) && is_first(resource) && is_open(resource)))
@@ -39,14 +39,14 @@ impl LockTable {
 
     /// The first attached waiter of a queue, if it can have all its resources now.
     pub(crate) fn next_in_turn(&self, queue: &Queue) -> Option<&Waiter> {
-        let waiter = self.books.waiter(queue.head()?)?;
+        let waiter = self.store.waiter(queue.head()?)?;
         self.first_blocked(&waiter.terms.request, &waiter.terms.locks).is_none().then_some(waiter)
     }
 
     /// Whether a key may be created. One that takes the place of a key passes the queue, as a transfer does.
     pub(crate) fn has_room_for_key(&self, name: &ResourceName) -> bool {
-        let is_free = match self.books.occupants(name) {
-            None => self.books.queue(name).and_then(Queue::head).is_none(),
+        let is_free = match self.store.occupants(name) {
+            None => self.store.queue(name).and_then(Queue::head).is_none(),
             Some(Occupants::Key(_)) => true,
             Some(Occupants::Leases(_)) => false,
         };
@@ -58,8 +58,8 @@ impl LockTable {
         if locks.mode().is_exclusive() {
             return None;
         }
-        let held = self.books.holdings(locks.first()).map(Holdings::mode).filter(|mode| !mode.is_exclusive());
-        let in_force = held.or_else(|| self.books.queue(locks.first())?.joint_modes.values().next().copied());
+        let held = self.store.holdings(locks.first()).map(Holdings::mode).filter(|mode| !mode.is_exclusive());
+        let in_force = held.or_else(|| self.store.queue(locks.first())?.joint_modes.values().next().copied());
         in_force.filter(|in_force| !in_force.goes_with(locks.mode()))
     }
 }
@@ -67,11 +67,11 @@ impl LockTable {
 impl View<'_> {
     /// What a try is told of a resource that is blocked.
     pub(crate) fn obstacle(&self, resource: &ResourceName) -> Obstacle {
-        let (now, queue_length) = (self.now(), self.books.queue_length(resource));
+        let (now, queue_length) = (self.now(), self.store.queue_length(resource));
         if let Some(closure) = self.head.closures.over(resource) {
             return Obstacle::Closed(closure.seen_at(now));
         }
-        let Some(occupants) = self.books.occupants(resource) else {
+        let Some(occupants) = self.store.occupants(resource) else {
             return Obstacle::WaitersAhead { queue_length };
         };
         self.holder_of(occupants, queue_length).map_or_else(

@@ -118,21 +118,21 @@ impl<'a> View<'a> {
 
     /// The state of `resource`; a free one is an answer too.
     pub fn status(&self, resource: &ResourceName) -> ResourceStatus {
-        self.status_of(resource, self.books.occupants(resource), self.books.queue_length(resource))
+        self.status_of(resource, self.store.occupants(resource), self.store.queue_length(resource))
     }
 
     /// The key or the current leases of `resource`, the oldest first; at most `limit`.
     pub fn holders(&self, resource: &ResourceName, limit: usize) -> Vec<HeldView> {
-        let key = self.books.key(resource).map(|key| self.held_key(key));
-        let holdings = self.books.holdings(resource).into_iter().flat_map(Holdings::iter);
+        let key = self.store.key(resource).map(|key| self.held_key(key));
+        let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
         holdings.filter_map(|holding| self.held_view(holding)).chain(key).take(limit).collect()
     }
 
     /// The waiters of `resource`, in order of place.
     pub fn queue(&self, resource: &ResourceName) -> Vec<WaiterView> {
-        let requests = self.books.queue(resource).into_iter().flat_map(|queue| queue.all.values());
+        let requests = self.store.queue(resource).into_iter().flat_map(|queue| queue.all.values());
         (1..)
-            .zip(requests.filter_map(|request| self.books.waiter(request)))
+            .zip(requests.filter_map(|request| self.store.waiter(request)))
             .map(|(position, waiter)| WaiterView {
                 owner: waiter.terms.owner.clone(),
                 mode: waiter.terms.locks.mode(),
@@ -150,8 +150,8 @@ impl<'a> View<'a> {
     pub fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Vec<ListedResource> {
         // A bound by text: the next name after `after` may not exist, so it is compared, not looked up.
         let from = after.filter(|after| *after >= prefix).unwrap_or(prefix);
-        let held = self.books.records().occupied_from(from);
-        let queues = self.books.index().queues.range(ResourceName::from_log(from)..);
+        let held = self.store.records().occupied_from(from);
+        let queues = self.store.index().queues.range(ResourceName::from_log(from)..);
         merge(held.peekable(), queues.map(|(name, queue)| (name, queue.all.len() as u64)).peekable())
             .skip_while(|(name, ..)| after == Some(name.as_str()))
             .take_while(|(name, ..)| name.as_str().starts_with(prefix))
@@ -168,7 +168,7 @@ impl<'a> View<'a> {
         // No entry is applied meanwhile, so only `limit` resources are kept and compared. The shortest queue is on top
         // of the heap.
         let mut hottest: BinaryHeap<(Reverse<usize>, &ResourceName)> = BinaryHeap::new();
-        for (name, queue) in &self.books.index().queues {
+        for (name, queue) in &self.store.index().queues {
             let next = (Reverse(queue.all.len()), name);
             if hottest.len() < limit {
                 hottest.push(next);
@@ -185,10 +185,10 @@ impl<'a> View<'a> {
     /// holder that is shown is the one that ends first.
     pub fn expiring(&self, limit: usize) -> Vec<ListedResource> {
         let mut seen = BTreeSet::new();
-        let deadlines = self.books.index().deadlines.iter().take(limit);
+        let deadlines = self.store.index().deadlines.iter().take(limit);
         deadlines
             .flat_map(|((_, token), resource)| {
-                let holding = self.books.holding(resource, *token);
+                let holding = self.store.holding(resource, *token);
                 let names =
                     holding.map_or(slice::from_ref(resource), |holding| holding.terms.locks.resources());
                 names.iter().map(move |name| (name, holding))
@@ -271,16 +271,16 @@ impl LockTable {
 
     /// The leases and keys of `caller`, each by its first resource and its token; at most `limit`. Looks at all there are.
     pub fn held_by(&self, caller: &CallerName, limit: usize) -> Vec<(ResourceName, FencingToken)> {
-        let leases = self.books.records().all_holdings().filter(|holding| holding.lease().is_some());
+        let leases = self.store.records().all_holdings().filter(|holding| holding.lease().is_some());
         let own = leases.filter(|holding| holding.terms.request.proven_caller() == Some(caller.as_str()));
-        let keys = self.books.records().all_keys().filter(|key| key.origin.caller.as_ref() == Some(caller));
+        let keys = self.store.records().all_keys().filter(|key| key.origin.caller.as_ref() == Some(caller));
         let own = own.map(|holding| (holding.terms.locks.first().clone(), holding.token));
         own.chain(keys.map(|key| (key.name.clone(), key.token))).take(limit).collect()
     }
 
     /// Whether a request is remembered: it waits, was granted, or ended within the retry window.
     pub fn remembers(&self, request: &RequestKey) -> bool {
-        self.books.request(request).is_some() || self.books.outcome(request).is_some()
+        self.store.request(request).is_some() || self.store.outcome(request).is_some()
     }
 
     /// Who may do what.
@@ -310,43 +310,43 @@ impl LockTable {
 
     /// How many leases are current; one of several resources counts for each.
     pub fn held_count(&self) -> u64 {
-        self.books.index().usage.held.iter().sum()
+        self.store.index().usage.held.iter().sum()
     }
 
     /// How many of them have this mode.
     pub fn held_count_of(&self, mode: ModeName) -> u64 {
-        self.books.index().usage.held[mode as usize]
+        self.store.index().usage.held[mode as usize]
     }
 
     /// How many keys there are.
     pub fn key_count(&self) -> u64 {
-        self.books.index().usage.keys
+        self.store.index().usage.keys
     }
 
     /// How many sessions there are.
     pub fn session_count(&self) -> u64 {
-        self.books.index().usage.sessions.total
+        self.store.index().usage.sessions.total
     }
 
     /// How many requests wait; one for several resources counts for each.
     pub fn waiter_count(&self) -> u64 {
-        self.books.index().usage.waiters.total
+        self.store.index().usage.waiters.total
     }
 
     /// How many resources are waited for.
     pub fn contended_count(&self) -> u64 {
-        self.books.index().queues.len() as u64
+        self.store.index().queues.len() as u64
     }
 
     /// How many requests are remembered, ended or not.
     pub fn request_count(&self) -> u64 {
-        let records = self.books.records();
+        let records = self.store.records();
         (records.requests.len() + records.outcomes.len()) as u64
     }
 
     /// How much of the policy's `state_bytes_max` is in use.
     pub fn state_bytes(&self) -> u64 {
-        self.books.index().usage.state.total
+        self.store.index().usage.state.total
     }
 }
 

@@ -1,11 +1,11 @@
 //! What happens to a waiter other than its grant. A hand-off must follow each: the waiter may have held others up.
 
-use crate::books::RequestState;
 use crate::effects::Effects;
 use crate::event::{ResourceChange, Span, SpanOf};
 use crate::outcome::{OutcomeRecord, RequestEnd};
 use crate::reply::{AcquireReply, Repeated, WaitEnd};
 use crate::request::{Attachment, RequestRecord, Returnable, Waiter};
+use crate::store::RequestState;
 use crate::table::LockTable;
 use alloc::boxed::Box;
 use kunci_types::ClusterTime;
@@ -28,7 +28,7 @@ impl WaitFailure {
 impl LockTable {
     pub(crate) fn put_waiter(&mut self, waiter: Waiter) {
         let request = waiter.terms.request.clone();
-        self.books.set_request(&request, RequestState::Current(RequestRecord::Waiting(Box::new(waiter))));
+        self.store.set_request(&request, RequestState::Current(RequestRecord::Waiting(Box::new(waiter))));
     }
 
     /// Takes a waiter out of its queues without a grant, remembers that, and tells its open call.
@@ -49,7 +49,7 @@ impl LockTable {
             (Returnable::No, None) => RequestState::Forgotten,
             (Returnable::Yes, _) | (_, Some(_)) => RequestState::Ended(OutcomeRecord::of(terms, now, end)),
         };
-        self.books.set_request(&terms.request, state);
+        self.store.set_request(&terms.request, state);
         if let Some(attempt) = waiter.attempt() {
             effects.answer(attempt, AcquireReply::Refused(end.refusal(Repeated::No)), self.head.revision);
         }

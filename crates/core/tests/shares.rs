@@ -11,12 +11,12 @@ use kunci_types::{
 use std::net::IpAddr;
 
 /// A table with this policy, and how many commands it has had.
-struct World {
+struct Fixture {
     table: LockTable,
     count: u64,
 }
 
-impl World {
+impl Fixture {
     fn with(policy: Policy) -> Self {
         let mut table = LockTable::new();
         let set = Command::SetPolicy(SetPolicy { replaces: Revision::ZERO, policy });
@@ -81,25 +81,25 @@ const OTHER: &str = "10.0.0.2";
 /// Cancels with request ids that nobody uses cost nothing to send: they are remembered up to a small number of their own.
 #[test]
 fn cancels_of_unknown_requests_take_no_room_from_requests() {
-    let mut world = World::with(Policy { state_bytes_max: 64 * 1_280, ..Policy::default() });
-    let cancels: Vec<Reply> = (0..1_000).map(|_| world.cancel(FLOOD)).collect();
+    let mut fixture = Fixture::with(Policy { state_bytes_max: 64 * 1_280, ..Policy::default() });
+    let cancels: Vec<Reply> = (0..1_000).map(|_| fixture.cancel(FLOOD)).collect();
     let refused = Reply::Cancel(CancelReply::OverLimit(OverLimit::CancelBytes { max: 1_280 }));
     assert_eq!(cancels.iter().filter(|reply| **reply != refused).count(), 5);
-    assert_eq!(world.table.request_count(), 5);
-    assert!(matches!(world.cancel(OTHER), Reply::Cancel(CancelReply::Cancelled(_))));
+    assert_eq!(fixture.table.request_count(), 5);
+    assert!(matches!(fixture.cancel(OTHER), Reply::Cancel(CancelReply::Cancelled(_))));
     for from in [FLOOD, OTHER] {
-        assert_eq!((0..15).filter_map(|_| world.acquire(from, None).err()).count(), 0, "{from}");
+        assert_eq!((0..15).filter_map(|_| fixture.acquire(from, None).err()).count(), 0, "{from}");
     }
-    world.table.check();
+    fixture.table.check();
 }
 
 /// One address with a namespace for each request, as much as it can: others find half of everything free.
 #[test]
 fn one_address_leaves_half_of_leases_waiters_and_bytes_to_others() {
-    let few = |policy| World::with(policy);
+    let few = |policy| Fixture::with(policy);
     let default = Policy::default();
-    let fill = |world: &mut World, from: &str, resource: Option<&str>| {
-        (0..100).take_while(|_| world.acquire(from, resource).is_ok()).count()
+    let fill = |fixture: &mut Fixture, from: &str, resource: Option<&str>| {
+        (0..100).take_while(|_| fixture.acquire(from, resource).is_ok()).count()
     };
     let mut leases = few(Policy { leases_max: 40, ..default.clone() });
     assert_eq!(fill(&mut leases, FLOOD, None), 20);
@@ -125,9 +125,9 @@ fn one_address_leaves_half_of_leases_waiters_and_bytes_to_others() {
 /// Whoever has an IPv6 address has the other 2^64 of its network too.
 #[test]
 fn addresses_of_one_ipv6_network_are_one_client() {
-    let mut world = World::with(Policy { leases_max: 40, ..Policy::default() });
+    let mut fixture = Fixture::with(Policy { leases_max: 40, ..Policy::default() });
     let taken =
-        (0..100).take_while(|last| world.acquire(&format!("2001:db8::{last:x}"), None).is_ok()).count();
+        (0..100).take_while(|last| fixture.acquire(&format!("2001:db8::{last:x}"), None).is_ok()).count();
     assert_eq!(taken, 20);
-    assert_eq!(world.acquire("2001:db8:0:1::1", None), Ok(()));
+    assert_eq!(fixture.acquire("2001:db8:0:1::1", None), Ok(()));
 }

@@ -35,7 +35,7 @@ pub(crate) enum MachineState {
 /// The clocks as they were at one instant of the world, and how fast they go since.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clocks {
-    world: Instant,
+    fixture: Instant,
     monotonic: Instant,
     raw: Instant,
     boot: Instant,
@@ -47,20 +47,20 @@ pub(crate) struct Clocks {
     /// How much faster than that a time daemon lets the clocks go that it can reach.
     slew_ppm: i32,
     state: MachineState,
-    /// The time that the wall clock has missed, up to `world`.
+    /// The time that the wall clock has missed, up to `fixture`.
     frozen_for: Duration,
 }
 
 impl Clocks {
     /// Clocks that begin at the world's time and run at its rate. The wall clock shows `date`.
-    pub(crate) fn start(world: Instant, date: SystemTime) -> Self {
+    pub(crate) fn start(fixture: Instant, date: SystemTime) -> Self {
         Self {
-            world,
-            monotonic: world,
-            raw: world,
-            boot: world,
-            wall: world,
-            date: (world, date),
+            fixture,
+            monotonic: fixture,
+            raw: fixture,
+            boot: fixture,
+            wall: fixture,
+            date: (fixture, date),
             rate_ppm: 0,
             slew_ppm: 0,
             state: MachineState::Runs,
@@ -68,45 +68,45 @@ impl Clocks {
         }
     }
 
-    /// What the clock shows at the world's time `world`.
-    pub(crate) fn at(&self, world: Instant, which: ClockKind) -> Instant {
+    /// What the clock shows at the world's time `fixture`.
+    pub(crate) fn at(&self, fixture: Instant, which: ClockKind) -> Instant {
         if self.stands_still(which) {
             return self.marked(which);
         }
-        let passed = nanos(world.saturating_duration_since(self.world));
+        let passed = nanos(fixture.saturating_duration_since(self.fixture));
         self.marked(which) + duration(passed * self.rate(which) / MILLION).unwrap_or(Duration::MAX)
     }
 
     /// The world's time at which the clock will show `local`, if its rate stays and no suspend follows. `None` when
     /// that is too far away to be represented.
-    pub(crate) fn when(&self, world: Instant, local: Instant, which: ClockKind) -> Option<Instant> {
-        let from = if self.stands_still(which) { world } else { self.world };
+    pub(crate) fn when(&self, fixture: Instant, local: Instant, which: ClockKind) -> Option<Instant> {
+        let from = if self.stands_still(which) { fixture } else { self.fixture };
         let wait = nanos(local.saturating_duration_since(self.marked(which))) * MILLION;
         let rate = self.rate(which);
         from.checked_add(duration((wait + rate - 1) / rate)?)
     }
 
-    pub(crate) fn set_rate(&mut self, world: Instant, rate_ppm: i32) {
-        self.mark(world);
+    pub(crate) fn set_rate(&mut self, fixture: Instant, rate_ppm: i32) {
+        self.mark(fixture);
         self.rate_ppm = rate_ppm;
     }
 
-    pub(crate) fn set_slew(&mut self, world: Instant, slew_ppm: i32) {
-        self.mark(world);
+    pub(crate) fn set_slew(&mut self, fixture: Instant, slew_ppm: i32) {
+        self.mark(fixture);
         self.slew_ppm = slew_ppm;
     }
 
     /// The wall clock catches up with the time for which the machine was frozen, in one step.
-    pub(crate) fn set_state(&mut self, world: Instant, state: MachineState) {
-        self.mark(world);
+    pub(crate) fn set_state(&mut self, fixture: Instant, state: MachineState) {
+        self.mark(fixture);
         self.wall += std::mem::take(&mut self.frozen_for);
         self.state = state;
     }
 
-    /// What the wall clock shows at the world's time `world`.
-    pub(crate) fn date_at(&self, world: Instant) -> SystemTime {
+    /// What the wall clock shows at the world's time `fixture`.
+    pub(crate) fn date_at(&self, fixture: Instant) -> SystemTime {
         let (since, date) = self.date;
-        date.checked_add(self.at(world, ClockKind::Wall).saturating_duration_since(since)).unwrap_or(date)
+        date.checked_add(self.at(fixture, ClockKind::Wall).saturating_duration_since(since)).unwrap_or(date)
     }
 
     /// A step to a date that can't be represented is left out.
@@ -115,14 +115,14 @@ impl Clocks {
         self.date.1 = if by_ms < 0 { date.checked_sub(step) } else { date.checked_add(step) }.unwrap_or(date);
     }
 
-    fn mark(&mut self, world: Instant) {
+    fn mark(&mut self, fixture: Instant) {
         let shown = [ClockKind::Monotonic, ClockKind::Raw, ClockKind::Boot, ClockKind::Wall]
-            .map(|which| self.at(world, which));
+            .map(|which| self.at(fixture, which));
         [self.monotonic, self.raw, self.boot, self.wall] = shown;
         if self.state == MachineState::Frozen {
-            self.frozen_for += world.saturating_duration_since(self.world);
+            self.frozen_for += fixture.saturating_duration_since(self.fixture);
         }
-        self.world = world;
+        self.fixture = fixture;
     }
 
     fn marked(&self, which: ClockKind) -> Instant {
@@ -170,34 +170,34 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_clock_errs_by_its_rate_and_no_more() {
-        let world = Instant::now();
-        let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
-        clocks.set_rate(world, 500);
-        let shown = clocks.at(world + HOUR, ClockKind::Monotonic);
-        assert_eq!(shown - world, HOUR + Duration::from_millis(1_800));
-        clocks.set_rate(world + HOUR, -500);
-        assert_eq!(clocks.at(world + HOUR, ClockKind::Monotonic), shown);
-        assert_eq!(clocks.at(world + HOUR * 2, ClockKind::Monotonic) - world, HOUR * 2);
+        let fixture = Instant::now();
+        let mut clocks = Clocks::start(fixture, SystemTime::UNIX_EPOCH);
+        clocks.set_rate(fixture, 500);
+        let shown = clocks.at(fixture + HOUR, ClockKind::Monotonic);
+        assert_eq!(shown - fixture, HOUR + Duration::from_millis(1_800));
+        clocks.set_rate(fixture + HOUR, -500);
+        assert_eq!(clocks.at(fixture + HOUR, ClockKind::Monotonic), shown);
+        assert_eq!(clocks.at(fixture + HOUR * 2, ClockKind::Monotonic) - fixture, HOUR * 2);
     }
 
     #[tokio::test(start_paused = true)]
     async fn only_the_boot_clock_goes_on_during_suspend() {
-        let world = Instant::now();
-        let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
-        clocks.set_state(world + HOUR, MachineState::Suspended);
-        clocks.set_state(world + HOUR * 3, MachineState::Runs);
-        assert_eq!(clocks.at(world + HOUR * 4, ClockKind::Monotonic) - world, HOUR * 2);
-        assert_eq!(clocks.at(world + HOUR * 4, ClockKind::Boot) - world, HOUR * 4);
+        let fixture = Instant::now();
+        let mut clocks = Clocks::start(fixture, SystemTime::UNIX_EPOCH);
+        clocks.set_state(fixture + HOUR, MachineState::Suspended);
+        clocks.set_state(fixture + HOUR * 3, MachineState::Runs);
+        assert_eq!(clocks.at(fixture + HOUR * 4, ClockKind::Monotonic) - fixture, HOUR * 2);
+        assert_eq!(clocks.at(fixture + HOUR * 4, ClockKind::Boot) - fixture, HOUR * 4);
     }
 
     /// Chrony catches up by 83,000 ppm in either direction.
     #[tokio::test(start_paused = true)]
     async fn a_time_daemon_reaches_all_but_the_raw_clock() {
-        let world = Instant::now();
+        let fixture = Instant::now();
         for (slew_ppm, monotonic_s, boot_s) in [(100_000, 3_960, 3_960), (-100_000, 3_240, 3_600)] {
-            let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
-            clocks.set_slew(world, slew_ppm);
-            let shown = |which| (clocks.at(world + HOUR, which) - world).as_secs();
+            let mut clocks = Clocks::start(fixture, SystemTime::UNIX_EPOCH);
+            clocks.set_slew(fixture, slew_ppm);
+            let shown = |which| (clocks.at(fixture + HOUR, which) - fixture).as_secs();
             assert_eq!(shown(ClockKind::Raw), 3_600);
             assert_eq!(shown(ClockKind::Monotonic), monotonic_s);
             assert_eq!(shown(ClockKind::Boot), boot_s);
@@ -206,15 +206,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_clock_shows_a_time_when_it_said_it_would_and_not_before() {
-        let world = Instant::now();
+        let fixture = Instant::now();
         for rate_ppm in [-2_000_000, -999_999, -500, -1, 0, 1, 333, 500, 100_000, i32::MAX] {
-            let mut clocks = Clocks::start(world, SystemTime::UNIX_EPOCH);
-            clocks.set_rate(world, rate_ppm);
+            let mut clocks = Clocks::start(fixture, SystemTime::UNIX_EPOCH);
+            clocks.set_rate(fixture, rate_ppm);
             for nanos in [0, 1, 7, 1_000_003, 86_400_000_000_001] {
-                let local = world + Duration::from_nanos(nanos);
-                let when = clocks.when(world, local, ClockKind::Boot).unwrap();
+                let local = fixture + Duration::from_nanos(nanos);
+                let when = clocks.when(fixture, local, ClockKind::Boot).unwrap();
                 assert!(clocks.at(when, ClockKind::Boot) >= local, "{rate_ppm} {nanos}");
-                if when > world {
+                if when > fixture {
                     let before = when - Duration::from_nanos(1);
                     assert!(clocks.at(before, ClockKind::Boot) < local, "{rate_ppm} {nanos}");
                 }

@@ -108,7 +108,7 @@ impl Sleep {
     }
 
     fn new(deadline: Instant, by: Option<(Process, ClockKind)>) -> Self {
-        Self { sleep: tokio::time::sleep_until(in_world(by.as_ref(), deadline)), deadline, by }
+        Self { sleep: tokio::time::sleep_until(in_fixture(by.as_ref(), deadline)), deadline, by }
     }
 
     /// When it rings, by its process's clock.
@@ -125,15 +125,15 @@ impl Sleep {
     pub fn reset(self: Pin<&mut Self>, deadline: Instant) {
         let this = self.project();
         *this.deadline = deadline;
-        this.sleep.reset(in_world(this.by.as_ref(), deadline));
+        this.sleep.reset(in_fixture(this.by.as_ref(), deadline));
     }
 }
 
 /// The world's time when the clock will show `deadline`.
-fn in_world(by: Option<&(Process, ClockKind)>, deadline: Instant) -> Instant {
+fn in_fixture(by: Option<&(Process, ClockKind)>, deadline: Instant) -> Instant {
     let Some((process, which)) = by else { return deadline };
-    let world = Instant::now();
-    process.clocks().when(world, deadline, *which).unwrap_or(world + FAR)
+    let fixture = Instant::now();
+    process.clocks().when(fixture, deadline, *which).unwrap_or(fixture + FAR)
 }
 
 impl Future for Sleep {
@@ -145,11 +145,11 @@ impl Future for Sleep {
             ready!(this.sleep.as_mut().poll(context));
             let Some((process, which)) = this.by.as_ref() else { return Poll::Ready(()) };
             // The clock may have stopped or slowed down since the timer was set.
-            let (clocks, world) = (*process.clocks(), Instant::now());
-            if clocks.at(world, *which) >= *this.deadline {
+            let (clocks, fixture) = (*process.clocks(), Instant::now());
+            if clocks.at(fixture, *which) >= *this.deadline {
                 return Poll::Ready(());
             }
-            let when = clocks.when(world, *this.deadline, *which).unwrap_or(world + FAR);
+            let when = clocks.when(fixture, *this.deadline, *which).unwrap_or(fixture + FAR);
             this.sleep.as_mut().reset(when);
         }
     }

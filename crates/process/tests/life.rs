@@ -388,7 +388,7 @@ async fn thousands_of_kills_leave_nothing_behind() {
 /// The same tasks, pauses and kills give the same order of events, whatever the timers of several processes do.
 #[test]
 fn the_same_world_twice_goes_the_same_way() {
-    fn world() -> Vec<String> {
+    fn fixture() -> Vec<String> {
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let book = EventLog::default();
@@ -417,9 +417,9 @@ fn the_same_world_twice_goes_the_same_way() {
         });
         book.take()
     }
-    let first = world();
+    let first = fixture();
     assert!(first.len() > 300);
-    assert_eq!(first, world());
+    assert_eq!(first, fixture());
 }
 
 /// A future that never gives way must not keep its own time from ending, as in tokio.

@@ -17,7 +17,7 @@ fn near(found: Duration, expected: Duration) -> bool {
 /// Case C29: two machines' clocks drift apart, and each one's timers go by its own.
 #[tokio::test(start_paused = true)]
 async fn a_process_sees_and_sleeps_by_its_own_clock() {
-    let world = Instant::now();
+    let fixture = Instant::now();
     for (rate_ppm, took_ms) in [(0, 3_600_000), (500, 3_598_201), (-500, 3_601_801), (100_000, 3_272_728)] {
         let process = Process::new("one");
         process.set_rate(rate_ppm);
@@ -30,7 +30,7 @@ async fn a_process_sees_and_sleeps_by_its_own_clock() {
         assert!(near(seen.await.unwrap(), HOUR), "{rate_ppm}");
         assert!(near(begin.elapsed(), Duration::from_millis(took_ms)), "{rate_ppm}: {:?}", begin.elapsed());
     }
-    assert!(world.elapsed() > HOUR * 3);
+    assert!(fixture.elapsed() > HOUR * 3);
 }
 
 #[tokio::test(start_paused = true)]

@@ -84,8 +84,8 @@ impl Leadership {
         let (deadline, committed) =
             self.machine.view(|state| (state.table.next_deadline(), state.table.now()));
         let behind = now.ms_since(committed) >= TIME_COMMITTED_EVERY_MS;
-        #[cfg(kunci_plants)]
-        let deadline = crate::planted::looked_after(deadline);
+        #[cfg(kunci_inject)]
+        let deadline = crate::injected::looked_after(deadline);
         if deadline.is_some_and(|deadline| deadline <= now || behind) {
             // If one is asked for already, it serves both.
             self.time_is_due.notify_one();

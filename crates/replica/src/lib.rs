@@ -23,14 +23,13 @@ pub mod fuzzing {
 
 mod agreement;
 mod config;
-mod duties;
+#[cfg(kunci_inject)]
+pub mod injected;
 mod lead;
 mod leadership;
 mod log_answer;
 mod members;
 mod open;
-#[cfg(kunci_plants)]
-pub mod planted;
 mod priority;
 mod quorum;
 mod readings;
@@ -40,6 +39,7 @@ mod requests;
 mod state_machine;
 mod status;
 mod storage;
+mod tasks;
 mod test_replica;
 
 pub use config::{AgreementSettings, BatchLimits, OpenError, PrioritySettings, ReplicaConfig};

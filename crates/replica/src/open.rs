@@ -153,7 +153,7 @@ async fn build(
         leadership: Arc::new(Leadership::new(Arc::clone(&machine), identity.token_floor)),
         log_length: LogLength::new(&config, Arc::clone(&machine), snapshots.clone(), disk.clone()),
         machine,
-        duties: Arc::default(),
+        tasks: Arc::default(),
         dialer: endpoint.dialer(me, roster.clone()),
         roster,
         member_health: Arc::default(),
@@ -162,12 +162,12 @@ async fn build(
         snapshots,
     });
     let log_watch = log.watch();
-    let incoming = IncomingConnections { members: members_here, calls, stop: parts.duties.stopped.clone() };
+    let incoming = IncomingConnections { members: members_here, calls, stop: parts.tasks.stopped.clone() };
     let inputs =
         AgreementInputs { parts: Arc::clone(&parts), config: &config, log, state_machine, incoming, founded };
     let agreement = Agreement::start(inputs).await.map_err(OpenError::Start)?;
     let guard = endpoint.open(me, parts.roster.clone(), config.member.clone(), members);
-    parts.duties.fail_on(log_watch.failed());
+    parts.tasks.fail_on(log_watch.failed());
     let batcher = Arc::new(Batcher::start(&parts.machine, &parts.leadership, agreement.clone(), &config));
     let resources = Arc::new(ReplicaResources {
         log: log_watch,

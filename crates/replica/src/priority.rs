@@ -139,14 +139,14 @@ impl Priority {
         }
         let now = kunci_process::now();
         let listens_until = if founded == Founded::Now { now } else { now + LISTENS_FOR };
-        priority.take_up_duties(Promotion::new(me, on_disk, now, listens_until), log, incoming);
+        priority.start_tasks(Promotion::new(me, on_disk, now, listens_until), log, incoming);
         Ok(priority)
     }
 
-    fn take_up_duties(self: &Arc<Self>, promotion: Promotion, log: LogStore, incoming: IncomingConnections) {
+    fn start_tasks(self: &Arc<Self>, promotion: Promotion, log: LogStore, incoming: IncomingConnections) {
         let (node, of_blocks) = (Arc::clone(self), log.clone());
         let serving = incoming.dispatch(move |connection| Arc::clone(&node).serve(connection));
-        self.parts.duties.take_up("serving other members", serving);
+        self.parts.tasks.take_up("serving other members", serving);
         self.take_up(
             "deciding who leads",
             |node| async move { PriorityLoop::new(&node, promotion).run().await },
@@ -166,23 +166,23 @@ impl Priority {
     }
 
     /// Starts a duty that is dropped when the replica stops.
-    fn take_up<F>(self: &Arc<Self>, duty: &'static str, work: impl FnOnce(Arc<Self>) -> F)
+    fn take_up<F>(self: &Arc<Self>, task: &'static str, work: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let (node, work) = (Arc::clone(self), work(Arc::clone(self)));
-        self.parts.duties.take_up(duty, async move { node.until_stopped(work).await.unwrap_or_default() });
+        self.parts.tasks.take_up(task, async move { node.until_stopped(work).await.unwrap_or_default() });
     }
 
     /// Starts a duty that uses the disk. It ends by itself when the replica stops, and its failure is the replica's.
-    fn record<F>(self: &Arc<Self>, duty: &'static str, work: impl FnOnce(Arc<Self>) -> F)
+    fn record<F>(self: &Arc<Self>, task: &'static str, work: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = io::Result<()>> + Send + 'static,
     {
         let (parts, work) = (Arc::clone(&self.parts), work(Arc::clone(self)));
-        let task = self.parts.duties.take_up(duty, async move {
+        let task = self.parts.tasks.take_up(task, async move {
             if let Err(error) = work.await {
-                parts.duties.fail(error.to_string());
+                parts.tasks.fail(error.to_string());
             }
         });
         lock(&self.recorders).push(task);
@@ -191,7 +191,7 @@ impl Priority {
     async fn until_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;
-            () = self.parts.duties.stopped.cancelled() => None,
+            () = self.parts.tasks.stopped.cancelled() => None,
             done = work => Some(done),
         }
     }

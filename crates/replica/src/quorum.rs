@@ -13,7 +13,6 @@ mod metrics;
 pub(crate) mod network;
 mod proposing;
 mod reports;
-mod runtime;
 mod settings;
 mod state_machine;
 mod succession;
@@ -92,18 +91,18 @@ impl Quorum {
             digest: watch::Sender::new(None),
         });
         let parts = &quorum.parts;
-        parts.duties.take_up(
+        parts.tasks.take_up(
             "serving other members",
             incoming.dispatch(move |connection| serve_raft(host.clone(), connection)),
         );
-        parts.duties.take_up("following who leads", leader::watch(Arc::clone(&quorum)));
-        parts.duties.take_up("tending the members", members::tend(Arc::clone(&quorum)));
-        parts.duties.take_up("telling how this node is", reports::report_regularly(Arc::clone(&quorum)));
-        parts.duties.take_up(
+        parts.tasks.take_up("following who leads", leader::watch(Arc::clone(&quorum)));
+        parts.tasks.take_up("tending the members", members::tend(Arc::clone(&quorum)));
+        parts.tasks.take_up("telling how this node is", reports::report_regularly(Arc::clone(&quorum)));
+        parts.tasks.take_up(
             "computing digests",
             digests::compute_regularly(Arc::clone(&quorum), config.digest_every),
         );
-        let (abstaining, stopped) = (Arc::clone(&quorum), parts.duties.stopped.clone());
+        let (abstaining, stopped) = (Arc::clone(&quorum), parts.tasks.stopped.clone());
         kunci_process::spawn(async move {
             stopped.run_until_cancelled(abstention::abstain(&abstaining, &abstention)).await
         });

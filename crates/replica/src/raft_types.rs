@@ -3,6 +3,8 @@
 //! Owns: the type configuration and its short names. Never: behaviour. Only `quorum` names the library; the rest of
 //! this crate uses these names or our own types.
 
+mod runtime;
+
 use bytes::Bytes;
 use kunci_core::reply::{Placed, Reply};
 use kunci_transport::Member;
@@ -42,7 +44,7 @@ openraft::declare_raft_types!(
         NodeId = NodeId,
         Node = Member,
         LeaderId = openraft::impls::leader_id_std::LeaderId<Self::Term, Self::NodeId>,
-        AsyncRuntime = crate::quorum::runtime::Runtime,
+        AsyncRuntime = runtime::Runtime,
 );
 
 /// Where an entry stands: the term of its leader, and its index.

@@ -78,7 +78,7 @@ impl Replica {
         if let Err(refusal) = self.check_proposed(&command) {
             return Err(self.refused(&command, &origin, refusal));
         }
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         if let Some(answered) = self.answered_alone(&command) {
             return answered;
         }
@@ -111,14 +111,14 @@ impl Replica {
     }
 
     /// What a planted bug answers without a quorum.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     fn answered_alone(
         &self,
         command: &Command,
     ) -> Option<Result<oneshot::Receiver<Result<LogAnswer<Reply>, Refusal>>, Refusal>> {
-        let (alone, at) = crate::planted::with(|planted| {
+        let (alone, at) = crate::injected::with(|injected| {
             let at = self.parts.machine.answered(Clone::clone);
-            Some((planted.answers_alone(&at.value, command)?, at))
+            Some((injected.answers_alone(&at.value, command)?, at))
         })??;
         let (reply, receiver) = oneshot::channel();
         if let Some(said) = alone.reply {
@@ -158,9 +158,9 @@ impl Replica {
         self.agreement.prove_lead().await?;
         // Between two entries only the leader's clock says how much of a lease is left.
         let now = self.parts.leadership.term.now().ok_or(Refusal::NoLeader)?;
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         if let Some(Some(other)) =
-            self.parts.machine.view(|state| crate::planted::with(|planted| planted.looks_at(&state.table)))
+            self.parts.machine.view(|state| crate::injected::with(|injected| injected.looks_at(&state.table)))
         {
             return Ok(self.parts.machine.answered(|_| view(&other.seen_at(now))));
         }
@@ -333,7 +333,7 @@ impl Replica {
 
     /// Waits until the replica has failed, and returns the reason. The process should end then.
     pub async fn failed(&self) -> String {
-        self.parts.duties.failed().await
+        self.parts.tasks.failed().await
     }
 
     /// Makes a snapshot now, in the background. A node that has applied nothing makes none: it may not have voted yet,
@@ -347,7 +347,7 @@ impl Replica {
         let parts = &self.parts;
         parts.leadership.end_term(LeaderPhase::NotLeading);
         parts.machine.events.close();
-        parts.duties.stopped.cancel();
+        parts.tasks.stopped.cancel();
         drop(self.resources.endpoint.lock().unwrap_or_else(PoisonError::into_inner).take());
         self.agreement.stop().await;
         drop(self.resources.folder.lock().unwrap_or_else(PoisonError::into_inner).take());

@@ -2,7 +2,6 @@
 //!
 //! Owns: the list of the parts, each of which keeps its own state. Never: who leads, or the order of entries; see `agreement`.
 
-use crate::duties::Duties;
 use crate::leadership::Leadership;
 use crate::leadership::clock_check::ClockCheck;
 use crate::members::member_health::MemberHealth;
@@ -11,6 +10,7 @@ use crate::state_machine::log_length::LogLength;
 use crate::state_machine::{Machine, MachineState};
 use crate::storage::disk::DiskHealth;
 use crate::storage::snapshot_store::SnapshotStore;
+use crate::tasks::BackgroundTasks;
 use kunci_transport::{Dialer, LocalNode, Member, PeerConnection, Purpose, Roster};
 use kunci_types::NodeId;
 use std::io;
@@ -23,7 +23,7 @@ pub(crate) struct ReplicaParts {
     pub(crate) member: Member,
     pub(crate) machine: Arc<Machine>,
     pub(crate) leadership: Arc<Leadership>,
-    pub(crate) duties: Arc<Duties>,
+    pub(crate) tasks: Arc<BackgroundTasks>,
     pub(crate) roster: Roster,
     pub(crate) dialer: Dialer,
     pub(crate) member_health: Arc<MemberHealth>,

@@ -79,18 +79,18 @@ impl MachineState {
     }
 
     fn apply(&mut self, entry: &Entry) -> kunci_core::reply::AppliedEntry {
-        #[cfg(kunci_plants)]
-        if let Some(applied) = crate::planted::with(|planted| planted.apply(&mut self.table, entry)) {
+        #[cfg(kunci_inject)]
+        if let Some(applied) = crate::injected::with(|injected| injected.apply(&mut self.table, entry)) {
             return applied;
         }
         self.table.apply(entry)
     }
 
     /// Shows an entry to the simulator before it is applied.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     fn show(&self, id: LogId, index: LogIndex, commands: &[Command], membership: Option<&StoredMembership>) {
         let voters = membership.map(|stored| stored.membership().get_joint_config().clone());
-        let entry = crate::planted::EntryToApply {
+        let entry = crate::injected::EntryToApply {
             term: RaftTerm::new(id.leader_id.term),
             index,
             after: self.applied_index,
@@ -98,7 +98,7 @@ impl MachineState {
             table: &self.table,
             voters,
         };
-        crate::planted::show(|watching| watching.applies(&entry));
+        crate::injected::show(|watching| watching.applies(&entry));
     }
 
     /// A table that has the entries up to `last` in it, without members.
@@ -172,7 +172,7 @@ impl Machine {
         }
         let began = kunci_process::now();
         let mut state = self.state_mut();
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         state.show(id, index, &entry.commands, None);
         let before = state.table.now();
         debug_assert!(Some(id) > state.last, "entry {id} is applied after {:?}", state.last);
@@ -236,7 +236,7 @@ impl Machine {
 
     fn apply_other(&self, id: LogId, membership: Option<StoredMembership>) {
         let mut state = self.state_mut();
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         state.show(id, self.index_of(id), &[], membership.as_ref());
         debug_assert!(Some(id) > state.last, "entry {id} is applied after {:?}", state.last);
         (state.last, state.applied_index) = (Some(id), self.index_of(id));
@@ -379,8 +379,8 @@ fn restore(snapshot: &SnapshotFile, agreement: AgreementName) -> io::Result<Mach
         restore.chunk(&chunk?).map_err(io::Error::other)?;
     }
     let table = restore.finish().map_err(io::Error::other)?;
-    #[cfg(kunci_plants)]
-    let table = crate::planted::with(|planted| planted.restored(table.clone())).unwrap_or(table);
+    #[cfg(kunci_inject)]
+    let table = crate::injected::with(|injected| injected.restored(table.clone())).unwrap_or(table);
     let SnapshotMeta { last_log_id, last_membership: membership } = snapshot.meta().clone();
     Ok(MachineState {
         membership,

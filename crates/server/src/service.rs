@@ -37,6 +37,7 @@ pub use view::event_body;
 
 use crate::audit::Audit;
 use crate::trace;
+use crate::wall_clock;
 use kunci_api::{
     CancelBody, Cancelled, Code, FencingRejection, FencingRejectionBody, ForceReleaseBody, Forced, GrantBody,
     ModeFields, PolicyAnswer, PolicyBody, PolicyChangeRequest, Problem, Proof, ReleaseArguments, ReleaseBody,

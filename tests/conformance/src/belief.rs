@@ -11,20 +11,20 @@ pub(crate) struct HolderBelief<'a> {
     token: u64,
     pub(crate) from_ns: u64,
     until_ns: u64,
-    pub(crate) player: &'a str,
+    pub(crate) driver: &'a str,
 }
 
 impl<'a> HolderBelief<'a> {
     /// Reads a player's line.
-    pub(crate) fn read(player: &'a str, line: &str) -> anyhow::Result<Self> {
+    pub(crate) fn read(driver: &'a str, line: &str) -> anyhow::Result<Self> {
         let read = || {
             let numbers = line.strip_prefix("belief ")?.split(' ').map(|number| number.parse().ok());
             let [resource, token, from_ns, until_ns] =
                 numbers.collect::<Option<Vec<_>>>()?.try_into().ok()?;
-            (from_ns <= until_ns).then_some(Self { resource, token, from_ns, until_ns, player })
+            (from_ns <= until_ns).then_some(Self { resource, token, from_ns, until_ns, driver })
         };
         read().with_context(|| {
-            format!("{player}: found `{line}`, expected `belief <n> <token> <from> <until>`")
+            format!("{driver}: found `{line}`, expected `belief <n> <token> <from> <until>`")
         })
     }
 }

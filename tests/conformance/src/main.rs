@@ -9,13 +9,13 @@
 )]
 
 mod belief;
-mod judge;
+mod checker;
+mod driver;
 mod log;
 mod nodes;
 mod operator;
-mod play;
-mod player;
 mod proxy;
+mod scenarios;
 mod script;
 mod soak;
 mod wait;
@@ -44,7 +44,7 @@ struct HarnessArguments {
 #[derive(Subcommand)]
 enum HarnessTask {
     /// Play the scenarios of docs/conformance.txt with each player, each against a cluster of its own.
-    Play(play::PlayArguments),
+    Scenarios(scenarios::ScenariosArguments),
     /// Let the clients of all players compete for the same locks for a minute, while nodes and networks fail.
     Soak(soak::SoakArguments),
 }
@@ -68,7 +68,7 @@ async fn run(HarnessArguments { kunci, task }: HarnessArguments) -> anyhow::Resu
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let work = async {
         match task {
-            HarnessTask::Play(arguments) => play::run(&kunci, &arguments).await,
+            HarnessTask::Scenarios(arguments) => scenarios::run(&kunci, &arguments).await,
             HarnessTask::Soak(arguments) => soak::run(&kunci, &arguments).await,
         }
     };

@@ -4,9 +4,9 @@
 //! player's.
 
 use crate::belief::{self, HolderBelief};
+use crate::driver::Driver;
 use crate::log::SharedLog;
 use crate::nodes::{ClusterOptions, NodeProcesses, endpoints};
-use crate::player::Player;
 use crate::proxy::LineProxy;
 use crate::wait::{SETUP_WITHIN, checks_latency, until_ok};
 use anyhow::{Context, ensure};
@@ -27,7 +27,7 @@ const CLIENTS_PER_RESOURCE: usize = 10;
 pub(crate) struct SoakArguments {
     /// The shell command of each player.
     #[arg(required = true, value_name = "PLAYER")]
-    players: Vec<String>,
+    drivers: Vec<String>,
     /// How many clients each player runs, half of them in each of two processes.
     #[arg(long, value_name = "N", default_value = "200")]
     clients: usize,
@@ -39,7 +39,7 @@ pub(crate) struct SoakArguments {
 /// One process with half of a player's clients.
 struct SoakProcess<'a> {
     command: &'a str,
-    player: Player,
+    driver: Driver,
     proxy: LineProxy,
 }
 
@@ -50,37 +50,37 @@ pub(crate) async fn run(kunci: &Path, arguments: &SoakArguments) -> anyhow::Resu
     result.inspect_err(|_| println!("{log}run it again with: {}", replay_command(arguments)))
 }
 
-fn replay_command(SoakArguments { players, clients, seed }: &SoakArguments) -> String {
-    let quoted = |player: &String| format!("'{}'", player.replace('\'', r"'\''"));
-    let players = players.iter().map(quoted).collect::<Vec<_>>().join(" ");
-    format!("cargo xtask conformance soak --seed {seed} --clients {clients} {players}")
+fn replay_command(SoakArguments { drivers, clients, seed }: &SoakArguments) -> String {
+    let quoted = |driver: &String| format!("'{}'", driver.replace('\'', r"'\''"));
+    let drivers = drivers.iter().map(quoted).collect::<Vec<_>>().join(" ");
+    format!("cargo xtask conformance soak --seed {seed} --clients {clients} {drivers}")
 }
 
 async fn soak(
     kunci: &Path,
-    SoakArguments { players, clients, seed }: &SoakArguments,
+    SoakArguments { drivers, clients, seed }: &SoakArguments,
     log: &SharedLog,
 ) -> anyhow::Result<()> {
     let mut nodes = NodeProcesses::form(kunci, ClusterOptions::default()).await?;
-    let keys = (players.len() * clients).div_ceil(CLIENTS_PER_RESOURCE);
+    let keys = (drivers.len() * clients).div_ceil(CLIENTS_PER_RESOURCE);
     let load = format!("clients={} keys={keys} time={}", clients.div_ceil(2), LASTS.as_millis());
     let mut processes = Vec::new();
     let mut seeds = StdRng::seed_from_u64(*seed);
-    for (index, command) in players.iter().chain(players).enumerate() {
+    for (index, command) in drivers.iter().chain(drivers).enumerate() {
         let proxy = LineProxy::start(nodes.addresses, None)?;
-        let mut player = Player::start(command, log.of(command))?;
+        let mut driver = Driver::start(command, log.of(command))?;
         let (endpoints, seed) = (endpoints(proxy.addresses()), seeds.random_range(0..i32::MAX));
-        player.send(&format!("soak endpoints={endpoints} owner=p{index} {load} seed={seed}")).await?;
-        processes.push(SoakProcess { command, player, proxy });
+        driver.send(&format!("soak endpoints={endpoints} owner=p{index} {load} seed={seed}")).await?;
+        processes.push(SoakProcess { command, driver, proxy });
     }
 
     let began_ns = monotonic_ns()?;
     cause_faults(&mut nodes, &processes).await?;
     let calm_since_ns = monotonic_ns()?;
     let mut beliefs = Vec::new();
-    for SoakProcess { command, player, .. } in &mut processes {
+    for SoakProcess { command, driver, .. } in &mut processes {
         loop {
-            match player.read(LASTS).await.with_context(|| command.to_owned())?.as_str() {
+            match driver.read(LASTS).await.with_context(|| command.to_owned())?.as_str() {
                 "done" => break,
                 line => beliefs.push(HolderBelief::read(command, line)?),
             }
@@ -89,13 +89,13 @@ async fn soak(
 
     belief::check(&mut beliefs)?;
     let calm = calm_since_ns..monotonic_ns()?;
-    for player in players {
-        let own = || beliefs.iter().filter(|belief| belief.player == player);
+    for driver in drivers {
+        let own = || beliefs.iter().filter(|belief| belief.driver == driver);
         let (all, late) = (own().count(), own().filter(|belief| calm.contains(&belief.from_ns)).count());
-        println!("{player}: {clients} clients held {all} locks, {late} of them after the last fault");
+        println!("{driver}: {clients} clients held {all} locks, {late} of them after the last fault");
         println!("  in each 5 s: {:?}", in_each_period(own(), began_ns));
         let least = if checks_latency() { clients / 2 } else { 1 };
-        ensure!(all >= least && late > 0, "{player} held too few locks to show anything");
+        ensure!(all >= least && late > 0, "{driver} held too few locks to show anything");
     }
     // The players still run, so a lease that one of them has forgotten would be renewed for ever.
     until_ok(SETUP_WITHIN, async || {
@@ -121,9 +121,9 @@ async fn cause_faults(nodes: &mut NodeProcesses, processes: &[SoakProcess<'_>]) 
     at(14, "it is back").await;
     firsts.iter().for_each(|process| process.proxy.change(|faults| faults.is_silent = false));
     at(18, "the other half is stopped").await;
-    seconds.iter().try_for_each(|process| process.player.signal(Signal::STOP))?;
+    seconds.iter().try_for_each(|process| process.driver.signal(Signal::STOP))?;
     at(22, "it continues").await;
-    seconds.iter().try_for_each(|process| process.player.signal(Signal::CONT))?;
+    seconds.iter().try_for_each(|process| process.driver.signal(Signal::CONT))?;
     at(26, "the leader is killed").await;
     nodes.kill(nodes.operator.leader().await?).await?;
     at(30, "it starts again").await;

@@ -5,7 +5,7 @@
 use super::scene::Scene;
 use crate::clock::{now_us, pause, wait_for};
 use crate::run::Run;
-use crate::world::{World, programs};
+use crate::testbed::{Testbed, programs};
 use kunci_oracle::History;
 use std::path::PathBuf;
 use std::process::{Child, Output, Stdio};
@@ -16,15 +16,15 @@ const WITHIN: Duration = Duration::from_secs(30);
 /// Nodes of the release before that don't run yet.
 fn machines(name: &'static str, count: usize) -> Scene {
     let run = Run::begin(name);
-    let mut world = World::prepare(&run, count);
-    (1..=count).for_each(|number| world.node(number).set_program(programs::kunci_before()));
-    Scene::of(run, world)
+    let mut testbed = Testbed::prepare(&run, count);
+    (1..=count).for_each(|number| testbed.node(number).set_program(programs::kunci_before()));
+    Scene::of(run, testbed)
 }
 
 /// Runs a command of the operator with the first `nodes` as its endpoints.
 fn try_kunci(scene: &Scene, nodes: usize, words: &str) -> Output {
-    let mut command = scene.world.command_inside(&programs::kunci());
-    command.args(words.split(' ')).env("KUNCI_ENDPOINTS", scene.world.endpoints()[..nodes].join(","));
+    let mut command = scene.testbed.command_inside(&programs::kunci());
+    command.args(words.split(' ')).env("KUNCI_ENDPOINTS", scene.testbed.endpoints()[..nodes].join(","));
     let output = command.current_dir(scene.run.folder()).output().unwrap();
     println!(
         "$ kunci {words}\n{}{}",
@@ -40,20 +40,20 @@ fn kunci(scene: &Scene, nodes: usize, words: &str) {
 
 /// Starts the nodes from `first` on, and makes all up to `last` voters.
 fn form(scene: &mut Scene, first: usize, last: usize) {
-    (first..=last).for_each(|number| scene.world.node(number).start());
+    (first..=last).for_each(|number| scene.testbed.node(number).start());
     kunci(scene, last, "cluster form --open --patience 30s");
 }
 
 fn restart_with(scene: &mut Scene, number: usize, program: PathBuf) {
-    assert!(scene.world.node(number).stop(WITHIN).success());
-    scene.world.node(number).set_program(program);
-    scene.world.revive(number);
+    assert!(scene.testbed.node(number).stop(WITHIN).success());
+    scene.testbed.node(number).set_program(program);
+    scene.testbed.revive(number);
     pause(300);
 }
 
 /// Each release leads nodes of the other one, and the first node goes back once.
 fn upgrade(scene: &mut Scene) {
-    let count = scene.world.count();
+    let count = scene.testbed.count();
     restart_with(scene, 1, programs::kunci());
     kunci(scene, count, "cluster transfer 1 --patience 30s");
     kunci(scene, count, "cluster status");
@@ -89,9 +89,12 @@ impl Job {
         done"#;
         let file = scene.run.folder().join("tokens");
         std::fs::write(&file, "").unwrap();
-        let mut shell = scene.world.command_inside("sh".as_ref());
+        let mut shell = scene.testbed.command_inside("sh".as_ref());
         shell.args(["-c", SCRIPT]).arg(programs::kunci()).arg(&file).stderr(Stdio::null());
-        Self { shell: shell.env("KUNCI_ENDPOINTS", scene.world.endpoints().join(",")).spawn().unwrap(), file }
+        Self {
+            shell: shell.env("KUNCI_ENDPOINTS", scene.testbed.endpoints().join(",")).spawn().unwrap(),
+            file,
+        }
     }
 
     fn tokens(&self) -> Vec<u64> {
@@ -129,26 +132,26 @@ fn a_day_of_operations_breaks_no_guarantee() {
     upgrade(&mut scene);
     job.goes_on("the upgrade");
 
-    scene.world.node(2).kill();
-    scene.world.node(2).wipe();
-    scene.world.node(2).start();
-    scene.world.answers(2);
+    scene.testbed.node(2).kill();
+    scene.testbed.node(2).wipe();
+    scene.testbed.node(2).start();
+    scene.testbed.answers(2);
     let is_replaced =
-        |scene: &Scene| scene.world.ask(2, "GET", "/cluster", None).filter(|(_, body)| body["nodeId"] == 6);
+        |scene: &Scene| scene.testbed.ask(2, "GET", "/cluster", None).filter(|(_, body)| body["nodeId"] == 6);
     // `mend` leaves a member alone that was heard a moment ago.
     let mended = wait_for(WITHIN, || {
         try_kunci(&scene, 5, "cluster mend --after 0s");
         is_replaced(&scene)
     });
     assert!(mended.is_some(), "node 2 isn't replaced");
-    scene.world.wait_voter(2, 6);
+    scene.testbed.wait_voter(2, 6);
     job.goes_on("replacing a node");
 
-    (3..=5).for_each(|number| scene.world.node(number).kill());
+    (3..=5).for_each(|number| scene.testbed.node(number).kill());
     let lost_us = now_us();
     assert!(!try_kunci(&scene, 2, "acquire day/minority --try --patience 1s").status.success());
     assert_eq!(scene.next_grant_ms(lost_us), None);
-    scene.world.revive(3);
+    scene.testbed.revive(3);
     job.goes_on("the quorum's return");
     scene.close();
 
@@ -163,13 +166,13 @@ fn a_day_of_operations_breaks_no_guarantee() {
 /// All data is lost, and three nodes begin again from the backup.
 fn restore(scene: &mut Scene) {
     for number in 1..=5 {
-        scene.world.node(number).kill();
-        scene.world.node(number).wipe();
+        scene.testbed.node(number).kill();
+        scene.testbed.node(number).wipe();
     }
     kunci(scene, 1, "backup verify nightly.backup");
     kunci(scene, 1, "backup restore nightly.backup --data data-1 --close-for 1h");
-    scene.world.node(1).start();
-    scene.world.wait_ready(1);
+    scene.testbed.node(1).start();
+    scene.testbed.wait_ready(1);
     form(scene, 2, 3);
     assert_eq!(try_kunci(scene, 3, "acquire day/early --try").status.code(), Some(1));
     kunci(scene, 3, "open --all");

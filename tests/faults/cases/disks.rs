@@ -4,7 +4,7 @@ use super::asking::{Ask, acquire, answer, client, release};
 use super::scene::Scene;
 use crate::client::Caller;
 use crate::clock::{HANGS_AFTER, now_us, pause, wait_in_time};
-use crate::world::DiskFault;
+use crate::testbed::DiskFault;
 use kunci_harness::assert_latency;
 use kunci_oracle::{ParsedAnswer, RecordedAnswer};
 use std::time::Duration;
@@ -13,11 +13,11 @@ use std::time::Duration;
 #[test]
 fn a_slow_disk_of_one_follower_slows_nobody_down() {
     let mut scene = Scene::busy("a_slow_disk_of_one_follower_slows_nobody_down", 3);
-    let (leader, before) = (scene.world.leader(), scene.takeovers());
-    let slow = scene.world.others(leader)[0];
+    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let slow = scene.testbed.others(leader)[0];
     let since_us = now_us();
     {
-        let _slow = scene.world.node(slow).spoil_disk(DiskFault::Slow(Duration::from_millis(300)));
+        let _slow = scene.testbed.node(slow).spoil_disk(DiskFault::Slow(Duration::from_millis(300)));
         pause(6_000);
     }
     let gap = scene.longest_gap_ms(since_us);
@@ -25,10 +25,10 @@ fn a_slow_disk_of_one_follower_slows_nobody_down() {
     assert_latency!(gap < 500, "{gap} ms without a grant");
     {
         // A cluster that waited for this disk would grant nothing before the deadline.
-        let _hung = scene.world.node(slow).spoil_disk(DiskFault::Slow(2 * HANGS_AFTER));
+        let _hung = scene.testbed.node(slow).spoil_disk(DiskFault::Slow(2 * HANGS_AFTER));
         scene.expect_service();
     }
-    let after = (scene.world.leader(), scene.takeovers());
+    let after = (scene.testbed.leader(), scene.takeovers());
     assert_latency!(after == (leader, before), "there was an election: {after:?}");
     pause(1_000);
     let (tally, _) = scene.close();
@@ -40,13 +40,13 @@ fn a_slow_disk_of_one_follower_slows_nobody_down() {
 #[test]
 fn slow_disks_of_both_followers_let_everybody_wait_and_refuse_nobody() {
     let mut scene = Scene::busy("slow_disks_of_both_followers_let_everybody_wait_and_refuse_nobody", 3);
-    let (leader, before) = (scene.world.leader(), scene.takeovers());
-    let slow = scene.world.others(leader);
+    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let slow = scene.testbed.others(leader);
     let since_us = now_us();
     {
         let _slow: Vec<_> = slow
             .iter()
-            .map(|node| scene.world.node(*node).spoil_disk(DiskFault::Slow(Duration::from_millis(400))))
+            .map(|node| scene.testbed.node(*node).spoil_disk(DiskFault::Slow(Duration::from_millis(400))))
             .collect();
         pause(6_000);
     }
@@ -57,7 +57,7 @@ fn slow_disks_of_both_followers_let_everybody_wait_and_refuse_nobody() {
     });
     let sent_away: Vec<_> = sent_away.collect();
     assert!(sent_away.is_empty(), "{} were sent away, first {:?}", sent_away.len(), sent_away[0]);
-    assert_eq!((scene.world.leader(), scene.takeovers()), (leader, before));
+    assert_eq!((scene.testbed.leader(), scene.takeovers()), (leader, before));
     // The load's shortest leases may well end meanwhile.
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
@@ -69,20 +69,20 @@ fn slow_disks_of_both_followers_let_everybody_wait_and_refuse_nobody() {
 fn a_failed_sync_stops_the_node_and_not_the_cluster() {
     let mut scene = Scene::busy("a_failed_sync_stops_the_node_and_not_the_cluster", 3);
     for is_leader in [false, true] {
-        let leader = scene.world.leader();
-        let bad = if is_leader { leader } else { scene.world.others(leader)[0] };
+        let leader = scene.testbed.leader();
+        let bad = if is_leader { leader } else { scene.testbed.others(leader)[0] };
         let since_us = now_us();
-        let spoilt = scene.world.node(bad).spoil_disk(DiskFault::Fails);
-        let ended = scene.world.node(bad).wait(Duration::from_secs(10));
+        let spoilt = scene.testbed.node(bad).spoil_disk(DiskFault::Fails);
+        let ended = scene.testbed.node(bad).wait(Duration::from_secs(10));
         drop(spoilt);
-        let words = scene.world.node(bad).words();
+        let words = scene.testbed.node(bad).words();
         let status = ended.unwrap_or_else(|| panic!("node {bad} goes on with a failed sync:\n{words}"));
         assert_eq!(status.code(), Some(70), "{words}");
         pause(1_000);
         let gap = scene.await_grant_ms(since_us);
         assert_latency!(gap < 1_500, "the others go on after {gap} ms");
         scene.expect_service();
-        scene.world.revive(bad);
+        scene.testbed.revive(bad);
         pause(500);
     }
     let (tally, _) = scene.close();
@@ -93,11 +93,11 @@ fn a_failed_sync_stops_the_node_and_not_the_cluster() {
 #[test]
 fn a_leader_whose_disk_hangs_gives_way() {
     let mut scene = Scene::busy("a_leader_whose_disk_hangs_gives_way", 3);
-    let leader = scene.world.leader();
+    let leader = scene.testbed.leader();
     let hung_us = now_us();
-    let hung = scene.world.node(leader).spoil_disk(DiskFault::Slow(Duration::from_secs(60)));
+    let hung = scene.testbed.node(leader).spoil_disk(DiskFault::Slow(Duration::from_secs(60)));
     let next =
-        wait_in_time(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != leader));
+        wait_in_time(Duration::from_secs(10), || scene.testbed.leader_now().filter(|next| *next != leader));
     let next = next.unwrap_or_else(|| panic!("nobody else leads"));
     pause(1_500);
     let gap = scene.longest_gap_ms(hung_us);
@@ -106,7 +106,7 @@ fn a_leader_whose_disk_hangs_gives_way() {
     scene.expect_service();
     drop(hung);
     pause(2_000);
-    scene.world.leader();
+    scene.testbed.leader();
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
@@ -117,13 +117,14 @@ fn a_leader_with_a_low_disk_gives_way() {
     let mut scene = Scene::on_small_disks("a_leader_with_a_low_disk_gives_way");
     scene.load();
     pause(1_000);
-    let low = scene.world.leader();
-    scene.world.disk(low).fill_to(40);
-    let next = wait_in_time(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != low));
+    let low = scene.testbed.leader();
+    scene.testbed.disk(low).fill_to(40);
+    let next =
+        wait_in_time(Duration::from_secs(10), || scene.testbed.leader_now().filter(|next| *next != low));
     assert!(next.is_some(), "node {low} still leads with 40 MiB left");
     let since_us = now_us();
     pause(3_000);
-    assert_ne!(scene.world.leader(), low, "the lead went back to the node with the low disk");
+    assert_ne!(scene.testbed.leader(), low, "the lead went back to the node with the low disk");
     let gap = scene.longest_gap_ms(since_us);
     assert_latency!(gap < 1_500, "{gap} ms without a grant");
     scene.expect_service();
@@ -136,18 +137,18 @@ fn a_leader_with_a_low_disk_gives_way() {
 #[test]
 fn low_disks_of_a_quorum_refuse_acquires_and_nothing_else() {
     let mut scene = Scene::on_small_disks("low_disks_of_a_quorum_refuse_acquires_and_nothing_else");
-    let leader = scene.world.leader();
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let leader = scene.testbed.leader();
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "disk/held", owner: "a", ttl_ms: 5_000, wait_ms: 0 };
     let mine = {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
+        scene.testbed.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
     };
-    let low = [scene.world.others(leader)[0], leader];
-    low.iter().for_each(|node| scene.world.disk(*node).fill_to(40));
+    let low = [scene.testbed.others(leader)[0], leader];
+    low.iter().for_each(|node| scene.testbed.disk(*node).fill_to(40));
     let refused = {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move {
+        scene.testbed.inside(move || async move {
             let mut caller = client(1, &addresses, &history);
             let refused = wait_low(&mut caller, leader).await;
             if let Some(answer) = &refused {
@@ -166,8 +167,8 @@ fn low_disks_of_a_quorum_refuse_acquires_and_nothing_else() {
         refused.is_some(),
         "no acquire was refused as storage_low with 40 MiB left on two of three nodes"
     );
-    low.iter().for_each(|node| scene.world.disk(*node).empty());
-    let taken = scene.world.inside(move || async move {
+    low.iter().for_each(|node| scene.testbed.disk(*node).empty());
+    let taken = scene.testbed.inside(move || async move {
         wait_granted(&mut client(1, &addresses, &history), Ask { resource: "disk/after", ..ask }).await
     });
     assert!(taken, "no acquire is taken although there is room again");
@@ -181,22 +182,22 @@ fn a_full_disk_stops_one_node_and_loses_nothing() {
     let mut scene = Scene::on_small_disks("a_full_disk_stops_one_node_and_loses_nothing");
     scene.load();
     pause(1_000);
-    let full = scene.world.leader();
-    scene.world.disk(full).fill_to(0);
+    let full = scene.testbed.leader();
+    scene.testbed.disk(full).fill_to(0);
     let full_us = now_us();
     let next =
-        wait_in_time(Duration::from_secs(10), || scene.world.leader_now().filter(|next| *next != full));
+        wait_in_time(Duration::from_secs(10), || scene.testbed.leader_now().filter(|next| *next != full));
     assert!(next.is_some(), "node {full} still leads without any room");
     pause(3_000);
     let gap = scene.await_grant_ms(full_us);
     assert_latency!(gap < 10_000, "the others go on after {gap} ms");
     // It stops with the first entry that finds no room, which its log file's last block may put off.
-    let ended = scene.world.node(full).wait(Duration::from_secs(20));
-    let words = scene.world.node(full).words();
+    let ended = scene.testbed.node(full).wait(Duration::from_secs(20));
+    let words = scene.testbed.node(full).words();
     let status = ended.unwrap_or_else(|| panic!("node {full} goes on without any room:\n{words}"));
     assert_eq!(status.code(), Some(70), "{words}");
-    scene.world.disk(full).empty();
-    scene.world.revive(full);
+    scene.testbed.disk(full).empty();
+    scene.testbed.revive(full);
     pause(1_000);
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");

@@ -2,7 +2,7 @@
 
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
-use crate::world::{CutDirection, DiskFault, World};
+use crate::testbed::{CutDirection, DiskFault, Testbed};
 use kunci_harness::assert_latency;
 use kunci_oracle::Random;
 use std::time::Duration;
@@ -23,10 +23,10 @@ fn no_mixture_of_faults_breaks_a_promise() {
         pause(random.between(200, 1_500));
         let count = if random.percent(25) { 2 } else { 1 };
         for _ in 0..count {
-            one_fault(&mut scene.world, &mut random);
+            one_fault(&mut scene.testbed, &mut random);
         }
         pause(random.between(100, 2_500));
-        mend(&mut scene.world);
+        mend(&mut scene.testbed);
     }
     let mended_us = now_us();
     pause(3_000);
@@ -37,35 +37,35 @@ fn no_mixture_of_faults_breaks_a_promise() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-fn one_fault(world: &mut World, random: &mut Random) {
+fn one_fault(testbed: &mut Testbed, random: &mut Random) {
     let number = usize::try_from(random.between(1, 3)).unwrap();
-    let others = world.others(number);
+    let others = testbed.others(number);
     let other = others[usize::try_from(random.between(0, 1)).unwrap()];
     let kind = random.between(0, 11);
     println!("{} ms: fault {kind} on node {number}, with {other}", now_us() / 1_000);
     match kind {
-        0 | 1 => world.node(number).kill(),
-        2 if world.node(number).is_answering() => world.node(number).pause(),
-        3 => world.network().isolate(number, &others),
-        4 => world.network().cut(number, other, CutDirection::Both),
-        5 => world.network().cut(number, other, CutDirection::There),
-        6 => world.network().lose(number, other, 40),
-        7 => world.network().cut_clients(number),
-        8 if world.node(number).is_answering() => {
-            let _slow = world.node(number).spoil_disk(DiskFault::Slow(Duration::from_millis(400)));
+        0 | 1 => testbed.node(number).kill(),
+        2 if testbed.node(number).is_answering() => testbed.node(number).pause(),
+        3 => testbed.network().isolate(number, &others),
+        4 => testbed.network().cut(number, other, CutDirection::Both),
+        5 => testbed.network().cut(number, other, CutDirection::There),
+        6 => testbed.network().lose(number, other, 40),
+        7 => testbed.network().cut_clients(number),
+        8 if testbed.node(number).is_answering() => {
+            let _slow = testbed.node(number).spoil_disk(DiskFault::Slow(Duration::from_millis(400)));
             pause(random.between(200, 1_500));
         }
-        9 if world.node(number).is_answering() => drop(world.node(number).stop(Duration::from_secs(15))),
+        9 if testbed.node(number).is_answering() => drop(testbed.node(number).stop(Duration::from_secs(15))),
         // Refused or not: nobody may notice.
-        10 => drop(world.ask(number, "POST", "/cluster/transfer", Some(serde_json::json!({})))),
-        11 if random.percent(30) => (1..=world.count()).for_each(|number| world.node(number).kill()),
+        10 => drop(testbed.ask(number, "POST", "/cluster/transfer", Some(serde_json::json!({})))),
+        11 if random.percent(30) => (1..=testbed.count()).for_each(|number| testbed.node(number).kill()),
         _ => {}
     }
 }
 
-fn mend(world: &mut World) {
-    world.network().heal();
-    for number in 1..=world.count() {
-        world.node(number).go_on_or_start();
+fn mend(testbed: &mut Testbed) {
+    testbed.network().heal();
+    for number in 1..=testbed.count() {
+        testbed.node(number).go_on_or_start();
     }
 }

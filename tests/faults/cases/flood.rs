@@ -4,7 +4,7 @@ use super::asking::{Ask, acquire, client, keep};
 use super::callers::{ask_quietly, make_caller};
 use super::scene::Scene;
 use crate::run::Run;
-use crate::world::{DiskFault, World};
+use crate::testbed::{DiskFault, Testbed};
 use kunci_harness::assert_latency;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -41,18 +41,18 @@ const QUIET_WITHIN: Duration = Duration::from_secs(2);
 #[test]
 fn a_flood_is_refused_and_takes_nobodys_lease() {
     let run = Run::begin("a_flood_is_refused_and_takes_nobodys_lease");
-    let mut world = World::prepare(&run, 3);
+    let mut testbed = Testbed::prepare(&run, 3);
     for number in 1..=3 {
-        world.node(number).set(&["--queued-commands-max", QUEUED_MAX]);
-        world.node(number).start();
+        testbed.node(number).set(&["--queued-commands-max", QUEUED_MAX]);
+        testbed.node(number).start();
     }
-    world.form(3);
-    let mut scene = Scene::of(run, world);
-    let (leader, before) = (scene.world.leader(), scene.takeovers());
+    testbed.form(3);
+    let mut scene = Scene::of(run, testbed);
+    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
     let holders: Vec<_> = (0..HOLDERS)
         .map(|number| {
-            let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-            scene.world.begin_inside(move || async move {
+            let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+            scene.testbed.begin_inside(move || async move {
                 let mut caller = client(number, &addresses, &history);
                 let resource = format!("held/{number}");
                 let ask = Ask { resource: &resource, owner: "holder", ttl_ms: TTL_MS, wait_ms: 0 };
@@ -61,11 +61,11 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
             })
         })
         .collect();
-    let slow = scene.world.others(leader);
+    let slow = scene.testbed.others(leader);
     let slow: Vec<_> =
-        slow.iter().map(|node| scene.world.node(*node).spoil_disk(DiskFault::Slow(SYNC))).collect();
-    let address = scene.world.node(leader).address();
-    let seen = scene.world.inside(move || flood(address));
+        slow.iter().map(|node| scene.testbed.node(*node).spoil_disk(DiskFault::Slow(SYNC))).collect();
+    let address = scene.testbed.node(leader).address();
+    let seen = scene.testbed.inside(move || flood(address));
     drop(slow);
     holders.into_iter().for_each(|holder| holder.join().unwrap());
     println!("{seen:?}");
@@ -85,7 +85,7 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
         "{:?}",
         seen.quiet
     );
-    let after = (scene.world.leader(), scene.takeovers());
+    let after = (scene.testbed.leader(), scene.takeovers());
     assert_latency!(after == (leader, before), "there was an election: {after:?}");
     scene.close();
 }

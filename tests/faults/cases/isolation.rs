@@ -3,7 +3,7 @@
 use super::asking::{Ask, acquire, answer, client};
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
-use crate::world::CutDirection;
+use crate::testbed::CutDirection;
 use kunci_harness::assert_latency;
 use kunci_oracle::{Operation, ParsedAnswer};
 use std::time::Duration;
@@ -17,27 +17,27 @@ const AT_ONCE_MS: u64 = 300;
 fn an_isolated_leader_acknowledges_nothing() {
     const TTL_MS: u64 = 2_000;
     let mut scene = Scene::mixed("an_isolated_leader_acknowledges_nothing", 3);
-    let leader = scene.world.leader();
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let leader = scene.testbed.leader();
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "c20/r", owner: "a", ttl_ms: TTL_MS, wait_ms: 0 };
     let mine = {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
+        scene.testbed.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
     };
-    let others = scene.world.others(leader);
-    scene.world.network().isolate(leader, &others);
+    let others = scene.testbed.others(leader);
+    scene.testbed.network().isolate(leader, &others);
     let cut_us = now_us();
 
     let b = {
         let (addresses, history) = (addresses.clone(), history.clone());
         let addresses: Vec<_> = others.iter().map(|other| addresses[other - 1]).collect();
-        scene.world.begin_inside(move || async move {
+        scene.testbed.begin_inside(move || async move {
             let ask = Ask { owner: "b", wait_ms: 10_000, ..ask };
             acquire(&mut client(2, &addresses, &history), ask).await
         })
     };
     let renew = mine.renew();
-    scene.world.inside(move || async move {
+    scene.testbed.inside(move || async move {
         let mut a = client(1, &addresses, &history);
         while since(cut_us) < Duration::from_millis(3 * TTL_MS) {
             let asked_us = now_us();
@@ -61,7 +61,7 @@ fn an_isolated_leader_acknowledges_nothing() {
     });
     let theirs = b.join().unwrap();
     assert!(theirs.token > mine.token);
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     pause(1_500);
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
@@ -71,14 +71,14 @@ fn an_isolated_leader_acknowledges_nothing() {
 #[test]
 fn a_minority_refuses_at_once_and_the_majority_goes_on() {
     let mut scene = Scene::busy("a_minority_refuses_at_once_and_the_majority_goes_on", 3);
-    let leader = scene.world.leader();
-    let others = scene.world.others(leader);
+    let leader = scene.testbed.leader();
+    let others = scene.testbed.others(leader);
     let alone = others[0];
     let cut_us = now_us();
-    scene.world.network().isolate(alone, &scene.world.others(alone));
+    scene.testbed.network().isolate(alone, &scene.testbed.others(alone));
     pause(2_000);
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-    scene.world.inside(move || async move {
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+    scene.testbed.inside(move || async move {
         let mut caller = client(1, &addresses, &history);
         let ask = Ask { resource: "minority/r", owner: "a", ttl_ms: 2_000, wait_ms: 0 };
         let waits = Ask { resource: "minority/s", wait_ms: 5_000, ..ask };
@@ -96,7 +96,7 @@ fn a_minority_refuses_at_once_and_the_majority_goes_on() {
     println!("longest time without a grant: {gap} ms");
     assert_latency!(gap < 1_000, "the majority stopped for {gap} ms");
     scene.expect_service();
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     pause(1_000);
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
@@ -106,20 +106,20 @@ fn a_minority_refuses_at_once_and_the_majority_goes_on() {
 #[test]
 fn isolation_heals_without_a_leader_change() {
     let mut scene = Scene::busy("isolation_heals_without_a_leader_change", 3);
-    let (leader, before) = (scene.world.leader(), scene.takeovers());
-    let alone = scene.world.others(leader)[1];
-    scene.world.network().isolate(alone, &scene.world.others(alone));
+    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let alone = scene.testbed.others(leader)[1];
+    scene.testbed.network().isolate(alone, &scene.testbed.others(alone));
     pause(6_000);
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     let healed_us = now_us();
     pause(3_000);
-    assert_eq!(scene.world.leader(), leader);
+    assert_eq!(scene.testbed.leader(), leader);
     assert_eq!(scene.takeovers(), before, "there was an election");
     let gap = scene.longest_gap_ms(healed_us);
     println!("longest time without a grant after the cut: {gap} ms");
     assert_latency!(gap < 500, "{gap} ms without a grant");
     scene.expect_service();
-    scene.world.wait_ready(alone);
+    scene.testbed.wait_ready(alone);
     scene.close();
 }
 
@@ -129,14 +129,14 @@ fn three_lonely_nodes_acknowledge_nothing() {
     let mut scene = Scene::busy("three_lonely_nodes_acknowledge_nothing", 3);
     pause(1_000);
     for number in 1..=3 {
-        scene.world.network().isolate(number, &scene.world.others(number));
+        scene.testbed.network().isolate(number, &scene.testbed.others(number));
     }
     // What was on its way may still arrive.
     pause(50);
     let cut_us = now_us();
     pause(3_000);
     let granted = scene.next_grant_ms(cut_us);
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     assert_eq!(granted, None, "a grant without a quorum");
     let healed_us = now_us();
     pause(2_500);
@@ -152,15 +152,15 @@ fn three_lonely_nodes_acknowledge_nothing() {
 #[test]
 fn a_partial_cut_leaves_a_stable_leader() {
     let mut scene = Scene::busy("a_partial_cut_leaves_a_stable_leader", 3);
-    let leader = scene.world.leader();
-    let blind = scene.world.others(leader)[0];
+    let leader = scene.testbed.leader();
+    let blind = scene.testbed.others(leader)[0];
     for (from, to, way) in [
         (leader, blind, CutDirection::Both),
         (leader, blind, CutDirection::There),
         (blind, leader, CutDirection::There),
     ] {
         let before = scene.takeovers();
-        scene.world.network().cut(from, to, way);
+        scene.testbed.network().cut(from, to, way);
         let cut_us = now_us();
         pause(5_000);
         let (elections, gap) = (scene.takeovers() - before, scene.longest_gap_ms(cut_us));
@@ -168,13 +168,13 @@ fn a_partial_cut_leaves_a_stable_leader() {
         assert!(elections <= 2, "{elections} elections in 5 s");
         assert_latency!(gap < 2_000, "{gap} ms without a grant");
         scene.expect_service();
-        scene.world.network().heal();
+        scene.testbed.network().heal();
         pause(1_500);
     }
 
-    let (leader, before) = (scene.world.leader(), scene.takeovers());
-    let weak = scene.world.others(leader)[0];
-    scene.world.network().lose(leader, weak, 30);
+    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let weak = scene.testbed.others(leader)[0];
+    scene.testbed.network().lose(leader, weak, 30);
     let lossy_us = now_us();
     pause(8_000);
     let (elections, gap) = (scene.takeovers() - before, scene.longest_gap_ms(lossy_us));
@@ -182,7 +182,7 @@ fn a_partial_cut_leaves_a_stable_leader() {
     assert!(elections <= 3, "{elections} elections in 8 s");
     assert_latency!(gap < 2_500, "{gap} ms without a grant");
     scene.expect_service();
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     pause(1_000);
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
@@ -192,20 +192,20 @@ fn a_partial_cut_leaves_a_stable_leader() {
 #[test]
 fn a_node_that_only_sends_changes_no_leader() {
     let mut scene = Scene::busy("a_node_that_only_sends_changes_no_leader", 3);
-    let (leader, before) = (scene.world.leader(), scene.takeovers());
-    let deaf = scene.world.others(leader)[0];
-    for other in scene.world.others(deaf) {
-        scene.world.network().cut(other, deaf, CutDirection::There);
+    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    let deaf = scene.testbed.others(leader)[0];
+    for other in scene.testbed.others(deaf) {
+        scene.testbed.network().cut(other, deaf, CutDirection::There);
     }
     let cut_us = now_us();
     pause(5_000);
     let gap = scene.longest_gap_ms(cut_us);
     scene.expect_service();
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     pause(2_000);
     println!("longest time without a grant: {gap} ms");
     assert_eq!(scene.takeovers(), before, "there was an election");
-    assert_eq!(scene.world.leader(), leader);
+    assert_eq!(scene.testbed.leader(), leader);
     assert_latency!(gap < 1_000, "{gap} ms without a grant");
     scene.close();
 }
@@ -214,8 +214,8 @@ fn a_node_that_only_sends_changes_no_leader() {
 #[test]
 fn clients_that_lose_the_leader_are_served_through_the_others() {
     let mut scene = Scene::busy("clients_that_lose_the_leader_are_served_through_the_others", 3);
-    let (leader, before) = (scene.world.leader(), scene.takeovers());
-    scene.world.network().cut_clients(leader);
+    let (leader, before) = (scene.testbed.leader(), scene.takeovers());
+    scene.testbed.network().cut_clients(leader);
     let cut_us = now_us();
     pause(4_000);
     let gap = scene.longest_gap_ms(cut_us);
@@ -224,7 +224,7 @@ fn clients_that_lose_the_leader_are_served_through_the_others() {
     scene.expect_service();
     let after = scene.takeovers();
     assert_latency!(after == before, "clients have no say in who leads");
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     pause(500);
     let calls = scene.run.history.calls();
     let served =
@@ -237,6 +237,6 @@ fn clients_that_lose_the_leader_are_served_through_the_others() {
         })
         .map(|call| call.node)
         .collect();
-    assert!(scene.world.others(leader).iter().all(|other| through.contains(other)), "{through:?}");
+    assert!(scene.testbed.others(leader).iter().all(|other| through.contains(other)), "{through:?}");
     scene.close();
 }

@@ -28,7 +28,7 @@ fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
     let at: SocketAddr = ([10, 77, 0, 200], 9_000).into();
     let serving = store.clone();
     let (_end, ended) = tokio::sync::oneshot::channel();
-    drop(scene.world.begin_inside(move || serving.serve(at, ended)));
+    drop(scene.testbed.begin_inside(move || serving.serve(at, ended)));
     pause(100);
     for round in 0..ROUNDS {
         let resource = format!("sentence/{round}");
@@ -39,10 +39,10 @@ fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
         a.signal(Signal::STOP);
         let stopped_us = now_us();
 
-        let leader = scene.world.leader();
-        scene.world.node(leader).kill();
-        let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-        let larger = scene.world.inside(move || async move {
+        let leader = scene.testbed.leader();
+        scene.testbed.node(leader).kill();
+        let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+        let larger = scene.testbed.inside(move || async move {
             let mut b = client(2, &addresses, &history);
             let mine =
                 acquire(&mut b, Ask { resource: &resource, owner: "b", ttl_ms: 10_000, wait_ms: 30_000 })
@@ -63,7 +63,7 @@ fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
 
         a.signal(Signal::CONT);
         assert_eq!(a.end(), format!("refused {held} by {larger}"), "round {round}");
-        scene.world.revive(leader);
+        scene.testbed.revive(leader);
     }
     let journal = store.journal();
     assert_eq!(journal.refused.len() as u64, ROUNDS, "{:?}", journal.refused);
@@ -85,8 +85,8 @@ struct Worker {
 impl Worker {
     fn start(scene: &Scene, store: SocketAddr, resource: &str) -> Self {
         let words = scene.run.folder().join(format!("{}.words", resource.replace('/', "-")));
-        let addresses: Vec<String> = scene.world.addresses().iter().map(SocketAddr::to_string).collect();
-        let mut command = scene.world.command_inside(&std::env::current_exe().unwrap());
+        let addresses: Vec<String> = scene.testbed.addresses().iter().map(SocketAddr::to_string).collect();
+        let mut command = scene.testbed.command_inside(&std::env::current_exe().unwrap());
         command.args(["--exact", "cases::late_writer::the_worker_process", "--nocapture"]);
         command.env(WORK, format!("{} {store} {resource} {}", addresses.join(","), words.display()));
         command.stdout(Stdio::null());

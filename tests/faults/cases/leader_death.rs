@@ -19,10 +19,10 @@ fn a_killed_leader_is_followed_within_a_second_and_nothing_is_lost() {
     scene.load_lightly();
     let mut gaps = Vec::new();
     for round in 0..ROUNDS {
-        let leader = scene.world.leader();
-        let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+        let leader = scene.testbed.leader();
+        let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
         let resource = format!("c33/{round}");
-        let mine = scene.world.inside({
+        let mine = scene.testbed.inside({
             let resource = resource.clone();
             move || async move {
                 let ask = Ask { resource: &resource, owner: "a", ttl_ms: 30_000, wait_ms: 0 };
@@ -30,11 +30,11 @@ fn a_killed_leader_is_followed_within_a_second_and_nothing_is_lost() {
             }
         });
         let killed_us = now_us();
-        scene.world.node(leader).kill();
+        scene.testbed.node(leader).kill();
         let survivors: Vec<_> =
-            scene.world.others(leader).iter().map(|other| scene.world.addresses()[other - 1]).collect();
+            scene.testbed.others(leader).iter().map(|other| scene.testbed.addresses()[other - 1]).collect();
         let history = scene.run.history.clone();
-        let (held, told) = scene.world.inside(move || async move {
+        let (held, told) = scene.testbed.inside(move || async move {
             let mut b = client(2, &survivors, &history);
             let ask = Ask { resource: &resource, owner: "b", ttl_ms: 30_000, wait_ms: 0 };
             let told = b.settle(&ask.op(), 200).await;
@@ -45,7 +45,7 @@ fn a_killed_leader_is_followed_within_a_second_and_nothing_is_lost() {
         assert_eq!((refused.code.as_str(), refused.token), ("held", Some(mine.token)), "round {round}");
         pause(300);
         gaps.push(scene.await_grant_ms(killed_us));
-        scene.world.revive(leader);
+        scene.testbed.revive(leader);
     }
     gaps.sort_unstable();
     println!("from kill to the next grant, in ms: {gaps:?}");

@@ -15,11 +15,11 @@ use tokio::time::sleep;
 fn an_election_ends_no_live_lease() {
     const TTL_MS: u64 = 5_000;
     let mut scene = Scene::quiet("an_election_ends_no_live_lease", 3);
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let holders: Vec<_> = (0..10_u64)
         .map(|number| {
             let (addresses, history) = (addresses.clone(), history.clone());
-            scene.world.begin_inside(move || async move {
+            scene.testbed.begin_inside(move || async move {
                 let (resource, owner) = (format!("c18/{number}"), format!("holder-{number}"));
                 let mut caller = client(number, &addresses, &history);
                 let ask = Ask { resource: &resource, owner: &owner, ttl_ms: TTL_MS, wait_ms: 0 };
@@ -30,23 +30,23 @@ fn an_election_ends_no_live_lease() {
         })
         .collect();
     pause(1_000);
-    let leader = scene.world.leader();
-    let dead = [leader, scene.world.others(leader)[0]];
-    dead.iter().for_each(|number| scene.world.node(*number).kill());
+    let leader = scene.testbed.leader();
+    let dead = [leader, scene.testbed.others(leader)[0]];
+    dead.iter().for_each(|number| scene.testbed.node(*number).kill());
     pause(3_000);
-    dead.iter().for_each(|number| scene.world.node(*number).start());
+    dead.iter().for_each(|number| scene.testbed.node(*number).start());
     for holder in holders {
         holder.join().unwrap();
     }
-    dead.iter().for_each(|number| scene.world.wait_ready(*number));
+    dead.iter().for_each(|number| scene.testbed.wait_ready(*number));
 
-    let leader = scene.world.leader();
-    let dead = [leader, scene.world.others(leader)[0]];
-    dead.iter().for_each(|number| scene.world.node(*number).kill());
+    let leader = scene.testbed.leader();
+    let dead = [leader, scene.testbed.others(leader)[0]];
+    dead.iter().for_each(|number| scene.testbed.node(*number).kill());
     let next: Vec<_> = (0..10_u64)
         .map(|number| {
             let (addresses, history) = (addresses.clone(), history.clone());
-            scene.world.begin_inside(move || async move {
+            scene.testbed.begin_inside(move || async move {
                 let (resource, owner) = (format!("c18/{number}"), format!("next-{number}"));
                 let ask = Ask { resource: &resource, owner: &owner, ttl_ms: TTL_MS, wait_ms: 30_000 };
                 acquire(&mut client(20 + number, &addresses, &history), ask).await
@@ -54,7 +54,7 @@ fn an_election_ends_no_live_lease() {
         })
         .collect();
     pause(2 * TTL_MS);
-    dead.iter().for_each(|number| scene.world.node(*number).start());
+    dead.iter().for_each(|number| scene.testbed.node(*number).start());
     let back_us = now_us();
     for next in next {
         next.join().unwrap();
@@ -74,14 +74,14 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
     const CHANGES: u64 = 5;
     const CHANGES_MAX: u64 = 20;
     let mut scene = Scene::quiet("many_leader_changes_give_a_dead_holder_one_grace", 3);
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "c17/r", owner: "a", ttl_ms: TTL_MS, wait_ms: 0 };
     let begun_us = now_us();
     {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await });
+        scene.testbed.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await });
     }
-    let b = scene.world.begin_inside(move || async move {
+    let b = scene.testbed.begin_inside(move || async move {
         let ask = Ask { owner: "b", wait_ms: 60_000, ..ask };
         acquire(&mut client(2, &addresses, &history), ask).await;
         now_us()
@@ -93,10 +93,10 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
             break;
         }
         assert!(change < CHANGES_MAX, "the lease has outlived {change} leader changes");
-        let leader = scene.world.leader();
-        scene.world.node(leader).kill();
-        scene.world.leader();
-        scene.world.revive(leader);
+        let leader = scene.testbed.leader();
+        scene.testbed.node(leader).kill();
+        scene.testbed.leader();
+        scene.testbed.revive(leader);
     }
     let granted_us = b.join().unwrap();
     let took_ms = (granted_us - begun_us) / 1_000;
@@ -113,16 +113,16 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
 fn remaining_time_is_sane_through_every_leader_change() {
     const TTL_MS: u64 = 3_000;
     let mut scene = Scene::quiet("remaining_time_is_sane_through_every_leader_change", 3);
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "c21/r", owner: "a", ttl_ms: TTL_MS, wait_ms: 0 };
     let mine = {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
+        scene.testbed.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
     };
     let polls: Vec<_> = (1..=3_usize)
         .map(|node| {
             let (addresses, history, mine) = (addresses.clone(), history.clone(), mine.clone());
-            scene.world.begin_inside(move || async move {
+            scene.testbed.begin_inside(move || async move {
                 let mut caller = client(10 + node as u64, &addresses, &history);
                 let status = kunci_oracle::Operation::Status { resource: "c21/r".to_owned() };
                 let begun_us = now_us();
@@ -156,7 +156,7 @@ fn remaining_time_is_sane_through_every_leader_change() {
     while since(begun_us) < Duration::from_millis(11_000) {
         pause(150);
         let node = changes % 3 + 1;
-        scene.world.ask(node, "POST", "/cluster/transfer", Some(serde_json::json!({})));
+        scene.testbed.ask(node, "POST", "/cluster/transfer", Some(serde_json::json!({})));
         changes += 1;
     }
     let seen: Vec<(u64, u64)> = polls.into_iter().map(|poll| poll.join().unwrap()).collect();

@@ -4,7 +4,7 @@ use super::asking::{Ask, acquire, client, status};
 use super::scene::Scene;
 use crate::clock::{now_us, pause, wait_for, wait_in_time};
 use crate::run::Run;
-use crate::world::World;
+use crate::testbed::Testbed;
 use kunci_harness::assert_latency;
 use kunci_oracle::History;
 use serde_json::json;
@@ -16,31 +16,31 @@ use std::time::Duration;
 fn a_member_that_lost_its_disk_is_replaced_under_load() {
     let mut scene = Scene::busy("a_member_that_lost_its_disk_is_replaced_under_load", 3);
     pause(1_000);
-    let leader = scene.world.leader();
-    let lost = scene.world.others(leader)[0];
-    let old = scene.world.id_of(lost);
+    let leader = scene.testbed.leader();
+    let lost = scene.testbed.others(leader)[0];
+    let old = scene.testbed.id_of(lost);
     let replaced_us = now_us();
-    scene.world.node(lost).kill();
-    scene.world.node(lost).wipe();
-    scene.world.node(lost).start();
-    scene.world.answers(lost);
-    let peer = scene.world.node(lost).peer();
-    let answer = scene.world.change(leader, "/cluster/replace", &json!({ "nodeId": old, "peer": peer }));
+    scene.testbed.node(lost).kill();
+    scene.testbed.node(lost).wipe();
+    scene.testbed.node(lost).start();
+    scene.testbed.answers(lost);
+    let peer = scene.testbed.node(lost).peer();
+    let answer = scene.testbed.change(leader, "/cluster/replace", &json!({ "nodeId": old, "peer": peer }));
     let new = answer["nodeId"].as_u64().unwrap();
     assert!(new > 3, "an id is never used twice: {answer}");
-    scene.world.wait_voter(leader, new);
-    assert!(scene.world.member(leader, old).is_none(), "member {old} is still there");
-    scene.world.wait_ready(lost);
+    scene.testbed.wait_voter(leader, new);
+    assert!(scene.testbed.member(leader, old).is_none(), "member {old} is still there");
+    scene.testbed.wait_ready(lost);
     let gap = scene.longest_gap_ms(replaced_us);
     println!("longest time without a grant: {gap} ms");
     assert_latency!(gap < 1_000, "{gap} ms without a grant");
     scene.expect_service();
 
     // It counts: without the old leader it and the third one are the quorum.
-    scene.world.node(leader).kill();
-    scene.world.leader();
+    scene.testbed.node(leader).kill();
+    scene.testbed.leader();
     pause(1_500);
-    scene.world.revive(leader);
+    scene.testbed.revive(leader);
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
@@ -55,61 +55,61 @@ fn a_newcomer_is_caught_up_by_a_snapshot_once_the_log_is_gone() {
     scene.load();
     let enough = wait_for(Duration::from_secs(60), || (applied(&scene) >= ENTRIES).then_some(()));
     assert!(enough.is_some(), "only {} entries", applied(&scene));
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-    let mine = scene.world.inside(move || async move {
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+    let mine = scene.testbed.inside(move || async move {
         let ask = Ask { resource: "c47/r", owner: "a", ttl_ms: 60_000, wait_ms: 0 };
         acquire(&mut client(1, &addresses, &history), ask).await
     });
     // Renewals fill the log quickly.
-    let leader = scene.world.leader();
+    let leader = scene.testbed.leader();
     let lease = json!({ "resource": "c47/r", "leaseId": mine.lease });
     let many = json!({ "leases": vec![lease; 8_000] });
     for _ in 0..30 {
-        scene.world.ask(leader, "POST", "/leases/renew", Some(many.clone()));
+        scene.testbed.ask(leader, "POST", "/leases/renew", Some(many.clone()));
     }
     // A disk that is getting low makes snapshots early, which is the only way to them with so little in the log. It also
     // refuses acquires, so it is low only now: on a slow machine the renewals outlast the clients' retries.
-    (1..=3).for_each(|number| scene.world.disk(number).fill_to(60));
+    (1..=3).for_each(|number| scene.testbed.disk(number).fill_to(60));
     // On each node, since any of them may lead when the newcomer comes.
     for number in 1..=3 {
         let made = wait_in_time(Duration::from_secs(10), || has_snapshot(&mut scene, number).then_some(()));
-        assert!(made.is_some(), "node {number} makes no snapshot:\n{}", scene.world.node(number).words());
+        assert!(made.is_some(), "node {number} makes no snapshot:\n{}", scene.testbed.node(number).words());
     }
-    (1..=3).for_each(|number| scene.world.disk(number).empty());
+    (1..=3).for_each(|number| scene.testbed.disk(number).empty());
 
-    let leader = scene.world.leader();
-    let lost = scene.world.others(leader)[0];
-    let old = scene.world.id_of(lost);
-    scene.world.node(lost).kill();
-    scene.world.node(lost).wipe();
-    scene.world.node(lost).start();
-    scene.world.answers(lost);
-    let peer = scene.world.node(lost).peer();
-    let answer = scene.world.change(leader, "/cluster/replace", &json!({ "nodeId": old, "peer": peer }));
-    scene.world.wait_voter(leader, answer["nodeId"].as_u64().unwrap());
+    let leader = scene.testbed.leader();
+    let lost = scene.testbed.others(leader)[0];
+    let old = scene.testbed.id_of(lost);
+    scene.testbed.node(lost).kill();
+    scene.testbed.node(lost).wipe();
+    scene.testbed.node(lost).start();
+    scene.testbed.answers(lost);
+    let peer = scene.testbed.node(lost).peer();
+    let answer = scene.testbed.change(leader, "/cluster/replace", &json!({ "nodeId": old, "peer": peer }));
+    scene.testbed.wait_voter(leader, answer["nodeId"].as_u64().unwrap());
     assert!(has_snapshot(&mut scene, lost), "the newcomer was caught up without a snapshot");
 
     // With the leader gone the newcomer's copy is one of the two that count.
-    scene.world.node(leader).kill();
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    scene.testbed.node(leader).kill();
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let held = scene
-        .world
+        .testbed
         .inside(move || async move { status(&mut client(2, &addresses, &history), "c47/r").await });
     assert_eq!(held.map(|held| held.token), Some(mine.token));
-    scene.world.revive(leader);
+    scene.testbed.revive(leader);
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
 /// How far node 1 has applied the log.
 fn applied(scene: &Scene) -> u64 {
-    let cluster = scene.world.ask(1, "GET", "/cluster", None);
+    let cluster = scene.testbed.ask(1, "GET", "/cluster", None);
     cluster.map_or(0, |(_, cluster)| cluster["nodes"][0]["appliedIndex"].as_u64().unwrap_or_default())
 }
 
 /// Whether a node has a whole snapshot. One that is still being written lets no entry leave the log.
 fn has_snapshot(scene: &mut Scene, number: usize) -> bool {
-    let snapshots = scene.world.node(number).data().join("snapshots");
+    let snapshots = scene.testbed.node(number).data().join("snapshots");
     let mut files = std::fs::read_dir(snapshots).into_iter().flatten().flatten();
     files.any(|file| file.path().extension().is_some_and(|end| end != "tmp"))
 }
@@ -120,41 +120,42 @@ fn has_snapshot(scene: &mut Scene, number: usize) -> bool {
 fn a_cluster_that_is_built_anew_is_another_one() {
     const FLOOR: u64 = 1_000_000;
     let mut scene = Scene::quiet("a_cluster_that_is_built_anew_is_another_one", 3);
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "c86/r", owner: "a", ttl_ms: 60_000, wait_ms: 0 };
     let mine = {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
+        scene.testbed.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
     };
-    let (_, before) = scene.world.ask(1, "GET", "/cluster", None).unwrap();
+    let (_, before) = scene.testbed.ask(1, "GET", "/cluster", None).unwrap();
     for number in 1..=3 {
-        scene.world.node(number).kill();
+        scene.testbed.node(number).kill();
         if number != 3 {
-            scene.world.node(number).wipe();
+            scene.testbed.node(number).wipe();
         }
-        scene.world.node(number).start();
+        scene.testbed.node(number).start();
     }
-    (1..=3).for_each(|number| scene.world.answers(number));
+    (1..=3).for_each(|number| scene.testbed.answers(number));
     let (status, answer) =
-        scene.world.ask(1, "POST", "/cluster/init", Some(json!({ "tokenFloor": FLOOR }))).unwrap();
+        scene.testbed.ask(1, "POST", "/cluster/init", Some(json!({ "tokenFloor": FLOOR }))).unwrap();
     assert_eq!(status, 200, "{answer}");
-    scene.world.wait_ready(1);
+    scene.testbed.wait_ready(1);
     assert_ne!(answer["clusterId"], before["clusterId"]);
 
-    let peer = scene.world.node(3).peer();
-    let (status, answer) = scene.world.ask(1, "POST", "/cluster/add", Some(json!({ "peer": peer }))).unwrap();
+    let peer = scene.testbed.node(3).peer();
+    let (status, answer) =
+        scene.testbed.ask(1, "POST", "/cluster/add", Some(json!({ "peer": peer }))).unwrap();
     assert_eq!((status, &answer["code"]), (409, &json!("other_cluster")), "{answer}");
-    scene.world.add(1, 2);
+    scene.testbed.add(1, 2);
 
     let (_, renewed) =
-        scene.world.ask(2, "POST", "/locks/c86%2Fr/renew", Some(json!({ "leaseId": mine.lease }))).unwrap();
+        scene.testbed.ask(2, "POST", "/locks/c86%2Fr/renew", Some(json!({ "leaseId": mine.lease }))).unwrap();
     assert_eq!(
         (&renewed["code"], &renewed["reason"]),
         (&json!("not_holder"), &json!("unknown_lease")),
         "{renewed}"
     );
     // A history of its own: the old one's order is another cluster's.
-    let theirs = scene.world.inside(move || async move {
+    let theirs = scene.testbed.inside(move || async move {
         acquire(&mut client(2, &addresses[..2], &History::default()), Ask { owner: "b", ..ask }).await
     });
     assert!(theirs.token > FLOOR && theirs.token > mine.token, "{theirs:?}");
@@ -165,22 +166,22 @@ fn a_cluster_that_is_built_anew_is_another_one() {
 #[test]
 fn an_emptied_member_is_nobody_until_it_is_replaced() {
     let mut scene = Scene::quiet("an_emptied_member_is_nobody_until_it_is_replaced", 3);
-    let leader = scene.world.leader();
-    let emptied = scene.world.others(leader)[0];
-    scene.world.node(emptied).kill();
-    scene.world.node(emptied).wipe();
-    scene.world.node(emptied).start();
-    scene.world.answers(emptied);
-    let (_, seen) = scene.world.ask(emptied, "GET", "/cluster", None).unwrap();
+    let leader = scene.testbed.leader();
+    let emptied = scene.testbed.others(leader)[0];
+    scene.testbed.node(emptied).kill();
+    scene.testbed.node(emptied).wipe();
+    scene.testbed.node(emptied).start();
+    scene.testbed.answers(emptied);
+    let (_, seen) = scene.testbed.ask(emptied, "GET", "/cluster", None).unwrap();
     assert_eq!(seen["nodes"][0]["role"], "new", "{seen}");
     assert!(seen["clusterId"].is_null(), "{seen}");
 
     // The third one alone has no quorum: the emptied one gives it no vote.
-    scene.world.node(leader).kill();
+    scene.testbed.node(leader).kill();
     pause(3_000);
-    assert_eq!(scene.world.leader_now(), None);
-    scene.world.revive(leader);
-    scene.world.leader();
+    assert_eq!(scene.testbed.leader_now(), None);
+    scene.testbed.revive(leader);
+    scene.testbed.leader();
     scene.close();
 }
 
@@ -189,10 +190,10 @@ fn an_emptied_member_is_nobody_until_it_is_replaced() {
 #[test]
 fn adding_a_wrong_address_interrupts_nothing() {
     let mut scene = Scene::busy("adding_a_wrong_address_interrupts_nothing", 3);
-    let leader = scene.world.leader();
+    let leader = scene.testbed.leader();
     let since_us = now_us();
     for peer in ["10.77.0.1:9", "10.77.0.99:7401"] {
-        let answer = scene.world.ask(leader, "POST", "/cluster/add", Some(json!({ "peer": peer })));
+        let answer = scene.testbed.ask(leader, "POST", "/cluster/add", Some(json!({ "peer": peer })));
         let (status, answer) = answer.expect("adding a wrong address is answered");
         assert_eq!(status, 503, "{answer}");
         assert_eq!(answer["code"], "peer_unreachable", "{answer}");
@@ -200,7 +201,7 @@ fn adding_a_wrong_address_interrupts_nothing() {
     let gap = scene.longest_gap_ms(since_us);
     assert_latency!(gap < 500, "{gap} ms without a grant");
     scene.expect_service();
-    let (_, cluster) = scene.world.ask(leader, "GET", "/cluster", None).unwrap();
+    let (_, cluster) = scene.testbed.ask(leader, "GET", "/cluster", None).unwrap();
     assert_eq!(cluster["nodes"].as_array().map(Vec::len), Some(3), "{cluster}");
     scene.close();
 }
@@ -209,10 +210,10 @@ fn adding_a_wrong_address_interrupts_nothing() {
 #[test]
 fn a_removed_node_left_running_disturbs_nobody() {
     let mut scene = Scene::busy("a_removed_node_left_running_disturbs_nobody", 4);
-    let leader = scene.world.leader();
-    let removed = scene.world.others(leader)[0];
-    let id = scene.world.id_of(removed);
-    scene.world.change(leader, "/cluster/remove", &json!({ "nodeId": id }));
+    let leader = scene.testbed.leader();
+    let removed = scene.testbed.others(leader)[0];
+    let id = scene.testbed.id_of(removed);
+    scene.testbed.change(leader, "/cluster/remove", &json!({ "nodeId": id }));
     pause(500);
     let (before, since_us) = (scene.takeovers(), now_us());
     pause(5_000);
@@ -221,7 +222,7 @@ fn a_removed_node_left_running_disturbs_nobody() {
     println!("longest time without a grant: {gap} ms");
     assert_latency!(gap < 500, "{gap} ms without a grant");
     scene.expect_service();
-    assert!(scene.world.member(leader, id).is_none(), "member {id} is still there");
+    assert!(scene.testbed.member(leader, id).is_none(), "member {id} is still there");
     scene.close();
 }
 
@@ -229,20 +230,20 @@ fn a_removed_node_left_running_disturbs_nobody() {
 #[test]
 fn a_node_that_restarts_in_a_loop_disturbs_nobody() {
     let mut scene = Scene::busy("a_node_that_restarts_in_a_loop_disturbs_nobody", 3);
-    let leader = scene.world.leader();
-    let weak = scene.world.others(leader)[0];
+    let leader = scene.testbed.leader();
+    let weak = scene.testbed.others(leader)[0];
     let since_us = now_us();
     for turn in 0..8 {
-        scene.world.node(weak).kill();
-        scene.world.node(weak).start();
+        scene.testbed.node(weak).kill();
+        scene.testbed.node(weak).start();
         pause(150 + 100 * turn);
     }
-    assert_eq!(scene.world.leader(), leader);
+    assert_eq!(scene.testbed.leader(), leader);
     let gap = scene.longest_gap_ms(since_us);
     println!("longest time without a grant: {gap} ms");
     assert_latency!(gap < 500, "{gap} ms without a grant");
     scene.expect_service();
-    scene.world.wait_ready(weak);
+    scene.testbed.wait_ready(weak);
     scene.close();
 }
 
@@ -250,21 +251,21 @@ fn a_node_that_restarts_in_a_loop_disturbs_nobody() {
 #[test]
 fn a_slow_newcomer_joins_without_holding_anybody_up() {
     let run = Run::begin("a_slow_newcomer_joins_without_holding_anybody_up");
-    let mut world = World::prepare(&run, 4);
-    (1..=4).for_each(|number| world.node(number).start());
-    world.answers(4);
-    world.form(3);
-    let mut scene = Scene::of(run, world);
+    let mut testbed = Testbed::prepare(&run, 4);
+    (1..=4).for_each(|number| testbed.node(number).start());
+    testbed.answers(4);
+    testbed.form(3);
+    let mut scene = Scene::of(run, testbed);
     scene.load();
     pause(1_000);
-    scene.world.network().slow(4, 2_000);
+    scene.testbed.network().slow(4, 2_000);
     let since_us = now_us();
-    let leader = scene.world.leader();
-    let id = scene.world.add(leader, 4);
+    let leader = scene.testbed.leader();
+    let id = scene.testbed.add(leader, 4);
     let gap = scene.longest_gap_ms(since_us);
     println!("node 4 is member {id}; longest time without a grant: {gap} ms");
     assert_latency!(gap < 1_000, "{gap} ms without a grant");
     scene.expect_service();
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     scene.close();
 }

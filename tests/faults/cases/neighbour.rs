@@ -24,25 +24,25 @@ const NOISE: Duration = Duration::from_millis(10);
 #[test]
 fn a_caller_over_its_quota_slows_no_other_and_keeps_its_own_lease() {
     let mut scene = Scene::on_small_disks("a_caller_over_its_quota_slows_no_other_and_keeps_its_own_lease");
-    let leader = scene.world.leader();
-    let address = scene.world.node(leader).address();
-    let (quiet, loud) = scene.world.inside(move || async move {
+    let leader = scene.testbed.leader();
+    let address = scene.testbed.node(leader).address();
+    let (quiet, loud) = scene.testbed.inside(move || async move {
         (make_caller(address, "quiet", "{}").await, make_caller(address, "loud", LOUD).await)
     });
-    let lease = scene.world.inside({
+    let lease = scene.testbed.inside({
         let loud = loud.clone();
         move || hold(address, loud)
     });
     let p99 = || {
         let quiet = quiet.clone();
-        scene.world.inside(move || p99_of_a_round(address, quiet))
+        scene.testbed.inside(move || p99_of_a_round(address, quiet))
     };
     let (mut alone, mut beside, mut refused) = (Vec::new(), Vec::new(), 0);
     for _ in 0..ROUNDS {
         alone.push(p99());
         let ended = CancellationToken::new();
         let (loud, lease, until) = (loud.clone(), lease.clone(), ended.clone());
-        let flood = scene.world.begin_inside(move || flood(address, loud, lease, until));
+        let flood = scene.testbed.begin_inside(move || flood(address, loud, lease, until));
         beside.push(p99());
         ended.cancel();
         refused += flood.join().unwrap();

@@ -3,7 +3,7 @@
 use super::scene::Scene;
 use crate::clock::{now_us, pause, wait_for};
 use crate::run::Run;
-use crate::world::World;
+use crate::testbed::Testbed;
 use kunci_harness::assert_latency;
 use std::time::Duration;
 
@@ -11,22 +11,22 @@ use std::time::Duration;
 #[test]
 fn the_lead_goes_to_the_preferred_node_and_returns_to_it() {
     let run = Run::begin("the_lead_goes_to_the_preferred_node_and_returns_to_it");
-    let mut world = World::prepare(&run, 3);
+    let mut testbed = Testbed::prepare(&run, 3);
     for number in 1..=3 {
-        world.node(number).set(&["--priority", if number == 3 { "200" } else { "10" }]);
-        world.node(number).start();
+        testbed.node(number).set(&["--priority", if number == 3 { "200" } else { "10" }]);
+        testbed.node(number).start();
     }
-    world.form(3);
-    let mut scene = Scene::of(run, world);
+    testbed.form(3);
+    let mut scene = Scene::of(run, testbed);
     scene.load_lightly();
     leads_in_the_end(&scene, 3);
     let killed_us = now_us();
-    scene.world.node(3).kill();
-    assert_ne!(scene.world.leader(), 3);
+    scene.testbed.node(3).kill();
+    assert_ne!(scene.testbed.leader(), 3);
     pause(1_000);
     println!("from the kill to the next grant: {:?} ms", scene.next_grant_ms(killed_us));
 
-    scene.world.revive(3);
+    scene.testbed.revive(3);
     let back_us = now_us();
     leads_in_the_end(&scene, 3);
     let gap = scene.longest_gap_ms(back_us);
@@ -41,7 +41,7 @@ fn the_lead_goes_to_the_preferred_node_and_returns_to_it() {
 }
 
 fn leads_in_the_end(scene: &Scene, number: usize) {
-    let leads = || (scene.world.leader_now() == Some(number)).then_some(());
+    let leads = || (scene.testbed.leader_now() == Some(number)).then_some(());
     wait_for(Duration::from_secs(30), leads)
         .unwrap_or_else(|| panic!("node {number} doesn't get the lead in 30 s"));
 }

@@ -19,8 +19,8 @@ fn at<T: Send + 'static>(
     number: usize,
     work: impl AsyncFnOnce(&mut Caller) -> T + Send + 'static,
 ) -> T {
-    let (address, history) = (scene.world.addresses()[number - 1], scene.run.history.clone());
-    scene.world.inside(move || async move { work(&mut client(1, &[address], &history)).await })
+    let (address, history) = (scene.testbed.addresses()[number - 1], scene.run.history.clone());
+    scene.testbed.inside(move || async move { work(&mut client(1, &[address], &history)).await })
 }
 
 /// Takes a lock at a node, which has to serve in time.
@@ -43,8 +43,8 @@ fn expect_held(scene: &Scene, number: usize, leases: &[&Mine]) {
 }
 
 fn expect_only_leader(scene: &Scene, number: usize) {
-    let leads = wait_in_time(WITHIN, || scene.world.leader_now().filter(|leader| *leader == number));
-    assert!(leads.is_some(), "node {number} isn't the only leader: {:?}", scene.world.leader_now());
+    let leads = wait_in_time(WITHIN, || scene.testbed.leader_now().filter(|leader| *leader == number));
+    assert!(leads.is_some(), "node {number} isn't the only leader: {:?}", scene.testbed.leader_now());
 }
 
 /// P1, P2, P6, P7.
@@ -52,23 +52,23 @@ fn expect_only_leader(scene: &Scene, number: usize) {
 fn the_first_living_node_serves_down_to_the_last() {
     let mut scene = Scene::by_priority("the_first_living_node_serves_down_to_the_last", 3, "off");
     let first = take(&scene, 1, "first");
-    [2, 3].into_iter().for_each(|number| scene.world.wait_in_sync(number));
+    [2, 3].into_iter().for_each(|number| scene.testbed.wait_in_sync(number));
 
-    scene.world.node(1).kill();
+    scene.testbed.node(1).kill();
     let second = take(&scene, 3, "second");
     expect_only_leader(&scene, 2);
-    scene.world.wait_in_sync(3);
+    scene.testbed.wait_in_sync(3);
 
-    scene.world.node(2).pause();
+    scene.testbed.node(2).pause();
     expect_only_leader(&scene, 3);
     let third = take(&scene, 3, "third");
-    scene.world.node(2).go_on();
+    scene.testbed.node(2).go_on();
     let knows_third =
-        || scene.world.ask(2, "GET", "/locks/third", None).filter(|(_, lock)| lock["held"] == true);
+        || scene.testbed.ask(2, "GET", "/locks/third", None).filter(|(_, lock)| lock["held"] == true);
     assert!(wait_in_time(WITHIN, knows_third).is_some(), "the node that woke up goes on alone");
-    [2, 3].into_iter().for_each(|number| scene.world.wait_in_sync(number));
+    [2, 3].into_iter().for_each(|number| scene.testbed.wait_in_sync(number));
 
-    scene.world.node(2).kill();
+    scene.testbed.node(2).kill();
     let last = take(&scene, 3, "last");
 
     expect_held(&scene, 3, &[&first, &second, &third]);
@@ -83,11 +83,11 @@ fn after_a_partition_the_larger_token_stays_and_other_leases_are_kept() {
     let mut scene =
         Scene::by_priority("after_a_partition_the_larger_token_stays_and_other_leases_are_kept", 2, "off");
     let before = take(&scene, 1, "before");
-    scene.world.wait_in_sync(2);
+    scene.testbed.wait_in_sync(2);
 
-    scene.world.network().isolate(1, &[2]);
+    scene.testbed.network().isolate(1, &[2]);
     assert!(
-        wait_in_time(WITHIN, || scene.world.leads(2).then_some(())).is_some(),
+        wait_in_time(WITHIN, || scene.testbed.leads(2).then_some(())).is_some(),
         "node 2 doesn't take over"
     );
     let (smaller, larger) = (take(&scene, 1, "both"), take(&scene, 2, "both"));
@@ -95,17 +95,17 @@ fn after_a_partition_the_larger_token_stays_and_other_leases_are_kept() {
     assert!(smaller.token < larger.token, "{smaller:?} {larger:?}");
 
     let healed_us = now_us();
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     expect_only_leader(&scene, 1);
     println!("one leader after {:?}", since(healed_us));
-    scene.world.wait_in_sync(2);
+    scene.testbed.wait_in_sync(2);
 
     expect_held(&scene, 2, &[&before, &larger, &left, &right]);
     let renew = |mine: &Mine| {
-        scene.world.ask(1, "POST", "/locks/both/renew", Some(json!({ "leaseId": mine.lease }))).unwrap()
+        scene.testbed.ask(1, "POST", "/locks/both/renew", Some(json!({ "leaseId": mine.lease }))).unwrap()
     };
     assert_eq!((renew(&larger).0, &renew(&smaller).1["reason"]), (200, &json!("forced")));
-    let (_, history) = scene.world.ask(1, "GET", "/locks/both/history", None).unwrap();
+    let (_, history) = scene.testbed.ask(1, "GET", "/locks/both/history", None).unwrap();
     assert!(history.to_string().contains("another node was active too"), "{history}");
     assert!(take(&scene, 1, "after").token > right.token);
     scene.close_best_effort();
@@ -119,9 +119,9 @@ fn a_rolling_restart_by_priority_loses_nothing_and_fails_no_request() {
     let kept = take(&scene, 1, "kept");
     for number in 1..=3 {
         pause(300);
-        assert!(scene.world.node(number).stop(WITHIN).success());
-        scene.world.node(number).start();
-        scene.world.wait_in_sync(number);
+        assert!(scene.testbed.node(number).stop(WITHIN).success());
+        scene.testbed.node(number).start();
+        scene.testbed.wait_in_sync(number);
         expect_only_leader(&scene, 1);
     }
 
@@ -136,25 +136,25 @@ fn an_emptied_node_never_leads_alone_and_all_go_on_after_a_power_cut() {
     let mut scene =
         Scene::by_priority("an_emptied_node_never_leads_alone_and_all_go_on_after_a_power_cut", 2, "500");
     let kept = take(&scene, 1, "kept");
-    scene.world.wait_in_sync(2);
+    scene.testbed.wait_in_sync(2);
     // Many times `flush_ms`.
     pause(1_000);
     let unflushed = take(&scene, 1, "unflushed");
-    [2, 1].into_iter().for_each(|number| scene.world.node(number).kill());
+    [2, 1].into_iter().for_each(|number| scene.testbed.node(number).kill());
 
-    scene.world.node(1).wipe();
-    scene.world.node(1).start();
-    scene.world.answers(1);
+    scene.testbed.node(1).wipe();
+    scene.testbed.node(1).start();
+    scene.testbed.answers(1);
     // Longer than a node with data listens before it leads alone.
     pause(3_000);
-    assert_eq!(scene.world.ask(1, "GET", "/readyz", None).unwrap().0, 503);
+    assert_eq!(scene.testbed.ask(1, "GET", "/readyz", None).unwrap().0, 503);
 
-    scene.world.node(2).start();
+    scene.testbed.node(2).start();
     let second = take(&scene, 2, "second");
     expect_only_leader(&scene, 1);
     let third = take(&scene, 1, "third");
-    [2, 1].into_iter().for_each(|number| scene.world.node(number).kill());
-    [1, 2].into_iter().for_each(|number| scene.world.node(number).start());
+    [2, 1].into_iter().for_each(|number| scene.testbed.node(number).kill());
+    [1, 2].into_iter().for_each(|number| scene.testbed.node(number).start());
     let last = take(&scene, 2, "last");
 
     expect_held(&scene, 1, &[&kept]);

@@ -18,8 +18,8 @@ fn ask(owner: &str) -> Ask<'_> {
 
 /// Waits at one node with one call, and says what it was answered.
 fn wait_at(scene: &Scene, number: u64, owner: &'static str, node: usize) -> JoinHandle<RecordedOutcome> {
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-    scene.world.begin_inside(move || async move {
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+    scene.testbed.begin_inside(move || async move {
         client(number, &addresses, &history).at(node, &ask(owner).op()).await
     })
 }
@@ -38,12 +38,12 @@ fn token(owner: &str, outcome: RecordedOutcome) -> u64 {
 
 /// Owners in the queue, in order, and whether each is attached.
 fn queue(scene: &Scene) -> Vec<(String, bool)> {
-    queue_through(scene, scene.world.addresses())
+    queue_through(scene, scene.testbed.addresses())
 }
 
 fn queue_through(scene: &Scene, addresses: Vec<SocketAddr>) -> Vec<(String, bool)> {
     let history = scene.run.history.clone();
-    scene.world.inside(move || async move {
+    scene.testbed.inside(move || async move {
         let op = Operation::Queue { resource: RESOURCE.to_owned() };
         match client(99, &addresses, &history).settle(&op, 100).await {
             Some((ParsedAnswer::Queue { waiters }, _)) => waiters,
@@ -75,15 +75,15 @@ fn expect_queue(scene: &Scene, expected: &[(&str, bool)]) {
 }
 
 fn hold(scene: &Scene) -> super::asking::Mine {
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-    scene.world.inside(move || async move {
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+    scene.testbed.inside(move || async move {
         acquire(&mut client(1, &addresses, &history), Ask { wait_ms: 0, ..ask("holder") }).await
     })
 }
 
 fn let_go(scene: &Scene, addresses: Vec<SocketAddr>, mine: super::asking::Mine) {
     let history = scene.run.history.clone();
-    scene.world.inside(move || async move { release(&mut client(1, &addresses, &history), &mine).await });
+    scene.testbed.inside(move || async move { release(&mut client(1, &addresses, &history), &mine).await });
 }
 
 /// C62: a waiter whose connection breaks keeps its place, and takes it up again through another node; whoever is behind
@@ -92,8 +92,8 @@ fn let_go(scene: &Scene, addresses: Vec<SocketAddr>, mine: super::asking::Mine) 
 fn a_waiter_keeps_its_place_when_it_moves_to_another_node() {
     let mut scene = Scene::quiet("a_waiter_keeps_its_place_when_it_moves_to_another_node", 3);
     let mine = hold(&scene);
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-    let b = scene.world.begin_inside(move || async move {
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+    let b = scene.testbed.begin_inside(move || async move {
         let mut caller = client(2, &addresses, &history);
         caller.at(1, &Operation::Status { resource: RESOURCE.to_owned() }).await;
         // Its one call is cut off after a second, and comes back two seconds later at another node.
@@ -109,13 +109,13 @@ fn a_waiter_keeps_its_place_when_it_moves_to_another_node() {
     pause(2_000);
     expect_queue(&scene, &[("b", true), ("c", true)]);
 
-    let_go(&scene, scene.world.addresses(), mine);
+    let_go(&scene, scene.testbed.addresses(), mine);
     let first = b.join().unwrap();
     let ParsedAnswer::Granted { token: first_token, lease, .. } = told("b", first) else {
         panic!("b isn't granted")
     };
     let mine = super::asking::Mine { resource: RESOURCE.to_owned(), token: first_token, lease };
-    let_go(&scene, scene.world.addresses(), mine);
+    let_go(&scene, scene.testbed.addresses(), mine);
     assert!(token("c", c.join().unwrap()) > first_token);
     scene.close();
 }
@@ -135,7 +135,7 @@ fn the_newer_of_two_calls_of_one_request_gets_the_answer() {
     assert_eq!(refused.code, "superseded");
     wait_queue(&scene, &["b"]);
     let begun_us = crate::clock::now_us();
-    let_go(&scene, scene.world.addresses(), mine);
+    let_go(&scene, scene.testbed.addresses(), mine);
     token("b", newer.join().unwrap());
     assert_latency!(since(begun_us) < Duration::from_millis(500), "the grant took {:?}", since(begun_us));
     scene.close();
@@ -148,8 +148,8 @@ fn waiters_keep_their_places_when_the_leader_dies() {
     let mut scene = Scene::quiet("waiters_keep_their_places_when_the_leader_dies", 3);
     let mine = hold(&scene);
     let waiter = |number: u64, owner: &'static str| {
-        let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-        scene.world.begin_inside(move || async move {
+        let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+        scene.testbed.begin_inside(move || async move {
             let mut caller = client(number, &addresses, &history);
             let mine = acquire(&mut caller, ask(owner)).await;
             release(&mut caller, &mine).await;
@@ -160,12 +160,12 @@ fn waiters_keep_their_places_when_the_leader_dies() {
     wait_queue(&scene, &["b"]);
     let c = waiter(3, "c");
     wait_queue(&scene, &["b", "c"]);
-    let leader = scene.world.leader();
-    scene.world.node(leader).kill();
-    scene.world.leader();
+    let leader = scene.testbed.leader();
+    scene.testbed.node(leader).kill();
+    scene.testbed.leader();
     pause(2_500);
     expect_queue(&scene, &[("b", true), ("c", true)]);
-    let_go(&scene, scene.world.addresses(), mine);
+    let_go(&scene, scene.testbed.addresses(), mine);
     let (first, second) = (b.join().unwrap(), c.join().unwrap());
     assert!(first < second, "c got {second} before b got {first}");
     scene.close();
@@ -176,10 +176,10 @@ fn waiters_keep_their_places_when_the_leader_dies() {
 fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
     let mut scene = Scene::quiet("a_waiter_that_hangs_up_at_a_follower_holds_nobody_up", 3);
     let mine = hold(&scene);
-    let leader = scene.world.leader();
-    let follower = scene.world.others(leader)[0];
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-    scene.world.inside(move || async move {
+    let leader = scene.testbed.leader();
+    let follower = scene.testbed.others(leader)[0];
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+    scene.testbed.inside(move || async move {
         let mut caller = client(2, &addresses, &history);
         caller.at(follower, &Operation::Status { resource: RESOURCE.to_owned() }).await;
         // Were it granted, its lease would outlast the wait of the next one.
@@ -191,7 +191,7 @@ fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
     pause(300);
     expect_queue(&scene, &[("gone", false), ("c", true)]);
     let begun_us = crate::clock::now_us();
-    let_go(&scene, scene.world.addresses(), mine);
+    let_go(&scene, scene.testbed.addresses(), mine);
     token("c", c.join().unwrap());
     assert_latency!(since(begun_us) < Duration::from_millis(500), "the grant took {:?}", since(begun_us));
     scene.close();
@@ -199,9 +199,9 @@ fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
 
 /// Waits on a connection for the native protocol. What comes back stays open and unread.
 fn wait_natively(scene: &mut Scene, node: usize, owner: &str, ttl_s: u64) -> TcpStream {
-    let address = scene.world.node(node).address().to_string();
+    let address = scene.testbed.node(node).address().to_string();
     let line = format!("A {RESOURCE} {ttl_s} 60 req={owner}-{RESOURCE} owner={owner}\n");
-    scene.world.inside(move || async move {
+    scene.testbed.inside(move || async move {
         let mut connection = TcpStream::connect(address).unwrap();
         connection.write_all(line.as_bytes()).unwrap();
         connection
@@ -213,15 +213,15 @@ fn wait_natively(scene: &mut Scene, node: usize, owner: &str, ttl_s: u64) -> Tcp
 #[test]
 fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     let mut scene = Scene::quiet("a_waiter_whose_host_vanishes_holds_nobody_up_for_long", 3);
-    let leader = scene.world.leader();
-    let follower = scene.world.others(leader)[0];
+    let leader = scene.testbed.leader();
+    let follower = scene.testbed.others(leader)[0];
     // Only those who wait at the leader vanish; the others are served through a follower.
-    let through = vec![scene.world.addresses()[follower - 1]];
+    let through = vec![scene.testbed.addresses()[follower - 1]];
     let waiter = |scene: &Scene, number: u64, owner: &'static str| {
         let (addresses, history) = (through.clone(), scene.run.history.clone());
         let ask = Ask { ttl_ms: 60_000, wait_ms: 60_000, ..ask(owner) };
         let waiting = async move || acquire(&mut client(number, &addresses, &history), ask).await;
-        scene.world.begin_inside(waiting)
+        scene.testbed.begin_inside(waiting)
     };
     let is_queue = |scene: &Scene, expected: &[(&str, bool)], within: Duration| {
         let is_so = || {
@@ -240,7 +240,7 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     is_queue(&scene, &[("gone", true)], soon);
     let c = waiter(&scene, 2, "c");
     is_queue(&scene, &[("gone", true), ("c", true)], soon);
-    scene.world.network().cut_clients(leader);
+    scene.testbed.network().cut_clients(leader);
     let begun_us = crate::clock::now_us();
     let_go(&scene, through.clone(), mine);
     let mine = c.join().unwrap();
@@ -251,17 +251,17 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
         "{held_up:?}: the grant was to go to the one who vanished"
     );
     assert_latency!(held_up < Duration::from_millis(4_500), "{held_up:?}, for a lease of 3 s");
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     drop(gone);
 
     // The connection is found to be dead while its request still waits. A grant to it would outlast the next wait.
-    let leader = scene.world.leader();
-    assert!(through[0] != scene.world.addresses()[leader - 1], "the lead has moved to the follower");
+    let leader = scene.testbed.leader();
+    assert!(through[0] != scene.testbed.addresses()[leader - 1], "the lead has moved to the follower");
     let gone = wait_natively(&mut scene, leader, "gone-too", 600);
     is_queue(&scene, &[("gone-too", true)], soon);
     let d = waiter(&scene, 3, "d");
     is_queue(&scene, &[("gone-too", true), ("d", true)], soon);
-    scene.world.network().cut_clients(leader);
+    scene.testbed.network().cut_clients(leader);
     let begun_us = crate::clock::now_us();
     is_queue(&scene, &[("gone-too", false), ("d", true)], Duration::from_secs(25));
     println!("found to be dead after {:?}", since(begun_us));
@@ -272,6 +272,6 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     assert_latency!(since(begun_us) < Duration::from_millis(1_000), "held up for {:?}", since(begun_us));
     let_go(&scene, through.clone(), mine);
     drop(gone);
-    scene.world.network().heal();
+    scene.testbed.network().heal();
     scene.close();
 }

@@ -37,14 +37,14 @@ fn a_rolling_restart_is_noticed_by_nobody() {
 
 /// Stops a node, or else the leader, and starts it again: how much longer than usual nobody was granted anything.
 fn restart(scene: &mut Scene, number: Option<usize>) -> u64 {
-    let number = number.unwrap_or_else(|| scene.world.leader());
+    let number = number.unwrap_or_else(|| scene.testbed.leader());
     let stopped_us = now_us();
     let usual = scene.longest_gap_ms_between(stopped_us - 700_000, stopped_us);
-    let status = scene.world.node(number).stop(Duration::from_secs(10));
-    assert!(status.success(), "node {number} ended with {status}:\n{}", scene.world.node(number).words());
+    let status = scene.testbed.node(number).stop(Duration::from_secs(10));
+    assert!(status.success(), "node {number} ended with {status}:\n{}", scene.testbed.node(number).words());
     pause(300);
     let gap = scene.longest_gap_ms(stopped_us);
-    scene.world.revive(number);
+    scene.testbed.revive(number);
     gap.saturating_sub(usual)
 }
 
@@ -54,12 +54,12 @@ fn restart(scene: &mut Scene, number: Option<usize>) -> u64 {
 fn a_power_cut_for_all_loses_nothing() {
     let mut scene = Scene::busy("a_power_cut_for_all_loses_nothing", 3);
     let ask = Ask { resource: "c50/r", owner: "a", ttl_ms: 60_000, wait_ms: 0 };
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let mine = {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
+        scene.testbed.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await })
     };
-    let waiting = scene.world.begin_inside({
+    let waiting = scene.testbed.begin_inside({
         let (addresses, history) = (addresses.clone(), history.clone());
         move || async move {
             acquire(&mut client(2, &addresses, &history), Ask { owner: "b", wait_ms: 55_000, ..ask }).await
@@ -67,24 +67,24 @@ fn a_power_cut_for_all_loses_nothing() {
     });
     pause(500);
     for order in [[3, 1, 2], [2, 3, 1]] {
-        (1..=3).for_each(|number| scene.world.node(number).kill());
+        (1..=3).for_each(|number| scene.testbed.node(number).kill());
         pause(200);
         let started_us = now_us();
         for number in order {
-            scene.world.node(number).start();
+            scene.testbed.node(number).start();
             pause(150);
         }
-        scene.world.leader();
-        (1..=3).for_each(|number| scene.world.wait_ready(number));
+        scene.testbed.leader();
+        (1..=3).for_each(|number| scene.testbed.wait_ready(number));
         pause(500);
         println!("from the start to the next grant: {:?} ms", scene.next_grant_ms(started_us));
     }
-    let held = scene.world.inside({
+    let held = scene.testbed.inside({
         let (addresses, history) = (addresses.clone(), history.clone());
         move || async move { status(&mut client(3, &addresses, &history), "c50/r").await }
     });
     assert_eq!(held.map(|held| held.token), Some(mine.token));
-    scene.world.inside(move || async move {
+    scene.testbed.inside(move || async move {
         let mut a = client(1, &addresses, &history);
         keep(&mut a, &mine, Duration::from_millis(10), 1).await;
         let again = acquire(&mut a, ask).await;
@@ -102,8 +102,8 @@ fn a_power_cut_for_all_loses_nothing() {
 fn a_hundred_hand_overs_lose_nothing() {
     let mut scene = Scene::busy("a_hundred_hand_overs_lose_nothing", 3);
     let begun_us = now_us();
-    let addresses = scene.world.addresses();
-    let (taken, refused) = scene.world.inside(move || async move {
+    let addresses = scene.testbed.addresses();
+    let (taken, refused) = scene.testbed.inside(move || async move {
         let (mut taken, mut refused) = (0, Vec::new());
         for turn in 0..100 {
             let address = addresses[turn % addresses.len()];
@@ -136,16 +136,16 @@ fn a_hundred_hand_overs_lose_nothing() {
 #[test]
 fn waiters_of_a_stopping_leader_keep_their_places() {
     let mut scene = Scene::quiet("waiters_of_a_stopping_leader_keep_their_places", 3);
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let ask = Ask { resource: "c134/r", owner: "holder", ttl_ms: 20_000, wait_ms: 0 };
     let mine = {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move { acquire(&mut client(0, &addresses, &history), ask).await })
+        scene.testbed.inside(move || async move { acquire(&mut client(0, &addresses, &history), ask).await })
     };
     let waiters: Vec<_> = (1..=20_u64)
         .map(|number| {
             let (addresses, history) = (addresses.clone(), history.clone());
-            let waiter = scene.world.begin_inside(move || async move {
+            let waiter = scene.testbed.begin_inside(move || async move {
                 let owner = format!("waiter-{number}");
                 let mut caller = client(number, &addresses, &history);
                 let mine = acquire(&mut caller, Ask { owner: &owner, wait_ms: 30_000, ..ask }).await;
@@ -156,21 +156,21 @@ fn waiters_of_a_stopping_leader_keep_their_places() {
             waiter
         })
         .collect();
-    let leader = scene.world.leader();
-    scene.world.node(leader).stop(Duration::from_secs(10));
+    let leader = scene.testbed.leader();
+    scene.testbed.node(leader).stop(Duration::from_secs(10));
     // Everybody is back before the holder goes.
     pause(2_500);
-    scene.world.inside(move || async move { release(&mut client(0, &addresses, &history), &mine).await });
+    scene.testbed.inside(move || async move { release(&mut client(0, &addresses, &history), &mine).await });
     let served: Vec<Mine> = waiters.into_iter().map(|waiter| waiter.join().unwrap()).collect();
     assert!(served.windows(2).all(|pair| pair[0].token < pair[1].token), "served out of order: {served:?}");
-    scene.world.revive(leader);
+    scene.testbed.revive(leader);
     scene.close();
 }
 
 /// Waits until so many are in the queue of `c134/r`.
 fn wait_queued(scene: &Scene, count: u64) {
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
-    scene.world.inside(move || async move {
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
+    scene.testbed.inside(move || async move {
         let mut caller = client(90, &addresses, &history);
         let queue = Operation::Queue { resource: "c134/r".to_owned() };
         for _ in 0..200 {

@@ -3,8 +3,8 @@
 use crate::checks;
 use crate::clock::{HANGS_AFTER, now_us, pause, since, wait_for};
 use crate::run::Run;
+use crate::testbed::Testbed;
 use crate::workload::{Happened, Kinds, Plan, Prober, Tally, Workload};
-use crate::world::World;
 use kunci_oracle::{Operation, ParsedAnswer, RecordedCall, Summary};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub(super) struct Scene {
     load: Option<Workload>,
     prober: Option<Prober>,
     kinds: Kinds,
-    pub(super) world: World,
+    pub(super) testbed: Testbed,
     pub(super) run: Run,
 }
 
@@ -28,36 +28,36 @@ impl Scene {
     /// A cluster with nothing to do.
     pub(super) fn quiet(name: &'static str, nodes: usize) -> Self {
         let run = Run::begin(name);
-        let world = World::start(&run, nodes);
-        Self::of(run, world)
+        let testbed = Testbed::start(&run, nodes);
+        Self::of(run, testbed)
     }
 
     /// A priority cluster under a light load.
     pub(super) fn by_priority(name: &'static str, nodes: usize, preempt_ms: &str) -> Self {
         let run = Run::begin(name);
-        let mut world = World::prepare(&run, nodes);
-        world.start_by_priority(preempt_ms);
-        let mut scene = Self::of(run, world);
+        let mut testbed = Testbed::prepare(&run, nodes);
+        testbed.start_by_priority(preempt_ms);
+        let mut scene = Self::of(run, testbed);
         scene.load_lightly();
         scene
     }
 
     /// A cluster that was made in another way.
-    pub(super) fn of(run: Run, world: World) -> Self {
-        Self { load: None, prober: None, kinds: Kinds::Exclusive, world, run }
+    pub(super) fn of(run: Run, testbed: Testbed) -> Self {
+        Self { load: None, prober: None, kinds: Kinds::Exclusive, testbed, run }
     }
 
     /// Three nodes, each with a disk of 192 MiB in memory: for what a full disk does, and where times are measured that
     /// whoever else uses this machine's disk would spoil.
     pub(super) fn on_small_disks(name: &'static str) -> Self {
         let run = Run::begin(name);
-        let mut world = World::prepare(&run, 3);
+        let mut testbed = Testbed::prepare(&run, 3);
         for number in 1..=3 {
-            world.give_disk(number, 192);
-            world.node(number).start();
+            testbed.give_disk(number, 192);
+            testbed.node(number).start();
         }
-        world.form(3);
-        Self::of(run, world)
+        testbed.form(3);
+        Self::of(run, testbed)
     }
 
     /// A cluster under load.
@@ -86,8 +86,8 @@ impl Scene {
 
     fn load_with(&mut self, plan: &Plan) {
         self.kinds = plan.kinds;
-        self.load = Some(Workload::start(&self.world, plan, &self.run.history));
-        self.prober = Some(Prober::start(&self.world, &self.run.history));
+        self.load = Some(Workload::start(&self.testbed, plan, &self.run.history));
+        self.prober = Some(Prober::start(&self.testbed, &self.run.history));
     }
 
     /// Lets the clients end.
@@ -101,7 +101,7 @@ impl Scene {
         let happened = (self.kinds == Kinds::All).then(|| self.await_each_kind());
         let tally = self.rest();
         println!("{tally:?}");
-        (1..=self.world.count()).for_each(|number| self.world.node(number).must_not_have_ended());
+        (1..=self.testbed.count()).for_each(|number| self.testbed.node(number).must_not_have_ended());
         let summary = checks::expect_clean(&self.run.history.calls(), self.run.seed());
         if let Some(happened) = happened {
             assert!(happened.least() >= EACH_KIND_MIN, "expected {EACH_KIND_MIN} of each: {happened:?}");
@@ -117,7 +117,7 @@ impl Scene {
             wait_for(EACH_KIND_WITHIN, || (self.grants_after(healed_us).len() >= GRANTS_MIN).then_some(()));
         assert!(went_on.is_some(), "fewer than {GRANTS_MIN} grants in {EACH_KIND_WITHIN:?}");
         println!("{:?}", self.rest());
-        (1..=self.world.count()).for_each(|number| self.world.node(number).must_not_have_ended());
+        (1..=self.testbed.count()).for_each(|number| self.testbed.node(number).must_not_have_ended());
         checks::expect_no_token_twice(&self.run.history.calls());
     }
 
@@ -185,7 +185,9 @@ impl Scene {
 
     /// How often any node said that it took over as leader.
     pub(super) fn takeovers(&mut self) -> usize {
-        let count = self.world.count();
-        (1..=count).map(|number| self.world.node(number).words().matches("took over as leader").count()).sum()
+        let count = self.testbed.count();
+        (1..=count)
+            .map(|number| self.testbed.node(number).words().matches("took over as leader").count())
+            .sum()
     }
 }

@@ -29,9 +29,9 @@ fn a_node_that_is_killed_again_and_again_keeps_its_promises() {
     let mut scene = Scene::mixed("a_node_that_is_killed_again_and_again_keeps_its_promises", 1);
     for _ in 0..5 {
         pause(1_200);
-        scene.world.node(1).kill();
-        scene.world.node(1).start();
-        scene.world.wait_ready(1);
+        scene.testbed.node(1).kill();
+        scene.testbed.node(1).start();
+        scene.testbed.wait_ready(1);
     }
     scene.close();
 }
@@ -40,25 +40,25 @@ fn a_node_that_is_killed_again_and_again_keeps_its_promises() {
 /// times hold.
 #[test]
 fn a_node_forgives_a_jumping_clock_a_stall_and_a_slow_disk() {
-    use crate::world::{DiskFault, FalseTime, World};
+    use crate::testbed::{DiskFault, FalseTime, Testbed};
     let run = crate::run::Run::begin("a_node_forgives_a_jumping_clock_a_stall_and_a_slow_disk");
     let clock = FalseTime::new(run.folder(), "node-1");
-    let mut world = World::prepare(&run, 1);
-    world.node(1).set_clock(clock.clone());
-    world.node(1).start();
-    world.form(1);
-    let mut scene = Scene::of(run, world);
+    let mut testbed = Testbed::prepare(&run, 1);
+    testbed.node(1).set_clock(clock.clone());
+    testbed.node(1).start();
+    testbed.form(1);
+    let mut scene = Scene::of(run, testbed);
     scene.load();
     for seconds in [86_400, -86_400, 0] {
         pause(700);
         clock.jump(seconds);
         pause(300);
-        scene.world.node(1).pause();
+        scene.testbed.node(1).pause();
         pause(1_500);
-        scene.world.node(1).go_on();
+        scene.testbed.node(1).go_on();
     }
     {
-        let _slow = scene.world.node(1).spoil_disk(DiskFault::Slow(Duration::from_millis(50)));
+        let _slow = scene.testbed.node(1).spoil_disk(DiskFault::Slow(Duration::from_millis(50)));
         pause(1_500);
     }
     pause(500);

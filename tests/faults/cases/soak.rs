@@ -13,7 +13,7 @@ mod vitals;
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since, wait_for};
 use crate::run::Run;
-use crate::world::World;
+use crate::testbed::Testbed;
 use beliefs::Beliefs;
 use kunci_client::Client;
 use kunci_harness::assert_latency;
@@ -49,26 +49,26 @@ fn a_thousand_clients_outlive_every_node_and_leave_nothing_behind() {
     more_files();
     let mut scene = Scene::quiet("a_thousand_clients_outlive_every_node_and_leave_nothing_behind", 3);
     let own_before = Vitals::own();
-    let nodes_before = vitals(&mut scene.world);
+    let nodes_before = vitals(&mut scene.testbed);
     let long = Duration::from_secs(match std::env::var("KUNCI_SOAK_SECONDS") {
         Ok(text) => text.parse().expect("KUNCI_SOAK_SECONDS is a whole number"),
         Err(_) => SECONDS,
     });
     let shared = Shared {
-        endpoints: scene.world.endpoints(),
+        endpoints: scene.testbed.endpoints(),
         seed: scene.run.seed(),
         ends_us: now_us() + u64::try_from(long.as_micros()).unwrap(),
         beliefs: Arc::default(),
         renewals: Renewals::default(),
         tally: Arc::default(),
     };
-    let crowds: Vec<_> = (0..CROWDS).map(|crowd| gather(&scene.world, crowd, &shared)).collect();
+    let crowds: Vec<_> = (0..CROWDS).map(|crowd| gather(&scene.testbed, crowd, &shared)).collect();
     let seen = watch_nodes_die(&mut scene, &shared);
     crowds.into_iter().for_each(|crowd| {
         crowd.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     });
 
-    let nodes_after = nothing_is_left(&mut scene.world, &shared);
+    let nodes_after = nothing_is_left(&mut scene.testbed, &shared);
     let own_after = Vitals::own();
     let (numbers, count) = (shared.tally.numbers(), shared.renewals.count());
     println!("\n{numbers}{count}");
@@ -102,16 +102,16 @@ fn a_thousand_clients_outlive_every_node_and_leave_nothing_behind() {
 #[test]
 fn two_who_believe_in_one_lock_are_found() {
     let run = Run::begin("two_who_believe_in_one_lock_are_found");
-    let mut world = World::prepare(&run, 2);
+    let mut testbed = Testbed::prepare(&run, 2);
     for number in 1..=2 {
-        world.node(number).start();
-        world.answers(number);
-        let (status, _) = world.ask(number, "POST", "/cluster/init", Some(json!({}))).unwrap();
+        testbed.node(number).start();
+        testbed.answers(number);
+        let (status, _) = testbed.ask(number, "POST", "/cluster/init", Some(json!({}))).unwrap();
         assert_eq!(status, 200);
-        world.wait_ready(number);
+        testbed.wait_ready(number);
     }
-    let endpoints = world.endpoints();
-    let violations = world.inside(move || async move {
+    let endpoints = testbed.endpoints();
+    let violations = testbed.inside(move || async move {
         let beliefs = Beliefs::default();
         let mut held = Vec::new();
         for endpoint in endpoints {
@@ -135,9 +135,9 @@ struct SoakReadings {
 }
 
 /// Starts a share of the clients on a thread and a runtime of their own, which must be as empty afterwards as before.
-fn gather(world: &World, crowd: u64, shared: &Shared) -> JoinHandle<()> {
+fn gather(testbed: &Testbed, crowd: u64, shared: &Shared) -> JoinHandle<()> {
     let shared = shared.clone();
-    world.begin_inside(move || async move {
+    testbed.begin_inside(move || async move {
         let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
         let before = tasks();
         let numbers = (crowd..CLIENTS).step_by(usize::try_from(CROWDS).unwrap());
@@ -164,48 +164,48 @@ fn watch_nodes_die(scene: &mut Scene, shared: &Shared) -> SoakReadings {
     let mut seen = SoakReadings::default();
     let begun_us = now_us();
     let mut say_at = Duration::from_secs(10);
-    let mut look = |seen: &mut SoakReadings, world: &mut World| {
+    let mut look = |seen: &mut SoakReadings, testbed: &mut Testbed| {
         seen.held_max = seen.held_max.max(shared.beliefs.count());
         seen.own_max = seen.own_max.max(Vitals::own());
-        for vitals in vitals(world) {
+        for vitals in vitals(testbed) {
             seen.nodes_max = seen.nodes_max.max(vitals);
         }
         if since(begun_us) >= say_at {
             say_at = since(begun_us) + Duration::from_secs(10);
-            say(since(begun_us), seen, shared, world);
+            say(since(begun_us), seen, shared, testbed);
         }
     };
-    let mut wait = |ms: u64, seen: &mut SoakReadings, world: &mut World| {
+    let mut wait = |ms: u64, seen: &mut SoakReadings, testbed: &mut Testbed| {
         let until_us = (now_us() + ms * 1_000).min(shared.ends_us);
         while now_us() < until_us {
             pause(200);
-            look(seen, world);
+            look(seen, testbed);
         }
     };
     for number in (1..=3).cycle() {
-        wait(random.between(2_500, 5_000), &mut seen, &mut scene.world);
+        wait(random.between(2_500, 5_000), &mut seen, &mut scene.testbed);
         if now_us() >= shared.ends_us {
             break;
         }
-        scene.world.node(number).must_not_have_ended();
-        scene.world.node(number).kill();
+        scene.testbed.node(number).must_not_have_ended();
+        scene.testbed.node(number).kill();
         seen.deaths += 1;
-        wait(random.between(300, 3_000), &mut seen, &mut scene.world);
-        come_back(&mut scene.world, number);
+        wait(random.between(300, 3_000), &mut seen, &mut scene.testbed);
+        come_back(&mut scene.testbed, number);
     }
     seen
 }
 
 /// Starts a node again, and waits until it serves. How long that takes is measured elsewhere: here it has a thousand
 /// clients to share two cores with.
-fn come_back(world: &mut World, number: usize) {
-    world.node(number).start();
-    let is_ready = || world.ask(number, "GET", "/readyz", None).filter(|(status, _)| *status == 200);
+fn come_back(testbed: &mut Testbed, number: usize) {
+    testbed.node(number).start();
+    let is_ready = || testbed.ask(number, "GET", "/readyz", None).filter(|(status, _)| *status == 200);
     let ready = wait_for(Duration::from_secs(60), is_ready);
-    assert!(ready.is_some(), "node {number} isn't ready:\n{}", world.node(number).words());
+    assert!(ready.is_some(), "node {number} isn't ready:\n{}", testbed.node(number).words());
 }
 
-fn say(after: Duration, seen: &SoakReadings, shared: &Shared, world: &mut World) {
+fn say(after: Duration, seen: &SoakReadings, shared: &Shared, testbed: &mut Testbed) {
     let (numbers, count) = (shared.tally.numbers(), shared.renewals.count());
     println!(
         "{:>5} s: {} locks had, {} held now, {} renewals where {:.0} were due, {} waits given up, {} deaths, {} violations\n\
@@ -220,18 +220,18 @@ fn say(after: Duration, seen: &SoakReadings, shared: &Shared, world: &mut World)
         shared.beliefs.violations().len(),
         Vitals::own(),
     );
-    vitals(world).iter().for_each(|node| println!("   node  {node}"));
+    vitals(testbed).iter().for_each(|node| println!("   node  {node}"));
 }
 
-fn vitals(world: &mut World) -> Vec<Vitals> {
-    let numbers = 1..=world.count();
-    numbers.filter_map(|number| Vitals::of(world.node(number).process_id()?)).collect()
+fn vitals(testbed: &mut Testbed) -> Vec<Vitals> {
+    let numbers = 1..=testbed.count();
+    numbers.filter_map(|number| Vitals::of(testbed.node(number).process_id()?)).collect()
 }
 
 /// The clients are gone: no lease and no waiter may outlive their TTL and grace.
-fn nothing_is_left(world: &mut World, shared: &Shared) -> Vec<Vitals> {
-    let leader = world.leader();
-    let listed = || world.ask(leader, "GET", "/locks?limit=10", None);
+fn nothing_is_left(testbed: &mut Testbed, shared: &Shared) -> Vec<Vitals> {
+    let leader = testbed.leader();
+    let listed = || testbed.ask(leader, "GET", "/locks?limit=10", None);
     let nothing = || {
         let (_, listed) = listed()?;
         listed["locks"].as_array().is_some_and(Vec::is_empty).then_some(())
@@ -239,7 +239,7 @@ fn nothing_is_left(world: &mut World, shared: &Shared) -> Vec<Vitals> {
     if wait_for(Duration::from_secs(30), nothing).is_none() {
         shared.beliefs.report(format!("leases or waiters are left: {:?}", listed()));
     }
-    vitals(world)
+    vitals(testbed)
 }
 
 /// Raises the limit on open files to what a thousand clients need, for the nodes too, which inherit it.

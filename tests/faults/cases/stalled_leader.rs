@@ -12,15 +12,15 @@ fn a_leader_that_was_stopped_for_longer_than_a_lease_comes_back_as_a_follower() 
     let mut scene = Scene::mixed(name, 3);
     for _ in 0..3 {
         pause(500);
-        let leader = scene.world.leader();
+        let leader = scene.testbed.leader();
         let paused_us = now_us();
-        scene.world.node(leader).pause();
+        scene.testbed.node(leader).pause();
         pause(3_500);
         let served = scene.await_grant_ms(paused_us);
         println!("from the stall to the next grant: {served} ms");
         assert_latency!(served < 1_500, "{served} ms");
-        assert_ne!(scene.world.leader(), leader);
-        scene.world.node(leader).go_on();
+        assert_ne!(scene.testbed.leader(), leader);
+        scene.testbed.node(leader).go_on();
         pause(1_000);
     }
     let (tally, _) = scene.close();

@@ -4,14 +4,14 @@ use super::asking::{Ask, acquire, client};
 use super::scene::Scene;
 use crate::clock::{now_us, pause, since};
 use crate::run::Run;
-use crate::world::{FalseTime, World};
+use crate::testbed::{FalseTime, Testbed};
 use kunci_harness::assert_latency;
 
 const DAY_S: i64 = 86_400;
 
 /// What a node shows of the lease, with the time for people.
 fn shown(scene: &Scene, node: usize) -> serde_json::Value {
-    let (status, shown) = scene.world.ask(node, "GET", "/locks/c22%2Fr", None).unwrap();
+    let (status, shown) = scene.testbed.ask(node, "GET", "/locks/c22%2Fr", None).unwrap();
     assert_eq!(status, 200, "{shown}");
     shown
 }
@@ -22,28 +22,28 @@ fn shown(scene: &Scene, node: usize) -> serde_json::Value {
 fn a_wall_clock_step_moves_no_lease() {
     const TTL_MS: u64 = 3_000;
     let run = Run::begin("a_wall_clock_step_moves_no_lease");
-    let mut world = World::prepare(&run, 3);
+    let mut testbed = Testbed::prepare(&run, 3);
     let clocks: Vec<FalseTime> =
         (1..=3).map(|number| FalseTime::new(run.folder(), &format!("node-{number}"))).collect();
     for (number, clock) in (1..=3).zip(&clocks) {
-        world.node(number).set_clock(clock.clone());
-        world.node(number).start();
+        testbed.node(number).set_clock(clock.clone());
+        testbed.node(number).start();
     }
-    world.form(3);
-    let mut scene = Scene::of(run, world);
+    testbed.form(3);
+    let mut scene = Scene::of(run, testbed);
     scene.load();
     let ask = Ask { resource: "c22/r", owner: "a", ttl_ms: TTL_MS, wait_ms: 0 };
-    let (addresses, history) = (scene.world.addresses(), scene.run.history.clone());
+    let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     let begun_us = now_us();
     {
         let (addresses, history) = (addresses.clone(), history.clone());
-        scene.world.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await });
+        scene.testbed.inside(move || async move { acquire(&mut client(1, &addresses, &history), ask).await });
     }
-    let b = scene.world.begin_inside(move || async move {
+    let b = scene.testbed.begin_inside(move || async move {
         let ask = Ask { owner: "b", wait_ms: 20_000, ..ask };
         acquire(&mut client(2, &addresses, &history), ask).await
     });
-    let leader = scene.world.leader();
+    let leader = scene.testbed.leader();
     for (number, clock) in (1..=3).zip(&clocks) {
         clock.jump(if number == leader { DAY_S } else { -DAY_S });
     }
@@ -63,9 +63,9 @@ fn a_wall_clock_step_moves_no_lease() {
     println!("{hand_overs:?}");
     assert_latency!(hand_overs.iter().all(|hand_over| hand_over.delay_ms < 600), "{hand_overs:?}");
     clocks[leader - 1].jump(DAY_S);
-    scene.world.node(leader).kill();
+    scene.testbed.node(leader).kill();
     pause(2_500);
-    scene.world.revive(leader);
+    scene.testbed.revive(leader);
     pause(1_000);
     let (tally, _) = scene.close();
     tally.expect_nothing_noticed();

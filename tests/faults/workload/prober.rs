@@ -1,7 +1,7 @@
 //! One client that acquires and releases names of its own without pause, to see when the cluster serves.
 
 use crate::client::Caller;
-use crate::world::World;
+use crate::testbed::Testbed;
 use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer, RecordedOutcome};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,10 +20,10 @@ pub(crate) struct Prober {
 }
 
 impl Prober {
-    pub(crate) fn start(world: &World, history: &History) -> Self {
+    pub(crate) fn start(testbed: &Testbed, history: &History) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let (addresses, history, stopping) = (world.addresses(), history.clone(), Arc::clone(&stop));
-        let thread = world.begin_inside(move || async move {
+        let (addresses, history, stopping) = (testbed.addresses(), history.clone(), Arc::clone(&stop));
+        let thread = testbed.begin_inside(move || async move {
             let mut caller = Caller::new(NAME, &addresses, &history).patient_for(PATIENCE);
             for turn in 0_u64.. {
                 if stopping.load(Ordering::Relaxed) {

@@ -27,7 +27,7 @@ mod script;
 mod timing;
 
 pub use falsified::{Falsification, falsify};
-pub use s10_access::judge_access;
+pub use s10_access::check_access;
 pub use timing::{HandOver, hand_overs};
 
 use crate::history::{ParsedAnswer, RecordedCall};
@@ -103,7 +103,7 @@ impl fmt::Display for Summary {
 
 /// Checks all rules. The seed chooses the samples for the search.
 #[must_use]
-pub fn judge(calls: &[RecordedCall], seed: u64) -> (Summary, Vec<Breach>) {
+pub fn check_history(calls: &[RecordedCall], seed: u64) -> (Summary, Vec<Breach>) {
     let facts = HistoryFacts::read(calls);
     let mut breaches = breaches(&facts);
     let search = linear::search(&facts, seed);
@@ -114,7 +114,7 @@ pub fn judge(calls: &[RecordedCall], seed: u64) -> (Summary, Vec<Breach>) {
 
 /// Checks all rules that use the positions of the answers, without the search, so that no call stays undecided.
 #[must_use]
-pub fn judge_in_order(calls: &[RecordedCall]) -> (Summary, Vec<Breach>) {
+pub fn check_in_order(calls: &[RecordedCall]) -> (Summary, Vec<Breach>) {
     let facts = HistoryFacts::read(calls);
     (summary(calls, &facts), breaches(&facts))
 }

@@ -12,6 +12,7 @@ pub use history::{
     PrefixRight, RecordedAnswer, RecordedCall, RecordedOutcome, RulesChange, RulesVerdict, TokenRights,
 };
 pub use invariants::{
-    Breach, Falsification, HandOver, Summary, falsify, hand_overs, judge, judge_access, judge_in_order,
+    Breach, Falsification, HandOver, Summary, check_access, check_history, check_in_order, falsify,
+    hand_overs,
 };
 pub use random::Random;

@@ -6,9 +6,9 @@
 use crate::minimums::RunMinimums;
 use crate::show_broken;
 use kunci_sim::plan::Plan;
-use kunci_sim::report::WorldCounts;
+use kunci_sim::report::SimulationCounts;
+use kunci_sim::simulation;
 use kunci_sim::trace::TraceLines;
-use kunci_sim::world;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,7 +30,7 @@ pub(crate) struct Batch {
 /// The total of a batch.
 #[derive(Clone, Default)]
 pub(crate) struct BatchResult {
-    counts: WorldCounts,
+    counts: SimulationCounts,
     /// The seeds that failed, each with the first broken property.
     failed: BTreeMap<u64, &'static str>,
     /// The time that the worlds took.
@@ -48,7 +48,7 @@ impl Batch {
     pub(crate) fn run(
         &self,
         seeds: &Range<u64>,
-        is_enough: impl Fn(&WorldCounts) -> bool + Sync,
+        is_enough: impl Fn(&SimulationCounts) -> bool + Sync,
     ) -> BatchResult {
         let next = AtomicU64::new(0);
         std::thread::scope(|scope| {
@@ -71,7 +71,7 @@ impl Batch {
     }
 
     fn run_one(&self, seed: u64) {
-        match world::run(&Plan::drawn(seed), TraceLines::Dropped) {
+        match simulation::run(&Plan::drawn(seed), TraceLines::Dropped) {
             Ok(report) => {
                 let mut sum = self.sum();
                 sum.counts.add(&report.counts);

@@ -15,13 +15,13 @@
 
 mod content;
 mod damage;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 mod durable;
 mod folder_tree;
 mod mount;
 
 use crate::randomness::Seeded;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 pub(crate) use durable::Durable;
 use folder_tree::FolderTree;
 use kunci_process::files::Files;
@@ -64,7 +64,7 @@ struct SimDiskState {
     counts: DiskCounts,
     wipes: usize,
     /// All log data that was ever on the disk, with a new record for each time that it was emptied.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     durable: Vec<Durable>,
 }
 
@@ -138,7 +138,7 @@ impl Disk {
             failing_reads_ppm: 0,
             counts: DiskCounts::default(),
             wipes: 0,
-            #[cfg(kunci_plants)]
+            #[cfg(kunci_inject)]
             durable: vec![Durable::default()],
         };
         let (written, hangs) = (watch::Sender::new([0; 3]), watch::Sender::new(false));
@@ -172,7 +172,7 @@ impl Disk {
         let mut state = self.state();
         state.names = FolderTree::default();
         state.wipes += 1;
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         state.durable.push(Durable::default());
         (state.room, state.sync_us, state.fails, state.failing_reads_ppm) = (None, SYNC_US, false, 0);
         drop(state);
@@ -250,7 +250,7 @@ impl Disk {
     }
 
     /// Calls `look` with all log data that was on the disk after it had been emptied this many times.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     pub(crate) fn look_at_log<R>(&self, wipes: usize, look: impl FnOnce(&Durable) -> R) -> Option<R> {
         let mut state = self.state();
         state.note_log();
@@ -273,7 +273,7 @@ impl Disk {
 
 impl SimDiskState {
     /// Records the log data that is on the disk now.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     fn note_log(&mut self) {
         if let Some(durable) = self.durable.last_mut() {
             durable.note(&self.names);

@@ -5,7 +5,7 @@
 //! undecided: the answers have positions, and are replayed in that order without a search.
 //!
 //! The checks of running nodes (`s1_one_state`, `s1_one_history`, `l4_serves`, `l4_heals`, `node_lives`) are in
-//! `world/observations.rs` and `world/processes.rs`, those at the moment when a node applies an entry in
+//! `simulation/observations.rs` and `simulation/processes.rs`, those at the moment when a node applies an entry in
 //! `invariants/apply_record.rs`, and the check that damage is found in `faults/damage.rs`.
 
 pub(crate) mod apply_record;
@@ -29,7 +29,7 @@ mod l3_waiters_leave;
 mod l4_goes_on_serving;
 pub(crate) mod l4_new_leader;
 mod lost_wake_up;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 mod one_leader;
 mod policy;
 pub(crate) mod priority;
@@ -48,12 +48,12 @@ mod s8_reads;
 mod s9_fence;
 
 use crate::report::RarePath;
+use crate::simulation::Simulation;
 use crate::workload::{AccessRecord, KeyRecord, Write};
-use crate::world::World;
 use apply_record::ApplyRecord;
 use committed::CommittedHistory;
 use key_states::KeyStates;
-use kunci_oracle::{Breach, RecordedCall, judge_in_order};
+use kunci_oracle::{Breach, RecordedCall, check_in_order};
 use std::ops::Range;
 
 /// The record of a load, which the properties are checked against.
@@ -162,29 +162,29 @@ const OF_PRIORITY: [Property; 6] = [
 const TOLD_MAX: usize = 5;
 
 /// Checks all properties against the record of a load.
-pub(crate) fn judge(world: &World, gathered: &LoadRecord) {
-    let is_quorum = world.plan().priority.is_none();
+pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
+    let is_quorum = sim.plan().priority.is_none();
     let calls = if is_quorum { &gathered.calls[..] } else { &[] };
-    let (summary, breaches) = judge_in_order(&retry_window::within_window(calls, gathered.retry_window_ms));
-    let committed = CommittedHistory::of(world);
+    let (summary, breaches) = check_in_order(&retry_window::within_window(calls, gathered.retry_window_ms));
+    let committed = CommittedHistory::of(sim);
     if is_quorum {
-        world.counts().add_path(RarePath::WindowOver, retry_window::new_beginnings(&committed).len() as u64);
+        sim.counts().add_path(RarePath::WindowOver, retry_window::new_beginnings(&committed).len() as u64);
     }
-    let watched = world.watched();
+    let watched = sim.watched();
     let keys =
-        if world.plan().has_keys && is_quorum { KeyStates::of(&committed) } else { KeyStates::default() };
+        if sim.plan().has_keys && is_quorum { KeyStates::of(&committed) } else { KeyStates::default() };
     let case = Evidence {
         gathered,
         breaches: &breaches,
         committed: &committed,
         watched: &watched,
         keys: &keys,
-        loses_data: world.plan().quality.loss_ppm > 0,
+        loses_data: sim.plan().quality.loss_ppm > 0,
     };
-    world.tell(|| format!("judged: {summary}; {} writes", gathered.writes.len()));
+    sim.tell(|| format!("checked: {summary}; {} writes", gathered.writes.len()));
     for &(property, check) in if is_quorum { &ALL[..] } else { &OF_PRIORITY } {
         for found in check(&case).iter().take(TOLD_MAX) {
-            world.broken(property, || told(found, &gathered.calls));
+            sim.broken(property, || told(found, &gathered.calls));
         }
     }
 }

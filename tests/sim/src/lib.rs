@@ -3,6 +3,7 @@
 //! Owns: a network, disks, clocks and processes that follow a seed; the faults; the load; the checks. Never: a model of
 //! the product. The product itself runs here, through interfaces that it has anyway.
 
+pub mod bugs;
 pub mod clock;
 pub mod disk;
 pub mod faults;
@@ -12,13 +13,12 @@ pub mod native;
 pub mod network;
 pub mod node;
 pub mod plan;
-pub mod plants;
 pub mod randomness;
 pub mod report;
 pub mod runtime;
+pub mod simulation;
 pub mod trace;
 pub mod workload;
-pub mod world;
 
 mod log;
 mod trials;

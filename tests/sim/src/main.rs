@@ -7,16 +7,16 @@
 
 mod batch;
 mod elsewhere;
+mod injection;
 mod meta;
 mod minimums;
-mod planting;
 
 use batch::{Batch, BatchResult};
 use clap::Parser;
 use kunci_sim::plan::Plan;
-use kunci_sim::report::{WorldCounts, WorldReport};
+use kunci_sim::report::{SimulationCounts, SimulationReport};
 use kunci_sim::trace::TraceLines;
-use kunci_sim::{randomness, runtime, world};
+use kunci_sim::{randomness, runtime, simulation};
 use minimums::RunMinimums;
 use std::ops::Range;
 use std::process::ExitCode;
@@ -30,7 +30,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[command(bin_name = "cargo xtask sim")]
 struct Arguments {
     /// The seed of one world.
-    #[arg(required_unless_present_any = ["seeds", "hours", "meta", "plant", "plants", "check_plants", "check_plant"])]
+    #[arg(required_unless_present_any = ["seeds", "hours", "meta", "inject", "injected_bugs", "check_injected_bugs", "check_injected_bug"])]
     seed: Option<u64>,
     /// Show what happens in it: who, when, what. The lines go to stderr.
     #[arg(long, requires = "seed")]
@@ -47,22 +47,22 @@ struct Arguments {
     meta: Option<Range<u64>>,
     /// Plant a bug, and run worlds until it is found: always a failure, which names the property that it breaks.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["seed", "seeds", "hours", "meta"])]
-    plant: Option<String>,
+    inject: Option<String>,
     /// Show all bugs that can be planted.
     #[arg(long)]
-    plants: bool,
+    injected_bugs: bool,
     /// Plant each bug, and fail unless each is found.
     #[arg(long)]
-    check_plants: bool,
+    check_injected_bugs: bool,
     /// How many worlds run at the same time.
     #[arg(long, value_name = "NUMBER", default_value_t = 2)]
     threads: usize,
     /// With --seeds or --hours: also fail if the worlds had too little of any fault, kind of lock or rare path.
     #[arg(long)]
     check_coverage: bool,
-    /// Plant this bug, and fail unless it is found. `--check-plants` starts one such process for each bug.
+    /// Plant this bug, and fail unless it is found. `--check-injected-bugs` starts one such process for each bug.
     #[arg(long, value_name = "NAME", hide = true)]
-    check_plant: Option<String>,
+    check_injected_bug: Option<String>,
     /// Run the seed as on another machine: one core, another host name. `--meta` compares.
     #[arg(long, requires = "seed", hide = true)]
     elsewhere: bool,
@@ -97,10 +97,10 @@ fn main() -> ExitCode {
         Arguments { seed: Some(seed), trace, .. } => one(*seed, *trace),
         Arguments { meta: Some(seeds), .. } => meta::check(seeds.clone()),
         Arguments { seeds: Some(seeds), .. } => many(seeds, &cli),
-        Arguments { plant: Some(name), .. } => planting::run(name),
-        Arguments { plants: true, .. } => planting::list(),
-        Arguments { check_plants: true, .. } => planting::check(cli.threads),
-        Arguments { check_plant: Some(name), .. } => planting::check_one(name),
+        Arguments { inject: Some(name), .. } => injection::run(name),
+        Arguments { injected_bugs: true, .. } => injection::list(),
+        Arguments { check_injected_bugs: true, .. } => injection::check(cli.threads),
+        Arguments { check_injected_bug: Some(name), .. } => injection::check_one(name),
         Arguments { hours: Some(hours), .. } => soak(*hours, &cli),
         _ => true,
     };
@@ -110,7 +110,7 @@ fn main() -> ExitCode {
 /// Runs one seed and shows all of it.
 fn one(seed: u64, trace: bool) -> bool {
     let lines = if trace { TraceLines::Shown } else { TraceLines::Dropped };
-    match world::run(&Plan::drawn(seed), lines) {
+    match simulation::run(&Plan::drawn(seed), lines) {
         Ok(report) => {
             println!("{}", report.counts);
             show_broken(&report);
@@ -140,7 +140,7 @@ fn soak(hours: f64, cli: &Arguments) -> bool {
     // Short enough to be typed.
     let from = u64::from_le_bytes(bits) % 1_000_000_000_000;
     println!("seeds from {from} on, for {hours} simulated hours");
-    let is_enough = |counts: &WorldCounts| counts.time.as_secs_f64() >= hours * 3_600.0;
+    let is_enough = |counts: &SimulationCounts| counts.time.as_secs_f64() >= hours * 3_600.0;
     is_well(&Batch::new(cli.threads).run(&(from..u64::MAX), is_enough), cli)
 }
 
@@ -150,7 +150,7 @@ fn is_well(result: &BatchResult, cli: &Arguments) -> bool {
     result.is_well(&least)
 }
 
-fn show_broken(report: &WorldReport) {
+fn show_broken(report: &SimulationReport) {
     for broken in report.broken.iter().take(BROKEN_SHOWN_MAX) {
         println!("seed {}: {} is broken: {}", report.seed, broken.property, broken.what);
     }

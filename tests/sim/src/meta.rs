@@ -4,9 +4,9 @@
 
 use crate::elsewhere;
 use kunci_sim::plan::Plan;
-use kunci_sim::report::WorldReport;
+use kunci_sim::report::SimulationReport;
+use kunci_sim::simulation;
 use kunci_sim::trace::TraceLines;
-use kunci_sim::world;
 use std::ops::Range;
 use std::process::Command;
 
@@ -29,14 +29,17 @@ fn same(seed: u64) -> Result<(), String> {
     let plan = &Plan::drawn(seed);
     let here = std::thread::scope(|scope| {
         // One run keeps its trace lines and the other doesn't, which must make no difference.
-        let threads =
-            [TraceLines::Kept, TraceLines::Dropped].map(|lines| scope.spawn(move || world::run(plan, lines)));
+        let threads = [TraceLines::Kept, TraceLines::Dropped]
+            .map(|lines| scope.spawn(move || simulation::run(plan, lines)));
         threads.map(|thread| thread.join().unwrap_or_else(|_| Err("the simulator panicked".to_owned())))
     });
     let [first, second] = here;
     let (first, second) = (first?, second?);
     if first.hash != second.hash {
-        return Err(format!("in one process: {}", difference(&first, &world::run(plan, TraceLines::Kept)?)));
+        return Err(format!(
+            "in one process: {}",
+            difference(&first, &simulation::run(plan, TraceLines::Kept)?)
+        ));
     }
     let here = format!("{:016x}", first.hash);
     let fresh = [("in a fresh one", fresh(seed, |_| {})?), ("elsewhere", fresh(seed, elsewhere::begin)?)];
@@ -47,7 +50,7 @@ fn same(seed: u64) -> Result<(), String> {
 }
 
 /// The first difference between two traces.
-fn difference(first: &WorldReport, second: &WorldReport) -> String {
+fn difference(first: &SimulationReport, second: &SimulationReport) -> String {
     let mut lines = first.trace.lines().zip(second.trace.lines()).enumerate();
     match lines.find(|(_, (first, second))| first != second) {
         Some((number, (first, second))) => format!("line {number} is\n{first}\nand\n{second}"),

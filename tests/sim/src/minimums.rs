@@ -3,7 +3,7 @@
 //! Owns: the minimums, and the messages about missed ones. Never: broken properties.
 
 use kunci_sim::faults;
-use kunci_sim::report::{KeyUse, KindUse, RarePath, SentOver, WorldCounts};
+use kunci_sim::report::{KeyUse, KindUse, RarePath, SentOver, SimulationCounts};
 
 /// The number of worlds for which [`FULL_RUN`] gives its totals.
 const FULL_RUN_SEEDS: u64 = 2_000;
@@ -63,7 +63,7 @@ impl RunMinimums {
     }
 
     /// The minimums that the run didn't reach.
-    pub(crate) fn lacks(&self, counts: &WorldCounts) -> Vec<String> {
+    pub(crate) fn lacks(&self, counts: &SimulationCounts) -> Vec<String> {
         let seconds = counts.busy_time().as_secs();
         let mut lacks = Vec::new();
         let mut want = |is_enough: bool, what: String| {
@@ -141,8 +141,12 @@ mod tests {
             keys_least: 5,
             mixed_minutes_least: 7,
         };
-        let mut counts =
-            WorldCounts { seeds: 2, seeds_of_five: 1, operations: 36_000, ..WorldCounts::default() };
+        let mut counts = SimulationCounts {
+            seeds: 2,
+            seeds_of_five: 1,
+            operations: 36_000,
+            ..SimulationCounts::default()
+        };
         counts.time = std::time::Duration::from_secs(3_600);
         counts.paths = RarePath::ALL.map(|path| (path, 3)).into();
         counts.faults = faults::names().map(|name| (name, 2)).collect();
@@ -171,7 +175,7 @@ mod tests {
         counts.seeds_of_five = 0;
         counts.time -= std::time::Duration::from_secs(1);
         assert_eq!(least.lacks(&counts).len(), 6 + faults::names().count());
-        assert_eq!(RunMinimums::default().lacks(&WorldCounts::default()), Vec::<String>::new());
+        assert_eq!(RunMinimums::default().lacks(&SimulationCounts::default()), Vec::<String>::new());
     }
 
     #[test]

@@ -125,7 +125,7 @@ impl Machine {
         let name = format!("{}.{}", self.name, self.starts);
         let host = seeded_host(plan.seed, &name).with_network(network.attach_host(&self.name));
         let process = host.with_files(self.disk.mount()).start(name);
-        process.set_rate(self.rate_ppm + crate::plants::node_rate_ppm());
+        process.set_rate(self.rate_ppm + crate::bugs::node_rate_ppm());
         process.set_slew(self.slew_ppm);
         let (signals, mut received) = mpsc::channel(2);
         let node = NodeProcess { process, number: self.starts, replica: Arc::default(), signals };

@@ -66,7 +66,7 @@ pub struct Plan {
     /// How many of a hundred jobs of the HTTP clients are about the resources that are used with all kinds of locks.
     pub mixed_percent: u64,
     /// The bug that is planted in it; empty for none.
-    pub plant: &'static str,
+    pub bug: &'static str,
     /// What a world with a priority cluster has beside; `None` for a quorum.
     pub priority: Option<PriorityPlan>,
 }
@@ -219,7 +219,7 @@ impl Plan {
             has_keys: seed % KEYS_ONE_OF == 1,
             upgrades: seed.is_multiple_of(UPGRADES_ONE_OF),
             mixed_percent: random.between(30, 70),
-            plant: "",
+            bug: "",
             priority: None,
         }
     }

@@ -165,7 +165,7 @@ pub enum SentOver {
 
 /// The counts.
 #[derive(Clone, Debug, Default)]
-pub struct WorldCounts {
+pub struct SimulationCounts {
     /// Worlds.
     pub seeds: u64,
     /// Those with a quorum that began with five members or more.
@@ -200,7 +200,7 @@ pub struct WorldCounts {
     pub paths: BTreeMap<RarePath, u64>,
 }
 
-impl WorldCounts {
+impl SimulationCounts {
     /// All faults.
     pub fn fault_count(&self) -> u64 {
         self.faults.values().sum()
@@ -276,7 +276,7 @@ impl WorldCounts {
     }
 }
 
-impl fmt::Display for WorldCounts {
+impl fmt::Display for SimulationCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = self.time.as_secs_f64();
         let seeds = self.seeds.max(1);
@@ -313,8 +313,8 @@ impl fmt::Display for WorldCounts {
         }
         let uses = KeyUse::ALL.map(|used| format!("{used:?} {}", self.key_use_count(used)));
         writeln!(f, "keys             {}", uses.join(", "))?;
-        let (worlds, overlap) = (self.seeds_by_priority, self.overlap.as_secs_f64());
-        writeln!(f, "by priority      {worlds} seeds; a lock had two believers for {overlap:.1} s")?;
+        let (simulations, overlap) = (self.seeds_by_priority, self.overlap.as_secs_f64());
+        writeln!(f, "by priority      {simulations} seeds; a lock had two believers for {overlap:.1} s")?;
         writeln!(f, "two releases     {} simulated minutes", self.mixed_releases.as_secs() / 60)?;
         writeln!(f, "states compared  {}", self.digests_compared)?;
         let paths = RarePath::ALL.map(|path| format!("{path:?} {}", self.path_count(path)));
@@ -324,13 +324,13 @@ impl fmt::Display for WorldCounts {
 
 /// The result of one world.
 #[derive(Clone, Debug)]
-pub struct WorldReport {
+pub struct SimulationReport {
     /// Its seed.
     pub seed: u64,
     /// The hash of its trace.
     pub hash: u64,
     /// The counts.
-    pub counts: WorldCounts,
+    pub counts: SimulationCounts,
     /// The broken properties, in the order in which they were found.
     pub broken: Vec<BrokenProperty>,
     /// The trace's lines, if they were kept.

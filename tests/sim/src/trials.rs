@@ -8,7 +8,7 @@ use crate::invariants::priority::{WITHIN, check_heals};
 use crate::network::{CLIENTS, HostNetwork, RouteQuality};
 use crate::plan::PriorityTrial;
 use crate::randomness::Seeded;
-use crate::world::{Death, World};
+use crate::simulation::{Death, Simulation};
 use ::http::Method;
 use kunci_core::command::{Command, SetPolicy};
 use kunci_server::node::Founding;
@@ -33,7 +33,7 @@ struct TrialLease {
 }
 
 struct TrialClient<'a> {
-    world: &'a World,
+    sim: &'a Simulation,
     host: HostNetwork,
     random: Seeded,
     /// How many requests it has sent.
@@ -41,15 +41,11 @@ struct TrialClient<'a> {
 }
 
 /// Runs a trial on a cluster that is well. It may leave nodes dead and routes cut.
-pub(crate) async fn run(world: &World, trial: PriorityTrial) {
-    world.tell(|| format!("trial: {trial:?}"));
-    let mut client = TrialClient {
-        world,
-        host: world.network().attach_host("trial"),
-        random: world.random("trial"),
-        asked: 0,
-    };
-    client.set_routes(RouteQuality { loss_ppm: 0, ..world.network().usual() });
+pub(crate) async fn run(sim: &Simulation, trial: PriorityTrial) {
+    sim.tell(|| format!("trial: {trial:?}"));
+    let mut client =
+        TrialClient { sim, host: sim.network().attach_host("trial"), random: sim.random("trial"), asked: 0 };
+    client.set_routes(RouteQuality { loss_ppm: 0, ..sim.network().usual() });
     let done = async {
         client.reset_policy().await?;
         match trial {
@@ -62,7 +58,7 @@ pub(crate) async fn run(world: &World, trial: PriorityTrial) {
         }
     };
     if done.await.is_none() {
-        world.broken("p6_serves", || format!("the trial {trial:?} wasn't served in time"));
+        sim.broken("p6_serves", || format!("the trial {trial:?} wasn't served in time"));
     }
 }
 
@@ -74,7 +70,7 @@ impl TrialClient<'_> {
             jitter: Duration::from_millis(100),
             loss_ppm: 0,
         });
-        let (world, (leader, others)) = (self.world, self.leader().await?);
+        let (sim, (leader, others)) = (self.sim, self.leader().await?);
         let mut leases = Vec::new();
         let granting = async {
             loop {
@@ -84,7 +80,7 @@ impl TrialClient<'_> {
         };
         let stopping = async {
             sleep(Duration::from_millis(300)).await;
-            world.stop(&leader).await;
+            sim.stop(&leader).await;
         };
         tokio::select! {
             biased;
@@ -110,12 +106,12 @@ impl TrialClient<'_> {
                 self.cut(std::slice::from_ref(&leader));
             }
             let last = self.grant(std::slice::from_ref(&leader), None, WITHIN).await?;
-            self.world.kill(
+            self.sim.kill(
                 &leader,
                 if self.random.below(2) == 0 { Death::Process } else { Death::Machine(Loss::All) },
             );
             let next = self.grant(&others, None, WITHIN.saturating_sub(began.elapsed())).await?;
-            self.world.tell(|| format!("served again after {:?}", began.elapsed()));
+            self.sim.tell(|| format!("served again after {:?}", began.elapsed()));
             self.expect_larger(&last, &next);
             // Long enough for the others to follow the successor.
             sleep(Duration::from_millis(500)).await;
@@ -123,7 +119,7 @@ impl TrialClient<'_> {
     }
 
     async fn partition(&mut self) -> Option<()> {
-        let mut left = self.world.names();
+        let mut left = self.sim.names();
         let right_count = 1 + self.random.index(left.len() - 1);
         let right: Vec<String> =
             (0..right_count).map(|_| left.swap_remove(self.random.index(left.len()))).collect();
@@ -134,9 +130,9 @@ impl TrialClient<'_> {
         let mut both =
             [self.grant(&left, Some("both"), WITHIN).await?, self.grant(&right, Some("both"), WITHIN).await?];
         both.sort_by_key(|lease| lease.token);
-        self.world.network().mend_all();
-        check_heals(self.world).await;
-        let ([smaller, larger], all) = (both, self.world.names());
+        self.sim.network().mend_all();
+        check_heals(self.sim).await;
+        let ([smaller, larger], all) = (both, self.sim.names());
         self.expect_renewal("larger_token_stays", &all, &smaller, Some("forced")).await?;
         for lease in kept.iter().chain([&larger]) {
             self.expect_renewal("larger_token_stays", &all, lease, None).await?;
@@ -147,10 +143,10 @@ impl TrialClient<'_> {
     async fn power_loss(&mut self) -> Option<()> {
         let alone = self.follower().await?;
         let slow = Some((Duration::from_millis(200), Duration::from_millis(300)));
-        self.world.with_machine(&alone[0], |machine| machine.disk.set_sync_time(slow));
+        self.sim.with_machine(&alone[0], |machine| machine.disk.set_sync_time(slow));
         let before = self.grant_alone(&alone).await?;
-        self.world.kill(&alone[0], Death::Machine(Loss::All));
-        self.world.start(&alone[0], Founding::WhenAsked);
+        self.sim.kill(&alone[0], Death::Machine(Loss::All));
+        self.sim.start(&alone[0], Founding::WhenAsked);
         let after = self.grant(&alone, None, AT_LENGTH).await?;
         self.expect_larger(&before, &after);
         Some(())
@@ -159,10 +155,10 @@ impl TrialClient<'_> {
     async fn emptied(&mut self) -> Option<()> {
         let alone = self.follower().await?;
         let before = self.grant_alone(&alone).await?;
-        self.world.empty(&alone[0]);
-        self.world.network().mend_all();
+        self.sim.empty(&alone[0]);
+        self.sim.network().mend_all();
         let invited = async {
-            while self.world.replica(&alone[0]).is_none() {
+            while self.sim.replica(&alone[0]).is_none() {
                 sleep(Duration::from_micros(100)).await;
             }
         };
@@ -172,8 +168,8 @@ impl TrialClient<'_> {
         if let Some(early) = self.grant(&alone, None, WITHIN * 2).await {
             self.expect_larger(&before, &early);
         }
-        self.world.network().mend_all();
-        timeout(AT_LENGTH, self.world.has_state(&alone[0])).await.ok()?;
+        self.sim.network().mend_all();
+        timeout(AT_LENGTH, self.sim.has_state(&alone[0])).await.ok()?;
         let after = self.grant_alone(&alone).await?;
         self.expect_larger(&before, &after);
         Some(())
@@ -181,20 +177,20 @@ impl TrialClient<'_> {
 
     async fn unseen_restart(&mut self) -> Option<()> {
         let frozen = self.follower().await?;
-        let (_, node) = self.world.running().into_iter().find(|(name, _)| *name == frozen[0])?;
+        let (_, node) = self.sim.running().into_iter().find(|(name, _)| *name == frozen[0])?;
         node.process.freeze();
         self.cut(&frozen);
         // The old leader's last frames wait for the route, and make its connection look alive when they arrive.
         sleep(WITHIN).await;
-        for name in self.world.names().iter().filter(|name| !frozen.contains(name)) {
-            self.world.kill(name, Death::Process);
-            self.world.start(name, Founding::WhenAsked);
+        for name in self.sim.names().iter().filter(|name| !frozen.contains(name)) {
+            self.sim.kill(name, Death::Process);
+            self.sim.start(name, Founding::WhenAsked);
         }
         // Keepalives end the dead connection 5 s after the cut or the death, which must not be in time for P7.
         sleep(Duration::from_secs(1)).await;
-        self.world.network().mend_all();
+        self.sim.network().mend_all();
         node.process.resume();
-        check_heals(self.world).await;
+        check_heals(self.sim).await;
         Some(())
     }
 
@@ -204,7 +200,7 @@ impl TrialClient<'_> {
             let replaces = replica.local_view(|table| table.view().policy_revision()).value;
             replica.propose(Command::SetPolicy(SetPolicy { replaces, policy: Policy::default() })).await
         };
-        timeout(AT_LENGTH, async { while self.world.ask_leader(set).await.is_none() {} }).await.ok()?;
+        timeout(AT_LENGTH, async { while self.sim.ask_leader(set).await.is_none() {} }).await.ok()?;
         sleep(ANSWER_WITHIN).await;
         Some(())
     }
@@ -213,7 +209,7 @@ impl TrialClient<'_> {
     async fn leader(&self) -> Option<(String, Vec<String>)> {
         let found = async {
             loop {
-                match self.world.leader() {
+                match self.sim.leader() {
                     Some((leader, ..)) => return leader,
                     None => sleep(ASK_EVERY).await,
                 }
@@ -221,7 +217,7 @@ impl TrialClient<'_> {
         };
         let leader = timeout(WITHIN, found).await.ok()?;
         let others =
-            self.world.running().into_iter().map(|(name, _)| name).filter(|name| *name != leader).collect();
+            self.sim.running().into_iter().map(|(name, _)| name).filter(|name| *name != leader).collect();
         Some((leader, others))
     }
 
@@ -231,28 +227,28 @@ impl TrialClient<'_> {
     }
 
     fn set_routes(&self, quality: RouteQuality) {
-        let names = self.world.names();
+        let names = self.sim.names();
         for (from, to) in names.iter().flat_map(|from| names.iter().map(move |to| (from, to))) {
-            self.world.network().set_quality(from, to, quality);
+            self.sim.network().set_quality(from, to, quality);
         }
         for name in &names {
-            let usual = RouteQuality { loss_ppm: 0, ..self.world.network().usual() };
-            self.world.network().set_quality(name, "trial", usual);
-            self.world.network().set_quality("trial", name, usual);
+            let usual = RouteQuality { loss_ppm: 0, ..self.sim.network().usual() };
+            self.sim.network().set_quality(name, "trial", usual);
+            self.sim.network().set_quality("trial", name, usual);
         }
     }
 
     /// Cuts these nodes off from the others.
     fn cut(&self, side: &[String]) {
         for (one, other) in self
-            .world
+            .sim
             .names()
             .iter()
             .filter(|name| !side.contains(name))
             .flat_map(|one| side.iter().map(move |other| (one, other)))
         {
-            self.world.network().cut(one, other);
-            self.world.network().cut(other, one);
+            self.sim.network().cut(one, other);
+            self.sim.network().cut(other, one);
         }
     }
 
@@ -273,7 +269,7 @@ impl TrialClient<'_> {
             loop {
                 // A node that passes a request on to a dead leader answers late, so only those are asked that lead.
                 let leads = |name: &&String| {
-                    self.world.replica(name).is_some_and(|replica| replica.check_serves().is_ok())
+                    self.sim.replica(name).is_some_and(|replica| replica.check_serves().is_ok())
                 };
                 if let Some(name) = names.iter().find(leads)
                     && let Some(lease) = self.try_once(name, resource).await
@@ -318,7 +314,7 @@ impl TrialClient<'_> {
         let is_expected = ended.map_or(answer.status == 200, |reason| answer.body["reason"] == reason);
         if !is_expected {
             let expected = ended.unwrap_or("current");
-            self.world.broken(property, || {
+            self.sim.broken(property, || {
                 format!("{lease:?} should be {expected}, and its renewal is answered {}", answer.body)
             });
         }
@@ -327,7 +323,7 @@ impl TrialClient<'_> {
 
     fn expect_larger(&self, before: &TrialLease, after: &TrialLease) {
         if after.token <= before.token {
-            self.world.broken("p2_tokens_grow", || format!("{after:?} is granted after {before:?}"));
+            self.sim.broken("p2_tokens_grow", || format!("{after:?} is granted after {before:?}"));
         }
     }
 

@@ -7,7 +7,7 @@
 use crate::node::Machine;
 use crate::plan::Plan;
 use crate::randomness::Seeded;
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_core::FEATURE_LEVEL;
 use kunci_replica::NodeVersion;
 use kunci_server::node::Founding;
@@ -33,72 +33,67 @@ pub(crate) fn version_at_start(plan: &Plan, machine: &Machine) -> NodeVersion {
 }
 
 /// Upgrades every node, and ends soon after the faults.
-pub(crate) async fn run(world: &World) {
-    if !world.plan().upgrades {
+pub(crate) async fn run(sim: &Simulation) {
+    if !sim.plan().upgrades {
         return;
     }
-    let count = tokio::spawn(count_mixed_time(world.clone()));
+    let count = tokio::spawn(count_mixed_time(sim.clone()));
     // Until then the faults restart nodes, with either release.
-    sleep(world.plan().storm * 2 / 3 + world.plan().lull).await;
-    for name in world.names() {
-        world.with_machine(&name, |machine| machine.may_go_back = false);
+    sleep(sim.plan().storm * 2 / 3 + sim.plan().lull).await;
+    for name in sim.names() {
+        sim.with_machine(&name, |machine| machine.may_go_back = false);
     }
-    while let Some(name) = world.names().into_iter().find(|name| level_of(world, name) == Some(FEATURE_LEVEL))
-    {
+    while let Some(name) = sim.names().into_iter().find(|name| level_of(sim, name) == Some(FEATURE_LEVEL)) {
         // An operator who asks too early must be refused.
-        raise(world).await;
-        if let Some(claimed) = world.claim_named(&name) {
-            world.stop(&claimed.name).await;
+        raise(sim).await;
+        if let Some(claimed) = sim.claim_named(&name) {
+            sim.stop(&claimed.name).await;
             sleep(STEP / 5).await;
-            world.start(&claimed.name, Founding::WhenAsked);
+            sim.start(&claimed.name, Founding::WhenAsked);
         }
         sleep(STEP).await;
     }
     count.abort();
-    raise(world).await;
+    raise(sim).await;
 }
 
 /// Raises the level in a world without faults, unless that has been done.
-pub(crate) async fn finish(world: &World) {
-    if !world.plan().upgrades {
+pub(crate) async fn finish(sim: &Simulation) {
+    if !sim.plan().upgrades {
         return;
     }
     let is_raised = |name: &String| {
-        world
-            .replica(name)
+        sim.replica(name)
             .is_some_and(|replica| replica.local_view(|table| table.feature_level() == NEXT_LEVEL).value)
     };
     let raising = async {
-        while !world.names().iter().all(is_raised) {
-            raise(world).await;
+        while !sim.names().iter().all(is_raised) {
+            raise(sim).await;
             sleep(STEP).await;
         }
     };
     if timeout(RAISED_WITHIN, raising).await.is_err() {
-        world.broken("l4_heals", || {
-            format!("not every node is at level {NEXT_LEVEL} after {RAISED_WITHIN:?}")
-        });
+        sim.broken("l4_heals", || format!("not every node is at level {NEXT_LEVEL} after {RAISED_WITHIN:?}"));
     }
 }
 
-async fn raise(world: &World) {
-    world
-        .ask_leader(|replica| async move { replica.raise_feature_level(NEXT_LEVEL, Origin::UNKNOWN).await })
+async fn raise(sim: &Simulation) {
+    sim.ask_leader(|replica| async move { replica.raise_feature_level(NEXT_LEVEL, Origin::UNKNOWN).await })
         .await;
 }
 
 /// The level that a machine's last process knew.
-fn level_of(world: &World, name: &str) -> Option<u32> {
-    world.with_machine(name, |machine| machine.version.feature_level)
+fn level_of(sim: &Simulation, name: &str) -> Option<u32> {
+    sim.with_machine(name, |machine| machine.version.feature_level)
 }
 
-async fn count_mixed_time(world: World) {
+async fn count_mixed_time(sim: Simulation) {
     loop {
         sleep(STEP).await;
         let levels: BTreeSet<u32> =
-            world.running().iter().filter_map(|(name, _)| level_of(&world, name)).collect();
+            sim.running().iter().filter_map(|(name, _)| level_of(&sim, name)).collect();
         if levels.len() > 1 {
-            world.counts().mixed_releases += STEP;
+            sim.counts().mixed_releases += STEP;
         }
     }
 }

@@ -25,13 +25,13 @@ pub(crate) use beliefs::{Belief, Beliefs};
 pub(crate) use keys::{
     KeyClaim, KeyHold, KeyRecord, LifeOf, NameSet, PromisedLife, RangePick, SeenKey, Sighting, WatchRecord,
 };
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 pub(crate) use large_table::PREFIX as LARGE_TABLE;
 pub(crate) use store::Write;
 
 use crate::invariants::{self, LoadRecord};
 use crate::network::{HostEnd, HostNetwork};
-use crate::world::World;
+use crate::simulation::Simulation;
 use finish::Finish;
 use holders::HolderContext;
 use jobs::Worker;
@@ -53,55 +53,55 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const FINISH_WITHIN: Duration = Duration::from_secs(60);
 
 /// Lets clients work until the world has been well for a while, and checks all their answers.
-pub(crate) async fn run(world: World) {
+pub(crate) async fn run(sim: Simulation) {
     let history = History::default();
     let shared = HolderContext {
-        world: world.clone(),
+        sim: sim.clone(),
         beliefs: Beliefs::default(),
         store: store::Store::default(),
         keys: keys::KeyHistory::default(),
         transferred: Arc::default(),
-        finish: Finish::watch(&world),
+        finish: Finish::watch(&sim),
     };
     let mut clients = JoinSet::new();
-    let access = access::begin(&world, &shared.finish, &mut clients).await;
+    let access = access::begin(&sim, &shared.finish, &mut clients).await;
     for number in 1..=CALLERS {
-        clients.spawn(call(world.clone(), number, history.clone(), shared.finish.clone()));
+        clients.spawn(call(sim.clone(), number, history.clone(), shared.finish.clone()));
     }
     for number in 1..=HOLDERS {
         clients.spawn(holders::live(shared.clone(), number));
     }
-    clients.spawn(latecomer::work(world.clone(), CALLERS + 1, history.clone(), shared.finish.clone()));
-    if world.plan().table_leases > 0 {
+    clients.spawn(latecomer::work(sim.clone(), CALLERS + 1, history.clone(), shared.finish.clone()));
+    if sim.plan().table_leases > 0 {
         clients.spawn(large_table::live(shared.clone()));
     }
     keys::begin(&shared, &mut clients);
     let looking = tokio::spawn(look(shared.clone()));
-    tokio::spawn(crate::plants::provoke(world.clone()));
+    tokio::spawn(crate::bugs::provoke(sim.clone()));
     let all = async {
         while let Some(ended) = clients.join_next().await {
             if ended.is_err() {
-                world.broken("simulator", || "a client of the load panicked".to_owned());
+                sim.broken("simulator", || "a client of the load panicked".to_owned());
             }
         }
     };
     shared.finish.finished().await;
     if timeout(FINISH_WITHIN, all).await.is_err() {
-        world.broken("l2_one_answer", || format!("clients didn't come to an end within {FINISH_WITHIN:?}"));
+        sim.broken("l2_one_answer", || format!("clients didn't come to an end within {FINISH_WITHIN:?}"));
     }
     looking.abort();
-    let well = shared.finish.well_us(&world);
+    let well = shared.finish.well_us(&sim);
     let (calls, writes, access) = (history.calls(), shared.store.journal(), access.record());
     let keys = shared.keys.lock().clone();
-    let retry_window_ms = world.plan().constants.retry_window_ms;
+    let retry_window_ms = sim.plan().constants.retry_window_ms;
     let gathered = LoadRecord { calls, writes, access, keys, well, retry_window_ms };
-    invariants::judge(&world, &gathered);
+    invariants::check_all(&sim, &gathered);
 }
 
 /// Runs one HTTP client, with all its restarts.
-async fn call(world: World, number: u64, history: History, finish: Finish) {
-    restart_until_calm(&world, &format!("c{number}"), |host, life| {
-        let (mut worker, finish) = (Worker::new(&world, number, life, host, &history), finish.clone());
+async fn call(sim: Simulation, number: u64, history: History, finish: Finish) {
+    restart_until_calm(&sim, &format!("c{number}"), |host, life| {
+        let (mut worker, finish) = (Worker::new(&sim, number, life, host, &history), finish.clone());
         async move {
             while !finish.is_finished() {
                 worker.job().await;
@@ -113,30 +113,30 @@ async fn call(world: World, number: u64, history: History, finish: Finish) {
 
 /// Runs `work` in one process after another, which are paused and killed until the world is calm. It gets the host and
 /// the number of each.
-async fn restart_until_calm<F>(world: &World, name: &str, work: impl Fn(HostNetwork, u64) -> F)
+async fn restart_until_calm<F>(sim: &Simulation, name: &str, work: impl Fn(HostNetwork, u64) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let mut random = world.random(&format!("fate of {name}"));
+    let mut random = sim.random(&format!("fate of {name}"));
     for life in 1_u64.. {
-        let host = world.network().attach_host(name);
+        let host = sim.network().attach_host(name);
         let title = format!("{name}.{life}");
         let process =
-            crate::randomness::seeded_host(world.plan().seed, &title).with_network(host.clone()).start(title);
+            crate::randomness::seeded_host(sim.plan().seed, &title).with_network(host.clone()).start(title);
         let running = process.spawn(work(host, life));
         loop {
             let quiet = Duration::from_millis(random.between(5_000, 40_000));
-            if timeout(quiet, world.calm().cancelled()).await.is_ok() {
+            if timeout(quiet, sim.calm().cancelled()).await.is_ok() {
                 // The client finishes its work, and its last calls are checked like all others.
                 if running.await.is_err() {
-                    world.broken("simulator", || format!("{name} panicked"));
+                    sim.broken("simulator", || format!("{name} panicked"));
                 }
                 return;
             }
             if random.below(3) == 0 {
-                world.network().detach_host(name, HostEnd::Process);
+                sim.network().detach_host(name, HostEnd::Process);
                 process.kill();
-                world.trace().tell(name, || "dies".to_owned());
+                sim.trace().tell(name, || "dies".to_owned());
                 break;
             }
             process.pause();
@@ -152,7 +152,7 @@ async fn look(shared: HolderContext) {
     loop {
         sleep(LOOK_EVERY).await;
         if check_beliefs(&shared) {
-            shared.world.counts().overlap += LOOK_EVERY;
+            shared.sim.counts().overlap += LOOK_EVERY;
         }
     }
 }
@@ -160,9 +160,9 @@ async fn look(shared: HolderContext) {
 /// Checks the holders' current beliefs, and keeps those that keys may contradict. Returns whether some overlap.
 fn check_beliefs(shared: &HolderContext) -> bool {
     let beliefs = shared.beliefs.ask();
-    let overlaps = invariants::beliefs::check(&shared.world, &beliefs);
-    if shared.world.plan().has_keys {
-        let now_us = recording_client::now_us(&shared.world);
+    let overlaps = invariants::beliefs::check(&shared.sim, &beliefs);
+    if shared.sim.plan().has_keys {
+        let now_us = recording_client::now_us(&shared.sim);
         let believed = beliefs.into_iter().filter(|belief| belief.is_promised);
         shared.keys.lock().beliefs.extend(believed.map(|belief| (now_us, belief)));
     }

@@ -1,8 +1,8 @@
 //! The same seed twice is the same world.
 
 use kunci_sim::plan::Plan;
+use kunci_sim::simulation::run;
 use kunci_sim::trace::TraceLines;
-use kunci_sim::world::run;
 
 // Tokio's own draws follow a seed only with this flag: see src/runtime.rs.
 #[cfg_attr(not(tokio_unstable), ignore = "needs RUSTFLAGS='--cfg tokio_unstable': cargo xtask sim has it")]

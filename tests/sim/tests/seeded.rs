@@ -37,11 +37,11 @@ fn outside_a_world_the_system_is_asked() {
 #[expect(clippy::disallowed_methods, reason = "this is about the clocks of the system")]
 fn a_worlds_clocks_begin_anew_and_nobody_elses_do() {
     use std::time::{Duration, Instant, SystemTime};
-    let world = || (SystemTime::now(), Instant::now());
-    let first = on_seeded_thread(7, world).unwrap();
+    let sim = || (SystemTime::now(), Instant::now());
+    let first = on_seeded_thread(7, sim).unwrap();
     std::thread::sleep(Duration::from_millis(5));
-    assert_eq!(on_seeded_thread(8, world).unwrap(), first);
-    let (wall, monotonic) = world();
+    assert_eq!(on_seeded_thread(8, sim).unwrap(), first);
+    let (wall, monotonic) = sim();
     assert!(wall != first.0);
     std::thread::sleep(Duration::from_millis(5));
     assert!(monotonic.elapsed() >= Duration::from_millis(5));

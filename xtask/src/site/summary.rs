@@ -8,8 +8,6 @@ use anyhow::Context;
 use std::fmt;
 
 const SUMMARY: &str = "docs/SUMMARY.md";
-/// This page lists the decisions already, so the summary doesn't repeat them.
-const DECISIONS: &str = "docs/decisions/README.md";
 
 /// The lines of `SUMMARY.md`, with paths from the root of the repository.
 pub(super) struct Summary(Vec<SummaryLine>);
@@ -25,21 +23,10 @@ enum SummaryLine {
 }
 
 impl Summary {
-    /// Reads the summary, and adds the decisions.
+    /// Reads the summary.
     pub(super) fn read(texts: &Texts) -> anyhow::Result<Self> {
-        let lines = |page: &'static str| {
-            let text = texts.get(page).with_context(|| format!("no {page}"))?;
-            anyhow::Ok(text.lines().map(move |line| SummaryLine::parse(page, line)))
-        };
-        let mut summary = Self(lines(SUMMARY)?.collect());
-        for line in lines(DECISIONS)? {
-            if let SummaryLine::Chapter { lead, title, path } = line
-                && lead.starts_with(|first: char| first.is_ascii_digit())
-            {
-                summary.add_below(DECISIONS, &format!("{lead}{title}"), &path)?;
-            }
-        }
-        Ok(summary)
+        let text = texts.get(SUMMARY).with_context(|| format!("no {SUMMARY}"))?;
+        Ok(Self(text.lines().map(|line| SummaryLine::parse(SUMMARY, line)).collect()))
     }
 
     /// Adds a chapter as the last one below `parent`.
@@ -69,10 +56,7 @@ impl Summary {
         let absent = absent.map(|path| format!("{path} is listed, and doesn't exist"));
         let pages = texts.keys().filter(|path| path.starts_with("docs/") && path.ends_with(".md"));
         let unlisted = pages.filter(|page| *page != SUMMARY && !self.paths().any(|path| path == *page));
-        let unlisted = unlisted.map(|page| {
-            let list = if page.starts_with("docs/decisions/") { DECISIONS } else { SUMMARY };
-            format!("{page} isn't listed: add it to {list}")
-        });
+        let unlisted = unlisted.map(|page| format!("{page} isn't listed: add it to {SUMMARY}"));
         absent.chain(unlisted).collect()
     }
 }
@@ -92,9 +76,7 @@ impl SummaryLine {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|line| match line {
-            SummaryLine::Chapter { lead, title, path } => {
-                writeln!(f, "{lead}[{}]({path})", title.replace(". ", "\\. "))
-            }
+            SummaryLine::Chapter { lead, title, path } => writeln!(f, "{lead}[{title}]({path})"),
             SummaryLine::Other(text) => writeln!(f, "{text}"),
         })
     }
@@ -105,32 +87,30 @@ mod tests {
     use super::super::texts;
     use super::*;
 
-    const LISTS: [(&str, &str); 2] = [
-        (SUMMARY, "[kunci](../README.md)\n# Part\n- [Why](decisions/README.md)\n- [Time](time.md)\n"),
-        (DECISIONS, "See [time](../time.md).\n1. [One](1.md)\n2. [Two](2.md)\n"),
-    ];
+    const LIST: (&str, &str) =
+        (SUMMARY, "[kunci](../README.md)\n# Part\n- [Why](design.md)\n- [Tests](testing.md)\n");
 
     #[test]
-    fn paths_begin_at_the_root_and_decisions_stand_below_their_list_in_order() {
+    fn paths_begin_at_the_root_and_added_chapters_stand_below_their_parent_in_order() {
+        let mut summary = Summary::read(&texts(&[LIST])).unwrap();
+        summary.add_below("docs/design.md", "One", "1.md").unwrap();
+        summary.add_below("docs/design.md", "Two", "2.md").unwrap();
+
         assert_eq!(
-            Summary::read(&texts(&LISTS)).unwrap().to_string(),
-            "[kunci](README.md)\n# Part\n- [Why](docs/decisions/README.md)\n  - [1\\. One](docs/decisions/1.md)\n  \
-             - [2\\. Two](docs/decisions/2.md)\n- [Time](docs/time.md)\n"
+            summary.to_string(),
+            "[kunci](README.md)\n# Part\n- [Why](docs/design.md)\n  - [One](1.md)\n  - [Two](2.md)\n- [Tests](docs/testing.md)\n"
         );
     }
 
     #[test]
     fn a_page_that_is_not_listed_and_a_chapter_without_a_file_are_faults() {
-        let pages =
-            ["README.md", "docs/decisions/1.md", "docs/decisions/2.md", "docs/decisions/3.md", "docs/a/b.md"];
-        let texts = texts(&[&LISTS[..], &pages.map(|path| (path, ""))].concat());
+        let texts = texts(&[LIST, ("README.md", ""), ("docs/design.md", ""), ("docs/a/b.md", "")]);
 
         assert_eq!(
             Summary::read(&texts).unwrap().faults(&texts),
             [
-                "docs/time.md is listed, and doesn't exist",
-                "docs/a/b.md isn't listed: add it to docs/SUMMARY.md",
-                "docs/decisions/3.md isn't listed: add it to docs/decisions/README.md"
+                "docs/testing.md is listed, and doesn't exist",
+                "docs/a/b.md isn't listed: add it to docs/SUMMARY.md"
             ]
         );
     }

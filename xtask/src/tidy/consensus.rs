@@ -7,10 +7,10 @@ use crate::repo::TextFile;
 /// The module's own file and its folder both begin so.
 const HOME: &str = "crates/replica/src/quorum";
 /// The library's types under kunci's names, which the stores use too.
-const TYPES: &str = "crates/replica/src/raft_types.rs";
+const TYPES: &str = "crates/replica/src/raft_types";
 
 pub(super) fn findings(file: &TextFile, source: &RustSource) -> Vec<Finding> {
-    if file.path.starts_with(HOME) || file.path == TYPES || is_test_file(&file.path) {
+    if file.path.starts_with(HOME) || file.path.starts_with(TYPES) || is_test_file(&file.path) {
         return Vec::new();
     }
     let named = source.identifiers().filter(|(_, name)| *name == "openraft");

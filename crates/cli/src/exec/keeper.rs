@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     /// A command under a lease of 30 s whose deadline is at 29.68 s, in virtual time.
-    struct World {
+    struct Fixture {
         keeper: Keeper,
         now: Moment,
         facts: LockFacts,
@@ -137,7 +137,7 @@ mod tests {
         Moment::at(Duration::from_secs(1000) + Duration::from_secs_f64(seconds))
     }
 
-    impl World {
+    impl Fixture {
         fn new() -> Self {
             let settings = Settings::new(TTL, None).unwrap();
             let deadline = at(0.0).plus(TTL.saturating_sub(settings.margin()));
@@ -158,69 +158,69 @@ mod tests {
 
     #[test]
     fn while_the_deadline_is_far_nothing_is_done_and_the_next_look_is_when_term_would_be_due() {
-        let mut world = World::new();
-        assert_eq!(world.keeper.next(at(0.0), &world.facts), Step::Wait(at(24.58)));
-        world.facts.deadline = at(50.0);
-        assert_eq!(world.keeper.next(at(24.58), &world.facts), Step::Wait(at(44.9)));
-        assert!(world.keeper.is_held());
+        let mut fixture = Fixture::new();
+        assert_eq!(fixture.keeper.next(at(0.0), &fixture.facts), Step::Wait(at(24.58)));
+        fixture.facts.deadline = at(50.0);
+        assert_eq!(fixture.keeper.next(at(24.58), &fixture.facts), Step::Wait(at(44.9)));
+        assert!(fixture.keeper.is_held());
     }
 
     #[test]
     fn without_a_renewal_the_group_gets_term_then_kill_and_is_dead_before_the_deadline() {
-        let mut world = World::new();
+        let mut fixture = Fixture::new();
         // 30 s less 1 % and 20 ms is 29.68; KILL 100 ms before; TERM 5 s before that.
-        assert_eq!(world.facts.deadline, at(29.68));
-        assert_eq!(world.step(), (24.58, Step::Terminate(StopReason::NotRenewed)));
-        assert!(!world.keeper.is_held());
-        assert_eq!(world.step(), (29.58, Step::Kill(StopReason::NotRenewed)));
+        assert_eq!(fixture.facts.deadline, at(29.68));
+        assert_eq!(fixture.step(), (24.58, Step::Terminate(StopReason::NotRenewed)));
+        assert!(!fixture.keeper.is_held());
+        assert_eq!(fixture.step(), (29.58, Step::Kill(StopReason::NotRenewed)));
     }
 
     /// C92: on resuming after the deadline there is no time left for an orderly end.
     #[test]
     fn after_a_pause_past_the_deadline_the_group_gets_kill_at_once() {
-        let mut world = World::new();
-        world.now = at(60.0);
-        assert_eq!(world.step(), (60.0, Step::Kill(StopReason::Paused)));
+        let mut fixture = Fixture::new();
+        fixture.now = at(60.0);
+        assert_eq!(fixture.step(), (60.0, Step::Kill(StopReason::Paused)));
     }
 
     #[test]
     fn a_lease_that_the_server_has_ended_gets_term_now_and_kill_half_a_second_later() {
-        let mut world = World::new();
-        world.now = at(10.0);
-        world.facts.ended = Some("forced".to_owned());
-        assert_eq!(world.step(), (10.0, Step::Terminate(StopReason::Ended("forced".to_owned()))));
-        assert_eq!(world.step(), (10.5, Step::Kill(StopReason::Ended("forced".to_owned()))));
+        let mut fixture = Fixture::new();
+        fixture.now = at(10.0);
+        fixture.facts.ended = Some("forced".to_owned());
+        assert_eq!(fixture.step(), (10.0, Step::Terminate(StopReason::Ended("forced".to_owned()))));
+        assert_eq!(fixture.step(), (10.5, Step::Kill(StopReason::Ended("forced".to_owned()))));
     }
 
     #[test]
     fn an_end_that_is_heard_of_after_term_brings_kill_nearer_once() {
-        let mut world = World::new();
-        assert_eq!(world.step().1, Step::Terminate(StopReason::NotRenewed));
-        world.now = at(25.0);
-        world.facts.ended = Some("expired".to_owned());
-        assert_eq!(world.step(), (25.5, Step::Kill(StopReason::NotRenewed)));
+        let mut fixture = Fixture::new();
+        assert_eq!(fixture.step().1, Step::Terminate(StopReason::NotRenewed));
+        fixture.now = at(25.0);
+        fixture.facts.ended = Some("expired".to_owned());
+        assert_eq!(fixture.step(), (25.5, Step::Kill(StopReason::NotRenewed)));
     }
 
     #[test]
     fn after_a_final_renewal_the_command_ends_at_the_hold_limit() {
-        let mut world = World::new();
-        world.facts.is_final = true;
-        assert_eq!(world.step().1, Step::Terminate(StopReason::HoldLimit));
+        let mut fixture = Fixture::new();
+        fixture.facts.is_final = true;
+        assert_eq!(fixture.step().1, Step::Terminate(StopReason::HoldLimit));
     }
 
     #[test]
     fn a_renewal_that_comes_after_term_does_not_put_kill_off() {
-        let mut world = World::new();
-        assert_eq!(world.step().1, Step::Terminate(StopReason::NotRenewed));
-        world.facts.deadline = at(80.0);
-        assert_eq!(world.step(), (29.58, Step::Kill(StopReason::NotRenewed)));
+        let mut fixture = Fixture::new();
+        assert_eq!(fixture.step().1, Step::Terminate(StopReason::NotRenewed));
+        fixture.facts.deadline = at(80.0);
+        assert_eq!(fixture.step(), (29.58, Step::Kill(StopReason::NotRenewed)));
     }
 
     #[test]
     fn a_command_that_is_being_stopped_is_dead_at_the_deadline_whatever_moved_it() {
-        let mut world = World::new();
-        assert_eq!(world.step().1, Step::Terminate(StopReason::NotRenewed));
-        world.facts.deadline = at(26.0);
-        assert_eq!(world.step(), (26.0, Step::Kill(StopReason::NotRenewed)));
+        let mut fixture = Fixture::new();
+        assert_eq!(fixture.step().1, Step::Terminate(StopReason::NotRenewed));
+        fixture.facts.deadline = at(26.0);
+        assert_eq!(fixture.step(), (26.0, Step::Kill(StopReason::NotRenewed)));
     }
 }

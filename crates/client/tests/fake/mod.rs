@@ -72,7 +72,7 @@ pub(crate) struct ReceivedRequest {
     pub(crate) request: Request,
 }
 
-pub(crate) struct World {
+pub(crate) struct Fixture {
     pub(crate) table: Table,
     pub(crate) weather: BTreeMap<String, NodeCondition>,
     /// Cut together, by node.
@@ -93,7 +93,7 @@ pub(crate) struct World {
 
 /// The cluster. A clone is another handle to the same.
 #[derive(Clone)]
-pub(crate) struct Fake(pub(crate) Arc<Mutex<World>>);
+pub(crate) struct Fake(pub(crate) Arc<Mutex<Fixture>>);
 
 impl std::fmt::Debug for Fake {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -117,7 +117,7 @@ impl Fake {
 
     fn with(nodes: &[&str]) -> Self {
         let weather = nodes.iter().map(|node| ((*node).to_owned(), NodeCondition::Fine)).collect();
-        Self(Arc::new(Mutex::new(World {
+        Self(Arc::new(Mutex::new(Fixture {
             table: Table::default(),
             weather,
             connections: BTreeMap::new(),
@@ -132,17 +132,17 @@ impl Fake {
         })))
     }
 
-    pub(crate) fn world(&self) -> MutexGuard<'_, World> {
+    pub(crate) fn fixture(&self) -> MutexGuard<'_, Fixture> {
         self.0.lock().unwrap()
     }
 
     pub(crate) fn weather(&self, node: &str, weather: NodeCondition) {
-        self.world().weather.insert(node.to_owned(), weather);
+        self.fixture().weather.insert(node.to_owned(), weather);
     }
 
     pub(crate) fn all(&self, weather: &NodeCondition) {
         for node in [A, B, C] {
-            if self.world().weather.contains_key(node) {
+            if self.fixture().weather.contains_key(node) {
                 self.weather(node, weather.clone());
             }
         }
@@ -158,7 +158,7 @@ impl Fake {
 
     /// Breaks every connection to a node.
     pub(crate) fn cut(&self, node: &str) {
-        for connection in self.world().connections.remove(node).unwrap_or_default() {
+        for connection in self.fixture().connections.remove(node).unwrap_or_default() {
             connection.cancel();
         }
     }
@@ -177,7 +177,7 @@ impl Fake {
 
     /// Sets the fate of the next request of this kind.
     pub(crate) fn next(&self, op: Op, fate: RequestFault) {
-        self.world().fates.push_back((op, fate));
+        self.fixture().fates.push_back((op, fate));
     }
 
     /// A process that reaches this cluster, and whose boot clock follows the runtime's clock.
@@ -190,12 +190,12 @@ impl Fake {
     }
 
     pub(crate) async fn client(&self) -> Client {
-        let nodes: Vec<String> = self.world().weather.keys().cloned().collect();
+        let nodes: Vec<String> = self.fixture().weather.keys().cloned().collect();
         self.builder().owner("me").connect(nodes).await.unwrap()
     }
 
     pub(crate) fn holder(&self, resource: &str) -> Option<String> {
-        self.world().table.holder(resource)
+        self.fixture().table.holder(resource)
     }
 
     /// Another client acquires the resource and keeps it for this long.
@@ -205,21 +205,21 @@ impl Fake {
 
     /// Ends the current lease.
     pub(crate) fn end(&self, resource: &str, how: &'static str) {
-        self.world().table.end(resource, how);
+        self.fixture().table.end(resource, how);
     }
 
     pub(crate) fn waiters(&self, resource: &str) -> Vec<String> {
-        self.world().table.waiters(resource)
+        self.fixture().table.waiters(resource)
     }
 
     /// How many requests of that kind were seen.
     pub(crate) fn count(&self, op: Op) -> usize {
-        self.world().seen.iter().filter(|seen| seen.request.subject().op == op).count()
+        self.fixture().seen.iter().filter(|seen| seen.request.subject().op == op).count()
     }
 
     /// How many connections were made.
     pub(crate) fn connects(&self) -> usize {
-        self.world().connects.values().sum()
+        self.fixture().connects.values().sum()
     }
 
     /// Waits until something is so.
@@ -237,9 +237,9 @@ impl SimulatedNetwork for Fake {
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>> {
         Box::pin(async move {
             let weather = {
-                let mut world = self.world();
-                *world.connects.entry(address.to_owned()).or_default() += 1;
-                world.weather.get(address).cloned().unwrap_or(NodeCondition::Refused)
+                let mut fixture = self.fixture();
+                *fixture.connects.entry(address.to_owned()).or_default() += 1;
+                fixture.weather.get(address).cloned().unwrap_or(NodeCondition::Refused)
             };
             match weather {
                 NodeCondition::Refused => return Err(io::ErrorKind::ConnectionRefused.into()),
@@ -251,16 +251,16 @@ impl SimulatedNetwork for Fake {
             }
             let (ours, theirs) = tokio::io::duplex(64 * 1024);
             let cut = CancellationToken::new();
-            let mut world = self.world();
-            world.connections.entry(address.to_owned()).or_default().push(cut.clone());
-            if let Some(after) = world.closes_after {
+            let mut fixture = self.fixture();
+            fixture.connections.entry(address.to_owned()).or_default().push(cut.clone());
+            if let Some(after) = fixture.closes_after {
                 let cut = cut.clone();
                 tokio::spawn(async move {
                     sleep(after).await;
                     cut.cancel();
                 });
             }
-            drop(world);
+            drop(fixture);
             let (fake, node) = (self.clone(), address.to_owned());
             tokio::spawn(async move { cut.run_until_cancelled(serve(fake, node, theirs)).await });
             Ok(Stream::simulated(ours, None))

@@ -25,7 +25,7 @@ pub(super) async fn serve(fake: Fake, node: String, stream: DuplexStream) {
                 if is_silent(&fake, &node) { continue }
                 let mut bytes = Vec::new();
                 answer.write(&mut bytes);
-                let delay = fake.world().delay;
+                let delay = fake.fixture().delay;
                 if !delay.is_zero() {
                     let late = late.clone();
                     tokio::spawn(async move {
@@ -42,7 +42,7 @@ pub(super) async fn serve(fake: Fake, node: String, stream: DuplexStream) {
 }
 
 fn is_silent(fake: &Fake, node: &str) -> bool {
-    matches!(fake.world().weather.get(node), Some(NodeCondition::Mute | NodeCondition::Blackhole))
+    matches!(fake.fixture().weather.get(node), Some(NodeCondition::Mute | NodeCondition::Blackhole))
 }
 
 /// Returns whether the connection goes on.
@@ -51,11 +51,11 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
     let subject = request.subject();
     let reply = Reply { answers: answers.clone(), subject: subject.clone(), tag };
     let (weather, fate) = {
-        let mut world = fake.world();
-        let weather = world.weather.get(node).cloned().unwrap_or(NodeCondition::Refused);
+        let mut fixture = fake.fixture();
+        let weather = fixture.weather.get(node).cloned().unwrap_or(NodeCondition::Refused);
         let vanishes = match &request {
             Request::Renew { key, .. } => {
-                world.renewals_vanish && world.table.holder(key.as_str()).as_deref() == Some("me")
+                fixture.renewals_vanish && fixture.table.holder(key.as_str()).as_deref() == Some("me")
             }
             _ => false,
         };
@@ -63,18 +63,18 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
             return true;
         }
         if !matches!(request, Request::Hello(_) | Request::Ping) {
-            world.seen.push(ReceivedRequest {
+            fixture.seen.push(ReceivedRequest {
                 when: Instant::now(),
                 node: node.to_owned(),
                 request: request.clone(),
             });
         }
-        let fate = match world.fates.front() {
+        let fate = match fixture.fates.front() {
             Some((op, fate)) if *op == subject.op && weather == NodeCondition::Fine => Some(*fate),
             _ => None,
         };
         if fate.is_some() {
-            world.fates.pop_front();
+            fixture.fates.pop_front();
         }
         (weather, fate)
     };
@@ -84,8 +84,8 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
             return true;
         }
         (Request::Hello(_), _) => {
-            let cluster = Some(fake.world().cluster.clone());
-            let agreement = fake.world().agreement.clone();
+            let cluster = Some(fake.fixture().cluster.clone());
+            let agreement = fake.fixture().agreement.clone();
             reply.send(Outcome::Welcome(Welcome {
                 version: 1,
                 cluster,

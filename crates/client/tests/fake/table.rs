@@ -1,6 +1,6 @@
 //! The locks of the fake: just enough of the contract for a client to be right or wrong about.
 
-use super::World;
+use super::Fixture;
 use super::node::refused;
 use kunci_api::native::{Acquire, Answer, Outcome, Request, Subject, Tag, WaitFor};
 use kunci_api::{
@@ -85,11 +85,11 @@ impl Table {
         *self = Self { tokens, ..Self::default() };
     }
 
-    pub(crate) fn take(world: &Arc<Mutex<World>>, resource: &str, owner: &str, ttl: Duration) {
-        let mut locked = world.lock().unwrap();
+    pub(crate) fn take(fixture: &Arc<Mutex<Fixture>>, resource: &str, owner: &str, ttl: Duration) {
+        let mut locked = fixture.lock().unwrap();
         locked.table.grant(resource, owner, "another's", ttl);
         drop(locked);
-        Self::watch_time(world, resource.to_owned());
+        Self::watch_time(fixture, resource.to_owned());
     }
 
     pub(crate) fn end(&mut self, resource: &str, how: &'static str) {
@@ -101,15 +101,15 @@ impl Table {
     }
 
     /// Applies a request and answers it, now or later.
-    pub(super) fn handle(world: &Arc<Mutex<World>>, request: Request, reply: Reply) {
-        let mut locked = world.lock().unwrap();
+    pub(super) fn handle(fixture: &Arc<Mutex<Fixture>>, request: Request, reply: Reply) {
+        let mut locked = fixture.lock().unwrap();
         let table = &mut locked.table;
         match request {
             Request::Acquire(acquire) => {
                 let resource = acquire.key.to_string();
                 table.acquire(acquire, reply);
                 drop(locked);
-                Self::watch_time(world, resource);
+                Self::watch_time(fixture, resource);
             }
             Request::Renew { key, lease_id, ttl } => {
                 reply.send(table.renew(&key, lease_id, ttl.map(|ttl| lasting(Some(ttl)))));
@@ -123,11 +123,11 @@ impl Table {
     }
 
     /// Ends the lease on a resource and the waits for it when their time is over.
-    fn watch_time(world: &Arc<Mutex<World>>, resource: String) {
-        let world = world.clone();
+    fn watch_time(fixture: &Arc<Mutex<Fixture>>, resource: String) {
+        let fixture = fixture.clone();
         tokio::spawn(async move {
             loop {
-                let next = world.lock().unwrap().table.time_passes(&resource);
+                let next = fixture.lock().unwrap().table.time_passes(&resource);
                 let Some(next) = next else { return };
                 sleep_until(next).await;
             }

@@ -5,7 +5,7 @@ use kunci_api::native::{Op, Request};
 use kunci_client::{Certainty, Code, Retry};
 
 fn become_best_effort(fake: &Fake) {
-    fake.world().agreement = Some("priority".to_owned());
+    fake.fixture().agreement = Some("priority".to_owned());
 }
 
 #[tokio::test(start_paused = true)]
@@ -23,7 +23,7 @@ async fn no_acquire_is_sent_to_a_node_that_is_best_effort_unless_the_client_was_
         assert!(error.to_string().ends_with("set ClientBuilder::best_effort(true)"), "{error}");
     }
     client.status("r").await.unwrap();
-    assert!(fake.world().seen.iter().all(|seen| matches!(seen.request, Request::Status { .. })));
+    assert!(fake.fixture().seen.iter().all(|seen| matches!(seen.request, Request::Status { .. })));
 
     let told = fake.builder().best_effort(true).connect([A]).await.unwrap();
     told.lock("r").acquire().await.unwrap().release().await.unwrap();

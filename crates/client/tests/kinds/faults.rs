@@ -26,7 +26,7 @@ async fn what_cannot_work_is_refused_before_anything_is_sent() {
         assert!(error.to_string().contains(why), "{error}");
     }
     client.close().await;
-    assert!(fake.world().seen.is_empty());
+    assert!(fake.fixture().seen.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -53,7 +53,7 @@ async fn a_transfer_outlives_a_lost_answer_and_its_lease_is_renewed_only_once_ad
     assert_eq!((fake.count(Op::Transfer), fake.count(Op::Renew)), (2, 0));
 
     let adopted = client.adopt(transferred).await.unwrap();
-    assert!(adopted.remaining() < fake.world().table.remaining("r").unwrap());
+    assert!(adopted.remaining() < fake.fixture().table.remaining("r").unwrap());
     sleep(s(100)).await;
     assert_eq!((adopted.state(), fake.holder("r").unwrap().as_str()), (State::Held, "next"));
 }
@@ -78,7 +78,7 @@ async fn a_transfer_that_is_dropped_or_invalid_leaves_no_lease_behind() {
     assert_eq!(fake.holder("r").unwrap(), "next");
     assert_eq!(take("q").await.transfer("").await.unwrap_err().kind(), &ErrorKind::Invalid);
     client.close().await;
-    assert_eq!(fake.world().table.held(), 0);
+    assert_eq!(fake.fixture().table.held(), 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -13,7 +13,7 @@ use crate::table::LockTable;
 impl LockTable {
     pub(super) fn abandon(&mut self, effects: &mut Effects, abandon: &Abandon) -> AbandonReply {
         let meant = GrantDelivery::Pending { attempt: abandon.attempt, term: self.head.term };
-        let lease = self.books.lease_of(&abandon.request).filter(|lease| lease.current().delivery == meant);
+        let lease = self.store.lease_of(&abandon.request).filter(|lease| lease.current().delivery == meant);
         let Some(lease) = lease.cloned() else { return AbandonReply::Stale };
         self.end_lease(effects, &lease, LeaseEnding::Abandoned);
         self.hand_off(effects, &lease.terms.locks);

@@ -24,7 +24,7 @@ impl LockTable {
         let is_repeated = |terms: &LeaseTerms| {
             terms.locks == acquire.locks && terms.arguments == RetryFingerprint::of_acquire(acquire)
         };
-        match self.books.request(&request) {
+        match self.store.request(&request) {
             Some(record) if !is_repeated(record.terms()) => {
                 AcquireReply::Refused(AcquireRefusal::RequestIdReused)
             }
@@ -32,7 +32,7 @@ impl LockTable {
                 self.reattach(effects, (**waiter).clone(), acquire.attempt, address)
             }
             Some(RequestRecord::Granted { .. }) => AcquireReply::Granted(self.grant_again(&request)),
-            None => match self.books.outcome(&request) {
+            None => match self.store.outcome(&request) {
                 Some(outcome) => AcquireReply::Refused(refuse_again(&outcome, acquire)),
                 None => self
                     .acquire_first(effects, request, acquire, address)

@@ -1,12 +1,12 @@
 //! Cancel: no grant may follow. If a grant came first, the caller gets it as the answer and releases it.
 
-use crate::books::RequestState;
 use crate::command::Cancel;
 use crate::effects::Effects;
 use crate::outcome::{OutcomeRecord, RequestEnd};
 use crate::reply::{CancelReply, Repeated};
 use crate::request::RequestRecord;
 use crate::request_key::RequestKey;
+use crate::store::RequestState;
 use crate::table::LockTable;
 use crate::wait::WaitFailure;
 use kunci_types::{ClientAddress, ClientNetwork, ResourceName};
@@ -19,7 +19,7 @@ impl LockTable {
         address: Option<ClientAddress>,
     ) -> CancelReply {
         let request = RequestKey::new(&cancel.caller, &cancel.request_id);
-        match self.books.request(&request) {
+        match self.store.request(&request) {
             Some(record) if !record.terms().locks.resources().contains(&cancel.resource) => {
                 CancelReply::RequestIdReused
             }
@@ -30,7 +30,7 @@ impl LockTable {
                 CancelReply::Cancelled(Repeated::No)
             }
             Some(RequestRecord::Granted { .. }) => CancelReply::Granted(self.grant_again(&request)),
-            None => match self.books.outcome(&request) {
+            None => match self.store.outcome(&request) {
                 Some(outcome) if !outcome.is_for(&cancel.resource) => CancelReply::RequestIdReused,
                 Some(outcome) => match outcome.end {
                     RequestEnd::Lease { how, token, .. } => CancelReply::LeaseEnded { how, token },
@@ -52,7 +52,7 @@ impl LockTable {
             return CancelReply::OverLimit(limit);
         }
         let outcome = OutcomeRecord::of_cancel(request, resource, source, self.now());
-        self.books.set_request(request, RequestState::Ended(outcome));
+        self.store.set_request(request, RequestState::Ended(outcome));
         CancelReply::Cancelled(Repeated::No)
     }
 }

@@ -9,13 +9,13 @@ use crate::table::LockTable;
 
 impl LockTable {
     pub(super) fn detach(&mut self, effects: &mut Effects, detach: &Detach) -> DetachReply {
-        if let Some(lease) = self.books.lease_of(&detach.request)
+        if let Some(lease) = self.store.lease_of(&detach.request)
             && matches!(lease.current().delivery, GrantDelivery::Pending { attempt, .. } if attempt == detach.attempt)
         {
             return DetachReply::Granted(lease.grant(self.now(), Repeated::No));
         }
         let waiter =
-            self.books.waiter(&detach.request).filter(|waiter| waiter.attempt() == Some(detach.attempt));
+            self.store.waiter(&detach.request).filter(|waiter| waiter.attempt() == Some(detach.attempt));
         let Some(mut waiter) = waiter.cloned() else { return DetachReply::Stale };
         if detach.departure == Departure::Answered {
             waiter.returnable = Returnable::Yes;
@@ -30,7 +30,7 @@ impl LockTable {
 
     /// The place in the queue, from 1; of several queues, the farthest back.
     fn position(&self, waiter: &Waiter) -> u64 {
-        let queues = waiter.terms.locks.resources().iter().filter_map(|resource| self.books.queue(resource));
+        let queues = waiter.terms.locks.resources().iter().filter_map(|resource| self.store.queue(resource));
         queues.map(|queue| queue.all.range(..=waiter.place).count() as u64).max().unwrap_or(0)
     }
 }

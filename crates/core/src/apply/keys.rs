@@ -23,7 +23,7 @@ impl LockTable {
             KeyDecision::Write(branch) => KeyReply::Transacted(self.write_branch(effects, &branch, &origin)),
             KeyDecision::PutSession(session) => {
                 let view = self.view().session_view(&session, Vec::new());
-                self.books.set_session(session.id, Some(session));
+                self.store.set_session(session.id, Some(session));
                 KeyReply::Session(view)
             }
             KeyDecision::EndSession(id) => {

@@ -82,12 +82,12 @@ impl LockTable {
 
     fn merge_session(&mut self, theirs: &SessionRecord, shift: TimeShift) {
         let Some(countdown) = shift.countdown(theirs.countdown) else { return };
-        let session = match self.books.session(theirs.id) {
+        let session = match self.store.session(theirs.id) {
             Some(own) if own.countdown.until >= countdown.until => return,
             Some(own) => SessionRecord { countdown, ..own.clone() },
             None => SessionRecord { countdown, began_at: shift.time(theirs.began_at), ..theirs.clone() },
         };
-        self.books.set_session(theirs.id, Some(session));
+        self.store.set_session(theirs.id, Some(session));
     }
 
     fn replace_access(

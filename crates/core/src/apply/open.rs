@@ -24,13 +24,13 @@ impl LockTable {
     }
 
     fn open_resource(&mut self, effects: &mut Effects, resource: &ResourceName) -> OpenReply {
-        let holdings = self.books.holdings(resource).into_iter().flat_map(Holdings::iter);
+        let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
         let delays: Vec<_> =
             holdings.filter(|holding| holding.kind == HoldingKind::StaysClosed).cloned().collect();
         // All have the same resources: a holding of several is alone.
         let Some(locks) = delays.first().map(|delay| &delay.terms.locks) else { return OpenReply::NotClosed };
         for delay in &delays {
-            self.books.set_holding(locks, delay.token, None);
+            self.store.set_holding(locks, delay.token, None);
         }
         for resource in locks.resources() {
             self.add_event(

@@ -51,7 +51,7 @@ impl LockTable {
             self.check_deadline(&renewed);
         }
         let queue_lengths =
-            renewed.terms.locks.resources().iter().map(|resource| self.books.queue_length(resource));
+            renewed.terms.locks.resources().iter().map(|resource| self.store.queue_length(resource));
         RenewReply::Renewed {
             remaining_ms: until.ms_since(now),
             hold_limit,

@@ -16,7 +16,7 @@ impl LockTable {
         self.head.taken_over_at = now;
         let return_period =
             ReturnPeriod { until: now.plus_ms(RETURN_PERIOD_MS), seen: (ClusterTime::START, Revision::ZERO) };
-        self.head.return_period = (!self.books.index().waits.is_empty()).then_some(return_period);
+        self.head.return_period = (!self.store.index().waits.is_empty()).then_some(return_period);
         self.head.pending_grace = Some(PendingGrace { since: now, seen: None });
         self.give_grace(&mut DueBudget::of(self.due_max));
         Reply::TakeOver

@@ -41,8 +41,8 @@ impl LockTable {
             address,
             ..(*old.terms).clone()
         };
-        #[cfg(kunci_plants)]
-        let terms = crate::planted::transferred(terms, transfer.lease_id);
+        #[cfg(kunci_inject)]
+        let terms = crate::injected::transferred(terms, transfer.lease_id);
         if let Some(refusal) = self.refuse_transfer(transfer, &old, &terms) {
             return refusal;
         }
@@ -59,13 +59,13 @@ impl LockTable {
         arguments: RetryFingerprint,
         resource: &ResourceName,
     ) -> Option<TransferReply> {
-        if let Some(record) = self.books.request(request) {
+        if let Some(record) = self.store.request(request) {
             let terms = record.terms();
             if terms.arguments == arguments && terms.locks.resources().contains(resource) {
                 return Some(TransferReply::Granted(self.grant_again(request)));
             }
         } else {
-            let outcome = self.books.outcome(request)?;
+            let outcome = self.store.outcome(request)?;
             if outcome.arguments == Some(arguments) && outcome.is_for(resource) {
                 return Some(TransferReply::Refused(outcome.end.refusal(Repeated::Yes)));
             }

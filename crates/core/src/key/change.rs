@@ -26,7 +26,7 @@ impl LockTable {
     /// Creates or changes a key.
     pub(crate) fn put_key(&mut self, effects: &mut Effects, put: &Put, end: KeyEnd, by: (&Owner, &Origin)) {
         let (changed, value) = (self.next_revision(), put.value.clone());
-        let before = self.books.key(&put.name).cloned();
+        let before = self.store.key(&put.name).cloned();
         let key = Arc::new(match &before {
             Some(before) => {
                 KeyRecord { value, changed, version: before.version + 1, end, ..(**before).clone() }
@@ -59,13 +59,13 @@ impl LockTable {
             Some(_) => ResourceChange::Changed { token, ttl_ms },
             None => ResourceChange::Granted { token, fence_epoch: token, ttl_ms },
         };
-        self.books.set_key(&key.name, Some(&key));
+        self.store.set_key(&key.name, Some(&key));
         self.add_key_event(effects, KeyChange::Put { before, after: key }, change, None);
     }
 
     /// Ends a key. A hand-off must follow.
     pub(crate) fn end_key(&mut self, effects: &mut Effects, name: &ResourceName, ending: KeyEnding<'_>) {
-        let Some(key) = self.books.key(name).cloned() else { broken("I10: a key ends that isn't there") };
+        let Some(key) = self.store.key(name).cloned() else { broken("I10: a key ends that isn't there") };
         let token = key.token;
         let (how, change) = match ending {
             KeyEnding::Released => (LeaseEnd::Released, ResourceChange::Released { token, closed_ms: None }),
@@ -75,7 +75,7 @@ impl LockTable {
             }
         };
         let held = Span { ms: self.now().ms_since(key.created_at), of: SpanOf::Lease(how) };
-        self.books.set_key(name, None);
+        self.store.set_key(name, None);
         self.add_key_event(effects, KeyChange::Ended(key), change, Some(held));
     }
 
@@ -100,13 +100,13 @@ impl LockTable {
         id: SessionId,
         ending: KeyEnding<'_>,
     ) -> usize {
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         if self.ends_half_a_session(effects, id, ending) {
             return 0;
         }
-        let names: Vec<ResourceName> = self.books.keys_of(id).cloned().collect();
+        let names: Vec<ResourceName> = self.store.keys_of(id).cloned().collect();
         names.iter().for_each(|name| self.end_key(effects, name, ending));
-        self.books.set_session(id, None);
+        self.store.set_session(id, None);
         names.into_iter().map(|name| 1 + self.hand_off(effects, &name.into())).sum()
     }
 
@@ -115,10 +115,10 @@ impl LockTable {
         let KeyEnd::Time(countdown) = key.end else { broken("I4: a key without a time is due") };
         if let Some(graced) = countdown.graced(&self.head).filter(|graced| graced.until > self.now()) {
             let graced = Arc::new(KeyRecord { end: KeyEnd::Time(graced), ..key.clone() });
-            self.books.set_key(&key.name, Some(&graced));
+            self.store.set_key(&key.name, Some(&graced));
             return 0;
         }
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         if self.keeps_due_key(key, countdown) {
             return 0;
         }
@@ -129,11 +129,11 @@ impl LockTable {
 
     /// The same for a session; returns as [`Self::end_session`].
     pub(crate) fn session_is_due(&mut self, effects: &mut Effects, id: SessionId) -> usize {
-        let Some(session) = self.books.session(id) else { broken("I4: a session is due that isn't there") };
+        let Some(session) = self.store.session(id) else { broken("I4: a session is due that isn't there") };
         if let Some(countdown) =
             session.countdown.graced(&self.head).filter(|graced| graced.until > self.now())
         {
-            self.books.set_session(id, Some(SessionRecord { countdown, ..session.clone() }));
+            self.store.set_session(id, Some(SessionRecord { countdown, ..session.clone() }));
             return 0;
         }
         effects.step();
@@ -142,7 +142,7 @@ impl LockTable {
 
     /// Ends the key with this name, or its session, if the time is over.
     pub(crate) fn catch_up_key(&mut self, effects: &mut Effects, name: &ResourceName) {
-        let Some(key) = self.books.key(name).cloned() else { return };
+        let Some(key) = self.store.key(name).cloned() else { return };
         match key.end {
             KeyEnd::Time(countdown) if countdown.until <= self.now() => drop(self.key_is_due(effects, &key)),
             KeyEnd::Session(id) => self.catch_up_session(effects, id),
@@ -151,7 +151,7 @@ impl LockTable {
     }
 
     fn catch_up_session(&mut self, effects: &mut Effects, id: SessionId) {
-        if self.books.session(id).is_some_and(|session| session.countdown.until <= self.now()) {
+        if self.store.session(id).is_some_and(|session| session.countdown.until <= self.now()) {
             self.session_is_due(effects, id);
         }
     }

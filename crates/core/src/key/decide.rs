@@ -51,11 +51,11 @@ impl View<'_> {
             KeyRequest::KeepAlive(id) => with_session(id, &|session| self.keep_alive(session)),
             KeyRequest::EndSession(id) => with_session(id, &|_| KeyDecision::EndSession(*id)),
             KeyRequest::ReadSession(id) => with_session(id, &|session| {
-                let keys = self.books.keys_of(*id).cloned().collect();
+                let keys = self.store.keys_of(*id).cloned().collect();
                 KeyDecision::Unchanged(KeyReply::Session(self.session_view(session, keys)))
             }),
             KeyRequest::ListSessions => {
-                let sessions = self.books.records().sessions.into_iter();
+                let sessions = self.store.records().sessions.into_iter();
                 let own = sessions.filter(|(_, session)| !is_of_other(&session.origin, caller));
                 Ok(KeyDecision::Unchanged(KeyReply::Sessions(own.map(|(id, _)| *id).collect())))
             }
@@ -63,7 +63,7 @@ impl View<'_> {
     }
 
     fn begin_session<'r>(&self, id: SessionId, ttl: Ttl, origin: &Origin) -> Decided<'r> {
-        if self.books.session(id).is_some() {
+        if self.store.session(id).is_some() {
             return Ok(KeyDecision::Unchanged(KeyReply::SessionExists));
         }
         self.check_room_for_session(origin).map_err(KeyRefusal::OverLimit)?;
@@ -87,8 +87,8 @@ impl View<'_> {
             return Err(KeyRefusal::TooLarge);
         }
         let succeeded = transaction.compares.iter().all(|compare| self.holds(compare));
-        #[cfg(kunci_plants)]
-        let succeeded = succeeded || crate::planted::is(crate::planted::Bug::CompareIgnored);
+        #[cfg(kunci_inject)]
+        let succeeded = succeeded || crate::injected::is(crate::injected::Bug::CompareIgnored);
         let operations = if succeeded { &transaction.then } else { &transaction.otherwise };
         self.check_ranges(operations)?;
         let mut branch = Branch { transaction, succeeded, operations, ends: BTreeMap::new() };
@@ -106,7 +106,7 @@ impl View<'_> {
                     }
                 }
                 KeyOperation::Put(put) => {
-                    let before = self.books.key(&put.name).filter(|_| !deleted.contains(&put.name));
+                    let before = self.store.key(&put.name).filter(|_| !deleted.contains(&put.name));
                     self.check_put(&put.name, before.map(|key| &**key), origin.caller.as_ref())?;
                     let Some(end) = self.end_of(put, before.map(|key| &**key), origin.caller.as_ref())?
                     else {
@@ -115,7 +115,7 @@ impl View<'_> {
                     if branch.ends.insert(&put.name, end).is_some() {
                         return Err(KeyRefusal::WrittenTwice(put.name.clone()));
                     }
-                    created.extend(self.books.key(&put.name).is_none().then(|| put.name.clone()));
+                    created.extend(self.store.key(&put.name).is_none().then(|| put.name.clone()));
                 }
             }
         }
@@ -149,7 +149,7 @@ impl View<'_> {
 
     /// Whether the caller may change or end what has this name.
     fn check_write(&self, name: &ResourceName, caller: Option<&CallerName>) -> Result<(), KeyRefusal> {
-        let Some(key) = self.books.key(name) else { return Err(self.blocked(name)) };
+        let Some(key) = self.store.key(name) else { return Err(self.blocked(name)) };
         let is_own = !is_of_other(&key.origin, caller) || key.value.form().is_signal();
         // Only the table knows whose key it is, so it asks the rules itself.
         let may_force = |caller| {
@@ -212,8 +212,8 @@ impl View<'_> {
         let mut counts = BTreeMap::new();
         for (name, end) in &branch.ends {
             let KeyEnd::Session(id) = *end else { continue };
-            let count = counts.entry(id).or_insert_with(|| self.books.keys_of(id).len());
-            *count += usize::from(self.books.key(name).and_then(|key| key.session()) != Some(id));
+            let count = counts.entry(id).or_insert_with(|| self.store.keys_of(id).len());
+            *count += usize::from(self.store.key(name).and_then(|key| key.session()) != Some(id));
             if *count > SESSION_KEYS_MAX {
                 return Err(OverLimit::KeysOfSession { max: SESSION_KEYS_MAX as u64 });
             }

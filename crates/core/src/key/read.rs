@@ -20,7 +20,7 @@ pub(crate) type Candidate<'a> = (&'a ResourceName, Option<FencingToken>);
 impl<'a> View<'a> {
     /// The key or the lease that has this name.
     pub fn key(&self, name: &ResourceName) -> Option<KeyView> {
-        match self.books.occupants(name)? {
+        match self.store.occupants(name)? {
             Occupants::Key(key) => Some(self.key_view(key)),
             Occupants::Leases(holdings) => {
                 Some(KeyView::of_holding(name, holdings.oldest_lease()?, self.now()))
@@ -52,7 +52,7 @@ impl<'a> View<'a> {
     pub(crate) fn countdown_of(&self, key: &KeyRecord) -> Option<Countdown> {
         match key.end {
             KeyEnd::Time(countdown) => Some(countdown),
-            KeyEnd::Session(id) => Some(self.books.session(id)?.countdown),
+            KeyEnd::Session(id) => Some(self.store.session(id)?.countdown),
             KeyEnd::Never => None,
         }
     }
@@ -63,7 +63,7 @@ impl<'a> View<'a> {
 
     /// The session with this id, unless it is another caller's.
     pub(crate) fn session_of(&self, id: SessionId, caller: Option<&CallerName>) -> Option<&'a SessionRecord> {
-        self.table().books.session(id).filter(|session| !is_of_other(&session.origin, caller))
+        self.table().store.session(id).filter(|session| !is_of_other(&session.origin, caller))
     }
 
     pub(crate) fn session_view(&self, session: &SessionRecord, keys: Vec<ResourceName>) -> SessionView {
@@ -92,20 +92,20 @@ impl<'a> View<'a> {
 
     /// The names that a selection has to look at, in their order.
     pub(crate) fn candidates(&self, keys: &'a KeySelection) -> Box<dyn Iterator<Item = Candidate<'a>> + 'a> {
-        let books = &self.table().books;
+        let store = &self.table().store;
         match keys {
             KeySelection::One(name) => {
-                let token = books.occupants(name).and_then(Occupants::token);
+                let token = store.occupants(name).and_then(Occupants::token);
                 Box::new(core::iter::once((name, token)))
             }
             KeySelection::WithSession(prefix) => {
                 let from = (Bound::Included(&**prefix), Bound::Unbounded);
-                let keys = books.index().keys.with_session.range::<str, _>(from);
+                let keys = store.index().keys.with_session.range::<str, _>(from);
                 let keys = keys.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
                 Box::new(keys.map(|(name, token)| (name, Some(*token))))
             }
             KeySelection::WithoutSession(prefix) => {
-                let names = books.records().occupied_from(prefix);
+                let names = store.records().occupied_from(prefix);
                 let names = names.take_while(|(name, _)| name.as_str().starts_with(&**prefix));
                 Box::new(names.map(|(name, occupants)| {
                     (name, occupants.key().filter(|key| key.session().is_none()).map(|key| key.token))

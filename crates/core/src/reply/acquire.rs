@@ -1,7 +1,7 @@
 //! Replies to an acquire: a grant, or what stands in its way.
 
 use crate::obstacle::{Obstacle, OverLimit};
-use kunci_types::{FencingToken, LeaseEnd, LeaseId, LockMode, OutOfPolicy, Owner, ResourceName};
+use kunci_types::{FencingToken, LeaseEnd, LeaseId, LockMode, OutOfPolicy, ResourceName};
 
 /// Whether an answer was given before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -64,9 +64,9 @@ impl ClusterClock {
 }
 
 fn raw_now() -> Duration {
-    #[cfg(kunci_plants)]
-    if crate::planted::is(crate::planted::Bug::ClockSlewed) {
-        return crate::planted::slewed_clock();
+    #[cfg(kunci_inject)]
+    if crate::injected::is(crate::injected::Bug::ClockSlewed) {
+        return crate::injected::slewed_clock();
     }
     kunci_process::raw_now()
 }

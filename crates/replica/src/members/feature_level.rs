@@ -55,8 +55,8 @@ impl ReplicaParts {
         if node_id == self.me.node_id {
             return check_knows(&self.member, level);
         }
-        #[cfg(kunci_plants)]
-        if crate::planted::is(crate::planted::Bug::LevelRaisedUnasked) {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::LevelRaisedUnasked) {
             return Ok(());
         }
         let why = match self.dialer.who(&member.peer, self.roster.id_in_certificate(node_id)).await {

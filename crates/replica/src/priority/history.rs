@@ -116,7 +116,7 @@ impl NodeHistory {
         };
         // What is appended after the stop would never reach the disk.
         if !end.leads()
-            || self.parts.duties.stopped.is_cancelled()
+            || self.parts.tasks.stopped.is_cancelled()
             || index <= end.index
             || (begins.is_none() && is_used_up())
         {
@@ -144,7 +144,7 @@ impl NodeHistory {
         self.parts
             .machine
             .replace(table, id)
-            .inspect_err(|error| self.parts.duties.fail(error.to_string()))?;
+            .inspect_err(|error| self.parts.tasks.fail(error.to_string()))?;
         let unwritten =
             Unwritten { state: Some((id, self.state_machine.snapshot_maker())), ..Unwritten::default() };
         *end = HistoryEnd {
@@ -195,7 +195,7 @@ impl NodeHistory {
         let applied = self.parts.machine.apply_entry(id, &entry);
         let replies = applied.inspect_err(|error| {
             end.leads_until = None;
-            self.parts.duties.fail(error.to_string());
+            self.parts.tasks.fail(error.to_string());
         })?;
         (end.index, end.next_record) = (index, id.index + 1);
         let bytes = weight(entry.0.len());
@@ -210,7 +210,7 @@ impl NodeHistory {
         end.unwritten.bytes += bytes;
         if end.unwritten.bytes > UNWRITTEN_BYTES_MAX {
             self.parts
-                .duties
+                .tasks
                 .fail(format!("more than {} MiB of the log wait for the disk", UNWRITTEN_BYTES_MAX >> 20));
         }
         end.keep_recent(index, entry);

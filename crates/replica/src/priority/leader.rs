@@ -115,8 +115,8 @@ impl<'a> PriorityLoop<'a> {
         let applied_time = || parts.machine.view(|state| state.table.now());
         let begin = |block: Block, then: Vec<Command>| {
             let raise = Some(Command::RaiseRevision(RaiseRevision { floor: block.floor() }));
-            #[cfg(kunci_plants)]
-            let raise = raise.filter(|_| !crate::planted::is(crate::planted::Bug::TokensGoOn));
+            #[cfg(kunci_inject)]
+            let raise = raise.filter(|_| !crate::injected::is(crate::injected::Bug::TokensGoOn));
             let entry = own_entry(
                 parts.leadership.term.now().unwrap_or_else(applied_time),
                 raise.into_iter().chain(then).collect(),
@@ -137,7 +137,7 @@ impl<'a> PriorityLoop<'a> {
             }
             LeadChange::Raise(_) => self.resign(),
             LeadChange::StepDown => self.step_down(),
-            LeadChange::OutOfBlocks => parts.duties.fail("the blocks of tokens are used up".to_owned()),
+            LeadChange::OutOfBlocks => parts.tasks.fail("the blocks of tokens are used up".to_owned()),
         }
     }
 

@@ -111,8 +111,8 @@ struct BlockClaim {
 impl BlockClaim {
     /// Whether the block may be used: it is on this node's disk, and the others have it on theirs or had their time.
     fn is_ready(&mut self, facts: &NodeFacts) -> bool {
-        #[cfg(kunci_plants)]
-        if crate::planted::is(crate::planted::Bug::BlockNotOnDisk) {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::BlockNotOnDisk) {
             return true;
         }
         if facts.on_disk < self.block {
@@ -215,8 +215,8 @@ impl Promotion {
 
     fn can_lead(&self, facts: &NodeFacts) -> bool {
         let has_state = has_state(facts.index);
-        #[cfg(kunci_plants)]
-        let has_state = has_state || crate::planted::is(crate::planted::Bug::EmptyNodePromotes);
+        #[cfg(kunci_inject)]
+        let has_state = has_state || crate::injected::is(crate::injected::Bug::EmptyNodePromotes);
         has_state && facts.is_fit && self.budget.has_one(facts.now)
     }
 
@@ -247,8 +247,8 @@ impl Promotion {
     fn is_successor(&self, facts: &NodeFacts) -> bool {
         facts.others.leader().is_some_and(|(_, leader)| {
             let has_all = leader.index == facts.index;
-            #[cfg(kunci_plants)]
-            let has_all = has_all || crate::planted::is(crate::planted::Bug::HandOverWithoutWaiting);
+            #[cfg(kunci_inject)]
+            let has_all = has_all || crate::injected::is(crate::injected::Bug::HandOverWithoutWaiting);
             leader.role == PriorityRole::HandingOver(self.me) && has_all
         })
     }
@@ -294,8 +294,8 @@ impl Promotion {
         let is_rival = |role: PriorityRole| role.leads() && role != PriorityRole::HandingOver(self.me);
         let steps_down = others.heard().any(|(id, other)| id < self.me && is_rival(other.role))
             || leading.outranked_since.is_some_and(|since| facts.now >= since + HEARD_BY_OTHERS_FOR);
-        #[cfg(kunci_plants)]
-        let steps_down = steps_down && !crate::planted::is(crate::planted::Bug::NobodyStepsDown);
+        #[cfg(kunci_inject)]
+        let steps_down = steps_down && !crate::injected::is(crate::injected::Bug::NobodyStepsDown);
         if steps_down {
             self.stage = PromotionStage::Merging(facts.now + MERGED_WITHIN);
             return Some(LeadChange::StepDown);

@@ -17,7 +17,7 @@ use std::time::Duration;
 pub(super) async fn compute_regularly(quorum: Arc<Quorum>, every: Duration) {
     let parts = &quorum.parts;
     let states = parts.machine.freeze_every(every);
-    while let Some((index, state)) = parts.duties.stopped.run_until_cancelled(states.next()).await {
+    while let Some((index, state)) = parts.tasks.stopped.run_until_cancelled(states.next()).await {
         match background_work(parts.snapshots.files(), async move { Ok(state.digest()) }).await {
             Ok(hash) => drop(quorum.digest.send_replace(Some(StateDigest { index, hash }))),
             Err(error) => tracing::warn!(%error, "could not compute the digest of the state"),
@@ -36,7 +36,7 @@ pub(super) enum DigestVerdict {
 }
 
 /// `None` while no other member has reported a digest of the same index.
-fn judge(
+fn compare(
     mine: StateDigest,
     others: &BTreeMap<NodeId, MemberReport>,
     voters: &BTreeSet<NodeId>,
@@ -63,7 +63,7 @@ impl Quorum {
         let Some(mine) = *self.digest.borrow() else { return };
         let (parts, mut status) = (&self.parts, self.status());
         status.reports.remove(&parts.me.node_id);
-        let Some(verdict) = judge(mine, &status.reports, &status.membership.voters) else { return };
+        let Some(verdict) = compare(mine, &status.reports, &status.membership.voters) else { return };
         if last.replace((mine, verdict.clone())).is_some_and(|last| last == (mine, verdict.clone())) {
             return;
         }
@@ -81,7 +81,7 @@ impl Quorum {
             DigestVerdict::Diverged(others) => {
                 let what = format!("its state at index {index} differs from that of {}", named(&others));
                 let marked = mark_diverged(parts.snapshots.files(), parts.disk.folder(), what).await;
-                parts.duties.fail(marked.to_string());
+                parts.tasks.fail(marked.to_string());
             }
         }
     }
@@ -97,23 +97,23 @@ mod tests {
     use kunci_types::LogIndex;
 
     /// The verdict on hash 1 at index 9, in a cluster whose voters are the nodes 1 to `voters`. The others are nodes 2 and on.
-    fn judged(voters: u64, others: &[(u64, u128)]) -> Option<DigestVerdict> {
+    fn compared(voters: u64, others: &[(u64, u128)]) -> Option<DigestVerdict> {
         let digest = |(index, hash)| StateDigest { index: LogIndex::new(index), hash };
         let report = |of: &(u64, u128)| MemberReport { digest: Some(digest(*of)), ..MemberReport::default() };
         let others = (2..).map(NodeId::new).zip(others.iter().map(report)).collect();
-        judge(digest((9, 1)), &others, &(1..=voters).map(NodeId::new).collect())
+        compare(digest((9, 1)), &others, &(1..=voters).map(NodeId::new).collect())
     }
 
     #[test]
     fn only_a_majority_of_the_voters_that_agrees_outvotes_a_node() {
         let nodes = |ids: &[u64]| ids.iter().copied().map(NodeId::new).collect::<Vec<_>>();
-        assert_eq!(judged(3, &[(8, 2), (10, 2)]), None);
-        assert_eq!(judged(3, &[(9, 1), (8, 2)]), Some(DigestVerdict::Equal));
-        assert_eq!(judged(3, &[(9, 1), (9, 2)]), Some(DigestVerdict::Differs(nodes(&[3]))));
-        assert_eq!(judged(3, &[(9, 3), (9, 2)]), Some(DigestVerdict::Differs(nodes(&[3]))));
-        assert_eq!(judged(3, &[(9, 2), (9, 2)]), Some(DigestVerdict::Diverged(nodes(&[2, 3]))));
-        assert_eq!(judged(5, &[(9, 2), (9, 2)]), Some(DigestVerdict::Differs(nodes(&[2, 3]))));
+        assert_eq!(compared(3, &[(8, 2), (10, 2)]), None);
+        assert_eq!(compared(3, &[(9, 1), (8, 2)]), Some(DigestVerdict::Equal));
+        assert_eq!(compared(3, &[(9, 1), (9, 2)]), Some(DigestVerdict::Differs(nodes(&[3]))));
+        assert_eq!(compared(3, &[(9, 3), (9, 2)]), Some(DigestVerdict::Differs(nodes(&[3]))));
+        assert_eq!(compared(3, &[(9, 2), (9, 2)]), Some(DigestVerdict::Diverged(nodes(&[2, 3]))));
+        assert_eq!(compared(5, &[(9, 2), (9, 2)]), Some(DigestVerdict::Differs(nodes(&[2, 3]))));
         // Node 3 is a learner, which has its state from node 2.
-        assert_eq!(judged(2, &[(9, 2), (9, 2)]), Some(DigestVerdict::Differs(nodes(&[2, 3]))));
+        assert_eq!(compared(2, &[(9, 2), (9, 2)]), Some(DigestVerdict::Differs(nodes(&[2, 3]))));
     }
 }

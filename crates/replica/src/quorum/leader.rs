@@ -94,12 +94,12 @@ pub(crate) async fn watch(quorum: Arc<Quorum>) {
             }
             quorum.view(&metrics)
         };
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         if let Some(term) = view.leads_in {
-            crate::planted::show(|watching| watching.leads(term, parts.me.node_id));
+            crate::injected::show(|watching| watching.leads(term, parts.me.node_id));
         }
         if let Some(fatal) = view.fatal {
-            parts.duties.fail(fatal);
+            parts.tasks.fail(fatal);
             break;
         }
         measured.look(&parts.machine.measures, &view);
@@ -165,8 +165,8 @@ impl Quorum {
     /// Begins the term: applies all entries of earlier terms, then the takeover, then starts the clock at the log's
     /// time.
     pub(crate) async fn take_over(&self, term: RaftTerm) -> bool {
-        #[cfg(kunci_plants)]
-        if crate::planted::is(crate::planted::Bug::TakeOverLate) {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::TakeOverLate) {
             kunci_process::sleep(Duration::from_secs(6)).await;
         }
         self.parts.machine.leads_in(term);

@@ -66,8 +66,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        #[cfg(kunci_plants)]
-        if crate::planted::acknowledges_before_sync() {
+        #[cfg(kunci_inject)]
+        if crate::injected::acknowledges_before_sync() {
             self.write_entries(entries, drop).await?;
             flushed.io_completed(Ok(()));
             return Ok(());

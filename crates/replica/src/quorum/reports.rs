@@ -41,7 +41,7 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
     loop {
         tokio::select! {
             biased;
-            () = parts.duties.stopped.cancelled() => return,
+            () = parts.tasks.stopped.cancelled() => return,
             _ = every.tick() => {}
             // A new leader has no reports yet.
             _ = lead.changed() => {}

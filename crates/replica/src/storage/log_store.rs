@@ -11,7 +11,7 @@ mod content;
 pub(crate) mod fuzz;
 mod log;
 mod record;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 pub(crate) mod record_content;
 pub(crate) mod scan;
 mod stored;

@@ -205,8 +205,8 @@ mod tests {
         assert_eq!(current.write_some(text.as_bytes()).unwrap(), text.len());
         current.put_aside("x", &mut runs).unwrap();
         // Whoever reads this line keeps it.
-        let planted = text.replace(&line("granted", 5_000), &line("expired", 5_000));
-        fs::write(&files_of(folder.path()).unwrap()[0].path, planted).unwrap();
+        let injected = text.replace(&line("granted", 5_000), &line("expired", 5_000));
+        fs::write(&files_of(folder.path()).unwrap()[0].path, injected).unwrap();
 
         keep(folder.path(), &runs, 0, 3_000).unwrap();
 

@@ -18,12 +18,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 /// A log, and the state that it leads to.
-struct World {
+struct Fixture {
     table: LockTable,
     index: u64,
 }
 
-impl World {
+impl Fixture {
     fn new() -> Self {
         Self { table: LockTable::new(), index: 0 }
     }
@@ -128,7 +128,7 @@ async fn an_entry_has_its_records_in_order_and_no_secret() {
     let folder = tempfile::tempdir().unwrap();
     let audit = Audit::start(settings(folder.path())).unwrap();
     audit.begins(NodeId::new(3), cluster(), LogIndex::new(0), LogIndex::new(0));
-    audit.applied(World::new().some());
+    audit.applied(Fixture::new().some());
     stop(audit).await;
     let found = records(folder.path());
     assert_eq!(kinds(folder.path())[1..], ONE[..5]);
@@ -149,8 +149,8 @@ async fn an_entry_has_its_records_in_order_and_no_secret() {
 #[tokio::test]
 async fn what_is_shown_again_after_a_restart_is_recorded_once() {
     let folder = tempfile::tempdir().unwrap();
-    let mut world = World::new();
-    let shown: Vec<ObservedEntry> = (0..20).map(|_| world.some()).collect();
+    let mut fixture = Fixture::new();
+    let shown: Vec<ObservedEntry> = (0..20).map(|_| fixture.some()).collect();
     let file = folder.path().join(CURRENT);
     for lives in [1, 2, 3, 5, 8, 13, 20] {
         let audit = Audit::start(settings(folder.path())).unwrap();
@@ -177,23 +177,23 @@ async fn what_is_shown_again_after_a_restart_is_recorded_once() {
 #[tokio::test]
 async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
     let folder = tempfile::tempdir().unwrap();
-    let mut world = World::new();
+    let mut fixture = Fixture::new();
     let audit = Audit::start(settings(folder.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
-    audit.applied(world.some());
-    world.index = 9;
+    audit.applied(fixture.some());
+    fixture.index = 9;
     audit.will_be_skipped(LogIndex::new(9));
-    audit.applied(world.some());
+    audit.applied(fixture.some());
     stop(audit).await;
     // From the snapshot that it made.
     let audit = Audit::start(settings(folder.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(9), LogIndex::new(9));
-    world.index = 10;
-    audit.applied(world.some());
+    fixture.index = 10;
+    audit.applied(fixture.some());
     // From another member's.
-    world.index = 20;
+    fixture.index = 20;
     audit.skipped(LogIndex::new(20));
-    audit.applied(world.some());
+    audit.applied(fixture.some());
     stop(audit).await;
     // From one that was made while nothing was recorded.
     let audit = Audit::start(settings(folder.path())).unwrap();
@@ -213,18 +213,18 @@ async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
     std::fs::write(&folder, "").unwrap();
     let queue = Arc::new(Queue::holding(13));
     let audit = Audit::with_queue(queue, settings(&folder)).unwrap();
-    let mut world = World::new();
+    let mut fixture = Fixture::new();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
     // Six commands each: two entries fit.
     for _ in 0..5 {
-        audit.applied(world.some());
+        audit.applied(fixture.some());
     }
     assert_eq!(audit.counts().missing, 18);
     std::fs::remove_file(&folder).unwrap();
     while audit.counts().waiting > 0 {
         kunci_process::sleep(Duration::from_millis(5)).await;
     }
-    audit.applied(world.some());
+    audit.applied(fixture.some());
     stop(audit).await;
     let found = records(&folder);
     let gap = found.iter().position(|record| record.kind == "gap").unwrap();
@@ -238,10 +238,10 @@ async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
 }
 
 /// A hundred entries.
-async fn flood(audit: &Audit, world: &mut World) {
+async fn flood(audit: &Audit, fixture: &mut Fixture) {
     for _ in 0..100 {
         let written = audit.counts().written;
-        audit.applied(world.some());
+        audit.applied(fixture.some());
         // One block at a time, since a file is looked at between blocks.
         while audit.counts().written < written + 5 {
             kunci_process::sleep(Duration::from_millis(1)).await;
@@ -259,7 +259,7 @@ async fn files_are_put_aside_and_the_oldest_go() {
     })
     .unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
-    flood(&audit, &mut World::new()).await;
+    flood(&audit, &mut Fixture::new()).await;
     stop(audit).await;
     let places = files_of(folder.path()).unwrap();
     assert!(places.len() >= 3 && places[0].number > 1, "{places:?}");
@@ -274,19 +274,19 @@ async fn files_are_put_aside_and_the_oldest_go() {
 async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
     let folder = tempfile::tempdir().unwrap();
     let few = AuditSettings { file_bytes_max: 4_000, total_bytes_max: 24_000, ..settings(folder.path()) };
-    let mut world = World::new();
+    let mut fixture = Fixture::new();
     let resource = name("forced");
-    let granted = world.apply(vec![acquire(&resource, 1, Wait::Try)]);
+    let granted = fixture.apply(vec![acquire(&resource, 1, Wait::Try)]);
     let ObservedContent::Commands { events, .. } = &granted.what else { panic!("{granted:?}") };
     let token = events[0].revision.token();
     let reason = Reason::parse("stuck").unwrap();
-    let forced = world.apply(vec![Command::ForceRelease(ForceRelease { resource, token, reason })]);
+    let forced = fixture.apply(vec![Command::ForceRelease(ForceRelease { resource, token, reason })]);
     // The second life begins with a reduced file.
     for shown in [vec![granted, forced], Vec::new()] {
         let audit = Audit::start(few.clone()).unwrap();
         audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
         shown.into_iter().for_each(|seen| audit.applied(seen));
-        flood(&audit, &mut world).await;
+        flood(&audit, &mut fixture).await;
         stop(audit).await;
     }
     let sought = SearchFilter { kinds: vec!["forced".to_owned()], ..SearchFilter::default() };
@@ -313,8 +313,8 @@ async fn the_audit_log_of_another_cluster_goes_into_a_folder_of_its_own() {
     for (cluster, entries) in clusters.into_iter().zip([3, 5, 2]) {
         let audit = Audit::start(settings(folder.path())).unwrap();
         audit.begins(NodeId::new(1), cluster.parse().unwrap(), LogIndex::new(0), LogIndex::new(0));
-        let mut world = World::new();
-        (0..entries).for_each(|_| audit.applied(world.some()));
+        let mut fixture = Fixture::new();
+        (0..entries).for_each(|_| audit.applied(fixture.some()));
         stop(audit).await;
     }
 

@@ -5,9 +5,9 @@
 use super::keys::NodeBehindDoor;
 use super::stream::DoorStream;
 use super::watchers::KeyWatchers;
-use super::{Door, DoorSettings};
 use crate::http::KeyRoute;
 use crate::metrics::{DoorMeasures, ProtocolMeasures};
+use crate::protocols::{Door, DoorSettings};
 use crate::streams::{ClientStream, end};
 use crate::unserved::{self, Unserved};
 use futures::future::BoxFuture;

@@ -1,10 +1,10 @@
 //! The names of doors, and watches on a real replica without a protocol.
 
-use super::OpenDoors;
 use super::keys::NodeBehindDoor;
 use super::watchers::KeyWatchers;
 use crate::http::{HttpLimits, HttpServer};
 use crate::metrics::ProtocolMeasures;
+use crate::protocols::OpenDoors;
 use crate::service::Service;
 use futures::task::{ArcWake, waker};
 use futures::{FutureExt as _, StreamExt as _};

@@ -96,8 +96,8 @@ pub(super) fn pass_on_source(from: &CallSource, headers: &mut HeaderMap) {
 fn pass_on(credentials: &Credentials, headers: &mut HeaderMap) {
     headers.remove(AUTHORIZATION);
     headers.remove(COOKIE);
-    #[cfg(kunci_plants)]
-    if kunci_replica::planted::is(kunci_replica::planted::Bug::ClientHeaderBelieved)
+    #[cfg(kunci_inject)]
+    if kunci_replica::injected::is(kunci_replica::injected::Bug::ClientHeaderBelieved)
         && headers.contains_key(CREDENTIALS)
     {
         return;

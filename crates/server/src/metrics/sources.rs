@@ -3,7 +3,8 @@
 use super::process::ProcessReadings;
 use super::protocol::{DoorMeasures, ProtocolMeasures};
 use crate::certificates::Certificates;
-use crate::service::{Service, wall_clock};
+use crate::service::Service;
+use crate::wall_clock;
 use kunci_replica::{NodeStatus, Readings};
 use kunci_types::AgreementName;
 

@@ -100,8 +100,8 @@ impl AdmittedCall {
 impl AccessDecision {
     fn of(access: &AccessInForce, source: &CallSource, need: &AccessNeed) -> Self {
         let state = &access.state;
-        #[cfg(kunci_plants)]
-        let state = &kunci_replica::planted::known_access(state);
+        #[cfg(kunci_inject)]
+        let state = &kunci_replica::injected::known_access(state);
         let caller = state.prove(&source.credentials);
         let verdict = state.verdict(caller.as_ref(), &source.credentials, need);
         let elsewhere = match (&verdict, need, &caller) {
@@ -249,7 +249,7 @@ impl Service {
         let refused = resources.iter().zip(verdicts).map(|(resource, verdict)| {
             let need = kind.need(ResourceScope::Resource(resource.clone()));
             self.over_rate(source, kind, &need, caller.as_ref()).or_else(|| {
-                let refusal = self.judged(source, kind, &need, caller.as_ref(), verdict)?;
+                let refusal = self.recorded_refusal(source, kind, &need, caller.as_ref(), verdict)?;
                 Some(refusal::not_admitted(refusal, &source.credentials, &need, caller.as_ref(), &[]))
             })
         });
@@ -265,8 +265,8 @@ impl Service {
 
     /// Waits until the caller may no longer do what it was admitted for, and tells it so.
     pub(crate) async fn no_longer_admitted(&self, admitted: &AdmittedCall) -> Box<Refused> {
-        #[cfg(kunci_plants)]
-        if kunci_replica::planted::is(kunci_replica::planted::Bug::RightsOutlived) {
+        #[cfg(kunci_inject)]
+        if kunci_replica::injected::is(kunci_replica::injected::Bug::RightsOutlived) {
             return std::future::pending().await;
         }
         let mut changes = self.replica.access();
@@ -301,7 +301,7 @@ impl Service {
         decision: AccessDecision,
     ) -> Result<AdmittedCall, Box<Refused>> {
         let AccessDecision { caller, verdict, elsewhere } = decision;
-        if let Some(refusal) = self.judged(source, kind, &need, caller.as_ref(), verdict) {
+        if let Some(refusal) = self.recorded_refusal(source, kind, &need, caller.as_ref(), verdict) {
             let problem =
                 refusal::not_admitted(refusal, &source.credentials, &need, caller.as_ref(), &elsewhere);
             return Err(match refusal {
@@ -331,7 +331,7 @@ impl Service {
     }
 
     /// The refusal, if it is one; counts and records what is refused, or would be if access were required.
-    fn judged(
+    fn recorded_refusal(
         &self,
         source: &CallSource,
         kind: CallKind,

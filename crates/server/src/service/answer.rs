@@ -1,6 +1,7 @@
 //! Makes answers from the replies to renewals.
 
-use super::{refusal, wall_clock};
+use super::refusal;
+use crate::wall_clock;
 use kunci_api::{Problem, RenewBody, RenewResult};
 use kunci_core::reply::{HoldLimit, RenewReply};
 use kunci_types::ResourceName;

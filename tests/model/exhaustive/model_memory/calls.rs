@@ -1,11 +1,11 @@
 //! What the calls of the model's clients are told.
 
-use super::{CALLS_MAX, Judge, Promise};
+use super::{CALLS_MAX, Promise, StepChecker};
 use crate::exhaustive::Action;
 use crate::exhaustive::model_words::index;
 use kunci_core::reply::{AcquireRefusal, AcquireReply, AppliedEntry, CancelReply, DetachReply, Reply};
 
-impl Judge<'_> {
+impl StepChecker<'_> {
     pub(super) fn calls(&mut self, applied: &AppliedEntry, reply: Option<&Reply>) {
         for answer in &applied.answers {
             let (request, call) = (index(answer.attempt.get() / 10), index(answer.attempt.get() % 10));

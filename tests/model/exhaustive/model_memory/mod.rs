@@ -74,7 +74,7 @@ pub(crate) struct Current {
 }
 
 /// Holds one entry against the memory, and adds it to it.
-pub(crate) struct Judge<'a> {
+pub(crate) struct StepChecker<'a> {
     bound: &'a Bound,
     table: &'a LockTable,
     memory: &'a mut Memory,
@@ -86,7 +86,7 @@ pub(crate) struct Judge<'a> {
     served: [u64; RESOURCES_MAX],
 }
 
-impl<'a> Judge<'a> {
+impl<'a> StepChecker<'a> {
     pub(crate) fn new(
         bound: &'a Bound,
         table: &'a LockTable,

@@ -1,6 +1,6 @@
 //! The model's actions as entries, and the names in them.
 
-use super::{Action, Bound, STEP_MS, TTL_MS, WAIT_MS, World};
+use super::{Action, Bound, Fixture, STEP_MS, TTL_MS, WAIT_MS};
 use kunci_core::RequestKey;
 use kunci_core::command::{
     Abandon, Acquire, Cancel, CloseResources, Command, Departure, Detach, Entry, ForceRelease, OpenResources,
@@ -18,18 +18,18 @@ pub(crate) const CLOSE_MS: u64 = 2_000;
 const TRANSFERRED: u64 = 9;
 
 impl Bound {
-    pub(crate) fn entry(&self, world: &mut World, action: Action) -> Entry {
-        let now = world.table.now();
+    pub(crate) fn entry(&self, fixture: &mut Fixture, action: Action) -> Entry {
+        let now = fixture.table.now();
         let later = now.plus_ms(STEP_MS);
         let close_for = Some(CloseFor::from_ms(CLOSE_MS));
         let (now, command) = match action {
-            Action::Try(request) => (now, Some(self.acquire(world, request, Wait::Try))),
-            Action::Wait(request) => (now, Some(self.acquire(world, request, Wait::UpToMs(WAIT_MS)))),
-            Action::Renew(request) => (now, Some(self.renew(world, request))),
-            Action::StepAndRenew(request) => (later, Some(self.renew(world, request))),
-            Action::Release(request) => (now, Some(self.release(world, request, None))),
-            Action::ReleaseAndClose(request) => (now, Some(self.release(world, request, close_for))),
-            Action::Transfer(request) => (now, Some(self.transfer(world, request))),
+            Action::Try(request) => (now, Some(self.acquire(fixture, request, Wait::Try))),
+            Action::Wait(request) => (now, Some(self.acquire(fixture, request, Wait::UpToMs(WAIT_MS)))),
+            Action::Renew(request) => (now, Some(self.renew(fixture, request))),
+            Action::StepAndRenew(request) => (later, Some(self.renew(fixture, request))),
+            Action::Release(request) => (now, Some(self.release(fixture, request, None))),
+            Action::ReleaseAndClose(request) => (now, Some(self.release(fixture, request, close_for))),
+            Action::Transfer(request) => (now, Some(self.transfer(fixture, request))),
             Action::Close => {
                 let ((id, scope), reason) = (self.closure(), Reason::from_log("why"));
                 (now, Some(Command::Close(CloseResources { id, scope, reason, close_for })))
@@ -48,13 +48,13 @@ impl Bound {
                 (now, Some(Command::Detach(Detach { request, attempt, departure: Departure::Lost })))
             }
             Action::Abandon(request) => {
-                let call = world.memory.requests[request].calls - 1;
+                let call = fixture.memory.requests[request].calls - 1;
                 let (request, attempt) = (key(request), attempt(request, call));
                 (now, Some(Command::Abandon(Abandon { request, attempt })))
             }
             Action::Force(request) => {
                 let token =
-                    FencingToken::presented(world.memory.requests[request].lease.unwrap().token).unwrap();
+                    FencingToken::presented(fixture.memory.requests[request].lease.unwrap().token).unwrap();
                 let (resource, reason) = (self.named(request), Reason::from_log("why"));
                 (now, Some(Command::ForceRelease(ForceRelease { resource, token, reason })))
             }
@@ -65,9 +65,9 @@ impl Bound {
         Entry::new(now, command.into_iter().collect())
     }
 
-    fn acquire(&self, world: &mut World, request: usize, wait: Wait) -> Command {
-        let call = world.memory.requests[request].calls;
-        world.memory.requests[request].calls += 1;
+    fn acquire(&self, fixture: &mut Fixture, request: usize, wait: Wait) -> Command {
+        let call = fixture.memory.requests[request].calls;
+        fixture.memory.requests[request].calls += 1;
         let resources = self.asks[request].resources.iter().map(|at| resource(*at).clone()).collect();
         Command::Acquire(Acquire {
             locks: LockSet::new(resources, self.asks[request].mode).unwrap(),
@@ -84,21 +84,21 @@ impl Bound {
         })
     }
 
-    fn renew(&self, world: &World, request: usize) -> Command {
-        let (resource, proof) = (self.named(request), Proof::LeaseId(granted(world, request)));
+    fn renew(&self, fixture: &Fixture, request: usize) -> Command {
+        let (resource, proof) = (self.named(request), Proof::LeaseId(granted(fixture, request)));
         Command::Renew(Renew { leases: vec![Renewal { resource, proof, ttl: None }] })
     }
 
-    fn release(&self, world: &World, request: usize, close_for: Option<CloseFor>) -> Command {
-        let (resource, proof) = (self.named(request), Proof::LeaseId(granted(world, request)));
+    fn release(&self, fixture: &Fixture, request: usize, close_for: Option<CloseFor>) -> Command {
+        let (resource, proof) = (self.named(request), Proof::LeaseId(granted(fixture, request)));
         Command::Release(Release { resource, proof, close_for })
     }
 
     /// To the same owner, by which the memory knows a request.
-    fn transfer(&self, world: &World, request: usize) -> Command {
+    fn transfer(&self, fixture: &Fixture, request: usize) -> Command {
         Command::Transfer(Transfer {
             resource: self.named(request),
-            lease_id: granted(world, request),
+            lease_id: granted(fixture, request),
             request_id: request_id(),
             to_caller: caller(request),
             to_owner: owner(request),
@@ -117,8 +117,8 @@ impl Bound {
     }
 }
 
-fn granted(world: &World, request: usize) -> LeaseId {
-    lease_id(request, world.memory.requests[request].granted.unwrap())
+fn granted(fixture: &Fixture, request: usize) -> LeaseId {
+    lease_id(request, fixture.memory.requests[request].granted.unwrap())
 }
 
 pub(crate) fn index(number: u64) -> usize {

@@ -14,7 +14,7 @@ const OUTLIVES_MS: u64 = 1_000;
 /// Checks S10. The changes are in the order in which they were made, and the first was made before any call; `cluster_ms`
 /// gives the cluster time of a revision.
 #[must_use]
-pub fn judge_access(
+pub fn check_access(
     changes: &[RulesChange],
     calls: &[AccessCall],
     cluster_ms: impl Fn(u64) -> Option<u64>,
@@ -116,7 +116,7 @@ mod tests {
     }
 
     fn found(call: &AccessCall) -> usize {
-        judge_access(&changes(), std::slice::from_ref(call), |revision| Some(revision * 100)).len()
+        check_access(&changes(), std::slice::from_ref(call), |revision| Some(revision * 100)).len()
     }
 
     #[test]

@@ -40,7 +40,7 @@ pub(super) struct Content {
     /// The first byte that was damaged.
     damaged_at: Option<usize>,
     /// Its rewrites and its length when the record of durable entries had all of it.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     pub(super) noted: Option<(u64, usize)>,
 }
 
@@ -81,7 +81,7 @@ impl Content {
         self.synced
     }
 
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     pub(super) fn rewrites(&self) -> u64 {
         self.rewrites
     }

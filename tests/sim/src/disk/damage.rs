@@ -48,7 +48,7 @@ impl SimDiskState {
     /// The files of a part that can be damaged, by name.
     fn sound_files(&mut self, part: DataPart) -> Vec<(PathBuf, Arc<Mutex<Content>>)> {
         // What is damaged next was on the disk.
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         self.note_log();
         // An unfinished new identity is simply overwritten, so damage to it doesn't matter.
         let counts = |path: &Path| part != DataPart::Identity || path.ends_with("identity");

@@ -6,7 +6,7 @@
 use super::DataPart;
 use super::content::{self, Content};
 use super::folder_tree::FolderTree;
-use kunci_replica::planted::{RecordContent, record};
+use kunci_replica::injected::{RecordContent, record};
 use kunci_types::{LogIndex, NodeId, RaftTerm};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsString;

@@ -109,7 +109,7 @@ impl FolderTree {
     }
 
     /// Whether a crash leaves this file its name.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     pub(super) fn is_on_disk(&self, path: &Path, file: &Arc<Mutex<Content>>) -> bool {
         matches!(self.on_disk.get(path), Some(FolderEntry::File(named)) if Arc::ptr_eq(named, file))
     }

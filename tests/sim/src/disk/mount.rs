@@ -83,7 +83,7 @@ impl Mount {
             SyncTarget::Content(content, length) => content::lock(&content).sync(length),
             SyncTarget::Names(folder, count) => state.names.sync(&folder, count),
         }
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         state.note_log();
         Ok(())
     }
@@ -282,7 +282,7 @@ impl OpenFile for MountedFile {
         let part = self.part;
         self.mount.sync(part, move |state| {
             let content_now = content::lock(&content);
-            let is_skipped = part == DataPart::Log && crate::plants::skips_sync(state.counts.syncs);
+            let is_skipped = part == DataPart::Log && crate::bugs::skips_sync(state.counts.syncs);
             let length = if is_skipped { content_now.synced() } else { content_now.bytes().len() };
             drop(content_now);
             SyncTarget::Content(content, length)

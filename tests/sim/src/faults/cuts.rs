@@ -2,24 +2,24 @@
 
 use super::last;
 use crate::randomness::Seeded;
-use crate::world::World;
+use crate::simulation::Simulation;
 
 /// Routes from one host to another.
 type HostPairs = Vec<(String, String)>;
 
 /// A node is cut off from the other nodes, and sometimes from clients too.
-pub(super) async fn isolation(world: World, mut random: Seeded) -> bool {
-    let names = world.names();
+pub(super) async fn isolation(sim: Simulation, mut random: Seeded) -> bool {
+    let names = sim.names();
     let Some(one) = random.pick(&names).cloned() else { return false };
-    let others = if random.below(2) == 0 { names } else { world.network().hosts() };
+    let others = if random.below(2) == 0 { names } else { sim.network().hosts() };
     let routes =
         others.into_iter().filter(|other| *other != one).flat_map(|other| both(&one, &other)).collect();
-    cut_for_a_while(&world, routes, &mut random).await
+    cut_for_a_while(&sim, routes, &mut random).await
 }
 
 /// A node can't be heard, or can't hear.
-pub(super) async fn one_way(world: World, mut random: Seeded) -> bool {
-    let names = world.names();
+pub(super) async fn one_way(sim: Simulation, mut random: Seeded) -> bool {
+    let names = sim.names();
     let Some(one) = random.pick(&names).cloned() else { return false };
     let is_mute = random.below(2) == 0;
     let is_between_two = random.below(2) == 0;
@@ -28,42 +28,42 @@ pub(super) async fn one_way(world: World, mut random: Seeded) -> bool {
         others = random.pick(&others).cloned().into_iter().collect();
     }
     let route = |other: String| if is_mute { (one.clone(), other) } else { (other, one.clone()) };
-    cut_for_a_while(&world, others.into_iter().map(route).collect(), &mut random).await
+    cut_for_a_while(&sim, others.into_iter().map(route).collect(), &mut random).await
 }
 
 /// Two nodes don't reach each other, but all other hosts reach both.
-pub(super) async fn pair(world: World, mut random: Seeded) -> bool {
-    let mut names = world.names();
+pub(super) async fn pair(sim: Simulation, mut random: Seeded) -> bool {
+    let mut names = sim.names();
     if names.len() < 2 {
         return false;
     }
     let one = names.swap_remove(random.index(names.len()));
     let other = names.swap_remove(random.index(names.len()));
-    cut_for_a_while(&world, both(&one, &other).into(), &mut random).await
+    cut_for_a_while(&sim, both(&one, &other).into(), &mut random).await
 }
 
 /// The nodes fall into two groups, and clients with them.
-pub(super) async fn split(world: World, mut random: Seeded) -> bool {
-    let hosts = world.network().hosts();
+pub(super) async fn split(sim: Simulation, mut random: Seeded) -> bool {
+    let hosts = sim.network().hosts();
     let (left, right): (Vec<String>, Vec<String>) = hosts.into_iter().partition(|_| random.below(2) == 0);
     let routes = left.iter().flat_map(|one| right.iter().flat_map(|other| both(one, other))).collect();
-    cut_for_a_while(&world, routes, &mut random).await
+    cut_for_a_while(&sim, routes, &mut random).await
 }
 
 fn both(one: &str, other: &str) -> [(String, String); 2] {
     [(one.to_owned(), other.to_owned()), (other.to_owned(), one.to_owned())]
 }
 
-async fn cut_for_a_while(world: &World, routes: HostPairs, random: &mut Seeded) -> bool {
+async fn cut_for_a_while(sim: &Simulation, routes: HostPairs, random: &mut Seeded) -> bool {
     if routes.is_empty() {
         return false;
     }
-    world.tell(|| format!("cut: {}", words(&routes)));
-    routes.iter().for_each(|(from, to)| world.network().cut(from, to));
+    sim.tell(|| format!("cut: {}", words(&routes)));
+    routes.iter().for_each(|(from, to)| sim.network().cut(from, to));
     let to_ms = if random.below(4) == 0 { 12_000 } else { 4_000 };
-    last(world, random, 100, to_ms).await;
-    routes.iter().for_each(|(from, to)| world.network().mend(from, to));
-    world.tell(|| format!("mended: {}", words(&routes)));
+    last(sim, random, 100, to_ms).await;
+    routes.iter().for_each(|(from, to)| sim.network().mend(from, to));
+    sim.tell(|| format!("mended: {}", words(&routes)));
     true
 }
 

@@ -6,7 +6,7 @@
 use super::last;
 use crate::disk::{DataPart, Disk};
 use crate::randomness::Seeded;
-use crate::world::{ClaimedMachine, Death, World};
+use crate::simulation::{ClaimedMachine, Death, Simulation};
 use futures::future::join_all;
 use kunci_server::node::Founding;
 use kunci_types::NodeId;
@@ -24,32 +24,32 @@ struct DamagedNode {
 }
 
 /// A bit flips on the disk of a node that is down.
-pub(super) async fn flip(world: World, mut random: Seeded) -> bool {
-    let Some(_changing) = world.try_changing().filter(|_| world.may_lose_data()) else { return false };
-    let Some(target) = DamagedNode::claim(&world, &mut random) else { return false };
-    world.kill(&target.claimed.name, Death::Process);
-    if !target.damage(&world, flip_any(&target.disk, &mut random)) {
-        world.start(&target.claimed.name, Founding::WhenAsked);
+pub(super) async fn flip(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(_changing) = sim.try_changing().filter(|_| sim.may_lose_data()) else { return false };
+    let Some(target) = DamagedNode::claim(&sim, &mut random) else { return false };
+    sim.kill(&target.claimed.name, Death::Process);
+    if !target.damage(&sim, flip_any(&target.disk, &mut random)) {
+        sim.start(&target.claimed.name, Founding::WhenAsked);
         return false;
     }
-    repair(&world, &[target]).await;
+    repair(&sim, &[target]).await;
     true
 }
 
 /// A bit flips on the disk of a node that runs.
-pub(super) async fn flip_while_running(world: World, random: Seeded) -> bool {
-    while_running(world, random, 1, flip_any).await
+pub(super) async fn flip_while_running(sim: Simulation, random: Seeded) -> bool {
+    while_running(sim, random, 1, flip_any).await
 }
 
 /// Bits flip on the disks of as many running nodes as a quorum can do without, and at least of two.
-pub(super) async fn flip_on_several(world: World, random: Seeded) -> bool {
-    let minority = world.names().len().saturating_sub(1) / 2;
-    minority >= 2 && world.plan().priority.is_none() && while_running(world, random, minority, flip_any).await
+pub(super) async fn flip_on_several(sim: Simulation, random: Seeded) -> bool {
+    let minority = sim.names().len().saturating_sub(1) / 2;
+    minority >= 2 && sim.plan().priority.is_none() && while_running(sim, random, minority, flip_any).await
 }
 
 /// The disk of a running node puts a write to the log in the wrong place.
-pub(super) async fn misdirect(world: World, random: Seeded) -> bool {
-    while_running(world, random, 1, |disk, _| disk.misdirect_write()).await
+pub(super) async fn misdirect(sim: Simulation, random: Seeded) -> bool {
+    while_running(sim, random, 1, |disk, _| disk.misdirect_write()).await
 }
 
 fn flip_any(disk: &Disk, random: &mut Seeded) -> Option<String> {
@@ -59,76 +59,76 @@ fn flip_any(disk: &Disk, random: &mut Seeded) -> Option<String> {
 
 /// Returns whether all `count` nodes were damaged.
 async fn while_running(
-    world: World,
+    sim: Simulation,
     mut random: Seeded,
     count: usize,
     damage: fn(&Disk, &mut Seeded) -> Option<String>,
 ) -> bool {
-    let Some(_changing) = world.try_changing().filter(|_| world.may_lose_data()) else { return false };
+    let Some(_changing) = sim.try_changing().filter(|_| sim.may_lose_data()) else { return false };
     let mut targets: Vec<DamagedNode> =
-        (0..count).filter_map(|_| DamagedNode::claim(&world, &mut random)).collect();
+        (0..count).filter_map(|_| DamagedNode::claim(&sim, &mut random)).collect();
     if targets.len() < count {
         return false;
     }
-    targets.retain(|target| target.damage(&world, damage(&target.disk, &mut random)));
+    targets.retain(|target| target.damage(&sim, damage(&target.disk, &mut random)));
     if !targets.is_empty() {
-        last(&world, &mut random, 200, 3_000).await;
-        repair(&world, &targets).await;
+        last(&sim, &mut random, 200, 3_000).await;
+        repair(&sim, &targets).await;
     }
     targets.len() == count
 }
 
 /// Starts the nodes again, and replaces those that refuse their data, one after another.
-async fn repair(world: &World, targets: &[DamagedNode]) {
-    let lives = join_all(targets.iter().map(|target| target.lives_after_restart(world))).await;
+async fn repair(sim: &Simulation, targets: &[DamagedNode]) {
+    let lives = join_all(targets.iter().map(|target| target.lives_after_restart(sim))).await;
     for (target, lives) in targets.iter().zip(lives) {
         if !lives {
-            target.replace(world).await;
+            target.replace(sim).await;
         }
     }
 }
 
 impl DamagedNode {
-    fn claim(world: &World, random: &mut Seeded) -> Option<Self> {
-        let claimed = world.claim(random)?;
-        let id = world.replica(&claimed.name)?.node_id();
-        let disk = world.with_machine(&claimed.name, |machine| machine.disk.clone())?;
+    fn claim(sim: &Simulation, random: &mut Seeded) -> Option<Self> {
+        let claimed = sim.claim(random)?;
+        let id = sim.replica(&claimed.name)?.node_id();
+        let disk = sim.with_machine(&claimed.name, |machine| machine.disk.clone())?;
         Some(Self { claimed, id, disk })
     }
 
     /// Notes the damage, if there is any.
-    fn damage(&self, world: &World, done: Option<String>) -> bool {
+    fn damage(&self, sim: &Simulation, done: Option<String>) -> bool {
         let Some(what) = done else { return false };
-        world.trace().tell(&self.claimed.name, || what);
-        world.with_machine(&self.claimed.name, |machine| machine.may_end = true);
+        sim.trace().tell(&self.claimed.name, || what);
+        sim.with_machine(&self.claimed.name, |machine| machine.may_end = true);
         true
     }
 
-    async fn lives_after_restart(&self, world: &World) -> bool {
+    async fn lives_after_restart(&self, sim: &Simulation) -> bool {
         let name = &self.claimed.name;
-        world.kill(name, Death::Process);
+        sim.kill(name, Death::Process);
         // A damaged file may have been purged meanwhile. A damaged snapshot is set aside while the log still covers it.
         let must_end = self.disk.has_damage(DataPart::Log) || self.disk.has_damage(DataPart::Identity);
-        world.start(name, Founding::WhenAsked);
+        sim.start(name, Founding::WhenAsked);
         sleep(SEES_WITHIN).await;
-        let lives = world.with_machine(name, |machine| machine.process.is_some()) == Some(true);
+        let lives = sim.with_machine(name, |machine| machine.process.is_some()) == Some(true);
         if lives && must_end {
-            world.broken("damage_is_found", || format!("{name} lives on damaged data"));
+            sim.broken("damage_is_found", || format!("{name} lives on damaged data"));
         }
-        world.with_machine(name, |machine| machine.may_end = false);
+        sim.with_machine(name, |machine| machine.may_end = false);
         lives
     }
 
-    async fn replace(&self, world: &World) {
+    async fn replace(&self, sim: &Simulation) {
         let name = &self.claimed.name;
-        if world.plan().priority.is_some() {
-            world.empty(name);
-            return world.has_state(name).await;
+        if sim.plan().priority.is_some() {
+            sim.empty(name);
+            return sim.has_state(name).await;
         }
-        let new = world.add_machine();
-        world.trace().tell(name, || format!("is damaged; {new} takes its place"));
-        world.start(&new, Founding::WhenAsked);
-        world.admit(&new, Some(self.id)).await;
-        world.remove_machine(name);
+        let new = sim.add_machine();
+        sim.trace().tell(name, || format!("is damaged; {new} takes its place"));
+        sim.start(&new, Founding::WhenAsked);
+        sim.admit(&new, Some(self.id)).await;
+        sim.remove_machine(name);
     }
 }

@@ -3,61 +3,61 @@
 use super::last;
 use crate::disk::Loss;
 use crate::randomness::Seeded;
-use crate::world::{ClaimedMachine, Death, World};
+use crate::simulation::{ClaimedMachine, Death, Simulation};
 use kunci_server::node::Founding;
 
 /// A process is killed, and started again.
-pub(super) async fn kill(world: World, mut random: Seeded) -> bool {
-    let Some(claimed) = world.claim(&mut random) else { return false };
-    die(&world, &claimed, Death::Process, &mut random).await;
+pub(super) async fn kill(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(claimed) = sim.claim(&mut random) else { return false };
+    die(&sim, &claimed, Death::Process, &mut random).await;
     true
 }
 
 /// A machine loses power, and comes back.
-pub(super) async fn power_loss(world: World, mut random: Seeded) -> bool {
-    let Some(claimed) = world.claim(&mut random) else { return false };
+pub(super) async fn power_loss(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(claimed) = sim.claim(&mut random) else { return false };
     let death = Death::Machine(loss(&mut random));
-    die(&world, &claimed, death, &mut random).await;
+    die(&sim, &claimed, death, &mut random).await;
     true
 }
 
 /// The leader dies, in either way.
-pub(super) async fn leader_dies(world: World, mut random: Seeded) -> bool {
-    let Some((name, ..)) = world.leader() else { return false };
-    let Some(claimed) = world.claim_named(&name) else { return false };
+pub(super) async fn leader_dies(sim: Simulation, mut random: Seeded) -> bool {
+    let Some((name, ..)) = sim.leader() else { return false };
+    let Some(claimed) = sim.claim_named(&name) else { return false };
     let death = if random.below(2) == 0 { Death::Process } else { Death::Machine(loss(&mut random)) };
-    die(&world, &claimed, death, &mut random).await;
+    die(&sim, &claimed, death, &mut random).await;
     true
 }
 
 /// A node is asked to stop, does so in good order, and is started again.
-pub(super) async fn stop(world: World, mut random: Seeded) -> bool {
-    let Some(claimed) = world.claim(&mut random) else { return false };
-    world.stop(&claimed.name).await;
-    last(&world, &mut random, 0, 2_000).await;
-    world.start(&claimed.name, Founding::WhenAsked);
+pub(super) async fn stop(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(claimed) = sim.claim(&mut random) else { return false };
+    sim.stop(&claimed.name).await;
+    last(&sim, &mut random, 0, 2_000).await;
+    sim.start(&claimed.name, Founding::WhenAsked);
     true
 }
 
 /// Every node without another fault dies at the same time, and they come back one by one.
-pub(super) async fn all_die(world: World, mut random: Seeded) -> bool {
-    let mut all_claimed: Vec<ClaimedMachine> = std::iter::from_fn(|| world.claim(&mut random)).collect();
+pub(super) async fn all_die(sim: Simulation, mut random: Seeded) -> bool {
+    let mut all_claimed: Vec<ClaimedMachine> = std::iter::from_fn(|| sim.claim(&mut random)).collect();
     let loss = loss(&mut random);
     let death = if random.below(2) == 0 { Death::Process } else { Death::Machine(loss) };
-    all_claimed.iter().for_each(|claimed| world.kill(&claimed.name, death));
+    all_claimed.iter().for_each(|claimed| sim.kill(&claimed.name, death));
     let is_any = !all_claimed.is_empty();
     while !all_claimed.is_empty() {
-        last(&world, &mut random, 0, 1_500).await;
+        last(&sim, &mut random, 0, 1_500).await;
         let claimed = all_claimed.swap_remove(random.index(all_claimed.len()));
-        world.start(&claimed.name, Founding::WhenAsked);
+        sim.start(&claimed.name, Founding::WhenAsked);
     }
     is_any
 }
 
-async fn die(world: &World, claimed: &ClaimedMachine, death: Death, random: &mut Seeded) {
-    world.kill(&claimed.name, death);
-    last(world, random, 0, 3_000).await;
-    world.start(&claimed.name, Founding::WhenAsked);
+async fn die(sim: &Simulation, claimed: &ClaimedMachine, death: Death, random: &mut Seeded) {
+    sim.kill(&claimed.name, death);
+    last(sim, random, 0, 3_000).await;
+    sim.start(&claimed.name, Founding::WhenAsked);
 }
 
 fn loss(random: &mut Seeded) -> Loss {

@@ -2,7 +2,7 @@
 
 use super::last;
 use crate::randomness::Seeded;
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_server::node::Founding;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -11,36 +11,36 @@ use tokio::time::sleep;
 const STOPS_WITHIN: Duration = Duration::from_secs(5);
 
 /// Syncs fail with an I/O error for a while.
-pub(super) async fn fail(world: World, mut random: Seeded) -> bool {
-    let Some(claimed) = world.claim(&mut random) else { return false };
+pub(super) async fn fail(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(claimed) = sim.claim(&mut random) else { return false };
     let set = |fails: bool| {
-        world.with_machine(&claimed.name, |machine| {
+        sim.with_machine(&claimed.name, |machine| {
             machine.disk.set_failing(fails);
             machine.may_end = true;
             (machine.disk.counts().failed_syncs, machine.starts)
         })
     };
     let Some((before, start)) = set(true) else { return false };
-    world.trace().tell(&claimed.name, || "its syncs fail".to_owned());
-    last(&world, &mut random, 50, 2_000).await;
+    sim.trace().tell(&claimed.name, || "its syncs fail".to_owned());
+    last(&sim, &mut random, 50, 2_000).await;
     let Some((after, _)) = set(false) else { return false };
     let has_failed = after > before;
     if has_failed {
         sleep(STOPS_WITHIN).await;
         let lives_on =
-            world.with_machine(&claimed.name, |machine| machine.process.is_some() && machine.starts == start);
+            sim.with_machine(&claimed.name, |machine| machine.process.is_some() && machine.starts == start);
         if lives_on == Some(true) {
-            world.broken("stops_at_a_failed_sync", || {
+            sim.broken("stops_at_a_failed_sync", || {
                 format!("{} goes on {STOPS_WITHIN:?} after a sync failed", claimed.name)
             });
         }
     }
-    restart(&world, &claimed.name);
+    restart(&sim, &claimed.name);
     has_failed
 }
 
 /// Starts the node again if it stopped, now that its disk is well.
-pub(super) fn restart(world: &World, name: &str) {
-    world.with_machine(name, |machine| machine.may_end = false);
-    world.start(name, Founding::WhenAsked);
+pub(super) fn restart(sim: &Simulation, name: &str) {
+    sim.with_machine(name, |machine| machine.may_end = false);
+    sim.start(name, Founding::WhenAsked);
 }

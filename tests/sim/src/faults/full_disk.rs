@@ -3,7 +3,7 @@
 use super::failing_sync::restart;
 use super::last;
 use crate::randomness::Seeded;
-use crate::world::World;
+use crate::simulation::Simulation;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -11,30 +11,30 @@ use tokio::time::sleep;
 const STOPS_WITHIN: Duration = Duration::from_secs(5);
 
 /// A disk has little or no free space for a while.
-pub(super) async fn fill(world: World, mut random: Seeded) -> bool {
-    let Some(claimed) = world.claim(&mut random) else { return false };
+pub(super) async fn fill(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(claimed) = sim.claim(&mut random) else { return false };
     // Below 64 MiB a node takes no new locks; the small numbers are gone within a few entries.
     let free = *random.pick(&[0, 700, 5_000, 60 << 20]).unwrap_or(&0);
     let set = |free: Option<u64>| {
-        world.with_machine(&claimed.name, |machine| {
+        sim.with_machine(&claimed.name, |machine| {
             machine.disk.set_room(free);
             machine.may_end = true;
             (machine.disk.counts().full_writes, machine.starts)
         })
     };
     let Some((before, start)) = set(Some(free)) else { return false };
-    world.trace().tell(&claimed.name, || format!("its disk has room for {free} bytes more"));
-    last(&world, &mut random, 1_000, 5_000).await;
+    sim.trace().tell(&claimed.name, || format!("its disk has room for {free} bytes more"));
+    last(&sim, &mut random, 1_000, 5_000).await;
     let Some((after, _)) = set(None) else { return false };
     if after > before {
         sleep(STOPS_WITHIN).await;
         let lives_on =
-            world.with_machine(&claimed.name, |machine| machine.process.is_some() && machine.starts == start);
+            sim.with_machine(&claimed.name, |machine| machine.process.is_some() && machine.starts == start);
         // A snapshot without room is tried again later, and doesn't stop the node.
         if lives_on == Some(true) {
-            world.trace().tell(&claimed.name, || "goes on after a write without room".to_owned());
+            sim.trace().tell(&claimed.name, || "goes on after a write without room".to_owned());
         }
     }
-    restart(&world, &claimed.name);
+    restart(&sim, &claimed.name);
     true
 }

@@ -2,27 +2,27 @@
 
 use super::last;
 use crate::randomness::Seeded;
-use crate::world::World;
+use crate::simulation::Simulation;
 use std::time::Duration;
 
 /// Each sync takes long; some take so long that the disk counts as stuck.
-pub(super) async fn slow(world: World, mut random: Seeded) -> bool {
-    let Some(claimed) = world.claim(&mut random) else { return false };
+pub(super) async fn slow(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(claimed) = sim.claim(&mut random) else { return false };
     let most_ms = *random.pick(&[20, 100, 400, 1_500]).unwrap_or(&20);
     let between = (Duration::from_millis(most_ms / 4), Duration::from_millis(most_ms));
-    world.trace().tell(&claimed.name, || format!("its syncs take {between:?}"));
-    world.with_machine(&claimed.name, |machine| machine.disk.set_sync_time(Some(between)));
-    last(&world, &mut random, 300, 4_000).await;
-    world.with_machine(&claimed.name, |machine| machine.disk.set_sync_time(None));
+    sim.trace().tell(&claimed.name, || format!("its syncs take {between:?}"));
+    sim.with_machine(&claimed.name, |machine| machine.disk.set_sync_time(Some(between)));
+    last(&sim, &mut random, 300, 4_000).await;
+    sim.with_machine(&claimed.name, |machine| machine.disk.set_sync_time(None));
     true
 }
 
 /// No sync ends.
-pub(super) async fn hang(world: World, mut random: Seeded) -> bool {
-    let Some(claimed) = world.claim(&mut random) else { return false };
-    world.trace().tell(&claimed.name, || "its syncs hang".to_owned());
-    world.with_machine(&claimed.name, |machine| machine.disk.set_hanging(true));
-    last(&world, &mut random, 200, 4_000).await;
-    world.with_machine(&claimed.name, |machine| machine.disk.set_hanging(false));
+pub(super) async fn hang(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(claimed) = sim.claim(&mut random) else { return false };
+    sim.trace().tell(&claimed.name, || "its syncs hang".to_owned());
+    sim.with_machine(&claimed.name, |machine| machine.disk.set_hanging(true));
+    last(&sim, &mut random, 200, 4_000).await;
+    sim.with_machine(&claimed.name, |machine| machine.disk.set_hanging(false));
     true
 }

@@ -3,7 +3,7 @@
 use super::last;
 use crate::disk::{DataPart, Loss};
 use crate::randomness::Seeded;
-use crate::world::{Death, World};
+use crate::simulation::{Death, Simulation};
 use kunci_server::node::Founding;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -14,9 +14,9 @@ const WRITES_WITHIN: Duration = Duration::from_secs(5);
 const SYNC_TIME: (Duration, Duration) = (Duration::from_millis(4), Duration::from_millis(20));
 
 /// Waits until something is written and not synced, and crashes the machine there.
-pub(super) async fn tear(world: World, mut random: Seeded) -> bool {
-    let Some(claimed) = world.claim(&mut random) else { return false };
-    let Some(disk) = world.with_machine(&claimed.name, |machine| machine.disk.clone()) else { return false };
+pub(super) async fn tear(sim: Simulation, mut random: Seeded) -> bool {
+    let Some(claimed) = sim.claim(&mut random) else { return false };
+    let Some(disk) = sim.with_machine(&claimed.name, |machine| machine.disk.clone()) else { return false };
     let part = *random
         .pick(&[DataPart::Log, DataPart::Log, DataPart::Log, DataPart::Snapshots])
         .unwrap_or(&DataPart::Log);
@@ -24,14 +24,13 @@ pub(super) async fn tear(world: World, mut random: Seeded) -> bool {
     let written = timeout(WRITES_WITHIN, disk.written(part)).await;
     disk.set_sync_time(None);
     // If the node has ended by itself meanwhile, the fault is over.
-    if written.is_err()
-        || world.with_machine(&claimed.name, |machine| machine.process.is_some()) != Some(true)
+    if written.is_err() || sim.with_machine(&claimed.name, |machine| machine.process.is_some()) != Some(true)
     {
         return false;
     }
     let before = disk.counts().torn_files;
-    world.kill(&claimed.name, Death::Machine(Loss::Torn));
-    last(&world, &mut random, 0, 3_000).await;
-    world.start(&claimed.name, Founding::WhenAsked);
+    sim.kill(&claimed.name, Death::Machine(Loss::Torn));
+    last(&sim, &mut random, 0, 3_000).await;
+    sim.start(&claimed.name, Founding::WhenAsked);
     disk.counts().torn_files > before
 }

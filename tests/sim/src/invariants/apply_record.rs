@@ -1,40 +1,40 @@
 //! Observes the nodes while they apply their log.
 //!
 //! Owns: the record of these observations, and the checks that are possible only then. Never: changes anything. The
-//! nodes report through `planted.rs`, so a simulator that was built without planted bugs sees nothing here.
+//! nodes report through `injected.rs`, so a simulator that was built without planted bugs sees nothing here.
 
 use super::priority::Lineages;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 use super::{one_leader, s4_quorum};
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 use crate::disk::Disk;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
+use crate::simulation::Simulation;
+#[cfg(kunci_inject)]
 use crate::workload::LARGE_TABLE;
-#[cfg(kunci_plants)]
-use crate::world::World;
-#[cfg(kunci_plants)]
-use kunci_replica::planted::{self, EntryToApply, Watching};
+#[cfg(kunci_inject)]
+use kunci_replica::injected::{self, EntryToApply, Watching};
 use kunci_types::LogIndex;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 use kunci_types::{NodeId, RaftTerm};
 use std::collections::BTreeMap;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 use std::collections::BTreeSet;
 
 /// The observations so far.
 #[derive(Default)]
 pub(crate) struct ApplyRecord {
     /// The term of the entry that was applied at each index.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     terms: BTreeMap<LogIndex, RaftTerm>,
     /// The memberships that were applied, as sets of voters. A majority of each set is needed.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     pub(super) memberships: BTreeMap<LogIndex, Vec<BTreeSet<NodeId>>>,
     /// The disk of every node so far, and how often it had been emptied before.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     pub(super) disks: BTreeMap<NodeId, (Disk, usize)>,
     /// The leader of each term of the consensus library.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     pub(super) leaders: BTreeMap<RaftTerm, NodeId>,
     /// When each lease expires after its last renewal, in cluster time, by token.
     ends_ms: BTreeMap<u64, u64>,
@@ -46,7 +46,7 @@ pub(crate) struct ApplyRecord {
     revisions: Vec<u64>,
     /// When leaders took over, in cluster time.
     take_overs_ms: Vec<u64>,
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     take_overs: u64,
     /// The entries of a priority cluster, which form no single log.
     pub(super) lineages: Lineages,
@@ -90,66 +90,66 @@ impl ApplyRecord {
 }
 
 /// Adds a node of the cluster.
-#[cfg(kunci_plants)]
-pub(crate) fn entered(world: &World, name: &str, node_id: NodeId) {
-    if let Some(disk) = world.with_machine(name, |machine| machine.disk.clone()) {
+#[cfg(kunci_inject)]
+pub(crate) fn entered(sim: &Simulation, name: &str, node_id: NodeId) {
+    if let Some(disk) = sim.with_machine(name, |machine| machine.disk.clone()) {
         let wipes = disk.wipes();
-        world.watched().disks.insert(node_id, (disk, wipes));
+        sim.watched().disks.insert(node_id, (disk, wipes));
     }
 }
 
 /// Observes every node of a world, until it is dropped.
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 pub(crate) struct WatcherGuard;
 
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 impl WatcherGuard {
-    pub(crate) fn at(world: &World) -> Self {
-        planted::watch(Some(std::rc::Rc::new(ApplyWatcher { world: world.clone() })));
+    pub(crate) fn at(sim: &Simulation) -> Self {
+        injected::watch(Some(std::rc::Rc::new(ApplyWatcher { sim: sim.clone() })));
         Self
     }
 }
 
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 impl Drop for WatcherGuard {
     fn drop(&mut self) {
-        planted::watch(None);
+        injected::watch(None);
     }
 }
 
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 struct ApplyWatcher {
-    world: World,
+    sim: Simulation,
 }
 
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 impl Watching for ApplyWatcher {
     fn applies(&self, entry: &EntryToApply<'_>) {
-        if self.world.plan().priority.is_some() {
-            return super::priority::check_entry(&self.world, entry);
+        if self.sim.plan().priority.is_some() {
+            return super::priority::check_entry(&self.sim, entry);
         }
         let EntryToApply { term, index, .. } = *entry;
-        let mut watched = self.world.watched();
+        let mut watched = self.sim.watched();
         if let Some(before) = watched.terms.get(&index).copied() {
             drop(watched);
             if before != term {
-                self.world.broken("s1_one_history", || {
+                self.sim.broken("s1_one_history", || {
                     format!("entry {index} is one of term {term}, and was one of term {before} elsewhere")
                 });
             }
             return;
         }
-        watched.take_note(entry, self.world.began().elapsed().as_micros() as u64);
+        watched.take_note(entry, self.sim.began().elapsed().as_micros() as u64);
         drop(watched);
-        s4_quorum::check_at_acknowledgement(&self.world, term, index);
+        s4_quorum::check_at_acknowledgement(&self.sim, term, index);
     }
 
     fn leads(&self, term: RaftTerm, node_id: NodeId) {
-        one_leader::check(&self.world, term, node_id);
+        one_leader::check(&self.sim, term, node_id);
     }
 }
 
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 impl ApplyRecord {
     fn take_note(&mut self, entry: &EntryToApply<'_>, now_us: u64) {
         let table = entry.table;

@@ -6,13 +6,13 @@
 //! long. It may believe for that much too long, and no longer; meanwhile only the fence protects (`s9_fence`).
 
 use crate::report::RarePath;
+use crate::simulation::Simulation;
 use crate::workload::Belief;
-use crate::world::World;
 
 /// Compares the beliefs of all holders at one moment. Returns whether some don't go together, which only a priority cluster allows.
-pub(crate) fn check(world: &World, seen: &[Belief]) -> bool {
+pub(crate) fn check(sim: &Simulation, seen: &[Belief]) -> bool {
     for one in seen.iter().filter(|one| one.believes && one.had_lost) {
-        world.broken("one_believes", || {
+        sim.broken("one_believes", || {
             format!("{} had lost {} with token {}, and believes again", one.who, one.resource, one.token)
         });
     }
@@ -21,7 +21,7 @@ pub(crate) fn check(world: &World, seen: &[Belief]) -> bool {
         let is_too_late = |other: &&Belief| {
             other.believes && !other.is_promised && other.resource == one.resource && other.token < one.token
         };
-        world.counts().add_path(RarePath::BeliefAfterFreeze, seen.iter().filter(is_too_late).count() as u64);
+        sim.counts().add_path(RarePath::BeliefAfterFreeze, seen.iter().filter(is_too_late).count() as u64);
         let others: Vec<&Belief> = seen
             .iter()
             .skip(place + 1)
@@ -31,8 +31,8 @@ pub(crate) fn check(world: &World, seen: &[Belief]) -> bool {
             || others.iter().any(|other| other.token != one.token)
         {
             overlaps = true;
-            if world.plan().priority.is_none() {
-                world.broken("one_believes", || format!("{one:?} can't be true together with {others:?}"));
+            if sim.plan().priority.is_none() {
+                sim.broken("one_believes", || format!("{one:?} can't be true together with {others:?}"));
             }
         }
     }

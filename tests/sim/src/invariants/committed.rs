@@ -3,7 +3,7 @@
 //! Owns: that record in the order of revisions. Never: fills a gap. There is one when a node was killed right after it
 //! applied an entry, while the others installed a snapshot.
 
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_core::RequestKey;
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_core::key::KeySelection;
@@ -40,18 +40,18 @@ pub(super) struct CommittedHistory {
 }
 
 impl CommittedHistory {
-    pub(super) fn of(world: &World) -> Self {
-        let (by_revision, policy_changes): (BTreeMap<u64, _>, _) = world.committed(|events| {
+    pub(super) fn of(sim: &Simulation) -> Self {
+        let (by_revision, policy_changes): (BTreeMap<u64, _>, _) = sim.committed(|events| {
             let changes = events.iter().filter(|(_, event)| event.kind == EventKind::PolicyChanged);
             let changes = changes.map(|(revision, _)| *revision).collect();
             (events.iter().map(|(revision, event)| (*revision, happened(event))).collect(), changes)
         });
         let time = |(revision, event): (&u64, &Event)| (*revision, event.at.as_ms());
-        let times_ms = world.committed(|events| events.iter().map(time).collect());
-        let closures = world.committed(|events| {
+        let times_ms = sim.committed(|events| events.iter().map(time).collect());
+        let closures = sim.committed(|events| {
             events.iter().filter_map(|(revision, event)| Some((*revision, closure(event)?))).collect()
         });
-        let nodes = world.running();
+        let nodes = sim.running();
         let replicas = nodes.iter().filter_map(|(_, node)| node.replica());
         let last = replicas.map(|replica| replica.local_view(|_| ()).revision.get()).max();
         let gaps = by_revision

@@ -1,6 +1,6 @@
 //! A watch tells every change of its names from its first revision on, once and in order, and nothing else.
 //!
-//! During faults a watch may fall silent, so it is judged up to its last change. Without faults it must also have told
+//! During faults a watch may fall silent, so it is checked up to its last change. Without faults it must also have told
 //! the changes that came well before its client closed it.
 
 use super::{Evidence, Violation};

@@ -1,4 +1,4 @@
-//! L4, second half: without faults, the cluster goes on serving. `world/observations.rs` checks that it begins to serve
+//! L4, second half: without faults, the cluster goes on serving. `simulation/observations.rs` checks that it begins to serve
 //! again after faults.
 
 use super::{Evidence, Violation};

@@ -4,7 +4,7 @@
 //!
 //! It is checked at the end of a world without other faults: the leader is killed, and all other nodes are asked.
 
-use crate::world::World;
+use crate::simulation::Simulation;
 use std::time::Duration;
 
 /// The heartbeat that the contract speaks of.
@@ -13,16 +13,16 @@ const HEARTBEAT: Duration = Duration::from_millis(50);
 const WITHIN: Duration = Duration::from_millis(1_000 + 600);
 
 /// How long a new leader may take in this world.
-pub(crate) fn within(world: &World) -> Duration {
-    let longer = world.plan().heartbeat.as_secs_f64() / HEARTBEAT.as_secs_f64();
+pub(crate) fn within(sim: &Simulation) -> Duration {
+    let longer = sim.plan().heartbeat.as_secs_f64() / HEARTBEAT.as_secs_f64();
     WITHIN.mul_f64(longer.max(1.0))
 }
 
 /// Checks the time without service.
-pub(crate) fn check(world: &World, leader: &str, took: Option<Duration>) {
-    let within = within(world);
+pub(crate) fn check(sim: &Simulation, leader: &str, took: Option<Duration>) {
+    let within = within(sim);
     if took.is_none_or(|took| took > within) {
-        world.broken("l4_new_leader", || {
+        sim.broken("l4_new_leader", || {
             let took = took.map_or_else(
                 || "nobody served for long".to_owned(),
                 |took| format!("another one served after {took:?}"),

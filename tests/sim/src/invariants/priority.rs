@@ -4,8 +4,8 @@
 //! S3, S5 and S6 hold within each block of tokens, between merges. P7: there is one leader 3 s after the last fault.
 
 use super::{Evidence, Violation};
-use crate::world::World;
-use kunci_oracle::{Operation, ParsedAnswer, RecordedCall, RecordedOutcome, judge_in_order};
+use crate::simulation::Simulation;
+use kunci_oracle::{Operation, ParsedAnswer, RecordedCall, RecordedOutcome, check_in_order};
 use kunci_replica::Lead;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,23 +26,23 @@ pub(super) struct Lineages {
     /// The indexes of the entries that are merges.
     merges: BTreeSet<u64>,
     /// The entry before each, and the revision and cluster time after that.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     before: BTreeMap<u64, (u64, u64, u64)>,
     /// The last block that each node has begun, also before it lost its data.
-    #[cfg(kunci_plants)]
+    #[cfg(kunci_inject)]
     blocks: BTreeMap<u64, u64>,
 }
 
 /// Checks an entry that a node is about to apply. The first node to apply it is the leader that has made it.
-#[cfg(kunci_plants)]
-pub(super) fn check_entry(world: &World, entry: &kunci_replica::planted::EntryToApply<'_>) {
+#[cfg(kunci_inject)]
+pub(super) fn check_entry(sim: &Simulation, entry: &kunci_replica::injected::EntryToApply<'_>) {
     let (index, after) = (entry.index.get(), entry.after.get());
     let (before, block) =
         ((after, entry.table.revision().get(), entry.table.now().as_ms()), index >> BLOCK_BITS);
     let node =
         kunci_process::Process::current().and_then(|process| process.name().get(1..2)?.parse::<u64>().ok());
     let node = node.unwrap_or_default();
-    let mut watched = world.watched();
+    let mut watched = sim.watched();
     let lineages = &mut watched.lineages;
     let broken = if let Some(elsewhere) = lineages.before.insert(index, before) {
         (elsewhere != before).then(|| {
@@ -68,7 +68,7 @@ pub(super) fn check_entry(world: &World, entry: &kunci_replica::planted::EntryTo
     }
     drop(watched);
     if let Some((property, what)) = broken {
-        world.broken(property, || what);
+        sim.broken(property, || what);
     }
 }
 
@@ -104,7 +104,7 @@ pub(super) fn one_life(case: &Evidence<'_>) -> Vec<Violation> {
         *end_us = call.ended_us.max(*end_us);
         ends_us
     });
-    let judged = super::retry_window::within_window(case.calls(), case.gathered.retry_window_ms);
+    let checked = super::retry_window::within_window(case.calls(), case.gathered.retry_window_ms);
     let mut found = Vec::new();
     for (life, end_us) in ends_us.into_iter().filter(|(life, _)| life.is_some()) {
         let mut leases = BTreeSet::new();
@@ -118,9 +118,9 @@ pub(super) fn one_life(case: &Evidence<'_>) -> Vec<Violation> {
             RecordedCall { outcome: RecordedOutcome::Unknown(String::new()), op: call.op.clone(), ..*call }
         };
         let calls: Vec<_> =
-            judged.iter().filter(|call| call.began_us <= end_us).map(seen_from_life).collect();
+            checked.iter().filter(|call| call.began_us <= end_us).map(seen_from_life).collect();
         let breaches =
-            judge_in_order(&calls).1.into_iter().filter(|breach| RULES_OF_ONE_LIFE.contains(&breach.rule));
+            check_in_order(&calls).1.into_iter().filter(|breach| RULES_OF_ONE_LIFE.contains(&breach.rule));
         found.extend(breaches.map(|breach| Violation {
             text: format!("{}: {}", breach.rule, breach.text),
             calls: breach.calls,
@@ -131,12 +131,12 @@ pub(super) fn one_life(case: &Evidence<'_>) -> Vec<Violation> {
 
 /// P7: waits until one node leads, and all others follow it and have entries of its block. The time counts from now, or from
 /// the arrival of data that a fault has delayed.
-pub(crate) async fn check_heals(world: &World) {
+pub(crate) async fn check_heals(sim: &Simulation) {
     let now = Instant::now();
-    let until = world.network().last_arrival().map_or(now, |late| late.max(now)) + WITHIN;
+    let until = sim.network().last_arrival().map_or(now, |late| late.max(now)) + WITHIN;
     loop {
         let of_node = |name: &String| {
-            let replica = world.replica(name)?;
+            let replica = sim.replica(name)?;
             let leader = match replica.lead() {
                 Lead::Here => replica.node_id(),
                 Lead::At { node_id, .. } => node_id,
@@ -144,12 +144,12 @@ pub(crate) async fn check_heals(world: &World) {
             };
             Some((leader.get(), replica.local_view(|_| ()).position.index.get() >> BLOCK_BITS))
         };
-        let seen: Vec<_> = world.names().iter().map(of_node).collect();
+        let seen: Vec<_> = sim.names().iter().map(of_node).collect();
         if seen.iter().all(|one| one.is_some() && Some(one) == seen.first()) {
-            return world.tell(|| format!("one leader again after {:?}", now.elapsed()));
+            return sim.tell(|| format!("one leader again after {:?}", now.elapsed()));
         }
         if Instant::now() >= until {
-            return world.broken("p7_one_leader", || {
+            return sim.broken("p7_one_leader", || {
                 format!("{WITHIN:?} after the last fault the leaders and blocks are {seen:?}")
             });
         }
@@ -158,14 +158,13 @@ pub(crate) async fn check_heals(world: &World) {
 }
 
 /// L3: once all clients have gone, all waiters leave.
-pub(crate) async fn check_waiters_leave(world: &World) {
-    let waiters = || {
-        world.leader().map(|(_, _, replica)| replica.local_view(kunci_core::LockTable::waiter_count).value)
-    };
+pub(crate) async fn check_waiters_leave(sim: &Simulation) {
+    let waiters =
+        || sim.leader().map(|(_, _, replica)| replica.local_view(kunci_core::LockTable::waiter_count).value);
     let until = Instant::now() + WAITERS_LEAVE_WITHIN;
     while waiters() != Some(0) {
         if Instant::now() >= until {
-            return world.broken("l3_waiters_leave", || {
+            return sim.broken("l3_waiters_leave", || {
                 format!("{:?} wait although all clients have gone", waiters())
             });
         }

@@ -5,7 +5,7 @@
 //! other connections. If these reads succeed for longer than any election takes, the client must have renewed
 //! meanwhile. A program whose machine was frozen has its deadline too late, so the server may end its lease before.
 
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_client::{Ending, Loss};
 use std::time::Duration;
 
@@ -28,8 +28,8 @@ pub(crate) struct LostLock<'a> {
 }
 
 /// Checks a lost lock. A priority cluster may lose a lease at any fault.
-pub(crate) fn check(world: &World, lost: &LostLock<'_>) {
-    if world.plan().priority.is_some() {
+pub(crate) fn check(sim: &Simulation, lost: &LostLock<'_>) {
+    if sim.plan().priority.is_some() {
         return;
     }
     let LostLock { who, resource, token, loss, was_well, was_frozen, served_for } = lost;
@@ -49,5 +49,5 @@ pub(crate) fn check(world: &World, lost: &LostLock<'_>) {
     } else {
         return;
     };
-    world.broken("renewing_holder", || format!("{who} lost {resource} with token {token} {why}: {loss}"));
+    sim.broken("renewing_holder", || format!("{who} lost {resource} with token {token} {why}: {loss}"));
 }

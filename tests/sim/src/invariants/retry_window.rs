@@ -77,17 +77,17 @@ pub(super) fn within_window(calls: &[RecordedCall], window_ms: u64) -> Vec<Recor
         let of_request = first_us(call).filter(|first_us| *first_us < call.began_us);
         of_lease.into_iter().chain(of_request).any(|since_us| call.ended_us >= since_us + window_us)
     };
-    let mut judged = calls.to_vec();
+    let mut checked = calls.to_vec();
     let mut leases = BTreeSet::new();
-    for (call, judged) in calls.iter().zip(&mut judged) {
+    for (call, checked) in calls.iter().zip(&mut checked) {
         // The oracle takes the terms of a transferred lease from the request for the first one.
         let has_terms =
             !matches!(&call.op, Operation::Transfer { lease, .. } if !leases.contains(lease.as_str()));
         if has_terms && !is_beyond(call) {
             leases.extend(call.answer().and_then(|answer| answer.body["leaseId"].as_str()));
         } else if call.answer().is_some() {
-            judged.outcome = RecordedOutcome::Unknown("answered beyond the retry window".to_owned());
+            checked.outcome = RecordedOutcome::Unknown("answered beyond the retry window".to_owned());
         }
     }
-    judged
+    checked
 }

@@ -3,10 +3,10 @@
 //! Here it gets the cluster time of each event, by which a wait or a stream must end within a second.
 
 use super::{Evidence, Violation};
-use kunci_oracle::judge_access;
+use kunci_oracle::check_access;
 
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     let access = &case.gathered.access;
-    let breaches = judge_access(&access.changes, &access.calls, |revision| case.committed.time_ms(revision));
+    let breaches = check_access(&access.changes, &access.calls, |revision| case.committed.time_ms(revision));
     breaches.into_iter().map(|breach| Violation { text: breach.text, calls: breach.calls }).collect()
 }

@@ -4,22 +4,22 @@
 //! the voters. And every grant and release that a client was told of is in the committed history.
 
 use super::{Evidence, Violation};
-#[cfg(kunci_plants)]
-use crate::world::World;
+#[cfg(kunci_inject)]
+use crate::simulation::Simulation;
 use kunci_core::event::ResourceChange;
 use kunci_oracle::{ParsedAnswer, RecordedCall};
 use kunci_types::LogIndex;
-#[cfg(kunci_plants)]
+#[cfg(kunci_inject)]
 use kunci_types::{NodeId, RaftTerm};
 
 /// Called when an entry is applied for the first time. The quorum comes from the membership before it, or from a later
 /// one that is only written yet, because a leader uses the newest membership in its log as soon as it has proposed it.
 /// The simulator can't see when a leader proposes the end of a joint change. But after a committed joint membership, a
 /// majority of the new voters is enough to keep an entry, because no node can lead without their majority.
-#[cfg(kunci_plants)]
-pub(super) fn check_at_acknowledgement(world: &World, term: RaftTerm, index: LogIndex) {
+#[cfg(kunci_inject)]
+pub(super) fn check_at_acknowledgement(sim: &Simulation, term: RaftTerm, index: LogIndex) {
     let (disks, before) = {
-        let watched = world.watched();
+        let watched = sim.watched();
         let before = watched.memberships.range(..=index).next_back();
         let before = before.map(|(since, voters)| (*since, voters.clone()));
         (watched.disks.clone(), before)
@@ -43,7 +43,7 @@ pub(super) fn check_at_acknowledgement(world: &World, term: RaftTerm, index: Log
         voters.iter().filter(|voter| on_disk_of.contains(voter)).count() > voters.len() / 2
     };
     if !memberships.iter().any(|sets| sets.iter().all(is_majority)) {
-        world.broken("s4_quorum", || {
+        sim.broken("s4_quorum", || {
             format!(
                 "entry {index} of term {term} is applied, and it is on the disks of the nodes {on_disk_of:?} alone, of the voters {memberships:?}"
             )

@@ -11,7 +11,7 @@ mod reader;
 mod sender;
 
 use super::finish::Finish;
-use crate::world::World;
+use crate::simulation::Simulation;
 use administrator::Administrator;
 use kunci_api::AccessToken;
 use kunci_oracle::{AccessCall, RulesChange};
@@ -43,8 +43,8 @@ pub(crate) fn token_with_all_rights() -> AccessToken {
 }
 
 /// The access token for clients whose rights don't matter; `None` in a world that doesn't require access.
-pub(super) fn token(world: &World) -> Option<String> {
-    world.plan().requires_access.then(|| token_with_all_rights().reveal().to_owned())
+pub(super) fn token(sim: &Simulation) -> Option<String> {
+    sim.plan().requires_access.then(|| token_with_all_rights().reveal().to_owned())
 }
 
 /// The record of the callers' work.
@@ -74,18 +74,18 @@ impl AccessHistory {
 }
 
 /// Requires access and starts the callers, if the world's plan says so.
-pub(super) async fn begin(world: &World, finish: &Finish, clients: &mut JoinSet<()>) -> AccessHistory {
+pub(super) async fn begin(sim: &Simulation, finish: &Finish, clients: &mut JoinSet<()>) -> AccessHistory {
     let history = AccessHistory::default();
-    if !world.plan().requires_access {
+    if !sim.plan().requires_access {
         return history;
     }
-    let administrator = Administrator::begin(world, &history).await;
+    let administrator = Administrator::begin(sim, &history).await;
     clients.spawn(administrator.work(finish.clone()));
     for caller in CALLERS {
-        let sender = Sender::new(world, &history, caller);
+        let sender = Sender::new(sim, &history, caller);
         clients.spawn(caller::work(sender.clone(), finish.clone()));
         clients.spawn(reader::work(sender, finish.clone()));
     }
-    clients.spawn(limited::work(Sender::new(world, &history, LIMITED), finish.clone()));
+    clients.spawn(limited::work(Sender::new(sim, &history, LIMITED), finish.clone()));
     history
 }

@@ -5,7 +5,7 @@
 
 mod trial;
 
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_replica::Lead;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -39,7 +39,7 @@ pub(super) struct Finish {
 
 impl Finish {
     /// Begins to watch the world. Writes in flight run outside of every process.
-    pub(super) fn watch(world: &World) -> Self {
+    pub(super) fn watch(sim: &Simulation) -> Self {
         let (arrivals, mut arriving) = mpsc::unbounded_channel::<Arrival>();
         tokio::spawn(async move {
             while let Some(arrival) = arriving.recv().await {
@@ -47,22 +47,22 @@ impl Finish {
             }
         });
         let finish = Self { finished: CancellationToken::new(), well: Arc::default(), arrivals };
-        tokio::spawn(finish.clone().look(world.clone()));
+        tokio::spawn(finish.clone().look(sim.clone()));
         finish
     }
 
-    async fn look(self, world: World) {
-        world.calm().cancelled().await;
-        while !is_whole(&world) {
+    async fn look(self, sim: Simulation) {
+        sim.calm().cancelled().await;
+        while !is_whole(&sim) {
             sleep(Duration::from_millis(50)).await;
         }
         // A slow connection is silent until its late data has arrived, and no node is to blame for that.
         let settled = Instant::now() + SETTLES_WITHIN;
-        sleep_until(world.network().last_arrival().map_or(settled, |late| late.max(settled))).await;
+        sleep_until(sim.network().last_arrival().map_or(settled, |late| late.max(settled))).await;
         self.well().since = Some(Instant::now());
         sleep(WELL_FOR).await;
         self.well().until = Some(Instant::now());
-        trial::kill_the_leader(&world).await;
+        trial::kill_the_leader(&sim).await;
         self.finished.cancel();
     }
 
@@ -86,8 +86,8 @@ impl Finish {
     }
 
     /// The time in which everything was well, in µs of the world.
-    pub(super) fn well_us(&self, world: &World) -> Option<Range<u64>> {
-        let us = |at: Instant| u64::try_from((at - world.began()).as_micros()).unwrap_or(u64::MAX);
+    pub(super) fn well_us(&self, sim: &Simulation) -> Option<Range<u64>> {
+        let us = |at: Instant| u64::try_from((at - sim.began()).as_micros()).unwrap_or(u64::MAX);
         let FaultFreePeriod { since, until } = *self.well();
         Some(us(since?)..us(until?))
     }
@@ -100,9 +100,9 @@ impl Finish {
 }
 
 /// Whether every node lives and knows a leader.
-fn is_whole(world: &World) -> bool {
-    world.names().iter().all(|name| {
-        let node = world.with_machine(name, |machine| machine.process.clone()).flatten();
+fn is_whole(sim: &Simulation) -> bool {
+    sim.names().iter().all(|name| {
+        let node = sim.with_machine(name, |machine| machine.process.clone()).flatten();
         let replica = node.filter(|node| !node.process.is_paused()).and_then(|node| node.replica());
         replica.is_some_and(|replica| !matches!(replica.lead(), Lead::Nobody { .. }))
     })

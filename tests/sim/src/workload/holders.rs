@@ -19,7 +19,7 @@ use crate::invariants::renewing_holder::{self, LostLock};
 use crate::network::HostNetwork;
 use crate::randomness::Seeded;
 use crate::report::{KindUse, RarePath, SentOver};
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_client::{Client, ErrorKind, HeldLock, InDoubt, State, Transferred};
 use kunci_oracle::AskedMode;
 use kunci_process::Moment;
@@ -43,7 +43,7 @@ const RATE_PPM: u64 = 500;
 /// The parts that all programs share.
 #[derive(Clone)]
 pub(super) struct HolderContext {
-    pub(super) world: World,
+    pub(super) sim: Simulation,
     pub(super) beliefs: Beliefs,
     pub(super) store: Store,
     pub(super) keys: KeyHistory,
@@ -58,12 +58,12 @@ impl HolderContext {
         let shared = self.clone();
         self.finish.deliver(async move {
             sleep(Duration::from_millis(after_ms)).await;
-            let is_in = shared.store.write(&write, now_us(&shared.world));
-            shared.world.counts().operations += 1;
-            shared.world.counts().add_path(RarePath::FencedWrite, u64::from(!is_in));
+            let is_in = shared.store.write(&write, now_us(&shared.sim));
+            shared.sim.counts().operations += 1;
+            shared.sim.counts().add_path(RarePath::FencedWrite, u64::from(!is_in));
             let (what, SentWrite { resource, token, who, .. }) =
                 (if is_in { "lets in" } else { "refuses" }, write);
-            shared.world.trace().tell("store", || format!("{what} token {token} of {who} for {resource}"));
+            shared.sim.trace().tell("store", || format!("{what} token {token} of {who} for {resource}"));
         });
     }
 }
@@ -78,24 +78,24 @@ struct HoldTerms {
 /// Runs one process after another, with faults until the world is calm.
 pub(super) async fn live(shared: HolderContext, number: u64) {
     let name = format!("h{number}");
-    let world = &shared.world;
-    let mut random = world.random(&format!("fate of {name}"));
+    let sim = &shared.sim;
+    let mut random = sim.random(&format!("fate of {name}"));
     for life in 1_u64.. {
-        let host = world.network().attach_host(&name);
+        let host = sim.network().attach_host(&name);
         let title = format!("{name}.{life}");
         let process =
-            crate::randomness::seeded_host(world.plan().seed, &title).with_network(host.clone()).start(title);
+            crate::randomness::seeded_host(sim.plan().seed, &title).with_network(host.clone()).start(title);
         let rate = i32::try_from(random.below(2 * RATE_PPM + 1)).unwrap_or(0) - 500;
-        process.set_rate(rate + crate::plants::program_rate_ppm());
-        world.trace().tell(&name, || format!("life {life} begins, its clock off by {rate} ppm"));
+        process.set_rate(rate + crate::bugs::program_rate_ppm());
+        sim.trace().tell(&name, || format!("life {life} begins, its clock off by {rate} ppm"));
         let program = ProgramProcess::new(process.clone());
         let one = Holder::new(shared.clone(), &name, life, (program.clone(), host));
         let running = process.spawn(one.work());
-        program.befall(world, &name, &mut random).await;
+        program.befall(sim, &name, &mut random).await;
         if !process.is_killed() {
             // There are no more faults, so the program ends by itself.
             if running.await.is_err() {
-                world.broken("simulator", || format!("{name} panicked"));
+                sim.broken("simulator", || format!("{name} panicked"));
             }
             return;
         }
@@ -110,12 +110,12 @@ pub(super) async fn live(shared: HolderContext, number: u64) {
 pub(super) async fn connect(shared: &HolderContext, name: &str) -> Option<(Client, Vec<String>)> {
     while !shared.finish.is_finished() {
         let builder = Client::builder().owner(name);
-        let builder = builder.best_effort(shared.world.plan().priority.is_some());
-        let builder = match access::token(&shared.world) {
+        let builder = builder.best_effort(shared.sim.plan().priority.is_some());
+        let builder = match access::token(&shared.sim) {
             Some(token) => builder.access_token(token),
             None => builder,
         };
-        let endpoints = shared.world.addresses();
+        let endpoints = shared.sim.addresses();
         match builder.connect(endpoints.clone()).await {
             Ok(client) => return Some((client, endpoints)),
             Err(_) => kunci_process::sleep(Duration::from_millis(100)).await,
@@ -143,7 +143,7 @@ impl Holder {
         life: u64,
         (process, host): (ProgramProcess, HostNetwork),
     ) -> Self {
-        let random = shared.world.random(&format!("{name}.{life}"));
+        let random = shared.sim.random(&format!("{name}.{life}"));
         Self {
             shared,
             name: name.to_owned(),
@@ -156,11 +156,11 @@ impl Holder {
     }
 
     fn tell(&self, what: impl FnOnce() -> String) {
-        self.shared.world.trace().tell(&self.name, what);
+        self.shared.sim.trace().tell(&self.name, what);
     }
 
     fn count(&self, kind: KindUse) {
-        self.shared.world.counts().add_kind(SentOver::Native, kind);
+        self.shared.sim.counts().add_kind(SentOver::Native, kind);
     }
 
     fn transferred(&self) -> MutexGuard<'_, Vec<(Transferred, AskedMode)>> {
@@ -176,7 +176,7 @@ impl Holder {
         let Some((client, endpoints)) = connect(&self.shared, &self.name).await else { return };
         self.endpoints = endpoints;
         while !self.shared.finish.is_finished() {
-            self.shared.world.rest().await;
+            self.shared.sim.rest().await;
             self.asked_at = self.process.process.boot_now();
             let offered = self.transferred().pop();
             match offered {
@@ -208,7 +208,7 @@ impl Holder {
             AskedMode::Permits { count, of } => client.lock(resource).permits(count, of),
         };
         let asked = asked.ttl(ttl).lock_delay(delay);
-        self.shared.world.counts().operations += 1;
+        self.shared.sim.counts().operations += 1;
         let asked = match self.random.below(10) {
             0 | 1 => asked.try_acquire().await,
             2 => {
@@ -224,7 +224,7 @@ impl Holder {
         match asked {
             Ok(lock) => {
                 wanted.count(
-                    &self.shared.world,
+                    &self.shared.sim,
                     SentOver::Native,
                     (lock.grant_token().get(), lock.token().get()),
                 );
@@ -242,7 +242,7 @@ impl Holder {
 
     async fn adopt(&mut self, client: &Client, lease: Transferred, mode: AskedMode) {
         let (token, terms) = (lease.grant_token, HoldTerms { owner: HEIR.to_owned(), mode, ttl: lease.ttl });
-        self.shared.world.counts().operations += 1;
+        self.shared.sim.counts().operations += 1;
         match client.adopt(lease).await {
             Ok(lock) => {
                 self.count(KindUse::Transfer);
@@ -261,7 +261,7 @@ impl Holder {
         super::check_beliefs(&self.shared);
         let ttl_ms = u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX);
         let witness = (ttl >= SURVIVES)
-            .then(|| ServiceProbe::begin(&self.shared.world, &self.host, &self.endpoints, &lock));
+            .then(|| ServiceProbe::begin(&self.shared.sim, &self.host, &self.endpoints, &lock));
         let steps = match self.random.below(4) {
             0 | 1 if witness.is_some() => self.random.between(STEPS_OF_LONG.0, STEPS_OF_LONG.1),
             0 => self.random.between(4, 14),
@@ -287,9 +287,9 @@ impl Holder {
                 was_frozen,
                 served_for,
             };
-            renewing_holder::check(&self.shared.world, &lost);
+            renewing_holder::check(&self.shared.sim, &lost);
         }
-        self.shared.world.counts().operations += 1;
+        self.shared.sim.counts().operations += 1;
         if let Some(lock) = Arc::into_inner(lock) {
             self.let_go(lock, terms).await;
         }

@@ -11,7 +11,7 @@ use super::recording_client::RecordingClient;
 use super::{LOCK_DELAY_MS_MAX, policy};
 use crate::randomness::Seeded;
 use crate::report::{KindUse, SentOver};
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_oracle::{History, Operation, ParsedAnswer};
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub(super) const HOT: u64 = 2;
 
 /// One client and its random choices.
 pub(super) struct Worker {
-    world: World,
+    sim: Simulation,
     number: u64,
     life: u64,
     /// How many requests it has made.
@@ -52,40 +52,31 @@ struct HeldLease {
 }
 
 /// The prefix of the contended resources that are only ever one exclusive lock, at this time.
-pub(super) fn plain_prefix(world: &World) -> String {
-    format!("hot/{}-", epoch(world))
+pub(super) fn plain_prefix(sim: &Simulation) -> String {
+    format!("hot/{}-", epoch(sim))
 }
 
 /// The prefix of the contended resources with all kinds of locks, at this time.
-pub(super) fn mixed_prefix(world: &World) -> String {
-    format!("hot/mixed-{}-", epoch(world))
+pub(super) fn mixed_prefix(sim: &Simulation) -> String {
+    format!("hot/mixed-{}-", epoch(sim))
 }
 
-fn epoch(world: &World) -> u64 {
-    world.began().elapsed().as_secs() / EPOCH.as_secs()
+fn epoch(sim: &Simulation) -> u64 {
+    sim.began().elapsed().as_secs() / EPOCH.as_secs()
 }
 
 impl Worker {
     pub(super) fn new(
-        world: &World,
+        sim: &Simulation,
         number: u64,
         life: u64,
         host: crate::network::HostNetwork,
         history: &History,
     ) -> Self {
-        let random = world.random(&format!("client {number}.{life}"));
-        let changes_policy = world.random("policies").below(3) > 0;
-        let caller = RecordingClient::new(world, number, host, history);
-        Self {
-            world: world.clone(),
-            number,
-            life,
-            requests: 0,
-            caller,
-            random,
-            changes_policy,
-            is_mixed: false,
-        }
+        let random = sim.random(&format!("client {number}.{life}"));
+        let changes_policy = sim.random("policies").below(3) > 0;
+        let caller = RecordingClient::new(sim, number, host, history);
+        Self { sim: sim.clone(), number, life, requests: 0, caller, random, changes_policy, is_mixed: false }
     }
 
     fn percent(&mut self, of_hundred: u64) -> bool {
@@ -99,7 +90,7 @@ impl Worker {
 
     /// The prefix of the resources that the current job contends for.
     fn prefix(&self) -> String {
-        if self.is_mixed { mixed_prefix(&self.world) } else { plain_prefix(&self.world) }
+        if self.is_mixed { mixed_prefix(&self.sim) } else { plain_prefix(&self.sim) }
     }
 
     fn hot(&mut self) -> WantedLocks {
@@ -112,7 +103,7 @@ impl Worker {
     }
 
     fn count(&self, kind: KindUse) {
-        self.world.counts().add_kind(SentOver::Http, kind);
+        self.sim.counts().add_kind(SentOver::Http, kind);
     }
 
     /// Now and then sends a request whose answer is lost. The retry finds out the outcome.
@@ -130,14 +121,14 @@ impl Worker {
 
     /// One job, and the time until the next.
     pub(super) async fn job(&mut self) {
-        self.world.rest().await;
+        self.sim.rest().await;
         if self.percent(25) {
             self.caller.turn();
         }
         if self.changes_policy && self.percent(POLICY_CHANGES) {
             policy::change(&mut self.caller, &mut self.random).await;
         }
-        self.is_mixed = self.percent(self.world.plan().mixed_percent);
+        self.is_mixed = self.percent(self.sim.plan().mixed_percent);
         match self.random.below(100) {
             0..22 => self.look().await,
             22..32 => self.give_up_waiting().await,
@@ -196,7 +187,7 @@ impl Worker {
         self.lose_answer(op).await;
         let lease = match self.settle(op, TRIES).await {
             Some(ParsedAnswer::Granted { lease, token, epoch, .. }) => {
-                wanted.count(&self.world, SentOver::Http, (token, epoch));
+                wanted.count(&self.sim, SentOver::Http, (token, epoch));
                 lease
             }
             Some(ParsedAnswer::Refused(refused)) if refused.code == "closed" => {

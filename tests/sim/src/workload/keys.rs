@@ -25,7 +25,7 @@ use super::{jobs, restart_until_calm};
 use crate::network::{CLIENTS, HostNetwork, SimStream};
 use crate::randomness::Seeded;
 use crate::report::KeyUse;
-use crate::world::World;
+use crate::simulation::Simulation;
 use std::io;
 use std::sync::MutexGuard;
 use std::time::Duration;
@@ -46,7 +46,7 @@ const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
 /// Starts the clients, if the world's plan says so.
 pub(super) fn begin(shared: &HolderContext, clients: &mut JoinSet<()>) {
-    if !shared.world.plan().has_keys {
+    if !shared.sim.plan().has_keys {
         return;
     }
     for number in 1..=REDIS_CLIENTS {
@@ -62,9 +62,9 @@ async fn live<F>(shared: HolderContext, name: String, work: fn(KeyClient) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    restart_until_calm(&shared.world, &name, |host, life| {
+    restart_until_calm(&shared.sim, &name, |host, life| {
         let name = format!("{name}.{life}");
-        let random = shared.world.random(&name);
+        let random = shared.sim.random(&name);
         work(KeyClient { link: KeyLink { shared: shared.clone(), host, name }, random })
     })
     .await;
@@ -85,12 +85,12 @@ struct KeyLink {
 }
 
 impl KeyLink {
-    fn world(&self) -> &World {
-        &self.shared.world
+    fn sim(&self) -> &Simulation {
+        &self.shared.sim
     }
 
     fn now_us(&self) -> u64 {
-        now_us(self.world())
+        now_us(self.sim())
     }
 
     fn record(&self) -> MutexGuard<'_, KeyRecord> {
@@ -98,21 +98,21 @@ impl KeyLink {
     }
 
     fn count(&self, used: KeyUse) {
-        self.world().counts().add_key_use(used);
+        self.sim().counts().add_key_use(used);
     }
 
     fn tell(&self, what: impl FnOnce() -> String) {
-        self.world().trace().tell(&self.name, what);
+        self.sim().trace().tell(&self.name, what);
     }
 
     /// Reports an answer that the protocol doesn't have for this request.
     fn nonsense(&self, what: impl std::fmt::Debug) {
-        self.world().broken("every_answer", || format!("{} is answered {what:?}", self.name));
+        self.sim().broken("every_answer", || format!("{} is answered {what:?}", self.name));
     }
 
     /// Connects to any node.
     async fn connect(&self, random: u64) -> io::Result<SimStream> {
-        let names = self.world().names();
+        let names = self.sim().names();
         let node = names.get(random as usize % names.len().max(1)).ok_or(io::ErrorKind::NotFound)?;
         self.tell(|| format!("connects to {node}"));
         let address = format!("{node}:{CLIENTS}");
@@ -163,10 +163,10 @@ impl KeyClient {
 
     /// The name of a lock that is one key. Half of them are names that HTTP and native clients ask for too.
     fn lock_name(&mut self) -> String {
-        let world = self.link.world();
+        let sim = self.link.sim();
         match self.random.below(6) {
-            0 => format!("{}{}", jobs::plain_prefix(world), self.random.below(jobs::HOT)),
-            1 => WantedLocks::drawn(&jobs::mixed_prefix(world), &mut self.random).resource,
+            0 => format!("{}{}", jobs::plain_prefix(sim), self.random.below(jobs::HOT)),
+            1 => WantedLocks::drawn(&jobs::mixed_prefix(sim), &mut self.random).resource,
             2 => WantedLocks::drawn(SHORT_HOLDS, &mut self.random).resource,
             _ => format!("{KEYS_ONLY}{}", self.random.below(2)),
         }

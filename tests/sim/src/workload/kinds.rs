@@ -5,7 +5,7 @@
 
 use crate::randomness::Seeded;
 use crate::report::{KindUse, SentOver};
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_oracle::AskedMode;
 
 /// The longest time for which anything is closed, in ms. It is below the longest TTL, so that clients wait no longer for
@@ -49,16 +49,16 @@ impl WantedLocks {
     }
 
     /// Counts their grant.
-    pub(super) fn count(&self, world: &World, over: SentOver, (token, epoch): (u64, u64)) {
+    pub(super) fn count(&self, sim: &Simulation, over: SentOver, (token, epoch): (u64, u64)) {
         let kind = match self.mode {
             AskedMode::Exclusive if self.also.is_empty() => return,
             AskedMode::Exclusive => KindUse::Several,
             AskedMode::Shared => KindUse::Shared,
             AskedMode::Permits { .. } => KindUse::Permits,
         };
-        world.counts().add_kind(over, kind);
+        sim.counts().add_kind(over, kind);
         if epoch != token {
-            world.counts().add_kind(over, KindUse::Joined);
+            sim.counts().add_kind(over, KindUse::Joined);
         }
     }
 }

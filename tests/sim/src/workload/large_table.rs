@@ -21,8 +21,8 @@ const ASKED_AT_ONCE: usize = 1_024;
 
 /// Fills the table, and kills the program in the second half of the faults.
 pub(super) async fn live(shared: HolderContext) {
-    let (world, plan) = (shared.world.clone(), shared.world.plan().clone());
-    let host = world.network().attach_host(NAME);
+    let (sim, plan) = (shared.sim.clone(), shared.sim.plan().clone());
+    let host = sim.network().attach_host(NAME);
     let process = seeded_host(plan.seed, NAME).with_network(host).start(NAME);
     process.spawn(async move {
         let Some((client, _)) = holders::connect(&shared, NAME).await else { return };
@@ -32,13 +32,13 @@ pub(super) async fn live(shared: HolderContext) {
         });
         let locks: Vec<_> = futures::stream::iter(asked).buffer_unordered(ASKED_AT_ONCE).collect().await;
         let held = locks.iter().flatten().count();
-        shared.world.trace().tell(NAME, || format!("holds {held} locks"));
-        shared.world.counts().add_path(RarePath::LeaseOfLargeTable, held as u64);
+        shared.sim.trace().tell(NAME, || format!("holds {held} locks"));
+        shared.sim.counts().add_path(RarePath::LeaseOfLargeTable, held as u64);
         std::future::pending::<()>().await;
     });
     let storm_ms = u64::try_from(plan.storm.as_millis()).unwrap_or(u64::MAX);
-    sleep(Duration::from_millis(world.random("large table").between(storm_ms / 2, storm_ms))).await;
-    world.network().detach_host(NAME, HostEnd::Process);
+    sleep(Duration::from_millis(sim.random("large table").between(storm_ms / 2, storm_ms))).await;
+    sim.network().detach_host(NAME, HostEnd::Process);
     process.kill();
-    world.trace().tell(NAME, || "dies".to_owned());
+    sim.trace().tell(NAME, || "dies".to_owned());
 }

@@ -6,7 +6,7 @@ use super::finish::Finish;
 use super::recording_client::RecordingClient;
 use crate::plan::Constants;
 use crate::randomness::Seeded;
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_oracle::{AskedMode, History, Operation, ParsedAnswer};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -19,10 +19,10 @@ const TRIES: u32 = 3;
 const WAITING_MAX: usize = 4;
 
 /// Works until the load finishes, unless the world is too short for its retry window.
-pub(super) async fn work(world: World, number: u64, history: History, finish: Finish) {
-    let host = world.network().attach_host(&format!("c{number}"));
-    let mut caller = RecordingClient::new(&world, number, host, &history);
-    let (plan, mut random) = (world.plan(), world.random("latecomer"));
+pub(super) async fn work(sim: Simulation, number: u64, history: History, finish: Finish) {
+    let host = sim.network().attach_host(&format!("c{number}"));
+    let mut caller = RecordingClient::new(&sim, number, host, &history);
+    let (plan, mut random) = (sim.plan(), sim.random("latecomer"));
     while !finish.is_finished() && !set_policy(&mut caller, &plan.constants).await {
         sleep(Duration::from_millis(100)).await;
     }
@@ -32,7 +32,7 @@ pub(super) async fn work(world: World, number: u64, history: History, finish: Fi
     }
     let mut waiting: BTreeMap<Instant, Vec<Operation>> = BTreeMap::new();
     while !finish.is_finished() {
-        world.rest().await;
+        sim.rest().await;
         caller.turn();
         if let Some(due) = waiting.first_entry().filter(|first| *first.key() <= Instant::now()) {
             for op in &due.remove() {
@@ -56,7 +56,7 @@ async fn set_policy(caller: &mut RecordingClient, constants: &Constants) -> bool
         return false;
     };
     let policy = json!({
-        "retryWindowMs": crate::plants::retry_window_ms(constants.retry_window_ms),
+        "retryWindowMs": crate::bugs::retry_window_ms(constants.retry_window_ms),
         "failoverGraceMs": constants.failover_grace_ms,
         "waiterGraceMs": constants.waiter_grace_ms,
         "stateBytesMax": constants.state_bytes_max,

@@ -8,7 +8,7 @@ use super::connection::{HttpConnection, HttpRequest};
 use crate::http::CallFrom;
 use crate::network::HostNetwork;
 use crate::report::RarePath;
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_oracle::{History, Operation, ParsedAnswer, RecordedAnswer, RecordedCall, RecordedOutcome};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ pub(super) const ANSWER_WITHIN: Duration = Duration::from_millis(2_500);
 
 /// One client: one call at a time.
 pub(super) struct RecordingClient {
-    world: World,
+    sim: Simulation,
     number: u64,
     host: HostNetwork,
     token: Option<String>,
@@ -33,7 +33,7 @@ pub(super) struct RecordingClient {
 
 /// A call that is under way. It is recorded whatever its outcome is.
 struct OpenCall {
-    world: World,
+    sim: Simulation,
     history: History,
     call: Option<RecordedCall>,
 }
@@ -46,14 +46,14 @@ impl OpenCall {
     }
 
     fn write(&self, call: RecordedCall) {
-        let mut counts = self.world.counts();
+        let mut counts = self.sim.counts();
         counts.operations += 1;
         if let Some(answer) = call.answer() {
             counts.add_path(RarePath::LimitReached, u64::from(answer.code() == Some("over_limit")));
             counts.add_path(RarePath::HoldOver, u64::from(answer.status == 202));
         }
         drop(counts);
-        self.history.add(RecordedCall { ended_us: now_us(&self.world), ..call });
+        self.history.add(RecordedCall { ended_us: now_us(&self.sim), ..call });
     }
 }
 
@@ -66,20 +66,20 @@ impl Drop for OpenCall {
 }
 
 /// The world's time, which is the clock of every history.
-pub(super) fn now_us(world: &World) -> u64 {
-    u64::try_from(world.began().elapsed().as_micros()).unwrap_or(u64::MAX)
+pub(super) fn now_us(sim: &Simulation) -> u64 {
+    u64::try_from(sim.began().elapsed().as_micros()).unwrap_or(u64::MAX)
 }
 
 impl RecordingClient {
     /// A client of all current nodes. Clients begin at different ones.
-    pub(super) fn new(world: &World, number: u64, host: HostNetwork, history: &History) -> Self {
-        let names = world.names();
+    pub(super) fn new(sim: &Simulation, number: u64, host: HostNetwork, history: &History) -> Self {
+        let names = sim.names();
         let at = usize::try_from(number).unwrap_or(0) % names.len().max(1);
         Self {
-            world: world.clone(),
+            sim: sim.clone(),
             number,
             host,
-            token: access::token(world),
+            token: access::token(sim),
             history: history.clone(),
             connections: BTreeMap::new(),
             left_out_until_us: BTreeMap::new(),
@@ -92,12 +92,12 @@ impl RecordingClient {
             number: 0,
             client: self.number,
             node: self.at.get(1..).and_then(|number| number.parse().ok()).unwrap_or(0),
-            began_us: now_us(&self.world),
+            began_us: now_us(&self.sim),
             ended_us: 0,
             op: op.clone(),
             outcome: RecordedOutcome::Unknown("its client died".to_owned()),
         };
-        OpenCall { world: self.world.clone(), history: self.history.clone(), call: Some(call) }
+        OpenCall { sim: self.sim.clone(), history: self.history.clone(), call: Some(call) }
     }
 
     /// Asks the next node once, and closes the connection when there is no answer in time.
@@ -188,14 +188,14 @@ impl RecordingClient {
     }
 
     fn leave_out(&mut self) {
-        self.left_out_until_us.insert(self.at.clone(), now_us(&self.world) + LEFT_OUT_US);
+        self.left_out_until_us.insert(self.at.clone(), now_us(&self.sim) + LEFT_OUT_US);
         self.turn();
     }
 
     /// Goes on to the next node that isn't left out, or else the one that comes back first.
     pub(super) fn turn(&mut self) {
-        let now = now_us(&self.world);
-        let mut in_turn = self.world.names();
+        let now = now_us(&self.sim);
+        let mut in_turn = self.sim.names();
         let first = in_turn.iter().position(|name| *name > self.at).unwrap_or(0);
         in_turn.rotate_left(first);
         in_turn.sort_by_key(|name| {

@@ -6,7 +6,7 @@
 use super::access;
 use crate::http::{self, CallFrom};
 use crate::network::HostNetwork;
-use crate::world::World;
+use crate::simulation::Simulation;
 use ::http::Method;
 use kunci_client::{HeldLock, State};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -36,14 +36,14 @@ struct ServedTime {
 impl ServiceProbe {
     /// Begins the reads in the calling process. They end with the lock.
     pub(super) fn begin(
-        world: &World,
+        sim: &Simulation,
         host: &HostNetwork,
         endpoints: &[String],
         lock: &Arc<HeldLock>,
     ) -> Self {
         let witness = Self::default();
         kunci_process::spawn(witness.clone().ask(
-            world.clone(),
+            sim.clone(),
             host.clone(),
             endpoints.to_vec(),
             Arc::downgrade(lock),
@@ -56,12 +56,12 @@ impl ServiceProbe {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).at_loss.unwrap_or_default()
     }
 
-    async fn ask(self, world: World, host: HostNetwork, mut endpoints: Vec<String>, lock: Weak<HeldLock>) {
-        let token = access::token(&world);
+    async fn ask(self, sim: Simulation, host: HostNetwork, mut endpoints: Vec<String>, lock: Weak<HeldLock>) {
+        let token = access::token(&sim);
         let from = CallFrom { host: &host, token: token.as_deref() };
         for turn in 0_usize.. {
             // A program whose endpoints were all replaced by other machines isn't served (seed 676269493201).
-            let there = world.addresses();
+            let there = sim.addresses();
             endpoints.retain(|endpoint| there.contains(endpoint));
             let Some(address) = endpoints.get(turn % endpoints.len().max(1)) else { return };
             let Some(path) = lock.upgrade().map(|lock| lock.resource().to_string().replace('/', "%2F"))

@@ -65,8 +65,8 @@ impl Store {
 
 /// The comparison that every protected store makes.
 fn lets_in(token: u64, largest: u64) -> bool {
-    if crate::plants::is("store_refuses_equal_tokens") {
+    if crate::bugs::is("store_refuses_equal_tokens") {
         return token > largest;
     }
-    token >= largest || crate::plants::is("store_lets_old_tokens_in")
+    token >= largest || crate::bugs::is("store_lets_old_tokens_in")
 }

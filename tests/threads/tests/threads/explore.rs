@@ -15,12 +15,12 @@ const RUNS: u64 = 1_000;
 const STEPS_MAX: usize = 100_000;
 
 thread_local! {
-    static PLANTED: Cell<Option<&'static str>> = const { Cell::new(None) };
+    static INJECTED: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
 /// Asked by the code that `build.rs` has put into the product's files.
-pub(crate) fn is_planted(name: &str) -> bool {
-    PLANTED.get() == Some(name)
+pub(crate) fn is_injected(name: &str) -> bool {
+    INJECTED.get() == Some(name)
 }
 
 /// Fails if the scenario panics in any run, or if it or a task that it has caused never ends.
@@ -44,7 +44,7 @@ pub(crate) fn finds(race: &Race, words: &str, scenario: impl AsyncFn() + Copy + 
     let name = race.name;
     // A failed run leaves its state in the thread.
     let explored = std::thread::spawn(move || {
-        PLANTED.set(Some(name));
+        INJECTED.set(Some(name));
         holds(scenario);
     });
     let Err(failure) = explored.join() else {

@@ -9,7 +9,7 @@ pub(crate) struct Race {
     pub(crate) file: &'static str,
     /// The text before which the code is put. The file must have it once.
     pub(crate) before: &'static str,
-    /// `PLANTED` stands for whether the running test asks for this race.
+    /// `INJECTED` stands for whether the running test asks for this race.
     pub(crate) code: &'static str,
 }
 
@@ -30,21 +30,21 @@ pub(crate) const REGISTERED_LATE: Race = Race {
     name: "a call registers after it has submitted its acquire",
     file: "call.rs",
     before: "let stage = CallStage::Proposed(reply);",
-    code: "let answer = if PLANTED { self.pending_calls().register(attempt) } else { answer };",
+    code: "let answer = if INJECTED { self.pending_calls().register(attempt) } else { answer };",
 };
 
 pub(crate) const CALLS_ENDED_FIRST: Race = Race {
     name: "the calls are ended before the term is",
     file: "leadership.rs",
     before: "self.term.end(phase);",
-    code: "if PLANTED { self.machine.pending_calls.end_all(); return self.term.end(phase); }",
+    code: "if INJECTED { self.machine.pending_calls.end_all(); return self.term.end(phase); }",
 };
 
 pub(crate) const LISTENS_LATE: Race = Race {
     name: "a holder listens after it has let go of the table",
     file: "replica.rs",
     before: "// Registered while the table is locked",
-    code: "if PLANTED {
+    code: "if INJECTED {
         machine.holders.listen(machine.view(|state| state.table.proven(resource, proof))?, to);
         return Ok(());
     }",
@@ -54,7 +54,7 @@ pub(crate) const COUNTED_LATE: Race = Race {
     name: "an entry is counted after the phase was read",
     file: "term.rs",
     before: "self.in_flight.send_modify(|entries| *entries += 1);",
-    code: "if PLANTED && self.phase() == LeaderPhase::Serving {
+    code: "if INJECTED && self.phase() == LeaderPhase::Serving {
         let stamped = *self.state.borrow();
         self.in_flight.send_modify(|entries| *entries += 1);
         return Some((InFlight { term: Arc::clone(self), stamped }, self.now()?));
@@ -65,14 +65,14 @@ pub(crate) const WAKE_UP_NOT_KEPT: Race = Race {
     name: "a command wakes the batcher only if that waits already",
     file: "fair_queue.rs",
     before: "waiting.add(source, item);",
-    code: "if PLANTED { waiting.add(source, item); drop(waiting); self.more.notify_waiters(); return Ok(()); }",
+    code: "if INJECTED { waiting.add(source, item); drop(waiting); self.more.notify_waiters(); return Ok(()); }",
 };
 
 pub(crate) const SETTLED_ASKED_LATE: Race = Race {
     name: "the batcher looks at the state before it asks whether changes are in flight",
     file: "batcher.rs",
     before: "// Asked first, so that the state has all earlier changes",
-    code: "if PLANTED && let Some(answers) = UnchangedAnswers::of(&proposals, &self.machine, &self.leadership.term) {
+    code: "if INJECTED && let Some(answers) = UnchangedAnswers::of(&proposals, &self.machine, &self.leadership.term) {
         crate::scheduled::switch();
         if Arc::strong_count(&self.changing) == 1 && !answers.is_time_due() {
             self.read(proposals, answers, permit);
@@ -85,19 +85,19 @@ pub(crate) const CHANGE_MARKED_LATE: Race = Race {
     name: "a watch marks the newest revision as seen after it has looked at the ring",
     file: "events.rs",
     before: "match next {",
-    code: "if PLANTED { self.newest.mark_unchanged(); }",
+    code: "if INJECTED { self.newest.mark_unchanged(); }",
 };
 
 pub(crate) const WRITER_SLEEPS_LATE: Race = Race {
     name: "the writer lets go of the empty queue before it sleeps",
     file: "queue.rs",
     before: "waiting = self.changed.wait_timeout(waiting, within)",
-    code: "if PLANTED { drop(waiting); waiting = self.waiting(); }",
+    code: "if INJECTED { drop(waiting); waiting = self.waiting(); }",
 };
 
 pub(crate) const GAP_TAKEN_LATE: Race = Race {
     name: "the writer lets go of the empty queue before it takes the gap",
     file: "queue.rs",
     before: "let missing = std::mem::take(&mut waiting.missing);\n        match",
-    code: "if PLANTED { drop(waiting); waiting = self.waiting(); }",
+    code: "if INJECTED { drop(waiting); waiting = self.waiting(); }",
 };

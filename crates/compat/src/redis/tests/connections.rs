@@ -16,7 +16,7 @@ async fn settle() {
 #[tokio::test(start_paused = true)]
 async fn a_stranger_can_only_greet_and_not_for_long() {
     let node = FakeNode::default();
-    node.world().required_token = Some("right");
+    node.fixture().required_token = Some("right");
     let (mut client, began) = (node.connect(), now());
     for command in ["PING", "GET k", "SCRIPT LOAD return", "INFO", "HELLO 3", "SUBSCRIBE c"] {
         assert_eq!(client.ask(command).await, "-NOAUTH Authentication required.", "{command}");
@@ -35,7 +35,7 @@ async fn a_stranger_can_only_greet_and_not_for_long() {
 #[tokio::test(start_paused = true)]
 async fn a_token_admits_until_reset_and_five_wrong_ones_end_the_connection() {
     let node = FakeNode::default();
-    node.world().required_token = Some("right");
+    node.fixture().required_token = Some("right");
     let mut client = node.connect();
     assert!(
         client.ask("HELLO 3 AUTH default right").await.starts_with("%7 server redis version 7.0.0 proto :3")
@@ -135,7 +135,7 @@ async fn a_subscriber_gets_every_message_or_is_cut_off() {
         );
     }
     assert_eq!(old.ask("UNSUBSCRIBE; PUBLISH c 1; PING").await, "*3 unsubscribe c :0; :0; +PONG");
-    node.world().watches.clear();
+    node.fixture().watches.clear();
     assert_eq!((new.answer().await, new.answer().await), (">3 message c 1".into(), "closed".into()));
 }
 
@@ -158,7 +158,7 @@ async fn a_node_that_stops_ends_idle_and_waiting_connections() {
     let (mut idle, mut waiter, began) = (node.connect(), node.connect(), now());
     waiter.send("BLPOP signal 0").await;
     settle().await;
-    node.world().stop.cancel();
+    node.fixture().stop.cancel();
     assert_eq!([idle.answer().await, waiter.answer().await], ["closed"; 2]);
     assert!(since(began) < Duration::from_secs(1));
 }

@@ -31,9 +31,9 @@ async fn a_stale_guess_costs_a_round_and_changes_no_answer() {
     let node = FakeNode::default();
     let mut client = node.connect();
     client.ask("SET was a; SET moved a").await;
-    let before = node.world().keys.clone();
+    let before = node.fixture().keys.clone();
     client.ask("DEL was; SET is a; SET moved b").await;
-    node.world().stale = Some(before);
+    node.fixture().stale = Some(before);
     node.asked();
     assert_eq!((client.ask("SET is b NX").await, node.asked()), ("$-1".into(), "write".into()));
     assert_eq!((client.ask("GET was").await, node.asked()), ("$-1".into(), "read".into()));
@@ -47,9 +47,9 @@ async fn a_remaining_time_is_read_and_never_guessed() {
     let node = FakeNode::default();
     let mut client = node.connect();
     client.ask("SET k a PX 900").await;
-    let before = node.world().keys.clone();
-    node.world().stale = Some(before);
-    node.world().keys.get_mut("k").unwrap().remaining_ms = Some(100);
+    let before = node.fixture().keys.clone();
+    node.fixture().stale = Some(before);
+    node.fixture().keys.get_mut("k").unwrap().remaining_ms = Some(100);
     client.eval("return redis.call('pexpire', KEYS[1], redis.call('pttl', KEYS[1]) + 5)", "1 k").await;
     assert_eq!(client.ask("PTTL k").await, ":105");
 }
@@ -59,7 +59,7 @@ async fn a_refusal_quotes_nothing_that_was_guessed() {
     let node = FakeNode::default();
     let mut client = node.connect();
     client.ask("SET secret hunter2").await;
-    node.world().meddler =
+    node.fixture().meddler =
         Some(Box::new(|asked, _| Some(Problem::new(Code::Forbidden, format!("{asked:?}")))));
     for command in ["'get', value", "'set', value, 1"] {
         let script =
@@ -85,7 +85,7 @@ async fn a_pipeline_shares_transactions_until_a_name_is_written_again() {
 async fn a_refusal_in_a_pipeline_is_only_that_commands() {
     let node = FakeNode::default();
     let forbidden = Problem::new(Code::Forbidden, "not b");
-    node.world().meddler = Some(Box::new(move |asked, _| puts(asked, "b").then(|| forbidden.clone())));
+    node.fixture().meddler = Some(Box::new(move |asked, _| puts(asked, "b").then(|| forbidden.clone())));
     let answers = node.connect().ask("SET a 1 NX; SET b 1 NX; SET c 1 NX").await;
     assert_eq!(answers, "+OK; -NOPERM kunci: not b; see docs/redis.md; +OK");
 }
@@ -108,13 +108,13 @@ async fn a_blocked_name_looks_held_for_as_long_as_it_is_blocked() {
     let mut client = node.connect();
     let delay =
         Problem { resource: Some("k".into()), remaining_ms: Some(700), ..Problem::new(Code::LockDelay, "") };
-    node.world().meddler = Some(Box::new(move |asked, _| puts(asked, "k").then(|| delay.clone())));
+    node.fixture().meddler = Some(Box::new(move |asked, _| puts(asked, "k").then(|| delay.clone())));
     assert_eq!((client.ask("SET k a NX").await, node.asked()), ("$-1".into(), "write".into()));
     let take = "if redis.call('exists', KEYS[1], KEYS[2]) == 0 then redis.call('set', KEYS[1], 1) \
                 redis.call('hincrby', KEYS[2], 'me', 1) return nil end return redis.call('pttl', KEYS[2])";
     assert_eq!(client.eval(take, "2 other k").await, ":700");
     assert!(client.ask("SET k a").await.starts_with("-ERR kunci: k can't be taken now (lock_delay)"));
-    assert!(node.world().keys.is_empty());
+    assert!(node.fixture().keys.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -122,10 +122,10 @@ async fn a_lease_is_seen_by_every_kind_of_client_and_written_by_none() {
     let node = FakeNode::default();
     let mut client = node.connect();
     client.ask("SET k kunci:native").await;
-    node.world().keys.get_mut("k").unwrap().of = ViewOf::Lease;
+    node.fixture().keys.get_mut("k").unwrap().of = ViewOf::Lease;
     assert_eq!(client.ask("GET k; HEXISTS k me; KUNCI.TOKEN k kunci:native").await, "kunci:native; :0; $-1");
     let held = Problem { resource: Some("k".into()), ..Problem::new(Code::Held, "") };
-    node.world().meddler = Some(Box::new(move |asked, _| {
+    node.fixture().meddler = Some(Box::new(move |asked, _| {
         asked.then.iter().any(|operation| !matches!(operation, KeyOperation::Range(_))).then(|| held.clone())
     }));
     for write in ["DEL k", "SET k a", "PEXPIRE k 1", "HINCRBY k me 1"] {
@@ -137,9 +137,9 @@ async fn a_lease_is_seen_by_every_kind_of_client_and_written_by_none() {
 async fn an_unknown_outcome_closes_the_connection_and_nothing_proposed_is_loading() {
     let node = FakeNode::default();
     let mut client = node.connect();
-    node.world().meddler = Some(Box::new(|_, _| Some(Problem::new(Code::NoLeader, "no leader"))));
+    node.fixture().meddler = Some(Box::new(|_, _| Some(Problem::new(Code::NoLeader, "no leader"))));
     assert_eq!(client.ask("SET k a NX").await, "-LOADING kunci: no leader");
-    node.world().meddler = Some(Box::new(|_, _| Some(Problem::new(Code::OutcomeUnknown, ""))));
+    node.fixture().meddler = Some(Box::new(|_, _| Some(Problem::new(Code::OutcomeUnknown, ""))));
     assert!(client.ask("GET k").await.starts_with("-LOADING"));
     assert_eq!(client.ask("SELECT 0; SET k a NX; PING").await, "+OK; closed; closed");
 }
@@ -150,7 +150,7 @@ async fn a_command_that_always_loses_gives_up() {
     let mut client = node.connect();
     client.ask("SET k a").await;
     node.asked();
-    node.world().meddler = Some(Box::new(|_, keys| {
+    node.fixture().meddler = Some(Box::new(|_, keys| {
         let changed = &mut keys.get_mut("k").unwrap().changed;
         *changed = Revision::new(changed.get() + 1).unwrap();
         None
@@ -168,7 +168,7 @@ async fn as_many_keys_as_a_transaction_holds_are_decided_even_on_a_stale_guess()
     let most = NAMES_MAX / 2;
     let too_many = client.eval(take, &format!("{} {}", most + 1, keys(most + 1))).await;
     assert!(too_many.starts_with("-ERR kunci: too many keys"), "{too_many}");
-    node.world().stale = Some(Default::default());
+    node.fixture().stale = Some(Default::default());
     client.ask("SET k7 a").await;
     assert_eq!(client.eval(take, &format!("{most} {}", keys(most))).await, format!(":{}", most - 1));
     assert!(

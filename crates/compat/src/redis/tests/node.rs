@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 type Meddler = Box<dyn FnMut(&Transaction, &mut BTreeMap<ResourceName, KeyView>) -> Option<Problem> + Send>;
 
 #[derive(Default)]
-pub(crate) struct World {
+pub(crate) struct Fixture {
     pub(crate) keys: BTreeMap<ResourceName, KeyView>,
     /// What guesses come from, when not from `keys`.
     pub(crate) stale: Option<BTreeMap<ResourceName, KeyView>>,
@@ -35,25 +35,25 @@ pub(crate) struct World {
 
 #[derive(Clone, Default)]
 pub(crate) struct FakeNode {
-    world: Arc<Mutex<World>>,
+    fixture: Arc<Mutex<Fixture>>,
     token: Option<String>,
     door: Arc<OnceLock<RedisDoor>>,
 }
 
 impl FakeNode {
-    pub(crate) fn world(&self) -> MutexGuard<'_, World> {
-        self.world.lock().unwrap()
+    pub(crate) fn fixture(&self) -> MutexGuard<'_, Fixture> {
+        self.fixture.lock().unwrap()
     }
 
     /// `read` or `write` for each request since the last call.
     pub(crate) fn asked(&self) -> String {
-        std::mem::take(&mut self.world().asked).join(" ")
+        std::mem::take(&mut self.fixture().asked).join(" ")
     }
 
     pub(crate) fn connect(&self) -> Talker {
         let (near, far) = tokio::io::duplex(64 << 10);
         let door = self.door.get_or_init(|| RedisDoor::new(Arc::new(self.clone()), RedisSettings::default()));
-        let (door, stop) = (door.clone(), self.world().stop.clone());
+        let (door, stop) = (door.clone(), self.fixture().stop.clone());
         drop(kunci_process::spawn(
             async move { door.serve(Box::new(far), DoorClient::default(), stop).await },
         ));
@@ -61,12 +61,13 @@ impl FakeNode {
     }
 
     fn admit(&self) -> DoorResult<()> {
-        let is_proven = self.world().required_token.is_none_or(|token| self.token.as_deref() == Some(token));
+        let is_proven =
+            self.fixture().required_token.is_none_or(|token| self.token.as_deref() == Some(token));
         is_proven.then_some(()).ok_or_else(|| Problem::new(Code::Unauthenticated, "no caller").into())
     }
 }
 
-impl World {
+impl Fixture {
     fn transact(&mut self, transaction: &Transaction) -> DoorResult<TransactionOutcome> {
         let Transaction { compares, then, otherwise, .. } = transaction;
         assert!(compares.len() + then.len() + otherwise.len() <= TRANSACTION_SIZE_MAX);
@@ -142,19 +143,19 @@ impl Keys for FakeNode {
             // Other connections run while a request is on its way.
             kunci_process::sleep(Duration::from_micros(1)).await;
             self.admit()?;
-            let reply = KeyReply::Transacted(self.world().transact(&transaction)?);
+            let reply = KeyReply::Transacted(self.fixture().transact(&transaction)?);
             Ok(KeyAnswer { reply, revision: Revision::ZERO })
         })
     }
 
     fn guess(&self, name: &ResourceName) -> Option<KeyView> {
-        let world = self.world();
-        world.stale.as_ref().unwrap_or(&world.keys).get(name).cloned()
+        let fixture = self.fixture();
+        fixture.stale.as_ref().unwrap_or(&fixture.keys).get(name).cloned()
     }
 
     fn watch(&self, keys: KeySelection, _: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
         let (sender, mut receiver) = mpsc::unbounded_channel();
-        self.world().watches.push((keys, sender));
+        self.fixture().watches.push((keys, sender));
         let events = futures::stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok).boxed();
         std::future::ready(Ok(KeyWatch {
             revision: Revision::ZERO,

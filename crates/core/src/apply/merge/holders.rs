@@ -3,7 +3,6 @@
 //! Two holders are compared by what they show to a fence: the fence epoch of a lease, and the token of a key or a delay.
 
 use super::TimeShift;
-use crate::books::OutcomeKey;
 use crate::effects::Effects;
 use crate::event::ResourceChange;
 use crate::grant::LeaseEnding;
@@ -11,6 +10,7 @@ use crate::holding::{GrantDelivery, Holding, HoldingKind, Lease, Occupants};
 use crate::key::change::KeyEnding;
 use crate::key::record::{KeyEnd, KeyRecord};
 use crate::outcome::{OutcomeRecord, RequestEnd, hash_of_lease};
+use crate::store::OutcomeKey;
 use crate::table::LockTable;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -41,7 +41,7 @@ impl LockTable {
     pub(super) fn merge_holding(&mut self, effects: &mut Effects, theirs: &Holding, shift: TimeShift) {
         let (terms, Some(until)) = (&theirs.terms, shift.end(theirs.until)) else { return };
         terms.locks.resources().iter().for_each(|resource| self.catch_up_resource(effects, resource));
-        let own = self.books.holding(terms.locks.first(), theirs.token).cloned();
+        let own = self.store.holding(terms.locks.first(), theirs.token).cloned();
         let Some(lease) = theirs.lease() else {
             // A delay ends no lease.
             if own.is_none() && self.rivals(&terms.locks, None).is_empty() {
@@ -71,23 +71,23 @@ impl LockTable {
     /// Takes in a lease that isn't current here, or ends it.
     fn merge_lease(&mut self, effects: &mut Effects, theirs: &Holding) {
         let (Holding { terms, token, .. }, fence_epoch) = (theirs, theirs.current().fence_epoch);
-        let end = self.books.outcomes(OutcomeKey::Token(*token)).max_by_key(OutcomeRecord::recency);
+        let end = self.store.outcomes(OutcomeKey::Token(*token)).max_by_key(OutcomeRecord::recency);
         let end = end.map(|outcome| outcome.end);
         // Only an expiry here can be a mistake: the holder has gone on renewing at the other side. And a client that waits here
         // has never heard of its grant there.
         if end.is_some_and(|end| !matches!(end, RequestEnd::Lease { how: LeaseEnd::Expired, .. }))
-            || self.books.waiter(&terms.request).is_some()
+            || self.store.waiter(&terms.request).is_some()
         {
             return;
         }
         let mut rivals = self.rivals(&terms.locks, Some(fence_epoch));
         // A request that was retried at both sides keeps one lease.
         rivals
-            .extend(self.books.lease_of(&terms.request).map(|own| (own.token, Rival::Holding(own.clone()))));
+            .extend(self.store.lease_of(&terms.request).map(|own| (own.token, Rival::Holding(own.clone()))));
         let stays = rivals.iter().all(|(other, rival)| other == token || rival.shown() < fence_epoch);
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         let stays =
-            stays != (crate::planted::is(crate::planted::Bug::SmallerTokenStays) && !rivals.is_empty());
+            stays != (crate::injected::is(crate::injected::Bug::SmallerTokenStays) && !rivals.is_empty());
         if !stays {
             if end.is_none() {
                 self.note_forced(effects, theirs);
@@ -96,8 +96,8 @@ impl LockTable {
         }
         let freed = self.force_rivals(effects, rivals);
         // The lease's own lock-delay, if it expired here.
-        if self.books.holding(terms.locks.first(), *token).is_some() {
-            self.books.set_holding(&terms.locks, *token, None);
+        if self.store.holding(terms.locks.first(), *token).is_some() {
+            self.store.set_holding(&terms.locks, *token, None);
         }
         let change = ResourceChange::Granted { token: *token, fence_epoch, ttl_ms: terms.ttl.as_ms() };
         self.add_events(effects, terms, &change, None);
@@ -112,12 +112,12 @@ impl LockTable {
         self.catch_up_resource(effects, &theirs.name);
         let end = match theirs.end {
             KeyEnd::Time(countdown) => shift.countdown(countdown).map(KeyEnd::Time),
-            KeyEnd::Session(id) => self.books.session(id).map(|_| theirs.end),
+            KeyEnd::Session(id) => self.store.session(id).map(|_| theirs.end),
             KeyEnd::Never => Some(KeyEnd::Never),
         };
         let Some(end) = end else { return };
         let locks = LockSet::from(theirs.name.clone());
-        let before = self.books.key(&theirs.name).filter(|own| own.token == theirs.token).cloned();
+        let before = self.store.key(&theirs.name).filter(|own| own.token == theirs.token).cloned();
         let rivals = if before.is_some() { Rivals::new() } else { self.rivals(&locks, None) };
         if before.as_ref().is_some_and(|own| own.changed >= theirs.changed)
             || rivals.values().any(|rival| rival.shown() > theirs.token)
@@ -136,7 +136,7 @@ impl LockTable {
     /// What occupies `locks`, unless a holder with this fence epoch can join it. A delay has no fence epoch.
     fn rivals(&self, locks: &LockSet, fence_epoch: Option<FencingToken>) -> Rivals {
         let mut rivals = Rivals::new();
-        for occupants in locks.resources().iter().filter_map(|resource| self.books.occupants(resource)) {
+        for occupants in locks.resources().iter().filter_map(|resource| self.store.occupants(resource)) {
             match occupants {
                 Occupants::Key(key) => drop(rivals.insert(key.token, Rival::Key(key.clone()))),
                 Occupants::Leases(holdings) => {
@@ -164,8 +164,8 @@ impl LockTable {
                 if own.lease().is_some() {
                     self.end_lease(effects, &own, LeaseEnding::Forced(&reason));
                 }
-                if self.books.holding(own.terms.locks.first(), token).is_some() {
-                    self.books.set_holding(&own.terms.locks, token, None);
+                if self.store.holding(own.terms.locks.first(), token).is_some() {
+                    self.store.set_holding(&own.terms.locks, token, None);
                 }
                 own.terms.locks.clone()
             }
@@ -180,20 +180,20 @@ impl LockTable {
         self.add_events(effects, terms, &change, None);
         let end =
             RequestEnd::Lease { how: LeaseEnd::Forced, token: *token, lease: hash_of_lease(terms.lease_id) };
-        self.books.push_outcome(OutcomeRecord::of(terms, self.now(), end));
+        self.store.push_outcome(OutcomeRecord::of(terms, self.now(), end));
     }
 
     /// Adds a holding that may be older than all that it joins. The books take the holdings of a resource oldest first.
     fn insert_holding(&mut self, holding: &Holding) {
         let newer = self.holdings_after(holding.terms.locks.first(), holding.token);
-        newer.iter().for_each(|own| self.books.set_holding(&own.terms.locks, own.token, None));
+        newer.iter().for_each(|own| self.store.set_holding(&own.terms.locks, own.token, None));
         self.put_holding(holding);
         newer.iter().for_each(|own| self.put_holding(own));
     }
 
     /// All holdings of a resource if the oldest is newer than `token`; otherwise none.
     fn holdings_after(&self, resource: &ResourceName, token: FencingToken) -> Vec<Holding> {
-        let holdings = self.books.holdings(resource).filter(|holdings| holdings.oldest().token > token);
+        let holdings = self.store.holdings(resource).filter(|holdings| holdings.oldest().token > token);
         holdings.map(|holdings| holdings.iter().cloned().collect()).unwrap_or_default()
     }
 }

@@ -93,7 +93,7 @@ pub(crate) async fn tend(quorum: Arc<Quorum>) {
     loop {
         tokio::select! {
             biased;
-            () = parts.duties.stopped.cancelled() => return,
+            () = parts.tasks.stopped.cancelled() => return,
             _ = every.tick() => {}
         }
         preference.follow(&*quorum).await;

@@ -110,10 +110,10 @@ impl Log {
     /// Adds a record. It reaches the disk with the next [`Self::sync`], or when its file is full.
     pub(super) fn write(&mut self, record: Record) -> io::Result<()> {
         self.content.check(&record)?;
-        #[cfg(kunci_plants)]
+        #[cfg(kunci_inject)]
         // The first one is kept: a node that was started before and has none doesn't start again.
         if let (Record::Vote(vote), Some(saved)) = (&record, &mut self.content.ends.vote)
-            && crate::planted::is(crate::planted::Bug::VoteForgotten)
+            && crate::injected::is(crate::injected::Bug::VoteForgotten)
         {
             *saved = *vote;
             return Ok(());

@@ -1,5 +1,5 @@
 //! The content of log records, for the simulator, which reads the disks of its nodes. Only in its build (`--cfg
-//! kunci_plants`).
+//! kunci_inject`).
 //!
 //! Owns: reading the few fields that a check needs. Never: opens or changes a log.
 

@@ -20,8 +20,8 @@
 
 use super::record::{Record, is_short_entry, may_be_record};
 use super::synced_mark::{SyncedEnd, SyncedMark};
-#[cfg(kunci_plants)]
-use crate::planted;
+#[cfg(kunci_inject)]
+use crate::injected;
 use crate::storage::data_folder::{FolderError, doing, sync_folder};
 use kunci_process::files::{Access, Files};
 use std::io;
@@ -198,8 +198,8 @@ impl LogScan {
         if let Some(LogFile { path, start }) = log_files(disk, folder)?.pop() {
             let file = disk.open(&path, Access::Append).map_err(doing("open log file", &path))?;
             let synced = self.synced.map_or(start, |synced| synced.position.max(start));
-            #[cfg(kunci_plants)]
-            let synced = if planted::is(planted::Bug::PageCacheTrusted) { self.end } else { synced };
+            #[cfg(kunci_inject)]
+            let synced = if injected::is(injected::Bug::PageCacheTrusted) { self.end } else { synced };
             if synced < self.end {
                 let bytes = disk.read(&path).map_err(doing("read log file", &path))?;
                 let offset = synced - start;
@@ -247,7 +247,7 @@ pub(super) fn look_at(bytes: &[u8], synced: Option<usize>) -> FileScan {
         }
         match record_bytes(&bytes[at..]) {
             Ok(length) => (at, records) = (at + length, records + 1),
-            Err(_) => break judge(bytes, at, synced),
+            Err(_) => break classify_end(bytes, at, synced),
         }
     };
     FileScan { records, whole_bytes: at as u64, file_bytes: bytes.len() as u64, end }
@@ -259,7 +259,7 @@ fn record_bytes(bytes: &[u8]) -> io::Result<usize> {
 }
 
 /// Why there is no whole record at byte `at` of a file.
-fn judge(file: &[u8], at: usize, synced: Option<usize>) -> FileEnd {
+fn classify_end(file: &[u8], at: usize, synced: Option<usize>) -> FileEnd {
     let tail = &file[at..];
     if is_zeros(tail) {
         let is_padding = at > 0 && (at as u64).next_multiple_of(BLOCK_BYTES) == file.len() as u64;

@@ -28,11 +28,11 @@ async fn modes_transfers_and_closures_are_recorded_and_found() {
     let folder = tempfile::tempdir().unwrap();
     let audit = Audit::start(settings(folder.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
-    let (mut world, pool) = (World::new(), name("db/pool"));
+    let (mut fixture, pool) = (Fixture::new(), name("db/pool"));
     let permits = LockSet::one(pool.clone(), LockMode::Permits(Permits::new(2, 10).unwrap()));
     let close_for = Some(CloseFor::from_ms(5));
     let (id, reason) = (ClosureId::from_log("c"), Reason::from_log("why"));
-    audit.applied(world.apply(vec![
+    audit.applied(fixture.apply(vec![
         try_for(permits.clone(), 1),
         try_for(permits, 2),
         try_for(LockSet::several(vec![name("a"), pool.clone()]).unwrap(), 3),
@@ -42,7 +42,7 @@ async fn modes_transfers_and_closures_are_recorded_and_found() {
         Command::Release(Release { resource: pool.clone(), proof: Proof::LeaseId(lease(1)), close_for }),
         Command::Open(OpenResources::Resource(pool)),
     ]));
-    audit.applied(world.apply(Vec::new()));
+    audit.applied(fixture.apply(Vec::new()));
     stop(audit).await;
 
     let search = |resource: Option<&str>, prefix: Option<&str>| {

@@ -7,12 +7,12 @@ use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub(crate) struct PlayerCommand {
+pub(crate) struct DriverCommand {
     pub(crate) verb: String,
     fields: BTreeMap<String, String>,
 }
 
-impl PlayerCommand {
+impl DriverCommand {
     pub(crate) fn read(line: &str) -> anyhow::Result<Self> {
         let mut words = line.split(' ');
         let verb = words.next().unwrap_or_default().to_owned();

@@ -2,7 +2,7 @@
 //!
 //! Owns: the library's call for each command. Never: uses more than the public interface and the clock.
 
-use crate::command::PlayerCommand;
+use crate::command::DriverCommand;
 use crate::words;
 use anyhow::{Context, bail};
 use kunci_client::unstable::MovableClock;
@@ -21,7 +21,7 @@ enum TaskEnd {
     Word(&'static str),
 }
 
-pub(crate) struct PlayerLocks {
+pub(crate) struct DriverLocks {
     client: Client,
     clock: MovableClock,
     held: BTreeMap<String, HeldLock>,
@@ -32,8 +32,8 @@ pub(crate) struct PlayerLocks {
     elections: BTreeMap<String, Weak<()>>,
 }
 
-impl PlayerLocks {
-    pub(crate) async fn connect(command: &PlayerCommand) -> anyhow::Result<Self> {
+impl DriverLocks {
+    pub(crate) async fn connect(command: &DriverCommand) -> anyhow::Result<Self> {
         let clock = MovableClock::default();
         let mut builder = Client::builder().owner(command.text("owner")?).clock(clock.clone());
         if let Some(file) = command.optional("ca") {
@@ -51,7 +51,7 @@ impl PlayerLocks {
         Ok(Self { client, clock, held, transferred, tasks, elections })
     }
 
-    pub(crate) async fn answer(&mut self, command: &PlayerCommand) -> anyhow::Result<String> {
+    pub(crate) async fn answer(&mut self, command: &DriverCommand) -> anyhow::Result<String> {
         let first_of_all = command.optional("keys").and_then(|keys| keys.split(',').next());
         let key = command.optional("key").or(first_of_all).unwrap_or_default();
         let word = match command.verb.as_str() {
@@ -103,7 +103,7 @@ impl PlayerLocks {
         Ok(word.to_owned())
     }
 
-    fn request(&self, command: &PlayerCommand) -> anyhow::Result<LockRequest> {
+    fn request(&self, command: &DriverCommand) -> anyhow::Result<LockRequest> {
         let mut request = match command.optional("keys") {
             Some(keys) => self.client.locks(keys.split(',')),
             None => self.client.lock(command.text("key")?),
@@ -122,7 +122,7 @@ impl PlayerLocks {
         command.set_time("wait", request, LockRequest::wait)
     }
 
-    async fn transfer(&mut self, key: &str, command: &PlayerCommand) -> anyhow::Result<String> {
+    async fn transfer(&mut self, key: &str, command: &DriverCommand) -> anyhow::Result<String> {
         let to = command.set_time("ttl", NextHolder::new(command.text("to")?), NextHolder::ttl)?;
         let lock = self.take(key)?;
         self.transferred.insert(key.to_owned(), lock.states());
@@ -132,7 +132,7 @@ impl PlayerLocks {
         Ok(format!("transferred lease={lease} grant_token={grant_token} token={token} ttl={ttl}"))
     }
 
-    async fn adopt(&self, key: &str, command: &PlayerCommand) -> anyhow::Result<HeldLock> {
+    async fn adopt(&self, key: &str, command: &DriverCommand) -> anyhow::Result<HeldLock> {
         let number = |name| anyhow::Ok(command.text(name)?.parse::<u64>()?);
         let sent = json!({
             "resources": [key],
@@ -158,7 +158,7 @@ impl PlayerLocks {
         self.held.get(key).context("no such lock")
     }
 
-    fn begin(&mut self, key: &str, command: &PlayerCommand) -> anyhow::Result<()> {
+    fn begin(&mut self, key: &str, command: &DriverCommand) -> anyhow::Result<()> {
         let request = self.request(command)?;
         let task = match command.verb.as_str() {
             "begin" => spawn_local(async { request.acquire().await.map(TaskEnd::Held) }),
@@ -187,7 +187,7 @@ impl PlayerLocks {
         Ok(())
     }
 
-    async fn crowd(&self, command: &PlayerCommand) -> anyhow::Result<String> {
+    async fn crowd(&self, command: &DriverCommand) -> anyhow::Result<String> {
         let (note, notes) = mpsc::channel();
         let mut tasks = JoinSet::new();
         for _ in 0..command.text("count")?.parse::<usize>()? {

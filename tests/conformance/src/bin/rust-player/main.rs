@@ -9,8 +9,8 @@ mod soak;
 mod words;
 
 use anyhow::Context;
-use command::PlayerCommand;
-use locks::PlayerLocks;
+use command::DriverCommand;
+use locks::DriverLocks;
 use tokio::sync::mpsc;
 use tokio::task::LocalSet;
 
@@ -27,10 +27,10 @@ async fn main() -> anyhow::Result<()> {
 async fn answer_all(mut input: mpsc::UnboundedReceiver<String>) -> anyhow::Result<()> {
     let mut locks = None;
     while let Some(line) = input.recv().await {
-        let command = PlayerCommand::read(&line)?;
+        let command = DriverCommand::read(&line)?;
         let answer = match command.verb.as_str() {
             "soak" => soak::run(&command).await.map(|()| "done".to_owned()),
-            "connect" => PlayerLocks::connect(&command).await.map(|connected| {
+            "connect" => DriverLocks::connect(&command).await.map(|connected| {
                 locks = Some(connected);
                 "connected".to_owned()
             }),

@@ -2,7 +2,7 @@
 //!
 //! Owns: their loop, and the times at which each believed in its lock. Never: compares them.
 
-use crate::command::PlayerCommand;
+use crate::command::DriverCommand;
 use kunci_client::{Client, HeldLock, State};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-pub(crate) async fn run(command: &PlayerCommand) -> anyhow::Result<()> {
+pub(crate) async fn run(command: &DriverCommand) -> anyhow::Result<()> {
     let (end, keys) = (Instant::now() + command.time("time")?, command.text("keys")?.parse()?);
     let mut seeds = StdRng::seed_from_u64(command.text("seed")?.parse()?);
     let mut clients = JoinSet::new();

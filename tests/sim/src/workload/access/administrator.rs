@@ -5,9 +5,9 @@
 
 use super::{AccessHistory, CALLERS, LEASES_MAX, LIMITED, OTHERS, SHARED, token_of};
 use crate::randomness::Seeded;
+use crate::simulation::Simulation;
 use crate::workload::finish::Finish;
 use crate::workload::recording_client::now_us;
-use crate::world::World;
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
 use kunci_core::reply::{ChangeAccessReply, Reply};
 use kunci_oracle::{PrefixRight, RulesChange, TokenRights};
@@ -22,7 +22,7 @@ use tokio::time::sleep;
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 pub(super) struct Administrator {
-    world: World,
+    sim: Simulation,
     history: AccessHistory,
     random: Seeded,
     /// The rules in force, and the revision of the change that made them.
@@ -32,10 +32,10 @@ pub(super) struct Administrator {
 
 impl Administrator {
     /// Makes all callers with their rights, and requires access.
-    pub(super) async fn begin(world: &World, history: &AccessHistory) -> Self {
-        let random = world.random("administrator");
+    pub(super) async fn begin(sim: &Simulation, history: &AccessHistory) -> Self {
+        let random = sim.random("administrator");
         let (rules, revision) = (TokenRights::new(), Revision::ZERO);
-        let mut this = Self { world: world.clone(), history: history.clone(), random, rules, revision };
+        let mut this = Self { sim: sim.clone(), history: history.clone(), random, rules, revision };
         let limits = CallerLimits { leases_max: Some(LEASES_MAX), ..CallerLimits::default() };
         let mut changes = Vec::from(with_token(OTHERS, "admin", CallerLimits::default()));
         changes.extend(with_token(LIMITED, "admin", limits));
@@ -89,26 +89,26 @@ impl Administrator {
 
     /// Makes a change, and records the rules that are in force from then on.
     async fn change(&mut self, changes: Vec<AccessChange>, rules: TokenRights) {
-        let began_us = now_us(&self.world);
-        self.world.trace().tell("administrator", || format!("changes the rules to {rules:?}"));
+        let began_us = now_us(&self.sim);
+        self.sim.trace().tell("administrator", || format!("changes the rules to {rules:?}"));
         // It names the revision that it replaces, so that a late repetition changes nothing.
         let change = ChangeAccess { replaces: Some(self.revision), changes };
         self.revision = loop {
             let command = Command::ChangeAccess(change.clone());
-            let asked = self.world.ask_leader(|replica| async move { replica.propose(command).await });
+            let asked = self.sim.ask_leader(|replica| async move { replica.propose(command).await });
             match asked.await.map(|answered| answered.value) {
                 Some(Reply::ChangeAccess(ChangeAccessReply::Changed { access_revision })) => {
                     break access_revision;
                 }
                 Some(refused) => {
-                    self.world.broken("simulator", || format!("access can't be changed: {refused:?}"));
+                    self.sim.broken("simulator", || format!("access can't be changed: {refused:?}"));
                     return;
                 }
                 None => sleep(AGAIN_AFTER).await,
             }
         };
-        let (ended_us, revision) = (now_us(&self.world), self.revision.get());
-        self.world.trace().tell("administrator", || format!("changed the rules, revision {revision}"));
+        let (ended_us, revision) = (now_us(&self.sim), self.revision.get());
+        self.sim.trace().tell("administrator", || format!("changed the rules, revision {revision}"));
         self.rules.clone_from(&rules);
         self.history.lock().changes.push(RulesChange { began_us, ended_us, revision, rules });
     }

@@ -23,7 +23,7 @@ struct CallerWork {
 
 /// Sends calls until the load finishes.
 pub(super) async fn work(sender: Sender, finish: Finish) {
-    let random = sender.world.random(&format!("caller {}", sender.name));
+    let random = sender.sim.random(&format!("caller {}", sender.name));
     let mut caller = CallerWork { sender, random };
     while !finish.is_finished() {
         match caller.random.below(20) {
@@ -65,7 +65,7 @@ impl CallerWork {
     /// Sends a call to any node over either protocol. Returns the lease id of a grant.
     async fn send(&mut self, call: SentCall) -> Option<String> {
         let over = if self.random.below(2) == 0 { SentOver::Http } else { SentOver::Native };
-        let node = self.random.pick(&self.sender.world.names()).cloned()?;
+        let node = self.random.pick(&self.sender.sim.names()).cloned()?;
         self.sender.send(&node, over, &call).await?.lease
     }
 
@@ -100,7 +100,7 @@ impl CallerWork {
 
     /// Sends the same request as other callers: for each of them it is a request of its own.
     async fn hold_with_common_id(&mut self) {
-        let number = self.sender.world.began().elapsed().as_secs() / COMMON_FOR.as_secs();
+        let number = self.sender.sim.began().elapsed().as_secs() / COMMON_FOR.as_secs();
         let (scope, request) = (format!("{SHARED}common-{number}"), format!("common-{number}"));
         // The lease lasts long enough for the others to ask for it too.
         let content = CallContent::Acquire { owner: "common", request, ttl_ms: 3_000, wait_ms: 4_000 };

@@ -13,10 +13,10 @@ use std::time::Duration;
 
 /// Acquires leases until the load finishes.
 pub(super) async fn work(sender: Sender, finish: Finish) {
-    let mut random = sender.world.random("limited caller");
+    let mut random = sender.sim.random("limited caller");
     let call = |scope: String, content| SentCall { shown: Some(LIMITED), scope, content };
     while !finish.is_finished() {
-        let Some(node) = random.pick(&sender.world.names()).cloned() else { return };
+        let Some(node) = random.pick(&sender.sim.names()).cloned() else { return };
         let scope = format!("{LIMITED}/{}", random.below(6));
         let request = format!("{:016x}{:016x}", random.bits(), random.bits());
         let ttl_ms = random.between(1_000, 2_000);

@@ -17,12 +17,12 @@ use std::time::Duration;
 
 /// Reads streams until the load finishes.
 pub(super) async fn work(sender: Sender, finish: Finish) {
-    let mut random = sender.world.random(&format!("reader {}", sender.name));
+    let mut random = sender.sim.random(&format!("reader {}", sender.name));
     let token = super::token_of(sender.name);
     while !finish.is_finished() {
         let prefix = if random.below(2) == 0 { SHARED.to_owned() } else { format!("{}/", sender.name) };
-        let Some(node) = random.pick(&sender.world.names()).cloned() else { return };
-        let (address, began_us) = (format!("{node}:{CLIENTS}"), now_us(&sender.world));
+        let Some(node) = random.pick(&sender.sim.names()).cloned() else { return };
+        let (address, began_us) = (format!("{node}:{CLIENTS}"), now_us(&sender.sim));
         let path = format!("/events?prefix={}", prefix.replace('/', "%2F"));
         let told = |event: &Value| record(&sender, began_us, &prefix, event);
         let from = CallFrom { host: &sender.host, token: Some(token.reveal()) };

@@ -7,8 +7,8 @@ use crate::http::{self, CallFrom};
 use crate::native;
 use crate::network::{CLIENTS, HostNetwork};
 use crate::report::SentOver;
+use crate::simulation::Simulation;
 use crate::workload::recording_client::{ANSWER_WITHIN, now_us};
-use crate::world::World;
 use ::http::Method;
 use kunci_api::native::{Acquire, Outcome, Request, WaitFor};
 use kunci_api::{AccessToken, Code, Proof, parse_lease_id};
@@ -24,7 +24,7 @@ const MOVES_MAX: u32 = 3;
 /// The sender of one caller's calls. A clone is another handle to the same host.
 #[derive(Clone)]
 pub(super) struct Sender {
-    pub(super) world: World,
+    pub(super) sim: Simulation,
     pub(super) history: AccessHistory,
     /// The caller.
     pub(super) name: &'static str,
@@ -90,15 +90,15 @@ impl CallContent {
 }
 
 impl Sender {
-    pub(super) fn new(world: &World, history: &AccessHistory, name: &'static str) -> Self {
-        let host = world.network().attach_host(name);
-        Self { world: world.clone(), history: history.clone(), name, host }
+    pub(super) fn new(sim: &Simulation, history: &AccessHistory, name: &'static str) -> Self {
+        let host = sim.network().attach_host(name);
+        Self { sim: sim.clone(), history: history.clone(), name, host }
     }
 
     /// Sends a call to a node. Returns `None` if no answer comes.
     pub(super) async fn send(&self, node: &str, over: SentOver, call: &SentCall) -> Option<CallerAnswer> {
-        let began_us = now_us(&self.world);
-        self.world.counts().operations += 1;
+        let began_us = now_us(&self.sim);
+        self.sim.counts().operations += 1;
         let address = format!("{node}:{CLIENTS}");
         let token = call.shown.map(token_of);
         let from = CallFrom { host: &self.host, token: token.as_ref().map(AccessToken::reveal) };
@@ -119,13 +119,13 @@ impl Sender {
     pub(super) fn record(&self, began_us: u64, call: &SentCall, verdict: RulesVerdict) {
         let call = AccessCall {
             began_us,
-            ended_us: now_us(&self.world),
+            ended_us: now_us(&self.sim),
             shown: call.shown.map(str::to_owned),
             right: call.content.right(),
             scope: call.scope.clone(),
             verdict,
         };
-        self.world.trace().tell(self.name, || format!("{call:?}"));
+        self.sim.trace().tell(self.name, || format!("{call:?}"));
         self.history.lock().calls.push(call);
     }
 }

@@ -5,8 +5,8 @@
 use crate::http::{self, CallFrom};
 use crate::invariants::l4_new_leader;
 use crate::network::{CLIENTS, HostNetwork};
+use crate::simulation::{Death, Simulation};
 use crate::workload::access;
-use crate::world::{Death, World};
 use ::http::Method;
 use kunci_server::node::Founding;
 use serde_json::json;
@@ -24,27 +24,27 @@ const GIVE_UP_AFTER: u32 = 4;
 const DEAD_FOR: Duration = Duration::from_millis(1_500);
 
 /// Kills the leader, checks the time without service, and starts it again. A quorum of one or two isn't promised to serve then.
-pub(super) async fn kill_the_leader(world: &World) {
-    if world.plan().priority.is_none() && world.names().len() < 3 {
+pub(super) async fn kill_the_leader(sim: &Simulation) {
+    if sim.plan().priority.is_none() && sim.names().len() < 3 {
         return;
     }
-    let Some((leader, ..)) = world.leader() else { return };
-    let Some(claimed) = world.claim_named(&leader) else { return };
-    world.trace().tell(&leader, || "leads, and is killed to see who serves then".to_owned());
-    let host = world.network().attach_host("probe");
+    let Some((leader, ..)) = sim.leader() else { return };
+    let Some(claimed) = sim.claim_named(&leader) else { return };
+    sim.trace().tell(&leader, || "leads, and is killed to see who serves then".to_owned());
+    let host = sim.network().attach_host("probe");
     let began = Instant::now();
-    world.kill(&leader, Death::Process);
+    sim.kill(&leader, Death::Process);
     let mut asking = JoinSet::new();
-    for name in world.names().into_iter().filter(|name| *name != leader) {
-        asking.spawn(ask(host.clone(), access::token(world), name));
+    for name in sim.names().into_iter().filter(|name| *name != leader) {
+        asking.spawn(ask(host.clone(), access::token(sim), name));
     }
-    let served = timeout(l4_new_leader::within(world) * GIVE_UP_AFTER, asking.join_next()).await;
+    let served = timeout(l4_new_leader::within(sim) * GIVE_UP_AFTER, asking.join_next()).await;
     let took = served.is_ok().then(|| began.elapsed());
-    world.tell(|| format!("served again after {took:?}"));
-    l4_new_leader::check(world, &leader, took);
+    sim.tell(|| format!("served again after {took:?}"));
+    l4_new_leader::check(sim, &leader, took);
     drop(asking);
     sleep(DEAD_FOR).await;
-    world.start(&leader, Founding::WhenAsked);
+    sim.start(&leader, Founding::WhenAsked);
     drop(claimed);
 }
 

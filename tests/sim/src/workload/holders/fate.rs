@@ -6,7 +6,7 @@
 use crate::faults::{CATCHES_UP_PPM, PROGRAM_FREEZE, PROGRAM_SLEW};
 use crate::network::HostEnd;
 use crate::randomness::Seeded;
-use crate::world::World;
+use crate::simulation::Simulation;
 use kunci_process::{Moment, Process};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -58,36 +58,36 @@ impl ProgramProcess {
     }
 
     /// Causes faults until the world is calm, or the program is killed.
-    pub(super) async fn befall(&self, world: &World, name: &str, random: &mut Seeded) {
+    pub(super) async fn befall(&self, sim: &Simulation, name: &str, random: &mut Seeded) {
         loop {
-            world.rest().await;
+            sim.rest().await;
             let quiet = Duration::from_millis(random.between(1_000, 12_000));
-            if timeout(quiet, world.calm().cancelled()).await.is_ok() {
+            if timeout(quiet, sim.calm().cancelled()).await.is_ok() {
                 return self.process.set_slew(0);
             }
             if self.process.is_killed() {
-                return world.broken("simulator", || format!("{name} died by itself"));
+                return sim.broken("simulator", || format!("{name} died by itself"));
             }
             if random.below(5) == 0 {
                 let end = if random.below(2) == 0 { HostEnd::Process } else { HostEnd::Machine };
-                world.network().detach_host(name, end);
+                sim.network().detach_host(name, end);
                 self.process.kill();
-                return world.trace().tell(name, || "dies".to_owned());
+                return sim.trace().tell(name, || "dies".to_owned());
             }
             if random.below(4) == 0 {
                 let slew_ppm = if random.below(3) == 0 { CATCHES_UP_PPM } else { -CATCHES_UP_PPM };
-                world.trace().tell(name, || format!("its clocks are slewed by {slew_ppm} ppm"));
-                world.count_fault(PROGRAM_SLEW);
+                sim.trace().tell(name, || format!("its clocks are slewed by {slew_ppm} ppm"));
+                sim.count_fault(PROGRAM_SLEW);
                 self.process.set_slew(slew_ppm);
             }
-            self.stand_still(world, name, random).await;
+            self.stand_still(sim, name, random).await;
         }
     }
 
-    async fn stand_still(&self, world: &World, name: &str, random: &mut Seeded) {
+    async fn stand_still(&self, sim: &Simulation, name: &str, random: &mut Seeded) {
         let lasts = Duration::from_millis(random.between(20, 6_000));
         let how = match random.below(6) {
-            _ if crate::plants::is("client_clock_stops_in_suspend") => {
+            _ if crate::bugs::is("client_clock_stops_in_suspend") => {
                 self.process.freeze();
                 "is suspended"
             }
@@ -98,7 +98,7 @@ impl ProgramProcess {
             2 => {
                 self.process.freeze();
                 self.freezes().push(Freeze { shown: self.process.boot_now(), began: Instant::now(), lasts });
-                world.count_fault(PROGRAM_FREEZE);
+                sim.count_fault(PROGRAM_FREEZE);
                 "is frozen"
             }
             _ => {
@@ -106,7 +106,7 @@ impl ProgramProcess {
                 "stands still"
             }
         };
-        world.trace().tell(name, || format!("{how} for {lasts:?}"));
+        sim.trace().tell(name, || format!("{how} for {lasts:?}"));
         sleep(lasts).await;
         self.process.resume();
     }

@@ -62,7 +62,7 @@ impl EtcdCalls {
     }
 
     async fn wait_for<M: Message + Default>(&self, path: &str, request: &impl Message) -> EtcdResult<M> {
-        self.link.world().counts().operations += 1;
+        self.link.sim().counts().operations += 1;
         let answer = async { self.channel.call(path, request, AfterRequest::Closes).await?.next().await };
         answer.await.map_err(|failure| self.failed(path, &failure))
     }

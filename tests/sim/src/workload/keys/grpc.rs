@@ -69,7 +69,7 @@ impl<F: Future<Output: Send> + Send + 'static> Executor<F> for InProcess {
 
 impl GrpcChannel {
     pub(super) fn new(link: KeyLink) -> Self {
-        let random = link.world().random(&format!("nodes of {}", link.name));
+        let random = link.sim().random(&format!("nodes of {}", link.name));
         Self { link, state: Mutex::new(ChannelState { random, sender: None, worked_us: 0 }) }
     }
 
@@ -121,7 +121,7 @@ impl GrpcChannel {
         let mut request = Request::post(format!("http://kunci{path}"))
             .header("content-type", "application/grpc")
             .header("te", "trailers");
-        if let Some(token) = access::token(self.link.world()) {
+        if let Some(token) = access::token(self.link.sim()) {
             request = request.header("token", token);
         }
         let request = request.body(body).map_err(broken)?;

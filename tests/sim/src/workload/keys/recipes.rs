@@ -137,7 +137,7 @@ impl SessionJobs<'_> {
         let (created, oldest) = self.calls.create_and_read(key, (&queue, RangePick::Oldest)).await?;
         let Some(key @ SeenKey { token: Some(token), .. }) = created else {
             // A priority cluster may forget that the key was deleted.
-            if self.client.link.world().plan().priority.is_none() {
+            if self.client.link.sim().plan().priority.is_none() {
                 self.client.link.nonsense("that it still has a key in the queue");
             }
             return Err(EtcdFailure::Unknown);

@@ -51,7 +51,7 @@ pub(super) async fn work(client: KeyClient) {
 impl RedisWorker {
     async fn connect(&mut self) -> io::Result<(RespStream, u64)> {
         let link = &self.client.link;
-        let (began_us, token) = (link.now_us(), access::token(link.world()));
+        let (began_us, token) = (link.now_us(), access::token(link.sim()));
         let mut stream = RespStream::new(link.connect(self.client.random.bits()).await?);
         let auth = ["AUTH", token.as_deref().unwrap_or_default()];
         let greeting: [&[&str]; 2] = [&auth, &["CLIENT", "SETNAME", &link.name]];
@@ -75,7 +75,7 @@ impl RedisWorker {
         };
         let asked = kunci_process::timeout(ANSWER_WITHIN, asking).await;
         let link = &self.client.link;
-        link.world().counts().operations += commands.len() as u64;
+        link.sim().counts().operations += commands.len() as u64;
         match asked {
             Ok(Ok((answers, stream))) if !answers.iter().any(is_put_off) => {
                 self.connection = Some((stream, link.now_us()));

@@ -14,7 +14,7 @@ pub(super) async fn work(mut client: KeyClient) {
     while !client.is_finished() {
         let names = match client.random.below(4) {
             0 => NameSet::One(format!("{KEYS_ONLY}0")),
-            1 => NameSet::One(format!("{}0", jobs::plain_prefix(client.link.world()))),
+            1 => NameSet::One(format!("{}0", jobs::plain_prefix(client.link.sim()))),
             _ => NameSet::Prefix(format!("{QUEUE}/")),
         };
         // As a cache does: it reads, and goes on from that revision, which another node may not have yet.

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
-struct World {
+struct Fixture {
     net: Net,
     peer_requests: PeerRequests,
     taken: mpsc::Receiver<Incoming>,
@@ -24,11 +24,11 @@ struct World {
 }
 
 /// Questions of node 1 to node 2, where the test answers.
-fn world() -> World {
+fn fixture() -> Fixture {
     let net = Net::default();
     let (taken, endpoint) = net.scripted(2);
     let peer_requests = PeerRequests::new(net.dialer(1));
-    World { net, peer_requests, taken, _endpoint: endpoint }
+    Fixture { net, peer_requests, taken, _endpoint: endpoint }
 }
 
 fn made(net: &Net) -> usize {
@@ -74,9 +74,9 @@ async fn report(peer_requests: &PeerRequests, within_ms: u64) -> Result<MemberRe
 /// Trap 1 and 3: the library makes a new client for every round of votes; each kind of question has its own answer.
 #[tokio::test(start_paused = true)]
 async fn votes_of_many_clients_and_pulses_share_one_connection() {
-    let mut world = world();
+    let mut fixture = fixture();
     let answering = async {
-        let mut other_end = accept(&mut world.taken).await;
+        let mut other_end = accept(&mut fixture.taken).await;
         for _ in 0..10 {
             let (tag, frame) = question(&mut other_end).await;
             assert_eq!(
@@ -93,43 +93,43 @@ async fn votes_of_many_clients_and_pulses_share_one_connection() {
         }
     };
     let asking = async {
-        let mut networks = PeerNetworks::new(world.net.dialer(1), world.peer_requests.clone());
+        let mut networks = PeerNetworks::new(fixture.net.dialer(1), fixture.peer_requests.clone());
         let option = || RPCOption::new(Duration::from_millis(200));
         for _ in 0..10 {
             let mut client = networks.new_client(NodeId::new(2), &member(2)).await;
             assert_eq!(client.pre_vote(vote_request(), option()).await, Ok(granted()));
             assert_eq!(client.vote(vote_request(), option()).await, Ok(granted()));
-            assert_eq!(report(&world.peer_requests, 500).await.unwrap(), reports(NodeId::new(1)));
+            assert_eq!(report(&fixture.peer_requests, 500).await.unwrap(), reports(NodeId::new(1)));
         }
     };
     tokio::join!(asking, answering);
-    assert_eq!(made(&world.net), 1);
+    assert_eq!(made(&fixture.net), 1);
 }
 
 /// Trap 3: silence is no grant.
 #[tokio::test(start_paused = true)]
 async fn a_pre_vote_without_an_answer_is_an_error_and_not_a_grant() {
-    let mut world = world();
-    let mut client = PeerNetworks::new(world.net.dialer(1), world.peer_requests.clone())
+    let mut fixture = fixture();
+    let mut client = PeerNetworks::new(fixture.net.dialer(1), fixture.peer_requests.clone())
         .new_client(NodeId::new(2), &member(2))
         .await;
     let begun = Instant::now();
     let asking = client.pre_vote(vote_request(), RPCOption::new(Duration::from_millis(200)));
-    let (answer, _other_end) = tokio::join!(asking, accept(&mut world.taken));
+    let (answer, _other_end) = tokio::join!(asking, accept(&mut fixture.taken));
     assert!(matches!(answer, Err(RPCError::Timeout(_))), "{answer:?}");
     assert_eq!(begun.elapsed(), Duration::from_millis(150));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_question_overtakes_one_that_is_answered_slowly() {
-    let mut world = world();
-    let slow = report(&world.peer_requests, 1_000);
+    let mut fixture = fixture();
+    let slow = report(&fixture.peer_requests, 1_000);
     let fast = async {
         sleep(Duration::from_millis(10)).await;
-        report(&world.peer_requests, 50).await
+        report(&fixture.peer_requests, 50).await
     };
     let answering = async {
-        let mut other_end = accept(&mut world.taken).await;
+        let mut other_end = accept(&mut fixture.taken).await;
         let (first, _) = question(&mut other_end).await;
         let (second, _) = question(&mut other_end).await;
         say(&mut other_end, REPORT, second, &reports(NodeId::new(2))).await;
@@ -144,12 +144,12 @@ async fn a_question_overtakes_one_that_is_answered_slowly() {
 /// A link that swallows everything: the next question doesn't go the same way.
 #[tokio::test(start_paused = true)]
 async fn a_question_whose_time_is_over_takes_its_connection_out_of_use_but_harms_no_other_on_it() {
-    let mut world = world();
+    let mut fixture = fixture();
     let answering = async {
-        let mut old = accept(&mut world.taken).await;
+        let mut old = accept(&mut fixture.taken).await;
         let (patient, _) = question(&mut old).await;
         question(&mut old).await;
-        let mut fresh = accept(&mut world.taken).await;
+        let mut fresh = accept(&mut fixture.taken).await;
         let (third, _) = question(&mut fresh).await;
         say(&mut fresh, REPORT, third, &reports(NodeId::new(3))).await;
         say(&mut old, REPORT, patient, &reports(NodeId::new(1))).await;
@@ -157,11 +157,11 @@ async fn a_question_whose_time_is_over_takes_its_connection_out_of_use_but_harms
         assert!(old.reader.read(1 << 20).await.unwrap_or(None).is_none());
         fresh
     };
-    let patient = report(&world.peer_requests, 1_000);
+    let patient = report(&fixture.peer_requests, 1_000);
     let others = async {
         sleep(Duration::from_millis(10)).await;
-        assert!(matches!(report(&world.peer_requests, 100).await, Err(PeerRequestError::Slow { .. })));
-        report(&world.peer_requests, 100).await
+        assert!(matches!(report(&fixture.peer_requests, 100).await, Err(PeerRequestError::Slow { .. })));
+        report(&fixture.peer_requests, 100).await
     };
     let (patient, third, _) = tokio::join!(patient, others, answering);
     assert_eq!((patient.unwrap(), third.unwrap()), (reports(NodeId::new(1)), reports(NodeId::new(3))));
@@ -169,11 +169,11 @@ async fn a_question_whose_time_is_over_takes_its_connection_out_of_use_but_harms
 
 #[tokio::test(start_paused = true)]
 async fn a_member_that_doesn_t_answer_holds_up_no_question_to_another() {
-    let mut world = world();
-    let (mut third, _endpoint) = world.net.scripted(3);
+    let mut fixture = fixture();
+    let (mut third, _endpoint) = fixture.net.scripted(3);
     let begun = Instant::now();
     let to_third = async {
-        let asked = world
+        let asked = fixture
             .peer_requests
             .report(NodeId::new(3), &address(3), &MemberReport::default(), Duration::from_millis(100))
             .await;
@@ -185,53 +185,53 @@ async fn a_member_that_doesn_t_answer_holds_up_no_question_to_another() {
         say(&mut other_end, REPORT, tag, &reports(NodeId::new(3))).await;
         other_end
     };
-    world.net.part(1, 2);
-    let (silent, (asked, took), _) = tokio::join!(report(&world.peer_requests, 1_000), to_third, answering);
+    fixture.net.part(1, 2);
+    let (silent, (asked, took), _) = tokio::join!(report(&fixture.peer_requests, 1_000), to_third, answering);
     assert!(silent.is_err());
     assert_eq!(asked.unwrap(), reports(NodeId::new(3)));
     assert!(took < Duration::from_millis(50), "{took:?}");
-    assert!(world.taken.try_recv().is_err());
+    assert!(fixture.taken.try_recv().is_err());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_kept_connection_that_has_died_is_replaced_before_the_question_fails() {
-    let mut world = world();
+    let mut fixture = fixture();
     for expected in 1..=3 {
         let answering = async {
-            let mut other_end = accept(&mut world.taken).await;
+            let mut other_end = accept(&mut fixture.taken).await;
             let (tag, _) = question(&mut other_end).await;
             say(&mut other_end, REPORT, tag, &reports(NodeId::new(expected))).await;
         };
-        let (asked, ()) = tokio::join!(report(&world.peer_requests, 500), answering);
+        let (asked, ()) = tokio::join!(report(&fixture.peer_requests, 500), answering);
         assert_eq!(asked.unwrap(), reports(NodeId::new(expected)));
     }
-    assert_eq!(made(&world.net), 3);
+    assert_eq!(made(&fixture.net), 3);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_member_behind_a_cut_is_asked_again_as_soon_as_the_cut_heals() {
-    let mut world = world();
-    world.net.part(1, 2);
-    assert!(matches!(report(&world.peer_requests, 150).await, Err(PeerRequestError::Slow { .. })));
-    world.net.join(1, 2);
+    let mut fixture = fixture();
+    fixture.net.part(1, 2);
+    assert!(matches!(report(&fixture.peer_requests, 150).await, Err(PeerRequestError::Slow { .. })));
+    fixture.net.join(1, 2);
     let answering = async {
-        let mut other_end = accept(&mut world.taken).await;
+        let mut other_end = accept(&mut fixture.taken).await;
         let (tag, _) = question(&mut other_end).await;
         say(&mut other_end, REPORT, tag, &reports(NodeId::new(1))).await;
     };
-    let (asked, ()) = tokio::join!(report(&world.peer_requests, 150), answering);
+    let (asked, ()) = tokio::join!(report(&fixture.peer_requests, 150), answering);
     assert_eq!(asked.unwrap(), reports(NodeId::new(1)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_refusal_comes_with_its_text() {
-    let mut world = world();
+    let mut fixture = fixture();
     let answering = async {
-        let mut other_end = accept(&mut world.taken).await;
+        let mut other_end = accept(&mut fixture.taken).await;
         let (tag, _) = question(&mut other_end).await;
         say(&mut other_end, REFUSED, tag, &"node 1 is no member any more").await;
     };
-    let (asked, ()) = tokio::join!(report(&world.peer_requests, 500), answering);
+    let (asked, ()) = tokio::join!(report(&fixture.peer_requests, 500), answering);
     let Err(PeerRequestError::Refused { text }) = asked else { panic!("{asked:?}") };
     assert_eq!(text, "node 1 is no member any more");
 }

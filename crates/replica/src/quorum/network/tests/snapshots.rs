@@ -289,10 +289,10 @@ async fn accept(taken: &mut mpsc::Receiver<Incoming>) -> (Frames, SnapshotOffer)
 /// Case C47.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_sender_waits_for_as_long_as_it_hears_that_the_member_works() {
-    let mut world = Scripted::new(100).await;
-    let sending = send(&world.net, vote(RaftTerm::new(5), 2), &world.snapshot, pending());
+    let mut fixture = Scripted::new(100).await;
+    let sending = send(&fixture.net, vote(RaftTerm::new(5), 2), &fixture.snapshot, pending());
     let answering = async {
-        let (mut other_end, offer) = accept(&mut world.taken).await;
+        let (mut other_end, offer) = accept(&mut fixture.taken).await;
         for _ in 0..8 {
             sleep(Duration::from_millis(500)).await;
             say(&mut other_end, ReceiverAnswer::Working).await;
@@ -307,10 +307,10 @@ async fn the_sender_waits_for_as_long_as_it_hears_that_the_member_works() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_sender_gives_up_a_member_that_is_silent_for_two_seconds() {
-    let mut world = Scripted::new(100).await;
+    let mut fixture = Scripted::new(100).await;
     let begun = Instant::now();
-    let sending = send(&world.net, vote(RaftTerm::new(5), 2), &world.snapshot, pending());
-    let (sent, _other_end) = tokio::join!(sending, accept(&mut world.taken));
+    let sending = send(&fixture.net, vote(RaftTerm::new(5), 2), &fixture.snapshot, pending());
+    let (sent, _other_end) = tokio::join!(sending, accept(&mut fixture.taken));
     assert!(matches!(sent, Err(StreamingError::Unreachable(_))), "{sent:?}");
     let took = begun.elapsed();
     assert!(took > Duration::from_secs(2), "{took:?}");
@@ -319,12 +319,12 @@ async fn the_sender_gives_up_a_member_that_is_silent_for_two_seconds() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_sender_is_at_most_a_window_ahead() {
-    let mut world = Scripted::new(6_000).await;
-    let bytes = world.snapshot.snapshot.bytes();
+    let mut fixture = Scripted::new(6_000).await;
+    let bytes = fixture.snapshot.snapshot.bytes();
     assert!(bytes > WINDOW_BYTES + PIECE_BYTES as u64);
-    let sending = send(&world.net, vote(RaftTerm::new(5), 2), &world.snapshot, pending());
+    let sending = send(&fixture.net, vote(RaftTerm::new(5), 2), &fixture.snapshot, pending());
     let answering = async {
-        let (mut other_end, _) = accept(&mut world.taken).await;
+        let (mut other_end, _) = accept(&mut fixture.taken).await;
         say(&mut other_end, ReceiverAnswer::From(0)).await;
         let mut came = 0;
         while came < bytes {
@@ -345,14 +345,14 @@ async fn the_sender_is_at_most_a_window_ahead() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_transfer_that_is_not_wanted_any_more_ends_at_once() {
-    let mut world = Scripted::new(100).await;
+    let mut fixture = Scripted::new(100).await;
     let cancel = async {
         sleep(Duration::from_millis(100)).await;
         ReplicationClosed::new("not wanted any more")
     };
     let begun = Instant::now();
-    let sending = send(&world.net, vote(RaftTerm::new(5), 2), &world.snapshot, cancel);
-    let (sent, _other_end) = tokio::join!(sending, accept(&mut world.taken));
+    let sending = send(&fixture.net, vote(RaftTerm::new(5), 2), &fixture.snapshot, cancel);
+    let (sent, _other_end) = tokio::join!(sending, accept(&mut fixture.taken));
     assert!(matches!(sent, Err(StreamingError::Closed(_))), "{sent:?}");
     assert_latency!(begun.elapsed() < Duration::from_secs(1));
 }

@@ -31,7 +31,7 @@ fn request(index: LogIndex) -> AppendEntriesRequest<TypeConfig> {
     AppendEntriesRequest { vote, prev_log_id: Some(log_id(index)), entries: Vec::new(), leader_commit: None }
 }
 
-struct World {
+struct Fixture {
     net: Net,
     client: PeerClient,
     taken: mpsc::Receiver<Incoming>,
@@ -39,17 +39,17 @@ struct World {
 }
 
 /// A client of node 1 to node 2, where the test answers.
-async fn world() -> World {
+async fn fixture() -> Fixture {
     let net = Net::default();
     let (taken, endpoint) = net.scripted(2);
     let dialer = net.dialer(1);
     let client = PeerNetworks::new(dialer.clone(), PeerRequests::new(dialer))
         .new_client(NodeId::new(2), &member(2))
         .await;
-    World { net, client, taken, _endpoint: endpoint }
+    Fixture { net, client, taken, _endpoint: endpoint }
 }
 
-impl World {
+impl Fixture {
     fn made(&self) -> usize {
         self.net.route(NodeId::new(1), NodeId::new(2)).made.load(Relaxed)
     }
@@ -113,30 +113,30 @@ impl Other {
 /// Trap 1: the library opens a stream for each heartbeat.
 #[tokio::test(start_paused = true)]
 async fn many_short_streams_share_one_connection_and_each_ends_without_an_error() {
-    let mut world = world().await;
+    let mut fixture = fixture().await;
     let mut first = None;
     for index in 0..100 {
         let indexes = [index];
-        let sending = send(&mut world.client, &indexes);
+        let sending = send(&mut fixture.client, &indexes);
         let answering = async {
             if first.is_none() {
-                first = Some(accept(&mut world.taken).await);
+                first = Some(accept(&mut fixture.taken).await);
             }
             first.as_mut().unwrap().answer(1).await;
         };
         let (answers, ()) = tokio::join!(sending, answering);
         assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(index)))))]);
     }
-    assert_eq!(world.made(), 1);
+    assert_eq!(fixture.made(), 1);
 }
 
 /// Trap 1: a stream ends only after each of its requests has an answer.
 #[tokio::test(start_paused = true)]
 async fn requests_are_sent_without_waiting_and_all_answers_come_before_the_end() {
-    let mut world = world().await;
-    let sending = send(&mut world.client, &[1, 2, 3]);
+    let mut fixture = fixture().await;
+    let sending = send(&mut fixture.client, &[1, 2, 3]);
     let answering = async {
-        let mut other_end = accept(&mut world.taken).await;
+        let mut other_end = accept(&mut fixture.taken).await;
         for expected in 1..=3 {
             assert_eq!(other_end.index_of_next().await, expected);
         }
@@ -153,33 +153,33 @@ async fn requests_are_sent_without_waiting_and_all_answers_come_before_the_end()
 /// Trap 1: the library gives a heartbeat up after 50 ms, and a disk may take longer.
 #[tokio::test(start_paused = true)]
 async fn answers_to_a_stream_that_was_given_up_are_passed_over_and_the_connection_stays() {
-    let mut world = world().await;
+    let mut fixture = fixture().await;
     let given_up = async {
-        let sent = timeout(Duration::from_millis(50), send(&mut world.client, &[1])).await;
+        let sent = timeout(Duration::from_millis(50), send(&mut fixture.client, &[1])).await;
         assert!(sent.is_err());
-        let sent = timeout(Duration::from_millis(50), send(&mut world.client, &[2])).await;
+        let sent = timeout(Duration::from_millis(50), send(&mut fixture.client, &[2])).await;
         assert!(sent.is_err());
     };
-    let (mut other_end, ()) = tokio::join!(async { accept(&mut world.taken).await }, given_up);
-    let sending = send(&mut world.client, &[3]);
+    let (mut other_end, ()) = tokio::join!(async { accept(&mut fixture.taken).await }, given_up);
+    let sending = send(&mut fixture.client, &[3]);
     let (answers, ()) = tokio::join!(sending, other_end.answer(3));
     assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(3)))))]);
-    assert_eq!(world.made(), 1);
+    assert_eq!(fixture.made(), 1);
 }
 
 /// Trap 1.
 #[tokio::test(start_paused = true)]
 async fn after_a_conflict_or_a_higher_vote_the_next_stream_has_a_fresh_connection() {
-    let mut world = world().await;
+    let mut fixture = fixture().await;
     let higher = Vote { leader_id: LeaderId { term: 7, voted_for: NodeId::new(3) }, committed: false };
     for (nth, refusal) in
         [StreamAppendError::Conflict(log_id(LogIndex::new(1))), StreamAppendError::HigherVote(higher)]
             .into_iter()
             .enumerate()
     {
-        let sending = send(&mut world.client, &[1, 2]);
+        let sending = send(&mut fixture.client, &[1, 2]);
         let answering = async {
-            let mut other_end = accept(&mut world.taken).await;
+            let mut other_end = accept(&mut fixture.taken).await;
             other_end.index_of_next().await;
             other_end.say(Err(refusal.clone())).await;
             // The end of the connection: what it would say to the second request is of no use.
@@ -187,23 +187,23 @@ async fn after_a_conflict_or_a_higher_vote_the_next_stream_has_a_fresh_connectio
         };
         let (answers, ()) = tokio::join!(sending, answering);
         assert_eq!(answers, [Ok(Err(refusal.clone()))]);
-        assert_eq!(world.made(), nth + 1);
+        assert_eq!(fixture.made(), nth + 1);
     }
 }
 
 /// A late refusal belongs to the stream that was given up, never to the next one.
 #[tokio::test(start_paused = true)]
 async fn a_refusal_for_an_earlier_stream_is_not_taken_for_this_one_and_the_request_goes_out_again() {
-    let mut world = world().await;
+    let mut fixture = fixture().await;
     let given_up = async {
-        assert!(timeout(Duration::from_millis(50), send(&mut world.client, &[1])).await.is_err());
+        assert!(timeout(Duration::from_millis(50), send(&mut fixture.client, &[1])).await.is_err());
     };
-    let (mut other_end, ()) = tokio::join!(async { accept(&mut world.taken).await }, given_up);
-    let sending = send(&mut world.client, &[2]);
+    let (mut other_end, ()) = tokio::join!(async { accept(&mut fixture.taken).await }, given_up);
+    let sending = send(&mut fixture.client, &[2]);
     let answering = async {
         assert_eq!(other_end.index_of_next().await, 1);
         other_end.say(Err(StreamAppendError::Conflict(log_id(LogIndex::new(1))))).await;
-        let mut fresh = accept(&mut world.taken).await;
+        let mut fresh = accept(&mut fixture.taken).await;
         fresh.answer(1).await;
     };
     let (answers, ()) = tokio::join!(sending, answering);
@@ -214,18 +214,18 @@ async fn a_refusal_for_an_earlier_stream_is_not_taken_for_this_one_and_the_reque
 /// was sent as proof that this node led then.
 #[tokio::test(start_paused = true)]
 async fn an_answer_out_of_turn_costs_the_connection_and_is_nobodys() {
-    let mut world = world().await;
+    let mut fixture = fixture().await;
     let given_up = async {
-        assert!(timeout(Duration::from_millis(50), send(&mut world.client, &[1])).await.is_err());
+        assert!(timeout(Duration::from_millis(50), send(&mut fixture.client, &[1])).await.is_err());
     };
-    let (mut other_end, ()) = tokio::join!(accept(&mut world.taken), given_up);
-    let sending = send(&mut world.client, &[2]);
+    let (mut other_end, ()) = tokio::join!(accept(&mut fixture.taken), given_up);
+    let sending = send(&mut fixture.client, &[2]);
     let answering = async {
         assert_eq!(other_end.index_of_next().await, 1);
         assert_eq!(other_end.index_of_next().await, 2);
         other_end.answered += 1;
         other_end.say(Ok(Some(log_id(LogIndex::new(2))))).await;
-        accept(&mut world.taken).await.answer(1).await;
+        accept(&mut fixture.taken).await.answer(1).await;
     };
     let (answers, ()) = tokio::join!(sending, answering);
     assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(2)))))]);
@@ -233,26 +233,26 @@ async fn an_answer_out_of_turn_costs_the_connection_and_is_nobodys() {
 
 #[tokio::test(start_paused = true)]
 async fn a_kept_connection_that_has_died_is_replaced_before_the_request_fails() {
-    let mut world = world().await;
-    let (_, ()) = tokio::join!(send(&mut world.client, &[1]), async {
-        accept(&mut world.taken).await.answer(1).await;
+    let mut fixture = fixture().await;
+    let (_, ()) = tokio::join!(send(&mut fixture.client, &[1]), async {
+        accept(&mut fixture.taken).await.answer(1).await;
     });
-    let (answers, ()) = tokio::join!(send(&mut world.client, &[2]), async {
-        accept(&mut world.taken).await.answer(1).await;
+    let (answers, ()) = tokio::join!(send(&mut fixture.client, &[2]), async {
+        accept(&mut fixture.taken).await.answer(1).await;
     });
     assert_eq!(answers, [Ok(Ok(Some(log_id(LogIndex::new(2)))))]);
-    assert_eq!(world.made(), 2);
+    assert_eq!(fixture.made(), 2);
 }
 
 /// Once, and not for ever.
 #[tokio::test(start_paused = true)]
 async fn a_request_whose_fresh_connection_dies_too_fails() {
-    let mut world = world().await;
-    let (_, ()) = tokio::join!(send(&mut world.client, &[1]), async {
-        accept(&mut world.taken).await.answer(1).await;
+    let mut fixture = fixture().await;
+    let (_, ()) = tokio::join!(send(&mut fixture.client, &[1]), async {
+        accept(&mut fixture.taken).await.answer(1).await;
     });
-    let (answers, ()) = tokio::join!(send(&mut world.client, &[2]), async {
-        let mut fresh = accept(&mut world.taken).await;
+    let (answers, ()) = tokio::join!(send(&mut fixture.client, &[2]), async {
+        let mut fresh = accept(&mut fixture.taken).await;
         fresh.index_of_next().await;
     });
     assert!(matches!(&answers[..], [Err(RPCError::Network(_))]), "{answers:?}");
@@ -261,11 +261,11 @@ async fn a_request_whose_fresh_connection_dies_too_fails() {
 /// Trap 2: one lost answer must not hold the replication up, and a slow disk is no reason to give up.
 #[tokio::test(start_paused = true)]
 async fn a_member_that_owes_an_answer_for_a_second_is_given_up_and_for_300_ms_is_not() {
-    let mut world = world().await;
+    let mut fixture = fixture().await;
     let begun = Instant::now();
-    let sending = send(&mut world.client, &[1, 2]);
+    let sending = send(&mut fixture.client, &[1, 2]);
     let answering = async {
-        let mut other_end = accept(&mut world.taken).await;
+        let mut other_end = accept(&mut fixture.taken).await;
         other_end.index_of_next().await;
         sleep(Duration::from_millis(300)).await;
         other_end.say(Ok(Some(log_id(LogIndex::new(1))))).await;
@@ -293,24 +293,24 @@ async fn a_member_that_can_t_be_reached_is_unreachable() {
 /// A heartbeat has 50 ms; a handshake over a long way may take longer, and must come to its end all the same.
 #[tokio::test(start_paused = true)]
 async fn a_connection_that_takes_longer_than_one_heartbeat_comes_about() {
-    let mut world = world().await;
-    world.net.route(NodeId::new(1), NodeId::new(2)).late_back_ms.store(120, Relaxed);
+    let mut fixture = fixture().await;
+    fixture.net.route(NodeId::new(1), NodeId::new(2)).late_back_ms.store(120, Relaxed);
     let beats = async {
         for index in 0..10 {
-            drop(timeout(Duration::from_millis(50), send(&mut world.client, &[index])).await);
+            drop(timeout(Duration::from_millis(50), send(&mut fixture.client, &[index])).await);
         }
     };
-    let (mut other_end, ()) = tokio::join!(async { accept(&mut world.taken).await }, beats);
+    let (mut other_end, ()) = tokio::join!(async { accept(&mut fixture.taken).await }, beats);
     assert!(other_end.index_of_next().await < 9);
-    assert_eq!(world.made(), 1);
+    assert_eq!(fixture.made(), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_refusal_ends_the_stream_with_its_text() {
-    let mut world = world().await;
-    let sending = send(&mut world.client, &[1]);
+    let mut fixture = fixture().await;
+    let sending = send(&mut fixture.client, &[1]);
     let answering = async {
-        let mut other_end = accept(&mut world.taken).await;
+        let mut other_end = accept(&mut fixture.taken).await;
         other_end.index_of_next().await;
         other_end
             .frames
@@ -327,16 +327,16 @@ async fn a_refusal_ends_the_stream_with_its_text() {
 /// An idle stream stays open while the other end closes the connection, and goes on with a fresh one.
 #[tokio::test(start_paused = true)]
 async fn a_connection_that_was_closed_for_idleness_costs_a_waiting_stream_nothing() {
-    let mut world = world().await;
+    let mut fixture = fixture().await;
     let (requests, fed) = mpsc::unbounded_channel();
     let fed = Box::pin(stream::unfold(fed, |mut fed: mpsc::UnboundedReceiver<_>| async {
         Some((fed.recv().await?, fed))
     }));
-    let mut answers = world.client.stream_append(fed, option()).await.unwrap();
+    let mut answers = fixture.client.stream_append(fed, option()).await.unwrap();
     for index in 0..3 {
         requests.send(request(LogIndex::new(index))).unwrap();
         let (answer, ()) = tokio::join!(answers.next(), async {
-            accept(&mut world.taken).await.answer(1).await;
+            accept(&mut fixture.taken).await.answer(1).await;
         });
         assert_eq!(answer, Some(Ok(Ok(Some(log_id(LogIndex::new(index)))))));
         assert!(timeout(Duration::from_secs(100), answers.next()).await.is_err());

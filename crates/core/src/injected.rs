@@ -1,0 +1,211 @@
+//! Deliberate bugs of the lock table, by which the simulator tests its own checks. Only in its build (`--cfg
+//! kunci_inject`).
+//!
+//! Owns: the effect of each bug on the table. Never: active by itself; without a chosen bug the table behaves as in the
+//! product.
+
+use crate::command::Command;
+use crate::effects::Effects;
+use crate::holding::{Grace, Holding};
+use crate::key::change::KeyEnding;
+use crate::key::record::{Countdown, KeyEnd, KeyRecord, SessionRecord};
+use crate::outcome::RequestEnd;
+use crate::reply::{Grant, Repeated};
+use crate::request::LeaseTerms;
+use crate::request_key::RequestKey;
+use crate::store::RequestState;
+use crate::table::LockTable;
+use alloc::vec::Vec;
+use core::sync::atomic::{AtomicU8, Ordering};
+use kunci_types::{ClusterTime, LeaseId, LockMode, ResourceName, Revision, SessionId};
+use triomphe::Arc;
+
+/// A bug inside of one step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Bug {
+    /// None.
+    None,
+    /// A released resource isn't handed on, now and then.
+    WakeUpLost,
+    /// The last waiter is served first.
+    LastFirst,
+    /// A takeover gives every lease an hour.
+    GraceWithoutBound,
+    /// As `WakeUpLost`, and the table's own invariants don't see it.
+    WakeUpLostUnseen,
+    /// A waiter without a client keeps its place until its wait is over.
+    WaitersStay,
+    /// Two callers with the same request id have one request.
+    CallersShareRequests,
+    /// A lease that expires still counts for its caller's limit.
+    ExpiredLeasesCount,
+    /// Transfers may fill the whole limit of their recipient.
+    TransfersFillLimit,
+    /// A merge keeps the lease with the smaller token.
+    SmallerTokenStays,
+    /// A reader joins other readers although a writer waits.
+    ReaderBarges,
+    /// The permits of an ended lease stay taken while others hold.
+    PermitLeaks,
+    /// A hand-off grants one waiter, though more fit.
+    SecondHeadSleeps,
+    /// A lease that joins others has its own token as its fence epoch.
+    EpochIsToken,
+    /// A lease of several resources holds only the first.
+    SeveralInPart,
+    /// The id of a transferred lease proves the new one.
+    TransferKeepsId,
+    /// A hand-off doesn't look at closures.
+    ClosedGrants,
+    /// The lock-delay of a shared lease never ends.
+    SharedDelayForEver,
+    /// A transaction takes its first branch, whatever its compares say.
+    CompareIgnored,
+    /// A key that is due gets its life once more.
+    KeyPastItsEnd,
+    /// A request for a lease doesn't see a key.
+    LeaseBesideKey,
+    /// Time ends the keys of a session, and the session goes on.
+    SessionOutlivesKeys,
+    /// A watch isn't told of the keys that time ends.
+    WatchMissesDelete,
+}
+
+static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);
+
+/// Plants it in every table of this program.
+pub fn inject(bug: Bug) {
+    BUG.store(bug as u8, Ordering::Relaxed);
+}
+
+pub(crate) fn is(bug: Bug) -> bool {
+    BUG.load(Ordering::Relaxed) == bug as u8
+}
+
+/// The name of a caller in the identity of its requests.
+pub(crate) fn name_in_requests(name: &str) -> &str {
+    if is(Bug::CallersShareRequests) { "everybody" } else { name }
+}
+
+/// Whether the table's own invariants look away, so that the simulator has to find the bug.
+pub(crate) fn is_unseen() -> bool {
+    is(Bug::WakeUpLostUnseen) || BUG.load(Ordering::Relaxed) >= Bug::ReaderBarges as u8
+}
+
+/// Whether a hand-off stops too early, after this many grants.
+pub(crate) fn loses_wake_up(revision: Revision, grants: usize) -> bool {
+    let now_and_then = (is(Bug::WakeUpLost) || is(Bug::WakeUpLostUnseen)) && revision.get().is_multiple_of(3);
+    now_and_then || (is(Bug::SecondHeadSleeps) && grants > 0)
+}
+
+/// Whether a request passes those that wait.
+pub(crate) fn barges(mode: LockMode) -> bool {
+    is(Bug::ReaderBarges) && mode == LockMode::Shared
+}
+
+/// When the delay after a lease ends, which should be at `until`.
+pub(crate) fn end_of_delay(lease: &Holding, now: ClusterTime, until: ClusterTime) -> ClusterTime {
+    let is_lock_delay = lease.until <= now && now < until;
+    let stays = is(Bug::SharedDelayForEver) && lease.terms.locks.mode() == LockMode::Shared && is_lock_delay;
+    if stays { until.plus_ms(1 << 40) } else { until }
+}
+
+/// The terms of the lease that follows the one with the id `old`.
+pub(crate) fn transferred(terms: LeaseTerms, old: LeaseId) -> LeaseTerms {
+    if is(Bug::TransferKeepsId) { LeaseTerms { lease_id: old, ..terms } } else { terms }
+}
+
+impl LockTable {
+    pub(crate) fn ignores_closures(&self, request: &RequestKey) -> bool {
+        is(Bug::ClosedGrants) && self.store.waiter(request).is_some()
+    }
+
+    /// Makes room for a request's lease without a word to the holder of a key.
+    pub(crate) fn overlook_keys(&mut self, command: &Command) {
+        let (true, Command::Acquire(acquire)) = (is(Bug::LeaseBesideKey), command) else { return };
+        for name in acquire.locks.resources() {
+            if self.store.key(name).is_some() {
+                self.store.set_key(name, None);
+            }
+        }
+    }
+
+    /// Whether a key that is due goes on.
+    pub(crate) fn keeps_due_key(&mut self, key: &KeyRecord, countdown: Countdown) -> bool {
+        let stays = is(Bug::KeyPastItsEnd) && countdown.grace == Grace::Unused;
+        if stays {
+            let end =
+                KeyEnd::Time(Countdown { grace: Grace::Used, ..Countdown::start(self.now(), countdown.ttl) });
+            self.store.set_key(&key.name, Some(&Arc::new(KeyRecord { end, ..key.clone() })));
+        }
+        stays
+    }
+
+    /// Whether the end of a session is done, by ending only its keys.
+    pub(crate) fn ends_half_a_session(
+        &mut self,
+        effects: &mut Effects,
+        id: SessionId,
+        ending: KeyEnding<'_>,
+    ) -> bool {
+        let names: Vec<ResourceName> = self.store.keys_of(id).cloned().collect();
+        let Some(session) = self.store.session(id).filter(|_| !names.is_empty()).cloned() else {
+            return false;
+        };
+        if !(is(Bug::SessionOutlivesKeys) && matches!(ending, KeyEnding::Expired)) {
+            return false;
+        }
+        names.iter().for_each(|name| self.end_key(effects, name, ending));
+        let countdown = Countdown::start(self.now(), session.countdown.ttl);
+        self.store.set_session(id, Some(SessionRecord { countdown, ..session }));
+        true
+    }
+
+    /// Forgets every request that isn't waiting and has no current lease.
+    pub fn forget_outcomes(&mut self) {
+        (0..self.store.records().outcomes.len()).for_each(|_| self.store.pop_outcome());
+    }
+
+    /// Drops every waiter without an answer.
+    pub fn forget_waiters(&mut self) {
+        let waiting: Vec<RequestKey> = self.store.index().waits.values().cloned().collect();
+        for request in waiting {
+            self.store.set_request(&request, RequestState::Forgotten);
+        }
+    }
+
+    /// Sets the revision, and with it the next token, back by `by`, but not below a token that is remembered.
+    pub fn set_revision_back(&mut self, by: u64) {
+        let records = self.store.records();
+        let ended = records.outcomes.iter().filter_map(|outcome| match outcome.end {
+            RequestEnd::Lease { token, .. } => Some(token),
+            RequestEnd::TimedOut | RequestEnd::Cancelled => None,
+        });
+        let largest = records.all_holdings().map(|holding| holding.token).chain(ended).max();
+        let revision =
+            self.head.revision.get().saturating_sub(by).max(largest.map_or(0, |token| token.get()));
+        if let Some(revision) = Revision::new(revision) {
+            self.head.revision = revision;
+        }
+    }
+
+    /// The current leases of a resource, as their holders were told, the oldest first.
+    pub fn leases(&self, resource: &ResourceName) -> impl Iterator<Item = Grant> {
+        let holdings = self.store.holdings(resource).into_iter().flat_map(|holdings| holdings.iter());
+        holdings.filter(|holding| holding.lease().is_some()).map(|holding| Grant {
+            remaining_ms: holding.until.ms_since(self.now()),
+            ..holding.grant(ClusterTime::START, Repeated::Yes)
+        })
+    }
+
+    /// How often a leader took over.
+    pub fn take_overs(&self) -> u64 {
+        self.head.term
+    }
+
+    /// Every resource that has a lease or a delay.
+    pub fn held(&self) -> Vec<ResourceName> {
+        self.store.records().leased().map(|(resource, _)| resource.clone()).collect()
+    }
+}

@@ -1,0 +1,319 @@
+//! The books: all holdings, keys, sessions and requests, and the indexes over them.
+//!
+//! Owns: the only code that changes them. Each kind of record has one `set_…`, which takes the old record out of
+//! the indexes and puts the new one in, so the indexes follow from the records by construction (I4, I6, I7, I8). Outcomes
+//! leave by age alone. Never: decides anything.
+
+mod index;
+mod key_index;
+mod outcome_index;
+mod slots;
+pub(crate) mod usage;
+
+use crate::broken::broken;
+use crate::holding::{Holding, Holdings, Occupants};
+use crate::key::record::{KeyRecord, SessionRecord};
+use crate::maps::{NameTrie, SharedVec};
+use crate::outcome::{OutcomeQueue, OutcomeRecord};
+use crate::request::{RequestRecord, Waiter};
+use crate::request_key::RequestKey;
+use alloc::collections::btree_set;
+use alloc::vec::Vec;
+use immutable_chunkmap::map::MapS;
+use index::Index;
+use kunci_types::{Caller, FencingToken, LeaseId, LockSet, RequestId, ResourceName, Revision, SessionId};
+use outcome_index::OutcomeIndex;
+use slots::{NearName, Slots};
+use triomphe::Arc;
+use usage::Delta;
+
+pub(crate) use index::Queue;
+pub(crate) use outcome_index::OutcomeKey;
+
+/// The index of so many outcomes stays in the caches.
+const OUTCOMES_CACHED_MAX: usize = 8_192;
+
+/// Records and indexes. Other modules can only read them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RecordStore {
+    records: BookRecords,
+    slots: Slots,
+    index: Index,
+    outcome_index: OutcomeIndex,
+}
+
+/// The part of the books that is in a snapshot. A clone shares all parts that aren't changed later.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct BookRecords {
+    resources: SharedVec<(NearName, Occupants)>,
+    /// The slots of `resources` in order of name, for lists and snapshots.
+    names: NameTrie<ResourceName, u32>,
+    pub(crate) sessions: MapS<SessionId, SessionRecord>,
+    pub(crate) requests: SharedVec<RequestRecord>,
+    pub(crate) outcomes: OutcomeQueue,
+}
+
+/// What is to be remembered of a request.
+pub(crate) enum RequestState {
+    /// It waits or holds.
+    Current(RequestRecord),
+    /// It has ended, and is answered alike for the retry window.
+    Ended(OutcomeRecord),
+    /// It has ended, and nobody can ask for it again.
+    Forgotten,
+}
+
+impl RecordStore {
+    /// Adds, replaces or removes the holding with `token`, on all resources of `locks`.
+    pub(crate) fn set_holding(&mut self, locks: &LockSet, token: FencingToken, new: Option<&Holding>) {
+        let mut old = None;
+        for resource in locks.resources() {
+            if let Some(slot) = self.slot_of_resource(resource) {
+                let (_, Occupants::Leases(holdings)) = self.records.resources.at_mut(slot) else {
+                    broken("I1: a lease is set where a key is")
+                };
+                if !holdings.set(token, new, &mut old) {
+                    self.remove_resource(slot);
+                }
+            } else if let Some(new) = new {
+                self.add_resource(resource, Occupants::Leases(Holdings::of(new.clone())));
+            }
+            #[cfg(kunci_inject)]
+            if crate::injected::is(crate::injected::Bug::SeveralInPart) {
+                break;
+            }
+        }
+        self.index.replace_holding(old.as_ref(), new);
+    }
+
+    /// Adds, replaces or removes the key with this name.
+    pub(crate) fn set_key(&mut self, name: &ResourceName, new: Option<&Arc<KeyRecord>>) {
+        if let Some(slot) = self.slot_of_resource(name) {
+            let (_, Occupants::Key(old)) = self.records.resources.at_mut(slot) else {
+                broken("I1: a key is set where a lease is")
+            };
+            self.index.key(old, Delta::Out);
+            match new {
+                Some(new) => old.clone_from(new),
+                None => self.remove_resource(slot),
+            }
+        } else if let Some(new) = new {
+            self.add_resource(name, Occupants::Key(new.clone()));
+        }
+        if let Some(new) = new {
+            self.index.key(new, Delta::In);
+        }
+    }
+
+    /// Adds, replaces or removes a session.
+    pub(crate) fn set_session(&mut self, id: SessionId, new: Option<SessionRecord>) {
+        if let Some(old) = self.records.sessions.get(&id) {
+            self.index.session(old, Delta::Out);
+        }
+        match new {
+            Some(new) => {
+                self.index.session(&new, Delta::In);
+                self.records.sessions.insert_cow(id, new);
+            }
+            None => {
+                // I10: nothing would end a key whose session is gone.
+                assert!(self.keys_of(id).len() == 0, "I10: session {id} ends before its keys");
+                self.records.sessions.remove_cow(&id);
+            }
+        }
+    }
+
+    /// Sets what is remembered of a request that hasn't ended before.
+    pub(crate) fn set_request(&mut self, request: &RequestKey, state: RequestState) {
+        let (old, slot) = match state {
+            RequestState::Current(record) => {
+                let (slot, old) = self.put_request(request, record);
+                (old, Some(slot))
+            }
+            RequestState::Ended(outcome) => {
+                self.push_outcome(outcome);
+                (self.remove_request(request), None)
+            }
+            RequestState::Forgotten => (self.remove_request(request), None),
+        };
+        if let Some(old) = old {
+            self.index.request(&old, Delta::Out);
+        }
+        if let Some(slot) = slot {
+            self.index.request(self.records.requests.at(slot), Delta::In);
+        }
+    }
+
+    /// Adds the newest outcome; for a restore or a merge, where no record of the request ends with it.
+    pub(crate) fn push_outcome(&mut self, outcome: OutcomeRecord) {
+        let number = self.records.outcomes.push(outcome);
+        self.outcome_index.add_newest(&outcome, number);
+        self.index.usage.outcome(&outcome, Delta::In);
+    }
+
+    /// Counts a lease for its caller once more.
+    #[cfg(kunci_inject)]
+    pub(crate) fn count_again(&mut self, request: &RequestKey) {
+        let (callers, Some(name)) = (&mut self.index.usage.leases.callers, request.proven_caller()) else {
+            return;
+        };
+        callers.insert(kunci_types::CallerName::from_log(name), callers.get(name).unwrap_or(&0) + 1);
+    }
+
+    /// Forgets the oldest outcome.
+    pub(crate) fn pop_outcome(&mut self) {
+        if let Some((number, outcome)) = self.records.outcomes.pop() {
+            self.outcome_index.remove_oldest(&outcome, number, &self.records.outcomes);
+            self.index.usage.outcome(&outcome, Delta::Out);
+        }
+    }
+}
+
+impl RecordStore {
+    /// The books of frozen records, without their outcomes.
+    pub(crate) fn without_outcomes(records: &BookRecords) -> Self {
+        let records = BookRecords { outcomes: OutcomeQueue::default(), ..records.clone() };
+        let (slots, index) = (Slots::of(&records), records.derive_index());
+        Self { records, slots, index, outcome_index: OutcomeIndex::default() }
+    }
+
+    /// Whether the indexes are those that the records derive; O(n log n).
+    pub(crate) fn is_consistent(&self) -> bool {
+        self.are_slots_consistent()
+            && self.index == self.records.derive_index()
+            && self.outcome_index.is_of(&self.records.outcomes)
+    }
+
+    pub(crate) fn records(&self) -> &BookRecords {
+        &self.records
+    }
+
+    pub(crate) fn index(&self) -> &Index {
+        &self.index
+    }
+
+    pub(crate) fn occupants(&self, resource: &ResourceName) -> Option<&Occupants> {
+        Some(&self.records.resources.at(self.slot_of_resource(resource)?).1)
+    }
+
+    pub(crate) fn key(&self, name: &ResourceName) -> Option<&Arc<KeyRecord>> {
+        self.occupants(name)?.key()
+    }
+
+    pub(crate) fn session(&self, id: SessionId) -> Option<&SessionRecord> {
+        self.records.sessions.get(&id)
+    }
+
+    /// The names of a session's keys, in their order.
+    pub(crate) fn keys_of(&self, id: SessionId) -> btree_set::Iter<'_, ResourceName> {
+        self.index.keys.of_session.get(&id).map(|names| names.iter()).unwrap_or_default()
+    }
+
+    pub(crate) fn holdings(&self, resource: &ResourceName) -> Option<&Holdings> {
+        self.occupants(resource)?.holdings()
+    }
+
+    pub(crate) fn holding(&self, resource: &ResourceName, token: FencingToken) -> Option<&Holding> {
+        self.holdings(resource)?.get(token)
+    }
+
+    /// The current lease of `resource` that has this token.
+    pub(crate) fn lease(&self, resource: &ResourceName, token: FencingToken) -> Option<&Holding> {
+        self.holding(resource, token).filter(|holding| holding.lease().is_some())
+    }
+
+    /// The current lease of `resource` that has this id.
+    pub(crate) fn lease_by_id(&self, resource: &ResourceName, id: LeaseId) -> Option<&Holding> {
+        let holdings = self.holdings(resource)?;
+        let oldest =
+            Some(holdings.oldest()).filter(|oldest| oldest.terms.lease_id == id && oldest.lease().is_some());
+        oldest.or_else(|| {
+            let with_id = (id, Revision::ZERO.token())..=(id, Revision::MAX.token());
+            self.index.joint_leases.range(with_id).find_map(|(_, token)| holdings.get(*token))
+        })
+    }
+
+    /// The current lease of a request.
+    pub(crate) fn lease_of(&self, request: &RequestKey) -> Option<&Holding> {
+        match self.request(request)? {
+            RequestRecord::Granted { terms, token } => self.lease(terms.locks.first(), *token),
+            RequestRecord::Waiting(_) => None,
+        }
+    }
+
+    pub(crate) fn request(&self, request: &RequestKey) -> Option<&RequestRecord> {
+        Some(self.records.requests.at(self.slot_of_request(request)?))
+    }
+
+    pub(crate) fn waiter(&self, request: &RequestKey) -> Option<&Waiter> {
+        self.request(request)?.waiter()
+    }
+
+    pub(crate) fn outcome(&self, request: &RequestKey) -> Option<OutcomeRecord> {
+        self.outcomes(OutcomeKey::Request(request.digest())).max_by_key(OutcomeRecord::recency)
+    }
+
+    /// Reads the memory in which [`RecordStore::outcome`] will search for up to [`READ_AHEAD`](crate::maps::READ_AHEAD) requests, so
+    /// that the processor waits for all of it at once. It changes no answer.
+    pub(crate) fn read_ahead<'a>(&self, requests: impl Iterator<Item = (&'a Caller, &'a RequestId)>) {
+        if self.records.outcomes.len() > OUTCOMES_CACHED_MAX {
+            self.outcome_index.touch_requests(requests.map(|(caller, id)| RequestKey::tag_of(caller, id)));
+        }
+    }
+
+    pub(crate) fn outcomes(&self, key: OutcomeKey) -> impl Iterator<Item = OutcomeRecord> {
+        self.outcome_index.find(&self.records.outcomes, key)
+    }
+
+    pub(crate) fn queue(&self, resource: &ResourceName) -> Option<&Queue> {
+        self.index.queues.get(resource)
+    }
+
+    pub(crate) fn queue_length(&self, resource: &ResourceName) -> u64 {
+        self.queue(resource).map_or(0, |queue| queue.all.len() as u64)
+    }
+}
+
+impl BookRecords {
+    /// The resources whose names are `from` or later, in order, with what occupies them.
+    pub(crate) fn occupied_from(
+        &self,
+        from: &str,
+    ) -> impl Iterator<Item = (&ResourceName, &Occupants)> + use<'_> {
+        self.names.iter_from(from).map(|(name, slot)| (name, &self.resources.at(*slot).1))
+    }
+
+    /// Every waiter, in the order of their requests.
+    pub(crate) fn all_waiters(&self) -> Vec<&Waiter> {
+        let mut waiters: Vec<_> = self.requests.iter().filter_map(|(_, record)| record.waiter()).collect();
+        waiters.sort_by_cached_key(|waiter| waiter.terms.request.clone());
+        waiters
+    }
+
+    /// Every holding once, in order of its first resource and its token.
+    pub(crate) fn all_holdings(&self) -> impl Iterator<Item = &Holding> {
+        self.leased().flat_map(|(resource, holdings)| {
+            holdings.iter().filter(move |holding| holding.terms.locks.first() == resource)
+        })
+    }
+
+    /// Every resource that has a lease or a delay, in order of name.
+    pub(crate) fn leased(&self) -> impl Iterator<Item = (&ResourceName, &Holdings)> {
+        self.occupied_from("").filter_map(|(resource, occupants)| Some((resource, occupants.holdings()?)))
+    }
+
+    /// Every key, in order of name.
+    pub(crate) fn all_keys(&self) -> impl Iterator<Item = &KeyRecord> {
+        self.occupied_from("").filter_map(|(_, occupants)| occupants.key().map(|key| &**key))
+    }
+
+    fn derive_index(&self) -> Index {
+        let mut index = Index::default();
+        self.all_holdings().for_each(|holding| index.replace_holding(None, Some(holding)));
+        self.all_keys().for_each(|key| index.key(key, Delta::In));
+        self.sessions.into_iter().for_each(|(_, session)| index.session(session, Delta::In));
+        self.requests.iter().for_each(|(_, record)| index.request(record, Delta::In));
+        self.outcomes.iter().for_each(|outcome| index.usage.outcome(&outcome, Delta::In));
+        index
+    }
+}

@@ -1,0 +1,107 @@
+//! The indexes of holdings and waiters, so that no command has to search. Never in a snapshot.
+//!
+//! One function for each kind of record says what it has in the indexes, both to put that in and to take it out.
+
+use super::key_index::KeyIndex;
+use super::usage::{Delta, Usage};
+use crate::holding::Holding;
+use crate::key::record::{KeyEnd, KeyRecord, SessionRecord};
+use crate::request::{RequestRecord, Waiter};
+use crate::request_key::RequestKey;
+use alloc::collections::btree_map::Entry;
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::mem::discriminant;
+use kunci_types::{ClusterTime, FencingToken, LeaseId, LockMode, ResourceName, Revision};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Index {
+    /// Resources with waiters; no empty queue is kept.
+    pub(crate) queues: BTreeMap<ResourceName, Queue>,
+    /// When each waiter must be checked, in order of place.
+    pub(crate) waits: BTreeMap<(ClusterTime, Revision), RequestKey>,
+    /// When each holding ends, and each key that has a time of its own, with its first resource.
+    pub(crate) deadlines: BTreeMap<(ClusterTime, FencingToken), ResourceName>,
+    /// The current leases that aren't exclusive: their resource alone doesn't find them.
+    pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
+    pub(crate) keys: KeyIndex,
+    pub(crate) usage: Usage,
+}
+
+/// The waiters of one resource by place.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Queue {
+    pub(crate) all: BTreeMap<Revision, RequestKey>,
+    /// Waiters with an open call. Only these are granted the resource.
+    pub(crate) attached: BTreeMap<Revision, RequestKey>,
+    /// The modes of the waiters that aren't exclusive. They all go with each other.
+    pub(crate) joint_modes: BTreeMap<Revision, LockMode>,
+}
+
+impl Queue {
+    /// The waiter that is served next.
+    pub(crate) fn head(&self) -> Option<&RequestKey> {
+        #[cfg(kunci_inject)]
+        if crate::injected::is(crate::injected::Bug::LastFirst) {
+            return self.attached.values().next_back();
+        }
+        self.attached.values().next()
+    }
+}
+
+impl Index {
+    /// Both have the same token and terms. What is equal in them stays untouched, which is nearly all in a renewal.
+    pub(super) fn replace_holding(&mut self, old: Option<&Holding>, new: Option<&Holding>) {
+        let same_end = old.zip(new).is_some_and(|(old, new)| old.until == new.until);
+        let same_kind =
+            old.zip(new).is_some_and(|(old, new)| discriminant(&old.kind) == discriminant(&new.kind));
+        for (holding, delta) in [(old, Delta::Out), (new, Delta::In)] {
+            let Some(holding @ Holding { terms, token, until, .. }) = holding else { continue };
+            if !same_end {
+                delta.set(&mut self.deadlines, (*until, *token), terms.locks.first());
+            }
+            if same_kind {
+                continue;
+            }
+            self.usage.holding(holding, delta);
+            if holding.lease().is_some() && !terms.locks.mode().is_exclusive() {
+                delta.add(&mut self.joint_leases, (terms.lease_id, *token));
+            }
+        }
+    }
+
+    pub(super) fn key(&mut self, key: &KeyRecord, delta: Delta) {
+        if let KeyEnd::Time(countdown) = key.end {
+            delta.set(&mut self.deadlines, (countdown.until, key.token), &key.name);
+        }
+        self.keys.key(key, delta);
+        self.usage.key(key, delta);
+    }
+
+    pub(super) fn session(&mut self, session: &SessionRecord, delta: Delta) {
+        self.keys.session(session, delta);
+        self.usage.sessions.count_origin(&session.origin, delta);
+    }
+
+    pub(super) fn request(&mut self, record: &RequestRecord, delta: Delta) {
+        self.usage.request(record, delta);
+        let Some(waiter @ Waiter { terms, place, .. }) = record.waiter() else { return };
+        delta.set(&mut self.waits, (waiter.due(), *place), &terms.request);
+        for resource in terms.locks.resources() {
+            let mut entry = match self.queues.entry(resource.clone()) {
+                Entry::Occupied(entry) => entry,
+                Entry::Vacant(entry) => entry.insert_entry(Queue::default()),
+            };
+            let queue = entry.get_mut();
+            delta.set(&mut queue.all, *place, &terms.request);
+            if waiter.attempt().is_some() {
+                delta.set(&mut queue.attached, *place, &terms.request);
+            }
+            if !terms.locks.mode().is_exclusive() {
+                delta.set(&mut queue.joint_modes, *place, &terms.locks.mode());
+            }
+            if queue.all.is_empty() {
+                entry.remove();
+            }
+        }
+    }
+}

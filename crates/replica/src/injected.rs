@@ -1,0 +1,176 @@
+//! Deliberate bugs of a replica, and a view into one, for the simulator. Only in its build (`--cfg kunci_inject`).
+//!
+//! Owns: the few places where a bug can replace the product's behaviour, and what the simulator sees there. Never: a
+//! bug without being asked for; then a replica behaves as in the product.
+
+use kunci_core::LockTable;
+use kunci_core::access::AccessState;
+use kunci_core::command::{Command, Entry};
+use kunci_core::reply::{AppliedEntry, Reply};
+use kunci_types::{ClusterTime, LogIndex, NodeId, RaftTerm};
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+pub use crate::storage::log_store::record_content::{RecordContent, record};
+
+/// The behaviour that a bug may replace. The default methods behave as the product.
+pub trait Injected {
+    /// Applies a committed entry.
+    fn apply(&self, table: &mut LockTable, entry: &Entry) -> AppliedEntry {
+        table.apply(entry)
+    }
+
+    /// A table has been restored from a snapshot.
+    fn restored(&self, table: LockTable) -> LockTable {
+        table
+    }
+
+    /// Answers a command at once, from this node's own table.
+    fn answers_alone(&self, _table: &LockTable, _command: &Command) -> Option<LocalAnswer> {
+        None
+    }
+
+    /// The callers and their rights that a node decides by.
+    fn knows_access(&self, access: &AccessState) -> AccessState {
+        access.clone()
+    }
+
+    /// The table that a read uses instead of the current one.
+    fn looks_at(&self, _table: &LockTable) -> Option<LockTable> {
+        None
+    }
+}
+
+/// An answer that was given without a quorum.
+pub struct LocalAnswer {
+    /// The reply; `None` means that the outcome is unknown.
+    pub reply: Option<Reply>,
+    /// Whether the command is proposed all the same.
+    pub is_proposed: bool,
+}
+
+/// A bug of the parts around the table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Bug {
+    /// None.
+    #[default]
+    None,
+    /// A vote is kept in memory alone.
+    VoteForgotten,
+    /// All nodes but the first say that an entry is on their disks before it is.
+    AcknowledgedBeforeSync,
+    /// A node that starts after a failed sync only syncs the end of its log, and doesn't write it again.
+    PageCacheTrusted,
+    /// Due leases end only when the time is committed anyway.
+    ExpiryLate,
+    /// A new leader doesn't serve for a while.
+    TakeOverLate,
+    /// The leader counts cluster time by a clock that time daemons slew.
+    ClockSlewed,
+    /// A wait or a stream goes on after its caller has lost the right.
+    RightsOutlived,
+    /// A node passes on to the leader what a client wrote into the header that is for members alone.
+    ClientHeaderBelieved,
+    /// A node of a priority cluster serves from its block of tokens before that is on its disk.
+    BlockNotOnDisk,
+    /// A node without a state takes the lead.
+    EmptyNodePromotes,
+    /// A successor takes over before it has the leader's last entry.
+    HandOverWithoutWaiting,
+    /// Of two leaders that meet, neither steps down.
+    NobodyStepsDown,
+    /// A new leader goes on behind the last token that it has seen, in its predecessor's block.
+    TokensGoOn,
+    /// A leader raises the feature level without asking the other members what they know.
+    LevelRaisedUnasked,
+}
+
+/// What the simulator sees of a replica.
+pub trait Watching {
+    /// An entry is about to be applied.
+    fn applies(&self, entry: &EntryToApply<'_>);
+
+    /// This node leads, in this term of the consensus library.
+    fn leads(&self, term: RaftTerm, node_id: NodeId);
+}
+
+/// An entry that is about to be applied.
+pub struct EntryToApply<'a> {
+    /// The term in which it was proposed.
+    pub term: RaftTerm,
+    /// Its place in the log.
+    pub index: LogIndex,
+    /// The place of the entry before it.
+    pub after: LogIndex,
+    /// Its commands.
+    pub commands: &'a [Command],
+    /// The state before it.
+    pub table: &'a LockTable,
+    /// When it is a membership: the sets of voters, of each of which a majority is needed.
+    pub voters: Option<Vec<BTreeSet<NodeId>>>,
+}
+
+thread_local! {
+    static INJECTED: RefCell<Option<Rc<dyn Injected>>> = const { RefCell::new(None) };
+    static BUG: Cell<Bug> = const { Cell::new(Bug::None) };
+    static WATCHING: RefCell<Option<Rc<dyn Watching>>> = const { RefCell::new(None) };
+}
+
+/// Plants a bug of the parts around the table in every replica of this thread.
+pub fn inject_bug(bug: Bug) {
+    BUG.set(bug);
+}
+
+/// Whether this bug is planted in the replicas of this thread.
+pub fn is(bug: Bug) -> bool {
+    BUG.get() == bug
+}
+
+/// Whether the node of the calling task acknowledges entries before they are on its disk.
+pub(crate) fn acknowledges_before_sync() -> bool {
+    is(Bug::AcknowledgedBeforeSync)
+        && kunci_process::Process::current().is_some_and(|process| !process.name().starts_with("n1."))
+}
+
+thread_local! {
+    static SLEWED_SINCE: tokio::time::Instant = kunci_process::now();
+}
+
+/// The time of a clock that time daemons slew.
+pub(crate) fn slewed_clock() -> std::time::Duration {
+    kunci_process::now().saturating_duration_since(SLEWED_SINCE.with(|since| *since))
+}
+
+/// When a leader acts on a deadline.
+pub(crate) fn looked_after(deadline: Option<ClusterTime>) -> Option<ClusterTime> {
+    deadline.map(|deadline| if is(Bug::ExpiryLate) { deadline.plus_ms(3_600_000) } else { deadline })
+}
+
+/// Sets the watcher of every replica on this thread.
+pub fn watch(watching: Option<Rc<dyn Watching>>) {
+    WATCHING.set(watching);
+}
+
+/// Calls `look` with the watcher, if there is one.
+pub(crate) fn show(look: impl FnOnce(&dyn Watching)) {
+    if let Some(watching) = WATCHING.with_borrow(Clone::clone) {
+        look(&*watching);
+    }
+}
+
+/// Plants a bug in every replica of this thread.
+pub fn inject(injected: Rc<dyn Injected>) {
+    INJECTED.set(Some(injected));
+}
+
+/// The callers and their rights that a node decides by.
+pub fn known_access(access: &AccessState) -> AccessState {
+    with(|injected| injected.knows_access(access)).unwrap_or_else(|| access.clone())
+}
+
+/// Does something with the planted bug, if there is one.
+pub(crate) fn with<R>(work: impl FnOnce(&dyn Injected) -> R) -> Option<R> {
+    let injected = INJECTED.with_borrow(Clone::clone)?;
+    Some(work(&*injected))
+}

@@ -1,0 +1,132 @@
+//! One scenario, played by one library.
+//!
+//! Owns: the scenario's cluster, players and proxies, and the order of its steps. Never: shares them with another
+//! scenario.
+
+mod client_steps;
+mod cluster_steps;
+mod connect;
+
+use crate::driver::Driver;
+use crate::log::SharedLog;
+use crate::nodes::{ClusterOptions, NodeProcesses};
+use crate::proxy::LineProxy;
+use crate::script::{LETTERS, Scenario, ScriptStep};
+use crate::wait::latency;
+use anyhow::{Context, ensure};
+use connect::ConnectOptions;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+/// How long the cluster may take to reach an expected state.
+const SETTLES_WITHIN: Duration = Duration::from_secs(2);
+
+pub(crate) struct ScenarioChecker<'a> {
+    /// The shell command of the player.
+    command: &'a str,
+    /// How much later than the play says something may happen.
+    room: Duration,
+    log: &'a SharedLog,
+    /// By letter, as are `proxies` and `errors`.
+    drivers: BTreeMap<&'a str, Driver>,
+    proxies: BTreeMap<&'a str, LineProxy>,
+    /// The certainty and the retry of a client's last error.
+    errors: BTreeMap<&'a str, String>,
+    /// The largest fencing token that a step has looked at.
+    largest_token: u64,
+    /// The fields of the answer to the last transfer.
+    transferred: Option<String>,
+    nodes: NodeProcesses,
+}
+
+impl<'a> ScenarioChecker<'a> {
+    /// Plays the steps until one has an unexpected answer.
+    pub(crate) async fn scenarios(
+        kunci: &Path,
+        command: &'a str,
+        scenario: &Scenario<'a>,
+        room: Duration,
+        log: &'a SharedLog,
+    ) -> anyhow::Result<()> {
+        let (options, steps) = cluster_options(&scenario.steps)?;
+        let nodes = NodeProcesses::form(kunci, options).await.context("form the cluster")?;
+        let (drivers, proxies, errors, transferred) = Default::default();
+        let largest_token = options.token_floor;
+        let mut checker =
+            Self { command, room, log, drivers, proxies, errors, largest_token, transferred, nodes };
+        checker.begin(steps).await?;
+        for step in steps {
+            log.note(step.line);
+            let found = match step.words[..] {
+                [letter, ..] if LETTERS.contains(&letter) => checker.client_step(letter, step).await,
+                _ => checker.cluster_step(step).await,
+            };
+            let checked = found.and_then(|found| step.check(&found));
+            checked.with_context(|| format!("line {}, `{}`", step.number, step.line))?;
+        }
+        checker.end().await
+    }
+
+    /// Connects the clients before the first step, so that the start of a process takes no lease's time.
+    async fn begin(&mut self, steps: &[ScriptStep<'a>]) -> anyhow::Result<()> {
+        for letter in LETTERS {
+            let Some(first) = steps.iter().find(|step| step.words.first() == Some(&letter)) else { continue };
+            self.proxies.insert(letter, LineProxy::start(self.nodes.addresses, Some(self.log.of(letter)))?);
+            if first.words[1..] != ["connects"] {
+                let answer = self.connect(letter, ConnectOptions::default()).await?;
+                ensure!(answer == "connected", "{letter} doesn't connect: found `{answer}`");
+            }
+        }
+        Ok(())
+    }
+
+    async fn end(self) -> anyhow::Result<()> {
+        for (letter, proxy) in &self.proxies {
+            ensure!(proxy.faults().drops.is_none(), "the answer that {letter} was to lose never came");
+        }
+        for driver in self.drivers.into_values() {
+            driver.kill().await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a command that may take `within` and the room, and returns the first word of the answer.
+    async fn ask(&mut self, letter: &'a str, command: &str, within: Duration) -> anyhow::Result<String> {
+        let within = within + latency(self.room);
+        let answer = self.driver(letter)?.ask(command, within).await?;
+        if let Some(fields) = answer.strip_prefix("transferred ") {
+            self.transferred = Some(fields.to_owned());
+        }
+        let mut words = answer.split(' ');
+        let first = words.next().filter(|word| !word.is_empty()).context("the answer is empty")?;
+        let mut field = |name| words.next().and_then(|word| word.strip_prefix(name));
+        if let (Some(certainty), Some(retry)) = (field("certainty="), field("retry=")) {
+            self.errors.insert(letter, format!("{certainty} {retry}"));
+        }
+        Ok(first.to_owned())
+    }
+
+    fn driver(&mut self, letter: &str) -> anyhow::Result<&mut Driver> {
+        self.drivers
+            .get_mut(letter)
+            .with_context(|| format!("{letter} doesn't run; `{letter} connects` starts it"))
+    }
+
+    fn proxy(&self, letter: &str) -> anyhow::Result<&LineProxy> {
+        self.proxies.get(letter).with_context(|| format!("the scenario has no client {letter}"))
+    }
+}
+
+/// The options that a scenario's first step may give, and the steps after it.
+fn cluster_options<'s, 'a>(
+    steps: &'s [ScriptStep<'a>],
+) -> anyhow::Result<(ClusterOptions, &'s [ScriptStep<'a>])> {
+    let usual = ClusterOptions::default();
+    Ok(match steps.first().map(|first| &first.words[..]) {
+        Some(["secure"]) => (ClusterOptions { is_secure: true, ..usual }, &steps[1..]),
+        Some(["priority"]) => (ClusterOptions { is_priority: true, ..usual }, &steps[1..]),
+        Some(["floor", floor]) => (ClusterOptions { token_floor: floor.parse()?, ..usual }, &steps[1..]),
+        _ => (usual, steps),
+    })
+}

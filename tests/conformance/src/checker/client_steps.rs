@@ -1,0 +1,171 @@
+//! The steps that begin with a client's letter.
+//!
+//! Owns: the player's commands for each step, and their time limits. Never: lets a player judge itself.
+
+use super::connect::ConnectOptions;
+use super::{SETTLES_WITHIN, ScenarioChecker};
+use crate::script::{ScriptStep, seconds};
+use crate::wait::{SETUP_WITHIN, latency, until_ok};
+use anyhow::{Context, bail, ensure};
+use rustix::process::Signal;
+use std::cmp::Ordering;
+use std::time::Duration;
+
+/// How long a call may take that has no wait of its own.
+const ENDS_WITHIN: Duration = Duration::from_secs(10);
+/// The contract's limit for a release.
+const RELEASED_WITHIN: Duration = Duration::from_secs(5);
+/// A question that needs no server gets only the room.
+const AT_ONCE: Duration = Duration::ZERO;
+
+impl<'a> ScenarioChecker<'a> {
+    /// Returns what was found; the empty text for a step without an answer.
+    pub(super) async fn client_step(
+        &mut self,
+        letter: &'a str,
+        step: &ScriptStep<'a>,
+    ) -> anyhow::Result<String> {
+        let fields = driver_fields(step)?;
+        let wait = step.field("wait").map_or(Ok(ENDS_WITHIN), |time| wait_of(step, time))?;
+        let (command, within) = match step.words[1..] {
+            [verb @ ("acquire" | "try" | "ends" | "leader"), key] => {
+                (format!("{verb} key={key}{fields}"), wait)
+            }
+            ["all", keys] => (format!("all keys={keys}{fields}"), wait),
+            [verb @ ("begin" | "works" | "campaigns" | "state"), key] => {
+                (format!("{verb} key={key}{fields}"), AT_ONCE)
+            }
+            [verb @ ("release" | "transfer" | "drop" | "abandon" | "resigns"), key] => {
+                (format!("{verb} key={key}{fields}"), RELEASED_WITHIN)
+            }
+            ["adopt", key] => {
+                let fields = self.transferred.as_ref().context("nothing was transferred")?;
+                (format!("adopt key={key} {fields}"), wait)
+            }
+            ["closes"] => ("closes".to_owned(), RELEASED_WITHIN),
+            ["leaps", time] => (format!("leaps time={}", seconds(time)?.as_millis()), AT_ONCE),
+            [verb @ ("keeps" | "loses"), key, time] => {
+                let time =
+                    if verb == "loses" { seconds(time)? + self.room_of_loss(step) } else { seconds(time)? };
+                (format!("loses key={key} time={}", time.as_millis()), time)
+            }
+            _ => return self.compound_step(letter, step).await,
+        };
+        let answer = self.ask(letter, &command, within).await?;
+        let is_receipt = ["begun", "abandoned", "dropped", "leapt", "resigned"].contains(&answer.as_str());
+        Ok(if is_receipt && !command.starts_with("loses") { String::new() } else { answer })
+    }
+
+    /// A holder must know of its own deadline in time on any machine. How soon a server's word reaches it is a latency.
+    fn room_of_loss(&self, step: &ScriptStep) -> Duration {
+        if step.expects("deadline") || step.expects("hold_limit") { self.room } else { latency(self.room) }
+    }
+
+    /// A step that isn't one command of the player.
+    async fn compound_step(&mut self, letter: &'a str, step: &ScriptStep<'a>) -> anyhow::Result<String> {
+        match step.words[1..] {
+            ["connects"] => {
+                let [to, with, best_effort] = ["to", "with", "best_effort"].map(|name| step.field(name));
+                self.connect(letter, ConnectOptions { to, with, best_effort }).await
+            }
+            ["error"] => self.errors.remove(letter).context("the client has reported no error"),
+            [verb @ ("token" | "grant_token"), key] => self.token(letter, verb, key).await,
+            [verb @ ("final" | "role" | "queue"), key, ref time @ ..] => {
+                let within = time.first().map_or(Ok(SETTLES_WITHIN), |time| seconds(time))?;
+                until_ok(within + self.room, async || {
+                    let found = self.ask(letter, &format!("{verb} key={key}"), AT_ONCE).await?;
+                    step.check(&found).map(|()| found)
+                })
+                .await
+            }
+            ["crowd", key, count] => {
+                let notes = self.ask(letter, &format!("crowd key={key} count={count}"), SETUP_WITHIN).await?;
+                Ok(if took_turns(&notes, count.parse()?) { "in turn".to_owned() } else { notes })
+            }
+            ["holds", count] => {
+                let fields = driver_fields(step)?;
+                for index in 0..count.parse::<usize>()? {
+                    let found =
+                        self.ask(letter, &format!("acquire key=many/{index}{fields}"), ENDS_WITHIN).await?;
+                    ensure!(found == "held", "found `{found}` for lock {index}");
+                }
+                Ok("held".to_owned())
+            }
+            ["lost", "of", count] => {
+                let mut lost = 0;
+                for index in 0..count.parse::<usize>()? {
+                    let state = self.ask(letter, &format!("state key=many/{index}"), AT_ONCE).await?;
+                    lost += usize::from(state != "held" && state != "uncertain");
+                }
+                Ok(lost.to_string())
+            }
+            ["sent", "at", "most", most] => {
+                let sent = self.proxy(letter)?.requests();
+                ensure!(sent <= most.parse()?, "found {sent} lines");
+                Ok(String::new())
+            }
+            ["stops"] => self.driver(letter)?.signal(Signal::STOP).map(|()| String::new()),
+            ["continues"] => self.driver(letter)?.signal(Signal::CONT).map(|()| String::new()),
+            ["dies"] => {
+                self.drivers.remove(letter).context("the client is dead already")?.kill().await?;
+                Ok(String::new())
+            }
+            _ => bail!("expected a step that the head of the play lists"),
+        }
+    }
+
+    /// Compares a client's token with the cluster's as text, and then with the tokens before it.
+    async fn token(&mut self, letter: &'a str, verb: &str, key: &str) -> anyhow::Result<String> {
+        let told = self.ask(letter, &format!("{verb} key={key}"), AT_ONCE).await?;
+        let status = self.nodes.operator.status(key).await?;
+        let of_several = match verb {
+            "token" => status.get("fenceEpoch"),
+            _ => status["holders"].as_array().and_then(|holders| holders.last()?.get("fencingToken")),
+        };
+        let granted = of_several.unwrap_or(&status["fencingToken"]).to_string();
+        ensure!(told == granted, "the client has the token {told}, and the cluster has granted {granted}");
+        let token: u64 = told.parse()?;
+        let found = match token.cmp(&self.largest_token) {
+            Ordering::Greater => "larger",
+            Ordering::Equal => "same",
+            Ordering::Less => "smaller",
+        };
+        self.largest_token = self.largest_token.max(token);
+        Ok(found.to_owned())
+    }
+}
+
+/// The field `wait`. Where the step expects the lock, it bounds how long the grant takes.
+fn wait_of(step: &ScriptStep, time: &str) -> anyhow::Result<Duration> {
+    let wait = seconds(time)?;
+    Ok(if step.expects("held") { latency(wait) } else { wait })
+}
+
+/// A step's fields as a player takes them: times are milliseconds.
+fn driver_fields(step: &ScriptStep) -> anyhow::Result<String> {
+    let field = |&(name, value): &(&str, &str)| match name {
+        "wait" => Ok(format!(" wait={}", wait_of(step, value)?.as_millis())),
+        "ttl" | "time" | "close" => Ok(format!(" {name}={}", seconds(value)?.as_millis())),
+        _ => Ok(format!(" {name}={value}")),
+    };
+    step.fields.iter().map(field).collect()
+}
+
+/// Whether each of `count` holders noted its token twice with nobody in between, in the order of the tokens.
+fn took_turns(notes: &str, count: usize) -> bool {
+    let Ok(tokens) = notes.split(',').map(str::parse).collect::<Result<Vec<u64>, _>>() else { return false };
+    tokens.len() == 2 * count && tokens.is_sorted() && tokens.chunk_by(u64::eq).all(|same| same.len() == 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crowd_passes_only_when_each_had_the_lock_alone() {
+        assert!(took_turns("9,9,10,10", 2));
+        for wrong in ["9,10,9,10", "9,9,9,9", "10,10,9,9", "9,9", "unreachable"] {
+            assert!(!took_turns(wrong, 2), "{wrong}");
+        }
+    }
+}

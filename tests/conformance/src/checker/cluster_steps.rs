@@ -1,0 +1,134 @@
+//! The steps of the network, the nodes and the operator.
+//!
+//! Owns: what each of them does, and the cluster's own answers. Never: asks a player.
+
+use super::{SETTLES_WITHIN, ScenarioChecker};
+use crate::nodes::NODES;
+use crate::operator::TOKEN_FILE;
+use crate::proxy::LinkFaults;
+use crate::script::{ScriptStep, seconds};
+use crate::wait::{latency, until_ok};
+use anyhow::{bail, ensure};
+use rustix::process::Signal;
+use std::fs;
+use tokio::time::sleep;
+
+/// An access token of the right form that no cluster has made.
+const UNKNOWN_TOKEN: &str = "kunci_0000000000000000_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+
+impl ScenarioChecker<'_> {
+    /// Returns what was found; the empty text for a step without an answer.
+    pub(super) async fn cluster_step(&mut self, step: &ScriptStep<'_>) -> anyhow::Result<String> {
+        let operator = &mut self.nodes.operator;
+        match step.words[..] {
+            ["holder" | "holders" | "waiters" | "grants" | "locks", ..] => {
+                return until_ok(SETTLES_WITHIN + latency(self.room), async || {
+                    let found = self.look(&step.words).await?;
+                    step.check(&found).map(|()| found)
+                })
+                .await;
+            }
+            ["pass", time] => sleep(seconds(time)?).await,
+            ["operator", "ends", resource] => operator.force_release(resource).await?,
+            ["operator", "closes", resource] => {
+                drop(operator.run(&format!("close {resource} --reason conformance")).await?);
+            }
+            ["operator", "opens", resource] => drop(operator.run(&format!("open {resource}")).await?),
+            ["policy"] => drop(operator.insist(step.line).await?),
+            ["token", "bad"] => fs::write(self.nodes.file(TOKEN_FILE), UNKNOWN_TOKEN)?,
+            ["token", "new"] => operator.rotate_token().await?,
+            ["certificate", "changes"] => operator.rotate_certificate().await?,
+            ["caller", "removed"] => drop(operator.run("access caller remove worker").await?),
+            ["rebuilt"] => self.nodes.rebuild().await?,
+            ["quorum", "back"] => self.start_missing().await?,
+            ["nodes", "restart"] => {
+                for index in 0..NODES {
+                    self.nodes.kill(index).await?;
+                }
+                self.start_missing().await?;
+            }
+            ["leader" | "quorum", _] => self.leader_step(&step.words).await?,
+            _ => self.network_step(&step.words)?,
+        }
+        Ok(String::new())
+    }
+
+    /// Starts the nodes that are dead, and returns when the cluster serves.
+    async fn start_missing(&mut self) -> anyhow::Result<()> {
+        self.nodes.start_missing().await?;
+        self.nodes.operator.leader().await.map(drop)
+    }
+
+    async fn look(&self, words: &[&str]) -> anyhow::Result<String> {
+        let operator = &self.nodes.operator;
+        Ok(match words {
+            ["holder", resource] => {
+                operator.status(resource).await?["holder"].as_str().unwrap_or("nobody").to_owned()
+            }
+            ["holders", resource] => {
+                let status = operator.status(resource).await?;
+                status["holderCount"].as_u64().unwrap_or(u64::from(status["held"] == true)).to_string()
+            }
+            ["waiters", resource] => operator.status(resource).await?["queueLength"].to_string(),
+            ["grants", resource] => operator.grants(resource).await?.to_string(),
+            ["locks"] => operator.locks().await?.to_string(),
+            _ => bail!("expected a step that the head of the play lists"),
+        })
+    }
+
+    async fn leader_step(&mut self, words: &[&str]) -> anyhow::Result<()> {
+        let leader = self.nodes.operator.leader().await?;
+        let (next, third) = ((leader + 1) % NODES, (leader + 2) % NODES);
+        match words {
+            ["leader", "changes"] => {
+                let is_cut_off = self.proxies.values().any(|proxy| proxy.faults().unreachable == Some(next));
+                let id = if is_cut_off { third + 1 } else { next + 1 };
+                self.nodes.operator.insist(&format!("cluster transfer {id}")).await.map(drop)
+            }
+            ["leader", "dies"] => self.nodes.kill(leader).await,
+            ["leader", "stops"] => self.nodes.signal(leader, Signal::STOP),
+            ["leader", "unreachable"] => self.change(&[], |faults| faults.unreachable = Some(leader)),
+            ["quorum", "lost"] => {
+                self.nodes.kill(next).await?;
+                self.nodes.kill(leader).await
+            }
+            _ => bail!("expected a step that the head of the play lists"),
+        }
+    }
+
+    fn network_step(&self, words: &[&str]) -> anyhow::Result<()> {
+        match *words {
+            ["silent", ref letters @ ..] => self.change(letters, |faults| faults.is_silent = true),
+            ["cut"] => self.change(&[], |faults| faults.cuts += 1),
+            ["newer", "version"] => self.change(&[], |faults| faults.is_newer = true),
+            ["back"] => self.change(&[], |faults| {
+                *faults = LinkFaults { cuts: faults.cuts, drops: faults.drops, ..LinkFaults::default() };
+            }),
+            ["slow", time, ref letters @ ..] => {
+                let delay = seconds(time)?;
+                self.change(letters, |faults| faults.delay = delay)
+            }
+            ["drops", letter, "answer", operation] => {
+                // Only the answer of a request that took effect: a redirect or a refusal gets through.
+                let head = match operation {
+                    "acquire" => "A A ",
+                    "renew" => "N N ",
+                    "release" => "R R ",
+                    "transfer" => "A X ",
+                    _ => bail!("found `{operation}`, expected acquire, renew, release or transfer"),
+                };
+                self.change(&[letter], |faults| faults.drops = Some(head))
+            }
+            _ => bail!("expected a step that the head of the play lists"),
+        }
+    }
+
+    /// Changes the networks of these clients, or of all when none is named.
+    fn change(&self, letters: &[&str], change: impl Fn(&mut LinkFaults)) -> anyhow::Result<()> {
+        ensure!(!self.nodes.options.is_secure, "the clients of a secure cluster use no proxy");
+        if letters.is_empty() {
+            self.proxies.values().for_each(|proxy| proxy.change(&change));
+        }
+        letters.iter().try_for_each(|letter| self.proxy(letter).map(|proxy| proxy.change(&change)))
+    }
+}

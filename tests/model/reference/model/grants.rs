@@ -1,0 +1,147 @@
+//! Who may have a resource in the naive table, and how leases begin and end.
+
+use super::paths::Path;
+use super::{Call, Delay, Lease, Reference, State, Terms, fence};
+use kunci_core::event::{ResourceChange, SpanOf};
+use kunci_core::reply::{AcquireReply, Grant, LeaseEnd, Repeated, WaitEnd};
+use kunci_types::{Attempt, LockMode, ResourceName};
+use std::collections::VecDeque;
+
+impl Reference {
+    /// The modes of a resource's leases and delays, the oldest first.
+    pub(super) fn holdings(&self, resource: &ResourceName) -> Vec<LockMode> {
+        let delayed = self.delays_of(resource).map(|delay| &delay.lease);
+        let mut all: Vec<_> = self.leases_of(resource).chain(delayed).collect();
+        all.sort_by_key(|lease| lease.token);
+        all.iter().map(|lease| lease.terms.locks.mode()).collect()
+    }
+
+    pub(super) fn permits_used(&self, resource: &ResourceName) -> u64 {
+        self.holdings(resource).iter().filter_map(|mode| Some(mode.permits()?.count())).sum()
+    }
+
+    pub(super) fn fits(&self, resource: &ResourceName, mode: LockMode) -> bool {
+        let holdings = self.holdings(resource);
+        let are_alike = holdings.iter().all(|other| alike(*other, mode));
+        let are_free =
+            mode.permits().is_none_or(|asked| self.permits_used(resource) + asked.count() <= asked.total());
+        let has_room = (holdings.len() as u64) < self.policy.holders_per_resource_max;
+        self.reach_if(are_alike && !are_free, Path::TooFewPermits);
+        self.reach_if(are_alike && are_free && !has_room, Path::TooManyHolders);
+        are_alike && are_free && has_room
+    }
+
+    /// Grants to the heads of these resources' queues, for as long as they can be granted. `cause` is reached if one is.
+    pub(super) fn hand_on(&mut self, resources: &[ResourceName], cause: Path) {
+        let mut left: VecDeque<_> = resources.iter().cloned().collect();
+        while let Some(resource) = left.pop_front() {
+            let mut is_second = false;
+            while let Some(head) = self.head(&resource).cloned() {
+                let locks = &head.terms.locks;
+                let can_be_had = |name| self.fits(name, locks.mode()) && self.closure_over(name).is_none();
+                let is_first = |name| self.head(name).is_some_and(|first| first.place == head.place);
+                if !locks.resources().iter().all(can_be_had) {
+                    break;
+                }
+                if !locks.resources().iter().all(is_first) {
+                    self.reach(Path::SeveralNotFirstEverywhere);
+                    break;
+                }
+                if head.until <= self.now {
+                    self.reach_if(locks.is_several(), Path::SeveralTimedOutInHandOff);
+                    self.leave(&head.terms.request, WaitEnd::TimedOut);
+                    left.extend(locks.resources().iter().filter(|other| **other != resource).cloned());
+                    continue;
+                }
+                self.reach(cause);
+                self.reach_if(locks.is_several(), Path::SeveralHandedOn);
+                self.reach_if(is_second, Path::SecondHead);
+                is_second = true;
+                let Call::Open { attempt, .. } = head.call else { panic!("a head is attached") };
+                let grant = self.grant(head.terms, attempt, Some(head.since));
+                self.answers.push((attempt, AcquireReply::Granted(grant), self.revision));
+            }
+        }
+    }
+
+    /// The hand-off of every queue there is: it does nothing where nothing has changed.
+    pub(super) fn hand_on_from(&mut self, text: &str, cause: Path) {
+        let mut names: Vec<_> =
+            self.waiting().flat_map(|waiting| waiting.terms.locks.resources()).cloned().collect();
+        names.retain(|name| name.as_str() >= text);
+        names.sort();
+        self.hand_on(&names, cause);
+    }
+
+    /// Grants a request that has a record.
+    pub(super) fn grant(&mut self, terms: Terms, attempt: Attempt, waited_since: Option<u64>) -> Grant {
+        let (token, epoch) = self.announce(&terms, waited_since);
+        let hold_until = self.now + self.policy.total_hold_ms_max;
+        let until = hold_until.min(self.now + terms.ttl);
+        let unseen = Some((attempt, self.term));
+        self.begin(Lease { terms, token, epoch, since: self.now, until, hold_until, unseen, graced: false })
+    }
+
+    /// Makes the events of a grant, and returns its token and its epoch.
+    pub(super) fn announce(&mut self, terms: &Terms, waited_since: Option<u64>) -> (u64, u64) {
+        let (token, resource) = (self.revision + 1, terms.locks.first());
+        let oldest = self.leases_of(resource).next();
+        let epoch = oldest.map_or(token, |other| other.epoch);
+        self.reach_if(oldest.is_some_and(|other| other.token != epoch), Path::EpochOutlivesItsLease);
+        self.reach_if(oldest.is_none() && self.delays_of(resource).next().is_some(), Path::NewRunBesideDelay);
+        let change =
+            ResourceChange::Granted { token: fence(token), fence_epoch: fence(epoch), ttl_ms: terms.ttl };
+        self.happened(terms, &change, waited_since.map(|since| (since, SpanOf::Wait(WaitEnd::Granted))));
+        (token, epoch)
+    }
+
+    pub(super) fn begin(&mut self, lease: Lease) -> Grant {
+        self.record_mut(&lease.terms.request).state = State::Granted;
+        let grant = self.show(&lease, Repeated::No);
+        self.granted.push(lease.clone());
+        self.leases.push(lease);
+        grant
+    }
+
+    pub(super) fn show(&self, lease: &Lease, repeated: Repeated) -> Grant {
+        Grant {
+            lease_id: lease.terms.id,
+            token: fence(lease.token),
+            fence_epoch: fence(lease.epoch),
+            mode: lease.terms.locks.mode(),
+            remaining_ms: lease.until - self.now,
+            ttl_ms: lease.terms.ttl,
+            repeated,
+        }
+    }
+
+    /// Ends a lease, leaves its delay if it has one, and hands its resources on unless they are transferred.
+    pub(super) fn end(&mut self, lease: &Lease, change: &ResourceChange) {
+        let (how, delay) = match change {
+            ResourceChange::Released { closed_ms, .. } => (LeaseEnd::Released, closed_ms.unwrap_or(0)),
+            ResourceChange::Expired { .. } => (LeaseEnd::Expired, lease.terms.delay),
+            ResourceChange::Forced { .. } => (LeaseEnd::Forced, lease.terms.delay),
+            ResourceChange::Abandoned { .. } => (LeaseEnd::Abandoned, 0),
+            ResourceChange::Transferred { .. } => (LeaseEnd::Transferred, 0),
+            other => panic!("{other:?} ends no lease"),
+        };
+        self.leases.retain(|other| other.token != lease.token);
+        self.happened(&lease.terms, change, Some((lease.since, SpanOf::Lease(how))));
+        self.record_mut(&lease.terms.request).state =
+            State::Ended { at: self.now, how, token: lease.token, id: lease.terms.id };
+        if delay > 0 {
+            self.reach_if(lease.terms.locks.is_several(), Path::DelayOfSeveral);
+            let by_release = how == LeaseEnd::Released;
+            self.delays.push(Delay { lease: lease.clone(), until: self.now + delay, by_release });
+        }
+        if how != LeaseEnd::Transferred {
+            self.hand_on(lease.terms.locks.resources(), Path::AfterLease);
+        }
+    }
+}
+
+/// Whether both are shared, or both are permits of one total.
+pub(super) fn alike(one: LockMode, other: LockMode) -> bool {
+    let total = |mode: LockMode| Some(mode.permits()?.total());
+    !one.is_exclusive() && !other.is_exclusive() && total(one) == total(other)
+}

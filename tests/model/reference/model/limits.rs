@@ -1,0 +1,172 @@
+//! The limits of the policy in the naive table: all that there is is counted anew for each request.
+
+use super::paths::Path;
+use super::{Arguments, From, Reference, State, Terms, network};
+use kunci_core::reply::OverLimit;
+use kunci_types::{Caller, LockSet, ResourceName};
+
+/// One thing that counts: where it is, whose it is, and from which network.
+type Counted<'a> = (&'a ResourceName, &'a Caller, From);
+
+fn each(terms: &Terms, from: From) -> impl Iterator<Item = Counted<'_>> {
+    terms.locks.resources().iter().map(move |name| (name, &terms.caller, from.clone()))
+}
+
+fn of_namespace(there: &[Counted<'_>], resource: &ResourceName) -> u64 {
+    there.iter().filter(|(name, ..)| name.namespace() == resource.namespace()).count() as u64
+}
+
+fn caller_has_room(there: &[Counted<'_>], terms: &Terms, max: u64) -> bool {
+    let of_caller = there.iter().filter(|(_, caller, _)| **caller == terms.caller).count();
+    terms.caller.proven().is_none() || (of_caller + terms.locks.resources().len()) as u64 <= max
+}
+
+fn require(has_room: bool, limit: OverLimit) -> Result<(), OverLimit> {
+    if has_room { Ok(()) } else { Err(limit) }
+}
+
+/// One thing that takes bytes: where it is, from which network, and how many.
+type Weighed<'a> = (&'a ResourceName, &'a From, u64);
+
+const OUTCOME_BYTES: u64 = 128;
+
+/// Whether the namespace and the network of a new thing would have no more with it than is left before it.
+fn has_bytes(there: &[Weighed<'_>], (resource, own, bytes): Weighed<'_>, max: u64) -> bool {
+    let sum = |which: &dyn Fn(&ResourceName, &From) -> bool| -> u64 {
+        there.iter().filter(|(name, from, _)| which(name, from)).map(|(.., bytes)| bytes).sum()
+    };
+    let of_namespace = sum(&|name, _| name.namespace() == resource.namespace());
+    let of_network = sum(&|_, from| from.is_some() && from == own);
+    of_namespace.max(of_network) + bytes + sum(&|_, _| true) <= max
+}
+
+impl Terms {
+    fn weighing(&self, bytes: u64) -> Weighed<'_> {
+        (self.locks.first(), &self.from, bytes)
+    }
+
+    pub(super) fn lease_bytes(&self) -> u64 {
+        let mut bytes = 352 + self.request.byte_count() + self.owner.as_str().len();
+        bytes += self.metadata.iter().map(|metadata| metadata.as_str().len()).sum::<usize>();
+        bytes += self.locks.resources().iter().map(|name| 416 + 3 * name.as_str().len()).sum::<usize>();
+        bytes += if self.locks.mode().is_exclusive() { 0 } else { 1_152 };
+        bytes as u64 + OUTCOME_BYTES
+    }
+
+    pub(super) fn waiter_bytes(&self) -> u64 {
+        self.lease_bytes() + 832 * self.locks.resources().len() as u64
+    }
+}
+
+impl Reference {
+    /// Whether one more fits into what all share: a namespace, and a network, may have as much as is left for the others.
+    fn has_share(&self, there: &[Counted<'_>], resource: &ResourceName, max: u64) -> bool {
+        let left = max.saturating_sub(there.len() as u64);
+        let own = network(self.address);
+        let of_network = there.iter().filter(|(.., from)| from.is_some() && *from == own).count();
+        of_namespace(there, resource) < left && (of_network as u64) < left
+    }
+
+    /// All that counts for `state_bytes_max`.
+    fn weighed(&self) -> Vec<Weighed<'_>> {
+        let leases = self.leases.iter().map(|lease| lease.terms.weighing(lease.terms.lease_bytes()));
+        let delays = self.delays.iter().map(|delay| &delay.lease.terms);
+        let delays = delays.map(|terms| terms.weighing(terms.lease_bytes() - OUTCOME_BYTES));
+        let requests = self.records.iter().filter(|record| record.arguments != Arguments::Unseen);
+        let requests = requests.filter_map(|record| match &record.state {
+            State::Waiting(waiting) => Some(waiting.terms.weighing(waiting.terms.waiter_bytes())),
+            _ => record.ended_at().map(|_| (record.locks.first(), &record.from, OUTCOME_BYTES)),
+        });
+        leases.chain(delays).chain(requests).collect()
+    }
+
+    pub(crate) fn state_bytes(&self) -> u64 {
+        self.weighed().iter().map(|(.., bytes)| bytes).sum()
+    }
+
+    pub(super) fn byte_room(&self, terms: &Terms, bytes: u64) -> Result<(), OverLimit> {
+        let max = self.policy.state_bytes_max;
+        let has_room = has_bytes(&self.weighed(), terms.weighing(bytes), max);
+        self.reach_if(!has_room, Path::OverBytes);
+        self.reach_if(!has_room && !self.delays.is_empty(), Path::OverBytesBesideDelay);
+        require(has_room, OverLimit::StateBytes { max })
+    }
+
+    pub(super) fn cancel_room(&self, locks: &LockSet) -> Result<(), OverLimit> {
+        let max = OUTCOME_BYTES.max(self.policy.state_bytes_max / 64);
+        let cancels = self.records.iter().filter(|record| record.arguments == Arguments::Unseen);
+        let there: Vec<_> =
+            cancels.map(|record| (record.locks.first(), &record.from, OUTCOME_BYTES)).collect();
+        let has_room = has_bytes(&there, (locks.first(), &network(self.address), OUTCOME_BYTES), max);
+        require(has_room, OverLimit::CancelBytes { max })
+    }
+
+    /// Leases, and what releases keep closed.
+    fn leased(&self) -> Vec<Counted<'_>> {
+        let closed = self.delays.iter().filter(|delay| delay.by_release).map(|delay| &delay.lease);
+        self.leases
+            .iter()
+            .chain(closed)
+            .flat_map(|lease| each(&lease.terms, network(lease.terms.address)))
+            .collect()
+    }
+
+    pub(super) fn lease_room_of_caller(&self, terms: &Terms) -> Result<(), OverLimit> {
+        let max = self.policy.leases_per_caller_max;
+        require(caller_has_room(&self.leased(), terms, max), OverLimit::LeasesOfCaller { max })
+    }
+
+    /// Whether each resource of a request has room beside what is there and the request's other resources.
+    fn each_has<'a>(
+        &self,
+        there: &[Counted<'a>],
+        terms: &'a Terms,
+        room: impl Fn(&[Counted<'_>], &ResourceName) -> bool,
+    ) -> bool {
+        terms.locks.resources().iter().all(|resource| {
+            let others = each(terms, network(self.address)).filter(|(name, ..)| *name != resource);
+            let has_room = room(&there.iter().cloned().chain(others).collect::<Vec<_>>(), resource);
+            self.reach_if(!has_room && room(there, resource), Path::SeveralOverLimit);
+            has_room
+        })
+    }
+
+    pub(super) fn lease_room(&self, terms: &Terms) -> Result<(), OverLimit> {
+        self.lease_room_of_caller(terms)?;
+        let (there, max) = (self.leased(), self.policy.leases_per_namespace_max);
+        let has_room = self.each_has(&there, terms, |all, name| of_namespace(all, name) < max);
+        self.reach_if(
+            !has_room && !terms.locks.is_several() && self.leases.is_empty(),
+            Path::ClosedCountsAsLease,
+        );
+        require(has_room, OverLimit::LeasesOfNamespace { max })?;
+        let max = self.policy.leases_max;
+        let has_room = self.each_has(&there, terms, |all, name| self.has_share(all, name, max));
+        require(has_room, OverLimit::Leases { max })
+    }
+
+    pub(super) fn waiter_room(&self, terms: &Terms) -> Result<(), OverLimit> {
+        let mut there = Vec::new();
+        for record in &self.records {
+            if let State::Waiting(waiting) = &record.state {
+                there.extend(each(&waiting.terms, record.from.clone()));
+            }
+        }
+        let max = self.policy.waiters_per_caller_max;
+        require(caller_has_room(&there, terms, max), OverLimit::WaitersOfCaller { max })?;
+        let max = self.policy.waiters_per_resource_max;
+        let has_room = terms.locks.resources().iter().all(|name| self.queue_length(name) < max);
+        require(has_room, OverLimit::WaitersOfResource { max })?;
+        let max = self.policy.waiters_per_namespace_max;
+        let has_room = self.each_has(&there, terms, |all, name| of_namespace(all, name) < max);
+        require(has_room, OverLimit::WaitersOfNamespace { max })?;
+        let max = self.policy.waiters_max;
+        let has_room = self.each_has(&there, terms, |all, name| self.has_share(all, name, max));
+        require(has_room, OverLimit::Waiters { max })?;
+        if terms.locks == terms.locks.first().clone().into() {
+            // One exclusive lock takes the place of the lease before it.
+            return Ok(());
+        }
+        self.lease_room(terms).inspect_err(|_| self.reach(Path::WaiterOverLeaseLimit))
+    }
+}

@@ -1,0 +1,248 @@
+//! A second lock table: naive on purpose, written from the contract, all linear scans.
+//!
+//! Never: shares a line with the one that it is compared with, beyond the words that both speak.
+
+mod closures;
+mod commands;
+pub(crate) mod fixture;
+mod grants;
+pub(crate) mod history;
+mod leases;
+mod limits;
+pub(crate) mod paths;
+mod requests;
+mod time;
+mod views;
+
+use kunci_core::RequestKey;
+use kunci_core::command::{Command, Entry};
+use kunci_core::event::{Event, EventKind, Requester, ResourceChange, Span, SpanOf};
+use kunci_core::reply::{AcquireReply, LeaseEnd, Reply};
+use kunci_types::{
+    Attempt, Caller, ClientAddress, ClosureId, ClusterTime, FencingToken, LeaseId, LockDelay, LockSet,
+    Metadata, Owner, Policy, Reason, ResourceName, ResourceScope, Revision, Ttl,
+};
+use paths::Path;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// All locks, queues and records.
+#[derive(Clone, Default)]
+pub(crate) struct Reference {
+    now: u64,
+    pub(crate) revision: u64,
+    term: u64,
+    presence_until: Option<u64>,
+    policy: Policy,
+    policy_revision: u64,
+    level: u32,
+    leases: Vec<Lease>,
+    delays: Vec<Delay>,
+    closures: BTreeMap<ClosureId, Closure>,
+    pub(crate) records: Vec<Record>,
+    answers: Vec<Told3>,
+    events: Vec<Event>,
+    /// Where the command comes from that is carried out.
+    address: Option<ClientAddress>,
+    /// Every lease that there ever was, for the clients to pick from.
+    granted: Vec<Lease>,
+    pub(crate) reached: RefCell<BTreeSet<Path>>,
+}
+
+/// The network of a client: all of an IPv4 address, the first half of an IPv6 one.
+type From = Option<Vec<u8>>;
+
+fn network(address: Option<ClientAddress>) -> From {
+    Some(match address?.ip() {
+        IpAddr::V4(ip) => ip.octets().to_vec(),
+        IpAddr::V6(ip) => ip.octets()[..8].to_vec(),
+    })
+}
+
+/// An answer to a waiting call, and the revision after it.
+pub(crate) type Told3 = (Attempt, AcquireReply, u64);
+
+/// What an entry brings about, without the places.
+pub(crate) struct Outcome {
+    pub(crate) replies: Vec<(Reply, u64)>,
+    pub(crate) answers: Vec<Told3>,
+    pub(crate) events: Vec<Event>,
+}
+
+#[derive(Clone)]
+struct Lease {
+    terms: Terms,
+    token: u64,
+    epoch: u64,
+    since: u64,
+    until: u64,
+    hold_until: u64,
+    /// The call that it was meant for and the term, until the holder was heard of.
+    unseen: Option<(Attempt, u64)>,
+    graced: bool,
+}
+
+/// What an ended lease has left.
+#[derive(Clone)]
+struct Delay {
+    lease: Lease,
+    until: u64,
+    by_release: bool,
+}
+
+#[derive(Clone)]
+struct Closure {
+    scope: ResourceScope,
+    reason: Reason,
+    until: Option<u64>,
+}
+
+#[derive(Clone)]
+struct Terms {
+    request: RequestKey,
+    caller: Caller,
+    locks: LockSet,
+    owner: Owner,
+    ttl: u64,
+    delay: u64,
+    metadata: Option<Metadata>,
+    id: LeaseId,
+    server_made: bool,
+    /// Of the first call.
+    from: From,
+    address: Option<ClientAddress>,
+}
+
+impl Terms {
+    fn is_on(&self, resource: &ResourceName) -> bool {
+        self.locks.resources().contains(resource)
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Record {
+    request: RequestKey,
+    caller: Caller,
+    locks: LockSet,
+    /// Of the first call.
+    from: From,
+    arguments: Arguments,
+    state: State,
+}
+
+impl Record {
+    fn ended_at(&self) -> Option<u64> {
+        match self.state {
+            State::Waiting(_) | State::Granted => None,
+            State::Ended { at, .. } | State::TimedOut { at } | State::Cancelled { at } => Some(at),
+        }
+    }
+
+    /// By any of its resources; a request for several that has ended, by any at all.
+    fn is_named_by(&self, resource: &ResourceName) -> bool {
+        self.locks.resources().contains(resource) || (self.locks.is_several() && self.ended_at().is_some())
+    }
+}
+
+/// What a retry has to repeat.
+#[derive(Clone, PartialEq)]
+enum Arguments {
+    /// The cancel came before the acquire.
+    Unseen,
+    Acquire(Option<Ttl>, LockDelay, Option<Metadata>),
+    Transfer(Owner, Option<Ttl>),
+}
+
+#[derive(Clone)]
+enum State {
+    Waiting(Box<Waiting>),
+    Granted,
+    Ended { at: u64, how: LeaseEnd, token: u64, id: LeaseId },
+    TimedOut { at: u64 },
+    Cancelled { at: u64 },
+}
+
+#[derive(Clone)]
+struct Waiting {
+    terms: Terms,
+    place: u64,
+    since: u64,
+    until: u64,
+    call: Call,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Call {
+    Open { attempt: Attempt, term: u64 },
+    Away { until: u64 },
+}
+
+impl Reference {
+    pub(crate) fn new() -> Self {
+        Self { level: 1, ..Self::default() }
+    }
+
+    pub(crate) fn apply(&mut self, entry: &Entry) -> Outcome {
+        self.now = self.now.max(entry.now.as_ms());
+        let before_time = |command: &&Command| {
+            matches!(command, Command::Renew(_) | Command::TakeOver | Command::RaiseRevision(_))
+        };
+        let run = |reference: &mut Self, is_early: bool| -> Vec<(Reply, u64)> {
+            let commands = entry.commands.iter().enumerate();
+            let chosen = commands.filter(|(_, command)| before_time(command) == is_early);
+            chosen
+                .map(|(at, command)| {
+                    reference.address = entry.provenance.origin(at).address;
+                    reference.command(command)
+                })
+                .collect()
+        };
+        let early = run(self, true);
+        self.pass_time();
+        let late = run(self, false);
+        let (mut early, mut late) = (early.into_iter(), late.into_iter());
+        let in_order = |command| if before_time(&command) { early.next() } else { late.next() };
+        Outcome {
+            replies: entry.commands.iter().filter_map(in_order).collect(),
+            answers: std::mem::take(&mut self.answers),
+            events: std::mem::take(&mut self.events),
+        }
+    }
+
+    fn record(&self, request: &RequestKey) -> Option<Record> {
+        self.records.iter().find(|record| record.request == *request).cloned()
+    }
+
+    fn record_mut(&mut self, request: &RequestKey) -> &mut Record {
+        self.records.iter_mut().find(|record| record.request == *request).unwrap()
+    }
+
+    /// One event for each resource, with what has ended and since when it had lasted.
+    fn happened(&mut self, terms: &Terms, change: &ResourceChange, ended: Option<(u64, SpanOf)>) {
+        for resource in terms.locks.resources() {
+            self.happened_kind(EventKind::Resource {
+                resource: resource.clone(),
+                owner: terms.owner.clone(),
+                mode: terms.locks.mode(),
+                change: change.clone(),
+                span: ended.map(|(since, of)| Span { ms: self.now - since, of }),
+                requester: Requester::Request {
+                    request: terms.request.clone(),
+                    lease_id: terms.id,
+                    address: terms.address,
+                },
+            });
+        }
+    }
+
+    fn happened_kind(&mut self, kind: EventKind) {
+        self.revision += 1;
+        let revision = Revision::new(self.revision).unwrap();
+        self.events.push(Event { revision, at: ClusterTime::from_ms(self.now), place: 0, kind });
+    }
+}
+
+fn fence(token: u64) -> FencingToken {
+    Revision::new(token).unwrap().token()
+}

@@ -1,0 +1,45 @@
+//! The rare turns that a history can take. The twin notes those that it takes, since agreement proves nothing of the others.
+
+use super::Reference;
+
+macro_rules! paths {
+    ($($path:ident),+ $(,)?) => {
+        /// A turn of a history. `After…` is a grant to a waiter, by what caused its hand-off.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub(crate) enum Path { $($path),+ }
+
+        impl Path {
+            pub(crate) const ALL: &[Self] = &[$(Self::$path),+];
+        }
+    };
+}
+
+paths! {
+    AfterLease, AfterDelay, AfterWait, AfterDetach, AfterReturn, AfterOpen, AfterClosureEnded, AfterResourceOpened,
+    AfterMoreHolders, AfterReturnPeriod, SecondHead,
+
+    TooFewPermits, TooManyHolders, FitsBehindWaiter, OtherModeHeld, OtherModeWaits, EpochOutlivesItsLease,
+    NewRunBesideDelay, WaiterOverLeaseLimit, OverBytes, OverBytesBesideDelay,
+
+    TryClosed, TryDelayed, TryWaitersAhead,
+
+    SeveralHandedOn, SeveralNotFirstEverywhere, SeveralTimedOutInHandOff, SeveralByLaterResource, SeveralOverLimit,
+    SeveralGraced, SeveralCancelledBeforehand, DelayOfSeveral,
+
+    TransferOfSeveral, TransferBesideOthers, TransferPastQueue, TransferAtHoldLimit, TransferRepeated,
+    TransferRepeatedLate, TransferReused, TransferClosed, TransferOverLimit,
+
+    StaysClosed, HeldLongEnough, CloseOutOfPolicy, ClosedCountsAsLease, ClosureReplaced, ClosureIdTaken,
+}
+
+impl Reference {
+    pub(super) fn reach(&self, path: Path) {
+        self.reached.borrow_mut().insert(path);
+    }
+
+    pub(super) fn reach_if(&self, is_taken: bool, path: Path) {
+        if is_taken {
+            self.reach(path);
+        }
+    }
+}

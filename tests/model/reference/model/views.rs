@@ -1,0 +1,89 @@
+//! What can be read of a resource in the naive table.
+
+use super::{Call, Delay, Lease, Reference, State, Waiting, fence};
+use kunci_core::key::ViewOf;
+use kunci_core::reply::HeldBy;
+use kunci_core::view::{HeldView, ResourceStatus, WaiterView};
+use kunci_types::ResourceName;
+
+impl Reference {
+    /// All waiters in order of place, which is the order in which records are made.
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &Waiting> {
+        self.records.iter().filter_map(|record| match &record.state {
+            State::Waiting(waiting) => Some(&**waiting),
+            _ => None,
+        })
+    }
+
+    pub(super) fn waiters(&self, resource: &ResourceName) -> impl Iterator<Item = &Waiting> {
+        self.waiting().filter(|waiting| waiting.terms.is_on(resource))
+    }
+
+    /// The first attached waiter.
+    pub(super) fn head(&self, resource: &ResourceName) -> Option<&Waiting> {
+        self.waiters(resource).find(|waiting| matches!(waiting.call, Call::Open { .. }))
+    }
+
+    pub(super) fn queue_length(&self, resource: &ResourceName) -> u64 {
+        self.waiters(resource).count() as u64
+    }
+
+    /// The oldest first.
+    pub(super) fn leases_of(&self, resource: &ResourceName) -> impl Iterator<Item = &Lease> {
+        self.leases.iter().filter(|lease| lease.terms.is_on(resource))
+    }
+
+    pub(super) fn delays_of(&self, resource: &ResourceName) -> impl Iterator<Item = &Delay> {
+        self.delays.iter().filter(|delay| delay.lease.terms.is_on(resource))
+    }
+
+    pub(super) fn delay_left(&self, resource: &ResourceName) -> Option<u64> {
+        self.delays_of(resource).map(|delay| delay.until - self.now).max()
+    }
+
+    pub(super) fn held_by(&self, resource: &ResourceName) -> Option<HeldBy> {
+        let ResourceStatus { holder, holder_count, queue_length, .. } = self.status(resource);
+        let HeldView { owner, token, mode, remaining_ms, .. } = holder?;
+        Some(HeldBy { holder: owner, token, mode, remaining_ms, holder_count, queue_length })
+    }
+
+    pub(crate) fn status(&self, resource: &ResourceName) -> ResourceStatus {
+        let holders = self.holders(resource);
+        ResourceStatus {
+            holder: holders.first().cloned(),
+            holder_count: holders.len() as u64,
+            permits_used: self.permits_used(resource),
+            lock_delay_ms: self.delay_left(resource).filter(|_| holders.is_empty()),
+            closure: self.closure_over(resource),
+            queue_length: self.queue_length(resource),
+        }
+    }
+
+    pub(crate) fn holders(&self, resource: &ResourceName) -> Vec<HeldView> {
+        let view = |lease: &Lease| HeldView {
+            of: ViewOf::Lease,
+            owner: lease.terms.owner.clone(),
+            token: fence(lease.token),
+            fence_epoch: fence(lease.epoch),
+            mode: lease.terms.locks.mode(),
+            remaining_ms: lease.until - self.now,
+            held_ms: self.now - lease.since,
+            ttl_ms: lease.terms.ttl,
+            metadata: lease.terms.metadata.clone(),
+        };
+        self.leases_of(resource).map(view).collect()
+    }
+
+    pub(crate) fn queue(&self, resource: &ResourceName) -> Vec<WaiterView> {
+        let view = |(position, waiting): (u64, &Waiting)| WaiterView {
+            owner: waiting.terms.owner.clone(),
+            mode: waiting.terms.locks.mode(),
+            resource_count: waiting.terms.locks.resources().len() as u64,
+            position,
+            waited_ms: self.now - waiting.since,
+            wait_remaining_ms: waiting.until - self.now,
+            attached: matches!(waiting.call, Call::Open { .. }),
+        };
+        (1..).zip(self.waiters(resource)).map(view).collect()
+    }
+}

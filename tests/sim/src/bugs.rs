@@ -1,0 +1,219 @@
+//! Deliberate bugs, to test that the checks find them.
+//!
+//! Owns: the catalogue, and running one until it is found. Never: part of the product. Bugs in the product's code are
+//! in `injected.rs` of `core` and `replica`, which only `--cfg kunci_inject` compiles, as `cargo xtask sim` does. The
+//! others are in the simulator's own parts.
+
+#[cfg(kunci_inject)]
+mod access;
+#[cfg(kunci_inject)]
+mod answers;
+#[cfg(kunci_inject)]
+mod keys;
+#[cfg(kunci_inject)]
+mod kinds;
+#[cfg(kunci_inject)]
+mod log;
+#[cfg(kunci_inject)]
+mod priority;
+#[cfg(kunci_inject)]
+mod replica;
+#[cfg(kunci_inject)]
+mod state;
+
+use crate::disk::Loss;
+use crate::plan::{Constants, Plan};
+use crate::report::BrokenProperty;
+use crate::simulation::{self, Death, Simulation};
+use crate::trace::TraceLines;
+use kunci_server::node::Founding;
+use std::cell::Cell;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// A bug, and what must find it.
+pub struct InjectedBug {
+    /// Its name.
+    pub name: &'static str,
+    /// A description of the bug.
+    pub what: &'static str,
+    /// The properties that it breaks. One of them has to find it.
+    pub breaks: &'static [&'static str],
+    /// Changes the plan so that the bug can show.
+    aim: fn(&mut Plan),
+    /// Plants it on the thread of a world.
+    begin: fn(),
+}
+
+/// The most worlds for one bug.
+const SIMULATIONS_MAX: u64 = 40;
+
+thread_local! {
+    static INJECTED: Cell<&'static str> = const { Cell::new("") };
+}
+
+/// Whether this bug is planted in the world of this thread.
+pub(crate) fn is(name: &str) -> bool {
+    INJECTED.get() == name
+}
+
+/// Plants a bug in the world of this thread.
+pub(crate) fn begin(name: &str) {
+    // The lock table's bugs affect the whole program, so there is one at a time.
+    #[cfg(kunci_inject)]
+    kunci_core::injected::inject(kunci_core::injected::Bug::None);
+    if let Some(bug) = named(name) {
+        INJECTED.set(bug.name);
+        (bug.begin)();
+    }
+}
+
+/// What is added to the rate error of a program's clocks, in millionths.
+pub(crate) fn program_rate_ppm() -> i32 {
+    if is("client_clock_too_slow") { -500_000 } else { 0 }
+}
+
+/// Whether a disk skips its sync of this number.
+pub(crate) fn skips_sync(number: u64) -> bool {
+    is("disk_acknowledges_before_durable") && !number.is_multiple_of(4)
+}
+
+/// Causes the faults that a bug needs to show, if the seed's own faults don't come soon enough.
+pub(crate) async fn provoke(sim: Simulation) {
+    let times = match INJECTED.get() {
+        "disk_acknowledges_before_durable" => 1,
+        // A node that has forgotten its votes counts terms from the beginning.
+        "vote_not_durable" => 4,
+        _ => return,
+    };
+    for _ in 0..times {
+        sleep(Duration::from_secs(5)).await;
+        for name in sim.names() {
+            sim.kill(&name, Death::Machine(Loss::All));
+        }
+        sleep(Duration::from_millis(500)).await;
+        for name in sim.names() {
+            sim.start(&name, Founding::WhenAsked);
+        }
+    }
+}
+
+/// The planted rate error of the nodes' clocks, in millionths.
+pub(crate) fn node_rate_ppm() -> i32 {
+    if is("cluster_clock_too_fast") { 200_000 } else { 0 }
+}
+
+/// The retry window that the policy gets.
+pub(crate) fn retry_window_ms(planned_ms: u64) -> u64 {
+    if is("retry_window_too_short") { planned_ms / 2 } else { planned_ms }
+}
+
+/// The plant of this name.
+pub fn named(name: &str) -> Option<&'static InjectedBug> {
+    all().find(|bug| bug.name == name)
+}
+
+/// Every plant.
+pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
+    #[cfg(kunci_inject)]
+    let of_the_product =
+        [access::ALL, answers::ALL, keys::ALL, kinds::ALL, log::ALL, priority::ALL, replica::ALL, state::ALL]
+            .into_iter()
+            .flatten();
+    #[cfg(not(kunci_inject))]
+    let of_the_product = std::iter::empty();
+    SEAMS.iter().chain(of_the_product)
+}
+
+/// How a plant was found.
+pub struct Caught {
+    /// The seed of the world.
+    pub seed: u64,
+    /// The broken property.
+    pub broken: BrokenProperty,
+}
+
+impl InjectedBug {
+    /// The plan of a short, small world with this bug.
+    pub fn plan(&self, seed: u64) -> Plan {
+        let mut plan = Plan::of_quorum(seed);
+        plan.bug = self.name;
+        plan.storm = Duration::from_secs(25);
+        plan.nodes = 3;
+        plan.constants = Constants::default();
+        // Most bugs show soonest where all clients contend for a few exclusive locks.
+        plan.mixed_percent = 0;
+        plan.has_keys = false;
+        (self.aim)(&mut plan);
+        plan
+    }
+
+    /// Runs worlds until one of the listed properties finds the bug.
+    pub fn run(&self, lines: TraceLines) -> Option<Caught> {
+        (1..=SIMULATIONS_MAX).find_map(|seed| {
+            let report = simulation::run(&self.plan(seed), lines);
+            let found = match report {
+                Ok(report) => report.broken,
+                Err(why) => vec![BrokenProperty { property: "no_panic", what: why }],
+            };
+            let broken = found.into_iter().find(|broken| self.breaks.contains(&broken.property))?;
+            Some(Caught { seed, broken })
+        })
+    }
+}
+
+const fn as_drawn(_: &mut Plan) {}
+const fn nothing() {}
+
+/// The bugs in the simulator's own parts.
+static SEAMS: &[InjectedBug] = &[
+    InjectedBug {
+        name: "client_clock_too_slow",
+        what: "a program counts its leases by a clock that runs at half the rate",
+        breaks: &["one_believes", "renewing_holder"],
+        aim: |plan| plan.storm = Duration::from_secs(60),
+        begin: nothing,
+    },
+    InjectedBug {
+        name: "client_clock_stops_in_suspend",
+        what: "a program counts its leases by a clock that stands still while its machine is suspended",
+        breaks: &["one_believes", "renewing_holder"],
+        aim: |plan| plan.storm = Duration::from_secs(60),
+        begin: nothing,
+    },
+    InjectedBug {
+        name: "store_lets_old_tokens_in",
+        what: "what a lock protects doesn't compare tokens",
+        breaks: &["s9_fence"],
+        aim: as_drawn,
+        begin: nothing,
+    },
+    InjectedBug {
+        name: "store_refuses_equal_tokens",
+        what: "what a lock protects takes a holder's second write for an old one",
+        breaks: &["s9_fence"],
+        aim: as_drawn,
+        begin: nothing,
+    },
+    InjectedBug {
+        name: "retry_window_too_short",
+        what: "the cluster forgets requests after half of the retry window that its clients count on",
+        breaks: &["retry_window"],
+        aim: |plan| plan.constants.retry_window_ms = 20_000,
+        begin: nothing,
+    },
+    InjectedBug {
+        name: "cluster_clock_too_fast",
+        what: "the nodes' clocks run ahead by far more than the stated rate error",
+        breaks: &["s7_lease_time", "one_believes", "renewing_holder"],
+        aim: as_drawn,
+        begin: nothing,
+    },
+    InjectedBug {
+        name: "disk_acknowledges_before_durable",
+        what: "most syncs of the log say that they are done and do nothing",
+        breaks: &["s4_quorum", "s1_one_history", "s1_one_state", "s1_one_holder", "s2_tokens"],
+        aim: |plan| plan.fault_every = Duration::from_millis(500),
+        begin: nothing,
+    },
+];

@@ -1,0 +1,57 @@
+//! Bugs outside of the lock table: in the log on disk, and in the leader's duties.
+
+use super::{InjectedBug, as_drawn};
+use kunci_replica::injected::{Bug, inject_bug};
+use std::time::Duration;
+
+pub(super) static ALL: &[InjectedBug] = &[
+    InjectedBug {
+        name: "acknowledged_before_sync",
+        what: "followers say that an entry is on their disks before it is",
+        breaks: &["s4_quorum"],
+        aim: as_drawn,
+        begin: || inject_bug(Bug::AcknowledgedBeforeSync),
+    },
+    InjectedBug {
+        name: "page_cache_trusted",
+        what: "a node that starts after a failed sync takes all that it can read of its log for durable",
+        breaks: &["s4_quorum"],
+        aim: |plan| plan.fault_every = Duration::from_millis(500),
+        begin: || inject_bug(Bug::PageCacheTrusted),
+    },
+    InjectedBug {
+        name: "vote_not_durable",
+        what: "a vote is kept in memory alone, so that a node that died gives another one in the same term",
+        breaks: &["one_leader"],
+        aim: |plan| plan.fault_every = Duration::from_millis(500),
+        begin: || inject_bug(Bug::VoteForgotten),
+    },
+    InjectedBug {
+        name: "expiry_late",
+        what: "a leader looks after what is due only once a second",
+        breaks: &["l1_hand_over"],
+        aim: as_drawn,
+        begin: || inject_bug(Bug::ExpiryLate),
+    },
+    InjectedBug {
+        name: "cluster_clock_slewed",
+        what: "the leader counts time by a clock that time daemons slew",
+        breaks: &["s7_lease_time", "one_believes", "renewing_holder"],
+        aim: |plan| plan.storm = Duration::from_secs(60),
+        begin: || inject_bug(Bug::ClockSlewed),
+    },
+    InjectedBug {
+        name: "take_over_late",
+        what: "a new leader serves only after some seconds",
+        breaks: &["l4_new_leader"],
+        aim: as_drawn,
+        begin: || inject_bug(Bug::TakeOverLate),
+    },
+    InjectedBug {
+        name: "level_raised_unasked",
+        what: "a leader raises the feature level without asking the other members what they know",
+        breaks: &["node_lives"],
+        aim: |plan| plan.upgrades = true,
+        begin: || inject_bug(Bug::LevelRaisedUnasked),
+    },
+];

@@ -1,0 +1,278 @@
+//! One simulated world, from its seed to its last check.
+//!
+//! Owns: the machines, which of them run, and the order of a world: a cluster is formed, clients work, faults occur and
+//! end, and then everything has to be well. Never: a fault itself (see `faults`), or the clients' work (see
+//! `workload`).
+
+mod members;
+mod observations;
+mod processes;
+
+use crate::bugs;
+use crate::faults;
+use crate::invariants::apply_record::ApplyRecord;
+use crate::log;
+use crate::network::Network;
+use crate::node::Machine;
+use crate::plan::Plan;
+use crate::randomness::{Seeded, on_seeded_thread};
+use crate::report::{BrokenProperty, SimulationCounts, SimulationReport};
+use crate::runtime;
+use crate::trace::{Trace, TraceLines};
+use crate::upgrade;
+use crate::workload;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+pub use observations::Observations;
+pub use processes::{ClaimedMachine, Death};
+
+/// How long a whole world may take, without its lull. After this time, some fault didn't undo itself.
+const ENDS_WITHIN: Duration = Duration::from_secs(15 * 60);
+/// How long the load may take to end after the last fault.
+const WELL_WITHIN: Duration = Duration::from_secs(150);
+/// How long the first members may take to become a cluster.
+const FORMED_WITHIN: Duration = Duration::from_secs(60);
+
+/// One world. A clone is another handle to the same.
+#[derive(Clone)]
+pub struct Simulation {
+    inner: Arc<SimulationState>,
+}
+
+struct SimulationState {
+    plan: Plan,
+    trace: Trace,
+    network: Network,
+    machines: Mutex<BTreeMap<String, Machine>>,
+    /// How many processes each removed machine has had.
+    starts_of_removed: Mutex<BTreeMap<String, u64>>,
+    counts: Mutex<SimulationCounts>,
+    broken: Mutex<Vec<BrokenProperty>>,
+    observed: Mutex<Observations>,
+    watched: Mutex<ApplyRecord>,
+    /// Whether the lull of a long world lasts.
+    is_lull: watch::Sender<bool>,
+    /// Cancelled when no more faults begin.
+    storm_over: CancellationToken,
+    /// Cancelled when all faults are over.
+    calm: CancellationToken,
+    /// Locked while the members change or a member's data is lost, so that this happens one at a time.
+    changing: tokio::sync::Mutex<()>,
+}
+
+/// Runs the world of a seed on a thread of its own.
+///
+/// # Errors
+/// When the simulator itself panics.
+pub fn run(plan: &Plan, lines: TraceLines) -> Result<SimulationReport, String> {
+    on_seeded_thread(plan.seed, || match runtime::of(plan.seed) {
+        Ok(runtime) => {
+            let report = runtime.block_on(Simulation::live(plan.clone(), lines));
+            drop(runtime);
+            report
+        }
+        Err(error) => Err(format!("make a runtime: {error}")),
+    })?
+}
+
+impl Simulation {
+    async fn live(plan: Plan, lines: TraceLines) -> Result<SimulationReport, String> {
+        bugs::begin(plan.bug);
+        let trace = Trace::new(lines);
+        let _logging = log::into(&trace, lines);
+        let network = Network::new(plan.seed, plan.quality, trace.clone());
+        let sim = Self {
+            inner: Arc::new(SimulationState {
+                plan,
+                trace,
+                network,
+                machines: Mutex::default(),
+                starts_of_removed: Mutex::default(),
+                counts: Mutex::default(),
+                broken: Mutex::default(),
+                observed: Mutex::default(),
+                watched: Mutex::default(),
+                is_lull: watch::Sender::new(false),
+                storm_over: CancellationToken::new(),
+                calm: CancellationToken::new(),
+                changing: tokio::sync::Mutex::default(),
+            }),
+        };
+        #[cfg(kunci_inject)]
+        let _looking = crate::invariants::apply_record::WatcherGuard::at(&sim);
+        tokio::spawn(sim.network().clone().run());
+        let within = ENDS_WITHIN + sim.plan().lull;
+        if timeout(within, sim.run()).await.is_err() {
+            sim.broken("simulator", || format!("the world didn't come to its end within {within:?}"));
+        }
+        Ok(sim.report())
+    }
+
+    async fn run(&self) {
+        let plan = self.plan();
+        self.tell(|| format!("a world of {} members: {plan:?}", plan.nodes));
+        if timeout(FORMED_WITHIN, self.form()).await.is_err() {
+            self.broken("l4_serves", || format!("no cluster within {FORMED_WITHIN:?}"));
+            return;
+        }
+        tokio::spawn(self.clone().observe());
+        let working = tokio::spawn(workload::run(self.clone()));
+        tokio::join!(biased; faults::storm(self), upgrade::run(self));
+        self.inner.calm.cancel();
+        self.heal().await;
+        self.tell(|| "calm: everything is mended".to_owned());
+        if plan.priority.is_some() {
+            crate::invariants::priority::check_heals(self).await;
+        }
+        // The load watches `is_calm`, and ends by itself once everything has been well for a while.
+        match timeout(WELL_WITHIN, working).await {
+            Ok(Ok(())) => {}
+            Ok(Err(_)) => self.broken("simulator", || "the load panicked".to_owned()),
+            Err(_) => self.broken("l4_heals", || {
+                format!("the load hasn't come to its end {WELL_WITHIN:?} after everything was mended")
+            }),
+        }
+        upgrade::finish(self).await;
+        self.check_at_the_end().await;
+        if let Some(priority) = plan.priority {
+            crate::invariants::priority::check_waiters_leave(self).await;
+            crate::trials::run(self, priority.trial).await;
+            self.heal().await;
+            self.check_at_the_end().await;
+        }
+    }
+
+    fn report(&self) -> SimulationReport {
+        let mut counts = self.counts().clone();
+        counts.seeds = 1;
+        counts.seeds_of_five = u64::from(self.plan().nodes >= 5 && self.plan().priority.is_none());
+        counts.seeds_by_priority = u64::from(self.plan().priority.is_some());
+        counts.lulls = self.plan().lull;
+        counts.time = self.began().elapsed();
+        self.machines().values().for_each(|machine| counts.add_disk(machine.disk.counts()));
+        self.observed().add_paths(&mut counts);
+        let mut broken = std::mem::take(&mut *lock(&self.inner.broken));
+        broken.extend(log::panics().into_iter().map(|what| BrokenProperty { property: "no_panic", what }));
+        SimulationReport {
+            seed: self.plan().seed,
+            hash: self.inner.trace.hash(),
+            counts,
+            broken,
+            trace: self.inner.trace.text(),
+        }
+    }
+
+    /// The parameters that follow from its seed.
+    pub fn plan(&self) -> &Plan {
+        &self.inner.plan
+    }
+
+    /// Its network.
+    pub fn network(&self) -> &Network {
+        &self.inner.network
+    }
+
+    /// Its trace.
+    pub fn trace(&self) -> &Trace {
+        &self.inner.trace
+    }
+
+    /// When it began.
+    pub fn began(&self) -> Instant {
+        self.inner.trace.began()
+    }
+
+    /// Random numbers for one purpose, which follow from the seed.
+    pub fn random(&self, purpose: &str) -> Seeded {
+        Seeded::of(self.plan().seed, purpose)
+    }
+
+    /// Cancelled when all faults are over.
+    pub fn calm(&self) -> &CancellationToken {
+        &self.inner.calm
+    }
+
+    /// Lets most clients rest for the lull of the plan.
+    pub(crate) async fn lull(&self) {
+        self.tell(|| "the lull begins".to_owned());
+        self.inner.is_lull.send_replace(true);
+        sleep(self.plan().lull).await;
+        self.inner.is_lull.send_replace(false);
+        self.tell(|| "the lull is over".to_owned());
+    }
+
+    /// Waits while the lull lasts.
+    pub(crate) async fn rest(&self) {
+        // The sender lives as long as this handle.
+        drop(self.inner.is_lull.subscribe().wait_for(|is_lull| !is_lull).await);
+    }
+
+    /// Begins no more faults, and ends the current ones.
+    pub(crate) fn end_storm(&self) {
+        self.inner.storm_over.cancel();
+    }
+
+    /// Waits until no more faults begin.
+    pub(crate) async fn storm_over(&self) {
+        self.inner.storm_over.cancelled().await;
+    }
+
+    /// Whether faults are over.
+    pub fn is_calm(&self) -> bool {
+        self.inner.calm.is_cancelled()
+    }
+
+    /// Records a broken property. The world goes on, because its next events may explain it.
+    pub fn broken(&self, property: &'static str, what: impl FnOnce() -> String) {
+        let what = what();
+        self.inner.trace.tell("BROKEN", || format!("{property}: {what}"));
+        lock(&self.inner.broken).push(BrokenProperty { property, what });
+    }
+
+    /// The counts.
+    pub fn counts(&self) -> MutexGuard<'_, SimulationCounts> {
+        lock(&self.inner.counts)
+    }
+
+    /// Counts a fault.
+    pub fn count_fault(&self, kind: &'static str) {
+        *self.counts().faults.entry(kind).or_default() += 1;
+    }
+
+    /// Adds an event of the world itself to the trace.
+    pub fn tell(&self, what: impl FnOnce() -> String) {
+        self.inner.trace.tell("world", what);
+    }
+
+    fn machines(&self) -> MutexGuard<'_, BTreeMap<String, Machine>> {
+        lock(&self.inner.machines)
+    }
+
+    /// The observations of the nodes while they applied their log.
+    pub(crate) fn watched(&self) -> MutexGuard<'_, ApplyRecord> {
+        lock(&self.inner.watched)
+    }
+
+    fn observed(&self) -> MutexGuard<'_, Observations> {
+        lock(&self.inner.observed)
+    }
+
+    /// Locks out other changes of the members and other losses of a member's data, so that a quorum keeps every answer.
+    pub async fn changing(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.inner.changing.lock().await
+    }
+
+    /// As [`Simulation::changing`], but `None` if it is locked.
+    pub fn try_changing(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
+        self.inner.changing.try_lock().ok()
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,166 @@
+//! The membership of the cluster.
+//!
+//! Owns: forming it, and asking its leader for changes, as an operator does. Never: a change that the product doesn't make
+//! itself.
+
+use super::{Death, Simulation};
+use crate::node::{NodeProcess, member};
+use kunci_replica::{ChangeRefused, Lead, MemberStatus, NodeRole, Removal, Replica};
+use kunci_server::node::Founding;
+use kunci_types::NodeId;
+use std::fmt;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// From one try to the next.
+const AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// How long an operator waits for an answer.
+const ASKED_WITHIN: Duration = Duration::from_secs(15);
+
+/// The result of a request for a new member.
+enum Admission {
+    TakenIn,
+    /// The new node's id was given up meanwhile, so its data has to be removed.
+    MustBeEmptied,
+}
+
+impl Simulation {
+    /// The node that leads and serves.
+    pub fn leader(&self) -> Option<(String, NodeProcess, Replica)> {
+        self.running().into_iter().find_map(|(name, node)| {
+            let replica = node.replica()?;
+            let leads = !node.process.is_paused() && replica.lead() == Lead::Here;
+            leads.then_some((name, node, replica))
+        })
+    }
+
+    /// Forms the cluster.
+    pub(super) async fn form(&self) {
+        let founder = self.add_machine();
+        let others: Vec<String> = (1..self.plan().nodes).map(|_| self.add_machine()).collect();
+        self.machines().values_mut().for_each(|machine| machine.may_go_back = true);
+        self.start(&founder, Founding::AtOnce);
+        for name in &others {
+            self.start(name, Founding::WhenAsked);
+        }
+        for name in &others {
+            match self.plan().priority {
+                Some(_) => self.has_state(name).await,
+                None => self.admit(name, None).await,
+            }
+        }
+    }
+
+    /// Waits until a node of a priority cluster has a state on its disk. It joins by itself.
+    pub async fn has_state(&self, name: &str) {
+        // In the node's process: a leader reads its clock for this, and the world's would stop its cluster time.
+        let snapshot_bytes = || {
+            let node = self.with_machine(name, |machine| machine.process.clone()).flatten()?;
+            let replica = node.replica()?;
+            Some(node.process.enter(|| replica.readings()).snapshot_bytes)
+        };
+        while snapshot_bytes().unwrap_or(0) == 0 {
+            sleep(AGAIN_AFTER).await;
+        }
+    }
+
+    /// The replica of a machine, while it has one.
+    pub fn replica(&self, name: &str) -> Option<Replica> {
+        self.with_machine(name, |machine| machine.process.clone()).flatten()?.replica()
+    }
+
+    /// Whether a node's data may be lost now. A quorum of one or two can't do without a member. A node of a priority cluster that has lost its data learns the blocks of tokens from
+    /// one other node, and P1 doesn't hold if that one has missed an earlier loss.
+    pub fn may_lose_data(&self) -> bool {
+        match self.plan().priority {
+            Some(_) => self.machines().values().all(|machine| machine.disk.wipes() == 0),
+            None => self.machines().len() >= 3,
+        }
+    }
+
+    /// Takes a new node in, in place of `instead` if that is given, and waits until it votes. Tries again and again.
+    pub async fn admit(&self, name: &str, instead: Option<NodeId>) {
+        let peer = member(name).peer;
+        loop {
+            let peer = peer.clone();
+            let asked = self.ask_leader(move |replica| async move {
+                let added = match instead {
+                    Some(instead) => replica.replace_member(instead, &peer).await,
+                    None => replica.add_member(&peer).await,
+                };
+                match added {
+                    Ok(_) => Ok(Admission::TakenIn),
+                    Err(ChangeRefused::WasRemoved { .. }) => Ok(Admission::MustBeEmptied),
+                    Err(refused) => Err(refused),
+                }
+            });
+            let waits = match asked.await {
+                Some(Admission::TakenIn) => 20,
+                Some(Admission::MustBeEmptied) => {
+                    self.empty(name);
+                    1
+                }
+                None => 1,
+            };
+            for _ in 0..waits {
+                if self.votes(name) {
+                    return;
+                }
+                sleep(AGAIN_AFTER).await;
+            }
+        }
+    }
+
+    /// Empties a node's data, and starts it as a new one.
+    pub fn empty(&self, name: &str) {
+        self.kill(name, Death::Process);
+        self.with_machine(name, |machine| machine.disk.wipe());
+        self.trace().tell(name, || "is emptied".to_owned());
+        self.start(name, Founding::WhenAsked);
+    }
+
+    /// Removes a member. Asks again until a leader says that it is done: a deposed leader's list may lack a member that it
+    /// never heard of (seeds 506273292387 and 601860437913).
+    pub async fn expel(&self, id: NodeId) {
+        let remove = |replica: Replica| async move { replica.remove_member(id, Removal::Safe).await };
+        while self.ask_leader(remove).await.is_none() {}
+    }
+
+    /// Whether the leader says that this machine's node votes, and that the change is over. A new node can lead before that,
+    /// while the old voters are still needed (seed 949417847446).
+    fn votes(&self, name: &str) -> bool {
+        let Some(id) = self.replica(name).map(|replica| replica.node_id()) else { return false };
+        let votes = |member: &MemberStatus| member.role != NodeRole::Learner && member.pending.is_none();
+        self.members().is_some_and(|members| members.iter().any(|member| member.id == id && votes(member)))
+    }
+
+    /// The members, as the leader sees them; `None` without a leader.
+    pub fn members(&self) -> Option<Vec<MemberStatus>> {
+        let (_, node, replica) = self.leader()?;
+        // Read by the node's own clock. After a suspend, everything that it knows about the others would be outdated by
+        // the world's clock.
+        Some(node.process.enter(|| replica.status()).members)
+    }
+
+    /// Asks the leader, as an operator does. `None` when there is none or it refuses, or the answer doesn't come.
+    pub async fn ask_leader<T, E, A>(&self, ask: impl FnOnce(Replica) -> A) -> Option<T>
+    where
+        T: Send + 'static,
+        E: fmt::Display + Send + 'static,
+        A: Future<Output = Result<T, E>> + Send + 'static,
+    {
+        let Some((name, node, replica)) = self.leader() else {
+            sleep(AGAIN_AFTER).await;
+            return None;
+        };
+        match timeout(ASKED_WITHIN, node.process.run(ask(replica))).await {
+            Ok(Ok(Ok(done))) => Some(done),
+            Ok(Ok(Err(refused))) => {
+                self.trace().tell(&name, || format!("refuses a change: {refused}"));
+                sleep(AGAIN_AFTER).await;
+                None
+            }
+            Ok(Err(_)) | Err(_) => None,
+        }
+    }
+}
