@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What TLS and access cost: `kunci bench` against three nodes on this machine, with and without them in alternating rounds,
 # and the handshakes that one node makes in a second. Needs an optimised `kunci` and `openssl` on the PATH, and ports 7600 to
-# 7621. Data folders are made below the current folder, which should be on a disk. Let nothing else run.
+# 7621. Data directories are made below the current directory, which should be on a disk. Let nothing else run.
 set -euo pipefail
 
 readonly ROUNDS=${ROUNDS:-3} SECONDS_EACH=${SECONDS_EACH:-5} LEADER=127.0.0.1:7600

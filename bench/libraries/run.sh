@@ -9,7 +9,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 repo=$(cd "$here/../.." && pwd)
 
-# Each of these runs in a copy of its driver's folder, and gets the folder with kunci's built package.
+# Each of these runs in a copy of its driver's directory, and gets the directory with kunci's built package.
 prepare_python() {
     python3 -m venv venv
     venv/bin/pip install --quiet --disable-pip-version-check --requirement requirements.txt "$1"/*.whl

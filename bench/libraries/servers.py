@@ -38,7 +38,7 @@ def output_of(*command: str | Path, seconds_max: float = START_SECONDS_MAX) -> s
 
 
 class Nodes:
-    """The processes of one server, and the folder for their data."""
+    """The processes of one server, and the directory for their data."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -86,7 +86,7 @@ class Server:
 
     @contextmanager
     def running(self) -> Iterator[list[str]]:
-        # The system's temporary folder may be in memory, where a sync costs nothing.
+        # The system's temporary directory may be in memory, where a sync costs nothing.
         with tempfile.TemporaryDirectory(prefix="data-", dir=BUILT) as folder:
             nodes = Nodes(Path(folder))
             try:

@@ -1,4 +1,4 @@
-//! A rule as a person types it: read or refused, and the same rule again from the text that kunci shows for it.
+//! Fuzzes the parser of access rules. An accepted rule must parse to the same rule from the text that kunci shows for it.
 #![no_main]
 
 use kunci_api::RuleBody;

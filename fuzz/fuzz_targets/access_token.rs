@@ -1,4 +1,4 @@
-//! The text of an access token: read or refused, never a panic, and never shown again.
+//! Fuzzes the parser of access tokens. It must not panic, and the secret must never be shown.
 #![no_main]
 
 use kunci_api::AccessToken;

@@ -1,13 +1,13 @@
-//! A call to the etcd door, up to what it asks of the node. The first line is the path, of gRPC or of the JSON gateway.
+//! Fuzzes etcd calls, up to the request that they send to the node. The input's first line is the gRPC or JSON gateway path.
 #![no_main]
 
 use futures::future::{BoxFuture, ready};
 use http::Request;
 use http_body_util::BodyExt as _;
 use kunci_api::{Code, Problem};
-use kunci_core::key::{KeyOperation, KeyRequest, KeySelection, KeyView, TRANSACTION_SIZE_MAX};
-use kunci_compat::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
 use kunci_compat::etcd::{EtcdDoor, is_gateway_path};
+use kunci_compat::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};
+use kunci_core::key::{KeyOperation, KeyRequest, KeySelection, KeyView, TRANSACTION_SIZE_MAX};
 use kunci_types::{Owner, ResourceName, ResourceScope, Revision};
 use libfuzzer_sys::fuzz_target;
 use std::sync::{Arc, LazyLock};

@@ -1,4 +1,4 @@
-//! The body of an HTTP request, as each call would read it. The first byte says which call.
+//! Fuzzes the parsers of HTTP request bodies. The input's first byte selects the call.
 #![no_main]
 
 use kunci_api::{

@@ -1,4 +1,4 @@
-//! What a log entry carries: read or refused; and whatever can be read, every replica can apply.
+//! Fuzzes the decoder of log entries. Every replica must be able to apply an entry that decodes.
 #![no_main]
 
 use kunci_core::command::Entry;
@@ -9,7 +9,7 @@ fuzz_target!(|bytes: &[u8]| {
     let Ok(entry) = Entry::decode(bytes) else { return };
     let again = Entry::decode(&entry.encode()).expect("what was written can be read");
     assert_eq!(again.encode(), entry.encode());
-    // Cluster time begins at 0, and a leader stamps how much has gone by: nobody sees its end, where leases have none.
+    // Cluster time starts at 0 and counts elapsed time, so it never gets near its maximum, where a lease couldn't end.
     if entry.now.as_ms() > u64::MAX / 2 {
         return;
     }

@@ -1,4 +1,4 @@
-//! A file of the log: whole, unfinished or damaged, never a panic. The first byte says whether checksums are added.
+//! Fuzzes the reader of log files, which must not panic. The input's first byte says whether valid checksums are added.
 #![no_main]
 
 use kunci_replica::fuzzing::{log_file, sealed_record};

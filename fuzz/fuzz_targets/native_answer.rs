@@ -1,4 +1,4 @@
-//! A line that a server answers: a client reads it or gives the connection up, and never panics.
+//! Fuzzes the client's parser of native answers, which must not panic.
 #![no_main]
 
 use kunci_api::native::Answer;
@@ -9,7 +9,7 @@ fuzz_target!(|bytes: &[u8]| {
     let mut text = Vec::new();
     answer.write(&mut text);
     let text = text.strip_suffix(b"\n").expect("a line ends");
-    // A field that is there twice, or not known, is left out, so the written line isn't longer but for its coding.
+    // Duplicate and unknown fields are left out, so only the encoding can make the written line longer.
     if text.len() <= kunci_api::native::LINE_BYTES_MAX {
         assert_eq!(Answer::parse(text), Ok(answer));
     }

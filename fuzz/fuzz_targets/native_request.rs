@@ -1,4 +1,4 @@
-//! A line that a client sends: read or refused, never a panic; and what was read means the same when it is written again.
+//! Fuzzes the parser of native requests. It must not panic, and a request must mean the same when it is written again.
 #![no_main]
 
 use kunci_api::native::{LINE_BYTES_MAX, Line};

@@ -1,4 +1,4 @@
-//! The first bytes of a connection: its protocol is known after a few, and is the same in whichever pieces they come.
+//! Fuzzes protocol detection. It must decide after a few bytes, and in the same way however those bytes are split.
 #![no_main]
 
 use kunci_api::{FIRST_BYTES_MAX, Protocol};

@@ -1,4 +1,4 @@
-//! What another member says: read or refused, never a panic. The first byte says what it should be.
+//! Fuzzes the decoder of messages between members, which must not panic. The input's first byte selects the message type.
 #![no_main]
 
 use kunci_replica::fuzzing::{peer_frame, peer_stream, sealed_handshake};

@@ -1,4 +1,4 @@
-//! The bytes of a Redis client: the same commands wherever they are cut, each within its bounds, and never a panic.
+//! Fuzzes the parser of Redis commands. It must not panic, must keep its limits, and must not depend on how bytes are split.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,4 +1,4 @@
-//! A script of a Redis client: refused, or it ends within its bounds and writes to no lease; never a panic.
+//! Fuzzes Redis scripts. A script is refused, or it ends within its limits and changes no lease. It must not panic.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

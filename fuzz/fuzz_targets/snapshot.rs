@@ -1,5 +1,4 @@
-//! A snapshot file: whole or refused, never a panic. The first byte says whether checksums are added to a header and a
-//! chunk.
+//! Fuzzes the reader of snapshot files, which must not panic. The input's first byte says whether valid checksums are added.
 #![no_main]
 
 use kunci_replica::fuzzing::{sealed_snapshot, snapshot_file};

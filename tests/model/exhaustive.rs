@@ -1,7 +1,7 @@
-//! Every history of a few clients and resources, up to a bound, walked over the real `apply`.
+//! Runs every history of a few clients and resources, up to a bound, through the real `apply`.
 //!
-//! Owns: the bounds. The promises (see `model_memory`) are checked from what the table says (replies, answers, events, views)
-//! against a small memory of what it said before. Never: looks into the table.
+//! The guarantees are checked only on the table's output (replies, answers, events, views). `model_memory` keeps a small record
+//! of the earlier output, and has the checks.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod model_memory;
@@ -56,7 +56,7 @@ struct Bound {
     stays_closed: bool,
     /// The resource that an operator may close, once.
     closes: Option<usize>,
-    /// What some history must come to, or else the bound is too narrow for what it is there for.
+    /// What some history must reach. Otherwise the bound is too narrow for its purpose.
     reaches: fn(&Memory) -> bool,
 }
 

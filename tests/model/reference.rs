@@ -1,5 +1,5 @@
-//! Random histories, lived by the lock table and by a naive twin of it, which must agree on every answer, event
-//! and token; through restores from snapshots too. And bytes of any kind, which are refused and never a panic.
+//! Runs random histories through the lock table and a naive reference model, which must agree on every answer, event and token,
+//! also across restores from snapshots. Also checks that arbitrary bytes cause an error and never a panic.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod key_model;
@@ -61,7 +61,7 @@ fn entry(
     }
 }
 
-/// The twin knows nothing of access, so the authenticated callers may lock everything.
+/// The reference model knows nothing of access, so the authenticated callers may lock everything.
 fn beginning() -> (LockTable, Reference, Fixture) {
     let (mut table, mut reference) = (LockTable::new(), Reference::new());
     let record = CallerRecord { roles: vec![RoleName::from_log("admin")], ..CallerRecord::default() };
@@ -72,7 +72,7 @@ fn beginning() -> (LockTable, Reference, Fixture) {
     (table, reference, Fixture::default())
 }
 
-/// Plays a history to both, which must agree all along.
+/// Runs a history through both, which must agree at every step.
 fn live(history: History) -> Reference {
     let (mut table, mut reference, mut fixture) = beginning();
     for (time, steps, restart) in history {
@@ -93,8 +93,9 @@ fn live(history: History) -> Reference {
     reference
 }
 
-/// Plays a history to a table whose time does only `due_max` things in an entry. The twin is never behind, so it only
-/// helps to pick commands; the table is held against its invariants and a copy that is restored now and then.
+/// Runs a history through a table that handles at most `due_max` due things in an entry. The reference model is never behind, so
+/// it only helps to pick commands. The table is checked against its invariants, and against a copy that is restored now and
+/// then.
 fn live_behind(history: History, due_max: usize) {
     let (mut table, mut reference, mut fixture) = beginning();
     table.set_due_max(due_max);
@@ -143,8 +144,8 @@ fn agree(applied: &AppliedEntry, outcome: &Outcome) {
     assert!(places.is_sorted_by(|a, b| a < b) && places.iter().all(|place| *place < applied.steps));
 }
 
-/// Without the places, which the twin doesn't count, and with only the caller in the key of a request: each has its own
-/// way to make one for a transfer.
+/// Without the places, which the reference model doesn't count, and with only the caller in the key of a request: each has its
+/// own way to make one for a transfer.
 fn comparable(events: &[Event]) -> Vec<Event> {
     let mut events = events.to_vec();
     for event in &mut events {
@@ -217,7 +218,7 @@ proptest! {
         live(history);
     }
 
-    /// An entry's bytes are canonical, and bytes that are none are refused in words, never by a panic.
+    /// An entry has exactly one encoding, and invalid bytes cause an error and never a panic.
     #[test]
     fn damaged_entries_are_refused_and_never_a_panic(
         steps in prop::collection::vec(steps(), 0..6),
@@ -321,7 +322,7 @@ fn populated() -> LockTable {
         Step::Transfer { shown: newest, to: 2, ttl: None },
         acquire(&several),
         acquire(&LockSet::one(name(1), LockMode::Shared)),
-        Step::Detach { whose: Whose::Waiter(0), back: 0, told: true },
+        Step::Detach { whose: Whose::Waiter(0), back: 0, is_answered: true },
         Step::Cancel { whose: Whose::Next, resource: 0 },
         Step::Close { which: 4, ms: Some(1_000) },
         Step::Close { which: 2, ms: None },
@@ -379,7 +380,7 @@ fn an_unfinished_snapshot_is_refused() {
     assert!(restore.chunk(&chunks[0]).is_err(), "a second beginning");
 }
 
-/// Another release's formats and commands are refused by name, never skipped (case C132).
+/// Another release's formats and commands are refused with an error that names them, and never skipped.
 #[test]
 fn what_another_release_wrote_is_refused_in_plain_words() {
     let mut entry = Entry::new(ClusterTime::START, vec![Command::TakeOver]).encode();

@@ -1,5 +1,4 @@
-//! What a snapshot costs while the locks go on: time for `apply`, and memory. And whether the policy's limit of bytes
-//! bounds that memory.
+//! Measures the memory and the `apply` time that a snapshot costs, and checks that the policy's byte limit bounds memory.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 #![expect(unsafe_code, reason = "an allocator that counts can't be written without")]
 
@@ -134,7 +133,7 @@ fn a_snapshot_of_100_000_held_resources_never_holds_up_apply_for_5_ms() {
     table.check();
 }
 
-/// Cases C14, C121: names that nobody uses any more cost nothing.
+/// Names that nobody uses any more take no memory.
 #[test]
 fn a_snapshot_takes_no_memory_an_ended_request_100_bytes_and_a_forgotten_one_none() {
     let before = ALLOCATED_BYTES.get();

@@ -1,7 +1,6 @@
-//! Takes the product's source files into the tests at each build, and plants the races in them.
+//! Copies source files of the product into the tests at each build, and injects the races into the copies.
 //!
-//! Owns: which files are taken. Each line keeps its number, so a panic names the product's line. Never: changes what the code does
-//! while no race is planted.
+//! Each line keeps its number, so a panic names the product's line. The code behaves as before unless a test turns a race on.
 
 #[path = "tests/threads/races.rs"]
 mod races;

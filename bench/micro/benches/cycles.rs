@@ -1,7 +1,7 @@
-//! What a cycle of acquire and release costs while the retry window fills and rolls:
-//! `cargo bench --package kunci-microbench --bench cycles`.
+//! Measures what a cycle of acquire and release costs while the retry window fills and moves on: `cargo bench --package
+//! kunci-microbench --bench cycles`.
 //!
-//! Owns: the load of `kunci bench` with 512 callers, as a replica gets it. Each entry is decoded, applied and dropped.
+//! The load is that of `kunci bench` with 512 callers, as a replica gets it. Each entry is decoded, applied and dropped.
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a tool for measuring")]
 
 mod clock;
@@ -64,7 +64,7 @@ impl Load {
         (0..seconds * PER_SECOND).map(entry).collect()
     }
 
-    /// Runs in turns with a new table, whose window is nearly empty, and prints both.
+    /// Alternates between this table and a new one, whose retry window is nearly empty, and prints the times of both.
     fn compare(&mut self, what: &str, seconds: u64) {
         let (mut own, mut empty) = (Vec::new(), Vec::new());
         for second in 0..seconds {

@@ -1,8 +1,7 @@
-//! Work for `cargo xtask growth`, which counts its instructions: each kind of command, many times, on a table of a
-//! given size.
+//! The workload whose instructions `cargo xtask growth` counts: each kind of command, many times, on a table of a given size.
 //!
-//! Owns: one function for each kind, by whose name the profile counts. Prints `ready` once the table is filled and
-//! waits for a line, so that filling isn't counted. Called by hand it does the same, and shows nothing.
+//! Each kind has its own function, which the profile identifies by name. The program prints `ready` once the table is filled and
+//! then waits for a line of input, so that filling isn't counted. It prints no results of its own.
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a tool for measuring")]
 
 mod filled;

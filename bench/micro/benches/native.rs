@@ -1,4 +1,4 @@
-//! How long a line of the native protocol takes, each way: `cargo bench --package kunci-microbench --bench native`.
+//! Measures encoding and decoding a line of the native protocol: `cargo bench --package kunci-microbench --bench native`.
 #![expect(clippy::unwrap_used, reason = "a tool for measuring")]
 
 use criterion::{Criterion, criterion_group, criterion_main};

@@ -1,8 +1,8 @@
 //! How long a command takes on tables of several sizes: `cargo bench --package kunci-microbench --bench time`.
 //!
-//! Owns: a table whose size stays the same while it is measured: outside of the measured time, acquired resources are
-//! released and ended requests forgotten. A clone of a full table would measure something else: it shares its
-//! structure, and copies what is changed. The tables take turns, so that a busy machine slows all of them.
+//! A table's size stays the same while it is measured: outside of the measured time, acquired resources are released and ended
+//! requests forgotten. A clone of a full table would measure something else: it shares its structure, and copies what is
+//! changed. The tables take turns, so that a busy machine slows all of them.
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a tool for measuring")]
 
 mod clock;
@@ -34,7 +34,7 @@ const ROUNDS: usize = 11;
 const NEW_CHUNKS: u32 = 5;
 /// The same for the held locks. The caches take this long to follow a change of tables.
 const HELD_CHUNKS: u32 = 50;
-/// A command on the largest table may take this many hundredths of its time on the smallest.
+/// The limit for a command's time on the largest table, in percent of its time on the smallest.
 const RATIO_MAX: u128 = 300;
 
 /// What is measured: the steps of [`Bench::life`], then those of [`Bench::on_held`]. All but the last are commands.
@@ -150,7 +150,7 @@ fn mean<const N: usize>(count: u32, mut chunk: impl FnMut() -> [Duration; N]) ->
     (0..N).map(|step| chunks.iter().map(|times| times[step]).sum::<Duration>() / locks).collect()
 }
 
-/// Prints the times of the tables, and returns the last one in hundredths of the first.
+/// Prints the times of the tables, and returns the last one in percent of the first.
 fn print_row(what: &str, times: [Duration; 3]) -> u128 {
     let [small, middle, large] = times;
     let ratio = 100 * large.as_nanos() / small.as_nanos().max(1);

@@ -1,27 +1,25 @@
-//! What a load needs of a lock service.
-//!
-//! Owns: the one shape that all systems are driven through. Never: a system's name.
+//! The interface through which the workloads drive every lock service.
 
 use crate::servers::Servers;
 use anyhow::bail;
 use async_trait::async_trait;
 use std::time::Duration;
 
-/// Connections that callers share, in each system alike: as many as a fleet of 16 processes would have.
+/// The number of connections that the callers share, the same for every system: as many as 16 processes would have.
 pub(crate) const CONNECTIONS: usize = 16;
 /// How long a lease lasts. Longer than a run's stalls, so that none ends by itself.
 pub(crate) const TTL: Duration = Duration::from_secs(60);
 
-/// A system that runs, and can be asked for locks.
+/// A running lock service.
 #[async_trait]
 pub(crate) trait System: Send + Sync {
     /// Its processes.
     fn servers(&mut self) -> &mut Servers;
 
-    /// As many callers, over at most [`CONNECTIONS`] connections.
+    /// Creates that many callers, which share at most [`CONNECTIONS`] connections.
     async fn callers(&self, count: usize) -> anyhow::Result<Vec<Box<dyn Caller>>>;
 
-    /// The place in [`Servers`] of the process that leads.
+    /// The index in [`Servers`] of the leader's process.
     async fn leader(&self) -> anyhow::Result<usize> {
         bail!("it has no leader")
     }

@@ -1,7 +1,6 @@
-//! The loads that every system gets.
+//! The workloads that every system gets, and what is measured of them.
 //!
-//! Owns: what callers do and when, and what is counted: an operation that fails fails the run, but where a leader is
-//! killed. Never: how a system does it.
+//! A failed operation fails the run, except in the workload that kills the leader.
 
 mod cycles;
 mod hand_off;
@@ -20,7 +19,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-/// How long nothing is counted.
+/// The length of the warm-up, which isn't measured.
 const WARM_UP: Duration = Duration::from_secs(2);
 
 /// A load.
@@ -30,11 +29,11 @@ pub(crate) enum Workload {
     Cycles { callers: usize },
     /// All callers want one name: from a release to the next grant.
     HandOff { callers: usize },
-    /// Leases are held; in each second so many are acquired, renewed and released, whatever the system does.
+    /// Leases are held, and this many are acquired, renewed and released each second, however fast the system answers.
     Mix { held: usize, rate: u32 },
-    /// The leader is killed under so many acquires a second: until the next grant of one that was begun after.
+    /// The leader is killed under this many acquires a second. Measures the time until a later acquire is granted.
     LeaderKilled { rate: u32 },
-    /// The leader is asked to stop while so many callers acquire and release: the slowest of their requests.
+    /// The leader is asked to stop while this many callers acquire and release. Measures their slowest request.
     LeaderStopped { callers: usize },
 }
 
@@ -81,7 +80,7 @@ impl Workload {
         }
     }
 
-    /// The requests in what is counted: in a cycle, a hand-off, or a turn of the mix.
+    /// The number of requests in one counted operation: a cycle, a hand-off, or a turn of the mix.
     pub(crate) fn operations_each(&self) -> f64 {
         if matches!(self, Self::Mix { .. }) { 3.0 } else { 2.0 }
     }
@@ -103,14 +102,14 @@ impl Workload {
     }
 }
 
-/// What came of one run.
+/// The results of one run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Measured {
-    /// Of what the workload counts, per second.
+    /// Counted operations per second.
     pub(crate) per_second: Option<f64>,
-    /// Of an acquire or a hand-off, or the gap: median, in milliseconds.
+    /// The median time of an acquire, a hand-off or the gap in service, in milliseconds.
     pub(crate) p50_ms: f64,
-    /// 99 of 100 are as fast, in milliseconds.
+    /// The 99th percentile, in milliseconds.
     pub(crate) p99_ms: Option<f64>,
     /// What the servers used meanwhile.
     pub(crate) used: Option<Used>,
@@ -125,7 +124,7 @@ pub(crate) struct Measured {
 /// What a caller counted, and its latencies; the run fails with it.
 type Counted = anyhow::Result<(u64, Histogram<u64>)>;
 
-/// Waits until the callers are through, and tells what they and the servers did between `begin` and `lasts` later.
+/// Waits until the callers have finished, and returns what they and the servers did in the `lasts` after `begin`.
 async fn measured(
     system: &mut dyn System,
     mut callers: JoinSet<Counted>,
@@ -152,7 +151,7 @@ async fn measured(
 }
 
 impl Measured {
-    /// Of `count` in the time `lasted`, whose latencies in microseconds are in `latencies`.
+    /// The results for `count` operations in the time `lasted`. `latencies` has their latencies in microseconds.
     fn of(count: u64, lasted: Duration, used: Used, latencies: &Histogram<u64>) -> Self {
         Self {
             per_second: Some(count as f64 / lasted.as_secs_f64()),
@@ -163,7 +162,7 @@ impl Measured {
         }
     }
 
-    /// What the servers used of something for each one that was counted.
+    /// The servers' use of a resource for each counted operation.
     pub(crate) fn each(&self, in_a_second: fn(&Used) -> f64) -> Option<f64> {
         Some(in_a_second(self.used.as_ref()?) / self.per_second.filter(|rate| *rate > 0.0)?)
     }
@@ -184,7 +183,7 @@ impl fmt::Display for Measured {
     }
 }
 
-/// A histogram of microseconds up to a minute, right to one in a thousand.
+/// A histogram of microseconds up to a minute, with three significant digits.
 fn latencies() -> anyhow::Result<Histogram<u64>> {
     Ok(Histogram::new_with_bounds(1, 60_000_000, 3)?)
 }

@@ -1,13 +1,11 @@
-//! The machine that all of them run on.
-//!
-//! Owns: what a sync costs on its disk, and how it is told. Never: a path of it.
+//! Describes the machine of the benchmark: its cores, and the time of a sync on its disk.
 
 use anyhow::Context;
 use std::io::Write;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// Syncs that are timed; their median is told.
+/// The number of timed syncs. Their median is reported.
 const SYNCS: usize = 500;
 /// What is written before each sync: about a small log entry.
 const BYTES: [u8; 512] = [7; 512];

@@ -3,7 +3,7 @@
 //! Each system is used as its own documentation says locks are made with it, through its ordinary Rust client, and each
 //! is started fresh for each round, on a disk, with a sync before an answer.
 //!
-//! Owns: which rounds are run in which order. Never: a figure of a run that failed.
+//! A failed run contributes no figure.
 #![deny(unsafe_code)]
 
 mod driver;
@@ -33,14 +33,14 @@ const OVERTIME_MAX: Duration = Duration::from_secs(180);
 
 /// Measures kunci beside its peers and writes one table.
 ///
-/// Needs etcd (Debian's `etcd-server`), `redis-server` and ZooKeeper (Debian's
-/// `zookeeper` and a Java runtime); what isn't there is left out and said so. Let nothing else run on the machine.
+/// Needs etcd (Debian's `etcd-server`), `redis-server` and ZooKeeper (Debian's `zookeeper` and a Java runtime); a missing one is
+/// skipped with a message. Let nothing else run on the machine.
 #[derive(Debug, Parser)]
 struct Args {
     /// The `kunci` program.
     #[arg(long, value_name = "FILE")]
     kunci: PathBuf,
-    /// How many rounds; each runs every system once, every other round in the opposite order.
+    /// The number of rounds. Each runs every system once, and every second round reverses the order.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     rounds: u32,
     /// Seconds that each workload is measured for, after 2 s of warm-up.
@@ -65,13 +65,14 @@ struct Args {
     /// The part of a core that each node in a zone gets. The default is a whole one, but a quarter of all cores at most.
     #[arg(long, value_name = "PART", value_parser = between::<100, 1_000>, requires = "zones")]
     share: Option<f64>,
-    /// Instead of rounds: 512 callers acquire and release without pause, for so many times `--seconds`, with a row for each.
+    /// Instead of rounds, let 512 callers acquire and release without pause for this many periods of `--seconds`, and print a
+    /// row for each period.
     #[arg(long, value_name = "PARTS", conflicts_with_all = ["zones", "workloads", "rounds"])]
     steady: Option<u32>,
-    /// Where data folders are made: a disk, not memory.
+    /// Where to create the data directories. It must be on a disk, not in memory.
     #[arg(long, default_value = ".", value_name = "DIR")]
     disk: PathBuf,
-    /// Where the table goes, besides standard output.
+    /// Also write the table to this file.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -87,7 +88,7 @@ impl Args {
     }
 }
 
-/// Reads a number between these thousandths.
+/// Parses a number within bounds that are given in thousandths.
 fn between<const LEAST: u32, const MOST: u32>(text: &str) -> anyhow::Result<f64> {
     let [least, most] = [LEAST, MOST].map(|thousandths| f64::from(thousandths) / 1_000.0);
     let number = text.parse()?;
@@ -106,7 +107,7 @@ async fn main() -> anyhow::Result<()> {
         zones::leave_the_machines_network()?;
     }
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-    // Servers, folders and cgroups are removed when the run is dropped.
+    // Servers, directories and cgroups are removed when the run is dropped.
     let report = tokio::select! {
         report = run(&args) => report?,
         _ = interrupt.recv() => anyhow::bail!("interrupted"),

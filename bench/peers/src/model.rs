@@ -1,6 +1,6 @@
-//! What the model of docs/performance.md says of kunci in zones, beside what was measured there.
+//! Compares the performance model of kunci with the measurements in zones.
 //!
-//! Owns: the fit of its constants to the runs on loopback, and its two limits. Never: a constant of its own.
+//! All constants of the model are fitted to the runs on loopback.
 
 use crate::load::Workload;
 use crate::peers::Peer;
@@ -16,7 +16,7 @@ const LEADER: Figure =
 struct Model {
     /// The leader's processor time for each operation.
     operation: f64,
-    /// And for each entry, which its operations share.
+    /// The leader's processor time for each log entry, which the entry's operations share.
     entry: f64,
     /// How long the operation of a single caller takes on loopback: a sync, and the processor time on its way.
     alone: f64,

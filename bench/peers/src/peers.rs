@@ -1,6 +1,4 @@
-//! The systems that are compared.
-//!
-//! Owns: which there are, what each can do, and what each promises in the mode that is measured. Never: how one is loaded.
+//! The systems that are compared: what each can do, and what it guarantees in the measured mode.
 
 mod door;
 mod etcd;
@@ -139,6 +137,6 @@ fn first_line(command: &mut Command) -> anyhow::Result<String> {
     let output =
         command.output().with_context(|| format!("{} can't be started", command.get_program().display()))?;
     ensure!(output.status.success(), "{} ends with {}", command.get_program().display(), output.status);
-    let told = String::from_utf8_lossy(&output.stdout);
-    Ok(told.lines().next().unwrap_or_default().trim().to_owned())
+    let printed = String::from_utf8_lossy(&output.stdout);
+    Ok(printed.lines().next().unwrap_or_default().trim().to_owned())
 }

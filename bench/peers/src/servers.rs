@@ -1,6 +1,6 @@
-//! The processes of a system under load: their start, their cost, their end.
+//! Starts, measures and stops the server processes of a system.
 //!
-//! Owns: only processes that it started; they end with it. Never: a port that somebody else uses.
+//! Only processes that were started here are signalled, and they end with the benchmark.
 
 use crate::usage::Usage;
 use crate::zones::Zones;
@@ -77,7 +77,7 @@ impl Servers {
     /// Ends all that still run.
     fn stop(&mut self) {
         for mut child in self.children.drain(..) {
-            // One that has ended by itself is what is wanted.
+            // A process that has already ended is no error.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -90,7 +90,7 @@ impl Drop for Servers {
     }
 }
 
-/// Shows the end of each log in a folder that is about to be removed.
+/// Shows the end of each log in a directory that is about to be removed.
 pub(crate) fn show_last_words(folder: &Path) {
     let files = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|file| file.path());
     for log in files.filter(|file| file.extension().is_some_and(|extension| extension == "log")) {
@@ -113,7 +113,7 @@ pub(crate) fn free_ports<const N: usize>() -> anyhow::Result<[u16; N]> {
     Ok(ports)
 }
 
-/// Tries until it goes well, for 60 s: what was just started takes a while.
+/// Retries for up to 60 s, because a server that was just started isn't ready at once.
 pub(crate) async fn until<T, F>(what: &str, mut attempt: impl FnMut() -> F) -> anyhow::Result<T>
 where
     F: Future<Output = anyhow::Result<T>>,

@@ -1,6 +1,4 @@
-//! The one table.
-//!
-//! Owns: medians, spreads, and ratios to kunci. Never: a figure without how many runs it is of.
+//! Formats the results as one table, with medians, spreads, ratios to kunci and the number of runs.
 
 use crate::Args;
 use crate::load::{Measured, Workload};
@@ -161,7 +159,7 @@ impl fmt::Display for Spread {
     }
 }
 
-/// Three digits that mean something.
+/// Formats a number with three significant digits.
 pub(crate) fn short(figure: f64) -> String {
     match figure {
         figure if figure >= 100.0 => format!("{figure:.0}"),

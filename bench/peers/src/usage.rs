@@ -1,6 +1,4 @@
-//! What processes use, by the kernel's own counts.
-//!
-//! Owns: reading `/proc`, and the difference of two readings. Never: what the processes did meanwhile.
+//! Reads from `/proc` how much processor time and memory processes use.
 
 use anyhow::Context;
 use std::collections::HashMap;
@@ -28,7 +26,7 @@ pub(crate) struct Used {
     pub(crate) processors_of_busiest: f64,
     /// Thread switches in each second. Those of a thread that has ended before the second reading are missing.
     pub(crate) switches: f64,
-    /// Those of them in which the thread could have gone on.
+    /// The involuntary ones among them.
     pub(crate) involuntary_switches: f64,
     /// Resident memory of each process at the end.
     pub(crate) memory_mib: Vec<f64>,
@@ -79,7 +77,7 @@ impl Usage {
     }
 }
 
-/// User and system time of the process or thread that has this folder in `/proc`.
+/// User and system time of the process or thread that has this directory in `/proc`.
 pub(crate) fn cpu_seconds(folder: &Path) -> anyhow::Result<f64> {
     let stat = read(&folder.join("stat"))?;
     // The name in parentheses may hold spaces; utime and stime are the 12th and 13th field after it.

@@ -3,7 +3,7 @@
 //! The callers are in this program's own namespace, which has a veth pair to each zone. It routes what one zone sends to
 //! another through the relay, so the callers reach each node without delay.
 //!
-//! Owns: the namespaces and their routes. They have no names, and end with this program. Never: the machine's own network.
+//! The namespaces have no names and end with this program. The machine's own network isn't changed.
 
 mod probe;
 mod relay;

@@ -1,6 +1,5 @@
-//! The times at which clients believed that they held a lock.
-//!
-//! Owns: the rule that such times never overlap, and follow the order of their tokens (S1, S2). Never: asks a node.
+//! Checks that the times in which clients believed they held a lock never overlap, and follow the order of their tokens (S1,
+//! S2).
 
 use anyhow::{Context, bail};
 
@@ -15,7 +14,7 @@ pub(crate) struct HolderBelief<'a> {
 }
 
 impl<'a> HolderBelief<'a> {
-    /// Reads a player's line.
+    /// Reads a driver's line.
     pub(crate) fn read(driver: &'a str, line: &str) -> anyhow::Result<Self> {
         let read = || {
             let numbers = line.strip_prefix("belief ")?.split(' ').map(|number| number.parse().ok());

@@ -1,7 +1,4 @@
-//! One scenario, played by one library.
-//!
-//! Owns: the scenario's cluster, players and proxies, and the order of its steps. Never: shares them with another
-//! scenario.
+//! Runs one scenario with one library. Each scenario has its own cluster, drivers and proxies.
 
 mod client_steps;
 mod cluster_steps;
@@ -23,9 +20,9 @@ use std::time::Duration;
 const SETTLES_WITHIN: Duration = Duration::from_secs(2);
 
 pub(crate) struct ScenarioChecker<'a> {
-    /// The shell command of the player.
+    /// The shell command of the driver.
     command: &'a str,
-    /// How much later than the play says something may happen.
+    /// How much later than the scenario says something may happen.
     room: Duration,
     log: &'a SharedLog,
     /// By letter, as are `proxies` and `errors`.
@@ -41,7 +38,7 @@ pub(crate) struct ScenarioChecker<'a> {
 }
 
 impl<'a> ScenarioChecker<'a> {
-    /// Plays the steps until one has an unexpected answer.
+    /// Runs the steps until one has an unexpected answer.
     pub(crate) async fn scenarios(
         kunci: &Path,
         command: &'a str,
@@ -91,7 +88,7 @@ impl<'a> ScenarioChecker<'a> {
         Ok(())
     }
 
-    /// Sends a command that may take `within` and the room, and returns the first word of the answer.
+    /// Sends a command that may take `within` plus the tolerance, and returns the first word of the answer.
     async fn ask(&mut self, letter: &'a str, command: &str, within: Duration) -> anyhow::Result<String> {
         let within = within + latency(self.room);
         let answer = self.driver(letter)?.ask(command, within).await?;

@@ -1,6 +1,4 @@
-//! One process of the library under test.
-//!
-//! Owns: its life, and its lines in both directions. Never: what the lines mean.
+//! Runs a driver, which is a process that uses the library under test, and exchanges lines with it.
 
 use crate::log::SharedLog;
 use crate::nodes::send_signal;
@@ -13,7 +11,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// A running player. Dropping it kills the process.
+/// A running driver. Dropping it kills the process.
 pub(crate) struct Driver {
     process: Child,
     input: ChildStdin,
@@ -28,10 +26,10 @@ impl Driver {
         shell.arg("-c").arg(format!("exec {command}")).kill_on_drop(true);
         shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = shell.spawn().with_context(|| format!("start `{command}`"))?;
-        let input = process.stdin.take().context("the player has no input")?;
-        let mut stdout = BufReader::new(process.stdout.take().context("the player has no output")?).lines();
-        let mut stderr = BufReader::new(process.stderr.take().context("the player has no errors")?).lines();
-        // Both pipes are read all the time, so that a full pipe never stops a player.
+        let input = process.stdin.take().context("the driver has no input")?;
+        let mut stdout = BufReader::new(process.stdout.take().context("the driver has no output")?).lines();
+        let mut stderr = BufReader::new(process.stderr.take().context("the driver has no errors")?).lines();
+        // Both pipes are read all the time, so that a full pipe never stops a driver.
         let (lines, output) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             while let Ok(Some(line)) = stdout.next_line().await {
@@ -57,12 +55,12 @@ impl Driver {
 
     pub(crate) async fn send(&mut self, command: &str) -> anyhow::Result<()> {
         self.log.note(&format!("> {command}"));
-        self.input.write_all(format!("{command}\n").as_bytes()).await.context("the player has ended")
+        self.input.write_all(format!("{command}\n").as_bytes()).await.context("the driver has ended")
     }
 
     pub(crate) async fn read(&mut self, within: Duration) -> anyhow::Result<String> {
         let line = timeout(within, self.output.recv()).await.ok();
-        line.with_context(|| format!("no answer within {within:?}"))?.context("the player has ended")
+        line.with_context(|| format!("no answer within {within:?}"))?.context("the driver has ended")
     }
 
     pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
@@ -71,7 +69,7 @@ impl Driver {
 
     /// Kills the process. Fails if it has ended by itself, as after a crash in the background.
     pub(crate) async fn kill(mut self) -> anyhow::Result<()> {
-        ensure!(self.process.try_wait()?.is_none(), "the player has ended");
+        ensure!(self.process.try_wait()?.is_none(), "the driver has ended");
         Ok(self.process.kill().await?)
     }
 }

@@ -1,6 +1,4 @@
-//! What happened last, for the report of a failure.
-//!
-//! Owns: the order and the times of steps, answers and lines. Never: decides whether a library passes.
+//! Keeps the latest steps, answers and output with their times, for the report of a failure.
 
 use std::collections::VecDeque;
 use std::fmt;

@@ -1,7 +1,6 @@
-//! The harness that holds a client library to `docs/conformance.txt`. `docs/conformance.md` explains it.
+//! Tests client libraries against the scenarios in `docs/conformance.txt`. `docs/conformance.md` explains how.
 //!
-//! Owns: the arguments, and the end of all child processes at a signal. Never: calls a library under test; it talks to
-//! that library's player.
+//! The harness never calls a library itself; it talks to the library's driver. A signal ends all child processes.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -29,8 +28,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// Tests client libraries against real nodes under faults.
 ///
-/// A library takes part through its player, a small program that docs/conformance.md describes. Name each player by
-/// the shell command that starts it, such as 'python3 player.py'.
+/// A library takes part through its driver, a small program that docs/conformance.md describes. Name each driver by the shell
+/// command that starts it, such as 'python3 driver.py'.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask conformance")]
 struct HarnessArguments {
@@ -43,9 +42,9 @@ struct HarnessArguments {
 
 #[derive(Subcommand)]
 enum HarnessTask {
-    /// Play the scenarios of docs/conformance.txt with each player, each against a cluster of its own.
+    /// Run the scenarios of docs/conformance.txt with each driver, each against a cluster of its own.
     Scenarios(scenarios::ScenariosArguments),
-    /// Let the clients of all players compete for the same locks for a minute, while nodes and networks fail.
+    /// Let the clients of all drivers compete for the same locks for a minute, while nodes and networks fail.
     Soak(soak::SoakArguments),
 }
 
@@ -72,7 +71,7 @@ async fn run(HarnessArguments { kunci, task }: HarnessArguments) -> anyhow::Resu
             HarnessTask::Soak(arguments) => soak::run(&kunci, &arguments).await,
         }
     };
-    // Dropping the work kills its nodes and players, and removes their folders.
+    // Dropping the work kills its nodes and drivers, and removes their directories.
     tokio::select! {
         result = work => result,
         _ = interrupt.recv() => Err(anyhow!("interrupted")),

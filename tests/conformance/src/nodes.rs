@@ -1,6 +1,4 @@
-//! Three processes of `kunci server`.
-//!
-//! Owns: their addresses, folders and lives. Never: signals a process that it didn't start.
+//! Starts and stops the three `kunci server` processes of a test cluster.
 
 use crate::operator::ClusterOperator;
 use crate::wait::{SETUP_WITHIN, until_ok};
@@ -21,9 +19,9 @@ pub(crate) const NODES: usize = 3;
 pub(crate) struct ClusterOptions {
     /// Clients speak TLS and must prove who they are.
     pub(crate) is_secure: bool,
-    /// The nodes agree by their order, without a quorum.
+    /// Use priority replication, which needs no quorum.
     pub(crate) is_priority: bool,
-    /// Every fencing token is larger.
+    /// Every fencing token is larger than this.
     pub(crate) token_floor: u64,
 }
 
@@ -116,7 +114,7 @@ impl NodeProcesses {
         send_signal(self.processes[index].as_ref().context("the node is dead")?, signal)
     }
 
-    /// A file in the cluster's folder, such as `ca.pem`.
+    /// A file in the cluster's directory, such as `ca.pem`.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
@@ -137,7 +135,7 @@ pub(crate) fn send_signal(child: &Child, signal: Signal) -> anyhow::Result<()> {
     Ok(kill_process(pid, signal)?)
 }
 
-/// Addresses as `--endpoints` and players take them.
+/// Addresses as `--endpoints` and drivers take them.
 pub(crate) fn endpoints(addresses: &[SocketAddr]) -> String {
     addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }

@@ -1,7 +1,6 @@
-//! What an operator asks of a cluster and does to it, through the command line.
+//! Queries and changes a cluster through the command line, as an operator does.
 //!
-//! Owns: the commands, and the files of a secure cluster. Never: goes through a proxy, so no fault of a client's
-//! network reaches it.
+//! These commands bypass the proxies, so faults of a client's network don't affect them.
 
 use crate::nodes::endpoints;
 use crate::wait::{SETUP_WITHIN, until_ok};
@@ -35,7 +34,7 @@ impl ClusterOperator {
         Self { kunci, folder, endpoints: endpoints(addresses), is_secure, token_id: None }
     }
 
-    /// `kunci` in the cluster's folder. Spaces part the arguments, and each is percent-encoded like a name in the play.
+    /// Runs `kunci` in the cluster's directory. Arguments are separated by spaces, and percent-encoded like names in a scenario.
     pub(crate) fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(&self.kunci);
         command
@@ -98,7 +97,8 @@ impl ClusterOperator {
         self.run(&format!("force-release {resource} --token {token} --reason conformance")).await.map(drop)
     }
 
-    /// Makes the cluster's authority, one certificate for all nodes, one for `worker`, and an authority of strangers.
+    /// Makes the cluster's authority, one certificate for all nodes, one for `worker`, and a second authority that the cluster
+    /// doesn't trust.
     pub(crate) async fn make_certificates(&self, host: IpAddr) -> anyhow::Result<()> {
         fs::create_dir(self.folder.join("other"))?;
         self.run("cert ca --folder other").await?;

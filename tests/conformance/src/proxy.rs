@@ -1,6 +1,6 @@
-//! The network between one player and the nodes.
+//! A proxy between one driver and the nodes, which injects network faults.
 //!
-//! Owns: the faults of that network, and redirects that lead through it again. Never: changes what an answer decides.
+//! It rewrites redirects so that they lead through the proxy again, and never changes the outcome in an answer.
 
 use crate::log::SharedLog;
 use crate::nodes::NODES;

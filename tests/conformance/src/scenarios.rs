@@ -1,6 +1,4 @@
-//! All scenarios, for each player.
-//!
-//! Owns: which scenarios are played, how many at a time, and the report. Never: repeats one that failed.
+//! Runs all scenarios with each driver, and reports the failures. A failed scenario is never retried.
 
 use crate::checker::ScenarioChecker;
 use crate::log::SharedLog;
@@ -13,23 +11,24 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How much later than the play says something may happen.
+/// How much later than the scenario says something may happen.
 const ROOM: Duration = Duration::from_millis(500);
 
 #[derive(Args)]
 pub(crate) struct ScenariosArguments {
-    /// The shell command of each player.
-    #[arg(required = true, value_name = "PLAYER")]
+    /// The shell command of each driver.
+    #[arg(required = true, value_name = "DRIVER")]
     drivers: Vec<String>,
-    /// Play only the scenarios with this text in their name; may be given again.
+    /// Run only the scenarios with this text in their name. May be repeated.
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
-    /// How many scenarios are played at a time.
+    /// How many scenarios are run at a time.
     #[arg(long, value_name = "N", default_value = "6")]
     jobs: NonZeroUsize,
-    /// For slow machines: an answer may be so many times 0.5 s later than the play says.
+    /// For slow machines: an answer may come this many times 0.5 s later than the scenario says.
     ///
-    /// Without KUNCI_CHECK_LATENCY=1 this bounds only what a lease's own clock decides, and other answers may be 20 s late.
+    /// Without KUNCI_CHECK_LATENCY=1 this applies only to times that a lease's own clock decides. Other answers may be 20 s
+    /// late.
     #[arg(long, value_name = "N", env = "KUNCI_ROOM", default_value = "1")]
     room: u32,
 }
@@ -41,24 +40,24 @@ pub(crate) async fn run(kunci: &Path, arguments: &ScenariosArguments) -> anyhow:
     ensure!(!scenarios.is_empty(), "no scenario has {only:?} in its name; see docs/conformance.txt");
 
     let pairs = drivers.iter().flat_map(|driver| scenarios.iter().map(move |scenario| (driver, scenario)));
-    let plays = futures::stream::iter(pairs).map(async |(driver, scenario)| {
+    let runs = futures::stream::iter(pairs).map(async |(driver, scenario)| {
         let (began_at, log) = (Instant::now(), SharedLog::new());
-        let played = ScenarioChecker::scenarios(kunci, driver, scenario, ROOM * *room, &log).await;
+        let outcome = ScenarioChecker::scenarios(kunci, driver, scenario, ROOM * *room, &log).await;
         let title = format!("{:5.1} s  {driver}: {}", began_at.elapsed().as_secs_f64(), scenario.name);
-        match &played {
+        match &outcome {
             Ok(()) => println!("ok     {title}"),
             Err(error) => println!("FAILED {title}\n{log}{error:#}\n"),
         }
-        played.err().map(|error| format!("{driver}: {}: {error:#}", scenario.name))
+        outcome.err().map(|error| format!("{driver}: {}: {error:#}", scenario.name))
     });
     let failures: Vec<String> =
-        plays.buffer_unordered(jobs.get()).filter_map(async |failure| failure).collect().await;
+        runs.buffer_unordered(jobs.get()).filter_map(async |failure| failure).collect().await;
 
     let passed = drivers.len() * scenarios.len() - failures.len();
     println!("conformance: {passed} passed, {} failed", failures.len());
     ensure!(
         failures.is_empty(),
-        "play one alone with `--only 'a part of its name'`:\n{}",
+        "run one alone with `--only 'a part of its name'`:\n{}",
         failures.join("\n")
     );
     Ok(())

@@ -1,17 +1,15 @@
-//! The text of a play.
-//!
-//! Owns: scenarios, steps, and whether an answer is the expected one. Never: what a step does.
+//! Parses the scenario file, and compares answers with the expected ones.
 
 use anyhow::{Context, bail, ensure};
 use std::time::Duration;
 
-/// The play that every library passes.
+/// The scenarios that every library must pass.
 pub(crate) const SCRIPT: &str = include_str!("../../../docs/conformance.txt");
 
 /// The names of clients.
 pub(crate) const LETTERS: [&str; 3] = ["A", "B", "C"];
 
-/// Steps that are played against one cluster.
+/// Steps that are run against one cluster.
 pub(crate) struct Scenario<'a> {
     pub(crate) name: &'a str,
     pub(crate) steps: Vec<ScriptStep<'a>>,
@@ -27,7 +25,7 @@ pub(crate) struct ScriptStep<'a> {
     expected: Option<&'a str>,
 }
 
-/// Reads all scenarios of a play.
+/// Parses all scenarios of a file.
 pub(crate) fn read(script: &str) -> anyhow::Result<Vec<Scenario<'_>>> {
     let mut scenarios: Vec<Scenario> = Vec::new();
     let lines = (1..).zip(script.lines());

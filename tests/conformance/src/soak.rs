@@ -1,7 +1,4 @@
-//! Many clients of all libraries on few locks, for a minute of faults.
-//!
-//! Owns: the faults and their times, and how much work makes a soak count. Never: the clients' loop, which is each
-//! player's.
+//! The soak test: many clients of all libraries compete for a few locks during a minute of faults.
 
 use crate::belief::{self, HolderBelief};
 use crate::driver::Driver;
@@ -25,10 +22,10 @@ const CLIENTS_PER_RESOURCE: usize = 10;
 
 #[derive(Args)]
 pub(crate) struct SoakArguments {
-    /// The shell command of each player.
-    #[arg(required = true, value_name = "PLAYER")]
+    /// The shell command of each driver.
+    #[arg(required = true, value_name = "DRIVER")]
     drivers: Vec<String>,
-    /// How many clients each player runs, half of them in each of two processes.
+    /// How many clients each driver runs, half of them in each of two processes.
     #[arg(long, value_name = "N", default_value = "200")]
     clients: usize,
     /// The seed from which the clients draw their locks and how long they work.
@@ -36,7 +33,7 @@ pub(crate) struct SoakArguments {
     seed: u64,
 }
 
-/// One process with half of a player's clients.
+/// One process with half of a driver's clients.
 struct SoakProcess<'a> {
     command: &'a str,
     driver: Driver,
@@ -97,7 +94,7 @@ async fn soak(
         let least = if checks_latency() { clients / 2 } else { 1 };
         ensure!(all >= least && late > 0, "{driver} held too few locks to show anything");
     }
-    // The players still run, so a lease that one of them has forgotten would be renewed for ever.
+    // The drivers still run, so a lease that one of them has forgotten would be renewed for ever.
     until_ok(SETUP_WITHIN, async || {
         let locks = nodes.operator.locks().await?;
         ensure!(locks == 0, "{locks} resources are still held or waited for");
@@ -135,7 +132,7 @@ async fn cause_faults(nodes: &mut NodeProcesses, processes: &[SoakProcess<'_>]) 
     nodes.signal(leader, Signal::CONT)
 }
 
-/// How many beliefs began in each five seconds of the soak.
+/// How many holds began in each five seconds of the soak test.
 fn in_each_period<'a>(beliefs: impl Iterator<Item = &'a HolderBelief<'a>>, began_ns: u64) -> Vec<usize> {
     let periods: Vec<u64> =
         beliefs.map(|belief| belief.from_ns.saturating_sub(began_ns) / 5_000_000_000).collect();

@@ -1,15 +1,13 @@
-//! Waiting for a condition.
-//!
-//! Owns: how often the harness asks again. Never: waits without a limit.
+//! Waits for a condition, always with a time limit.
 
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The limit for work that no scenario judges, such as the start of a process. Only a failure takes this long.
+/// The limit for work that no scenario checks, such as the start of a process. Only a failure takes this long.
 pub(crate) const SETUP_WITHIN: Duration = Duration::from_secs(30);
 
-/// What takes longer hangs, however busy the machine is. It is shorter than the default TTL, so a lease that was left to
-/// expire is still noticed.
+/// Anything that takes longer is hung, however busy the machine is. This is shorter than the default TTL, so a lease that was
+/// left to expire is still noticed.
 const HANGS_AFTER: Duration = Duration::from_secs(20);
 
 const ASK_EVERY: Duration = Duration::from_millis(100);

@@ -1,4 +1,4 @@
-//! Random histories that fork, and are merged again. The twin knows no merge, and only helps to pick commands.
+//! Random histories that fork, and are merged again. The reference model knows no merge, and only helps to pick commands.
 
 use crate::reference::model::Reference;
 use crate::reference::model::fixture::Fixture;

@@ -1,6 +1,4 @@
-//! The recorded calls, their answers and their times.
-//!
-//! Owns: the record of every call. Never: judges it; `invariants` does.
+//! The history of a test: the recorded calls, their answers and their times.
 
 mod access_call;
 mod call;

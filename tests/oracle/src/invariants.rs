@@ -1,7 +1,6 @@
-//! The rules that every history must keep.
+//! The rules that every history must keep, with one file for each guarantee.
 //!
-//! Owns: one file for each guarantee, and the form of a breach. Never: looks at the servers; only the clients' calls
-//! and answers count.
+//! The checks use only the clients' calls and answers, and never the state of a server.
 
 mod closures;
 mod currency;
@@ -37,7 +36,7 @@ use std::fmt;
 /// A breach of a rule in a history.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Breach {
-    /// The rule's name: a guarantee of the contract, or a rule about the history itself.
+    /// The rule's name: a guarantee of docs/guarantees.md, or a rule about the history itself.
     pub rule: &'static str,
     /// A description of the breach.
     pub text: String,
@@ -128,7 +127,7 @@ fn summary(calls: &[RecordedCall], facts: &HistoryFacts<'_>) -> Summary {
         joined: facts.leases().filter(|lease| lease.epoch != lease.token).count(),
         several: facts.leases().filter(|lease| lease.resources.len() > 1).count(),
         transfers: facts.leases().filter(|lease| lease.is_from_transfer).count(),
-        closures: facts.iter().filter(|fact| fact.told == ParsedAnswer::Closed).count(),
+        closures: facts.iter().filter(|fact| fact.parsed == ParsedAnswer::Closed).count(),
         hand_over_ms: timing::of_facts(facts).iter().map(|found| found.delay_ms).max().unwrap_or_default(),
         followed: s6_order::followed_count(facts),
         searched: 0,

@@ -1,7 +1,6 @@
 //! Checks histories of calls: whether a lock service that keeps its guarantees could have given these answers.
 //!
-//! Owns: the record of calls, and one file for each guarantee under `invariants`. Never: looks at a server, or at how
-//! the calls were made. The simulator and the tests of real processes share it.
+//! The simulator and the tests of real processes share this crate. It looks only at calls and answers, and never at a server.
 
 mod history;
 mod invariants;

@@ -1,7 +1,6 @@
 //! Random numbers from a seed: the same seed gives the same choices, in the same order, for each client.
 //!
-//! Owns: the choices of a seed. Never: the scheduling of real processes: there a seed repeats the workload and the
-//! faults only.
+//! With real processes a seed repeats only the workload and the faults, and not the scheduling.
 
 /// xorshift64*, ours, so that no update of a dependency changes what a seed means.
 #[derive(Clone, Debug)]

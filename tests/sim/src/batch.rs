@@ -1,7 +1,6 @@
-//! Runs many worlds, several at a time.
+//! Runs a batch of seeds in parallel, and adds up the results.
 //!
-//! Owns: which thread runs which seed, the total, and a progress line now and then. Never: stops at a failure; other
-//! seeds may fail differently.
+//! A failure doesn't stop the batch, because other seeds may fail differently.
 
 use crate::minimums::RunMinimums;
 use crate::show_broken;
@@ -16,11 +15,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The interval of progress lines.
-const TOLD_EVERY: Duration = Duration::from_secs(30);
+const PROGRESS_EVERY: Duration = Duration::from_secs(30);
 /// The most failures that are shown in full. Of the others, only the seed and the property are shown.
 const SHOWN_MAX: usize = 10;
 
-/// Runs many worlds, several at a time.
+/// Runs a batch of seeds in parallel.
 pub(crate) struct Batch {
     threads: usize,
     began: Duration,
@@ -33,9 +32,9 @@ pub(crate) struct BatchResult {
     counts: SimulationCounts,
     /// The seeds that failed, each with the first broken property.
     failed: BTreeMap<u64, &'static str>,
-    /// The time that the worlds took.
+    /// The time that the runs took.
     took: Duration,
-    told: Duration,
+    last_progress: Duration,
 }
 
 impl Batch {
@@ -44,7 +43,7 @@ impl Batch {
         Self { threads: threads.max(1), began: uptime(), sum: Mutex::default() }
     }
 
-    /// Runs the worlds until the last one, or until `is_enough`.
+    /// Runs the seeds until the last one, or until `is_enough`.
     pub(crate) fn run(
         &self,
         seeds: &Range<u64>,
@@ -92,8 +91,8 @@ impl Batch {
     fn tell(&self) {
         let mut sum = self.sum();
         let took = uptime().saturating_sub(self.began);
-        if took.saturating_sub(sum.told) >= TOLD_EVERY {
-            sum.told = took;
+        if took.saturating_sub(sum.last_progress) >= PROGRESS_EVERY {
+            sum.last_progress = took;
             println!(
                 "{:>5} s: {} seeds, {:.2} simulated hours, {} faults, {} failed",
                 took.as_secs(),
@@ -111,12 +110,12 @@ impl Batch {
 }
 
 impl BatchResult {
-    /// How many worlds ran to their end.
+    /// How many runs have finished.
     pub(crate) fn seeds(&self) -> u64 {
         self.counts.seeds
     }
 
-    /// Prints the total, and returns whether all properties held and the run was large enough.
+    /// Prints the total, and returns whether all properties held and the batch was large enough.
     pub(crate) fn is_well(&self, least: &RunMinimums) -> bool {
         println!("{}", self.counts);
         println!("took             {} s", self.took.as_secs());

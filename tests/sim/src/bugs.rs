@@ -1,8 +1,7 @@
-//! Deliberate bugs, to test that the checks find them.
+//! The catalogue of injected bugs, which test that the checks find real ones.
 //!
-//! Owns: the catalogue, and running one until it is found. Never: part of the product. Bugs in the product's code are
-//! in `injected.rs` of `core` and `replica`, which only `--cfg kunci_inject` compiles, as `cargo xtask sim` does. The
-//! others are in the simulator's own parts.
+//! Bugs in the product's code are in `injected.rs` of `core` and `replica`. They are compiled only with `--cfg kunci_inject`,
+//! which `cargo xtask sim` sets. The other bugs are in the simulator's own parts.
 
 #[cfg(kunci_inject)]
 mod access;
@@ -41,23 +40,23 @@ pub struct InjectedBug {
     pub breaks: &'static [&'static str],
     /// Changes the plan so that the bug can show.
     aim: fn(&mut Plan),
-    /// Plants it on the thread of a world.
+    /// Injects it on the thread of a run.
     begin: fn(),
 }
 
-/// The most worlds for one bug.
+/// The most runs that are tried for one bug.
 const SIMULATIONS_MAX: u64 = 40;
 
 thread_local! {
     static INJECTED: Cell<&'static str> = const { Cell::new("") };
 }
 
-/// Whether this bug is planted in the world of this thread.
+/// Whether this bug is injected in the run of this thread.
 pub(crate) fn is(name: &str) -> bool {
     INJECTED.get() == name
 }
 
-/// Plants a bug in the world of this thread.
+/// Injects a bug in the run of this thread.
 pub(crate) fn begin(name: &str) {
     // The lock table's bugs affect the whole program, so there is one at a time.
     #[cfg(kunci_inject)]
@@ -98,7 +97,7 @@ pub(crate) async fn provoke(sim: Simulation) {
     }
 }
 
-/// The planted rate error of the nodes' clocks, in millionths.
+/// The injected rate error of the nodes' clocks, in millionths.
 pub(crate) fn node_rate_ppm() -> i32 {
     if is("cluster_clock_too_fast") { 200_000 } else { 0 }
 }
@@ -108,12 +107,12 @@ pub(crate) fn retry_window_ms(planned_ms: u64) -> u64 {
     if is("retry_window_too_short") { planned_ms / 2 } else { planned_ms }
 }
 
-/// The plant of this name.
+/// The bug with this name.
 pub fn named(name: &str) -> Option<&'static InjectedBug> {
     all().find(|bug| bug.name == name)
 }
 
-/// Every plant.
+/// Every bug that can be injected.
 pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
     #[cfg(kunci_inject)]
     let of_the_product =
@@ -125,16 +124,16 @@ pub fn all() -> impl Iterator<Item = &'static InjectedBug> {
     SEAMS.iter().chain(of_the_product)
 }
 
-/// How a plant was found.
+/// How an injected bug was found.
 pub struct Caught {
-    /// The seed of the world.
+    /// The seed of the run.
     pub seed: u64,
     /// The broken property.
     pub broken: BrokenProperty,
 }
 
 impl InjectedBug {
-    /// The plan of a short, small world with this bug.
+    /// The plan of a short, small run with this bug.
     pub fn plan(&self, seed: u64) -> Plan {
         let mut plan = Plan::of_quorum(seed);
         plan.bug = self.name;
@@ -148,7 +147,7 @@ impl InjectedBug {
         plan
     }
 
-    /// Runs worlds until one of the listed properties finds the bug.
+    /// Runs seeds until one of the listed properties finds the bug.
     pub fn run(&self, lines: TraceLines) -> Option<Caught> {
         (1..=SIMULATIONS_MAX).find_map(|seed| {
             let report = simulation::run(&self.plan(seed), lines);

@@ -1,13 +1,13 @@
-//! The system's clocks on a thread that simulates.
+//! Replaces `clock_gettime` on a simulation thread.
 //!
-//! Owns: `clock_gettime` on that thread: the wall clock at which a new process begins, and the clocks that libraries
-//! read by themselves. Never: affects a decision; our own code reads the clocks of its process.
+//! This supplies the wall clock at which a new process begins, and the clocks that libraries read by themselves. It affects no
+//! decision, because kunci's own code reads the clocks of its process.
 
 use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The wall clock at the beginning of every world: 2026-01-01.
+/// The wall clock at the beginning of every run: 2026-01-01.
 const WALL_AT_FIRST: Duration = Duration::from_secs(1_767_225_600);
 /// The monotonic clock at that time, as if the machine had started a day ago.
 const MONOTONIC_AT_FIRST: Duration = Duration::from_secs(86_400);
@@ -15,7 +15,7 @@ const MONOTONIC_AT_FIRST: Duration = Duration::from_secs(86_400);
 /// The clocks of one thread.
 #[derive(Clone, Copy)]
 struct ThreadClocks {
-    /// Time since the world began.
+    /// Time since the run began.
     passed: Duration,
     wall_at_first: Duration,
 }
@@ -25,7 +25,7 @@ thread_local! {
     static SHOWN: Cell<Option<ThreadClocks>> = const { Cell::new(None) };
 }
 
-/// Makes this thread's clocks those of a world.
+/// Makes this thread's clocks those of a run.
 pub(crate) fn begin() {
     SHOWN.set(Some(ThreadClocks { passed: Duration::ZERO, wall_at_first: WALL_AT_FIRST }));
 }
@@ -37,7 +37,7 @@ pub(crate) fn show(began: Instant) {
     }
 }
 
-/// Whether this thread's clocks are a world's.
+/// Whether this thread's clocks are a run's.
 pub(crate) fn is_simulated() -> bool {
     SHOWN.get().is_some()
 }
@@ -75,7 +75,7 @@ fn shown(id: libc::clockid_t) -> Option<Duration> {
 mod system {
     use libc::{c_int, clockid_t, time_t, timespec};
 
-    /// The system's clocks; on a thread that simulates, its world's.
+    /// The system's clocks; on a thread that simulates, its run's.
     ///
     /// # Safety
     /// As for libc's: a `timespec` at `time` may be written.

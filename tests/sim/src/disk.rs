@@ -1,13 +1,11 @@
-//! The disks of a simulated world: files in memory that forget at a crash what was not synced.
+//! Simulated disks: files in memory that lose unsynced data at a crash.
 //!
-//! Owns: which data a disk keeps, how long a sync takes, and its faults. Never: the content of files: the product
-//! writes and reads its own bytes here, also damaged ones. Next: `disk/content.rs` is one file's bytes,
-//! `disk/folder_tree.rs` the folders, `disk/mount.rs` the product's view.
+//! The product writes and reads its own bytes here, also damaged ones.
 //!
 //! The seed decides what a crash of the machine leaves, within the limits of real file systems:
-//! - of a file, everything that was synced, and any prefix of what was written later, of which any sector may be missing;
-//!   or its length reached the disk before its last sectors did. What is missing is zeros;
-//! - of a folder, its changes up to some point, in their order; different folders are independent, and so are a file's
+//! - of a file, everything that was synced, and any prefix of what was written later, of which any sector may be missing; or its
+//!   length reached the disk before its last sectors did. What is missing is zeros;
+//! - of a directory, its changes up to some point, in their order; different directories are independent, and so are a file's
 //!   name and its bytes.
 //!
 //! When only a process dies, the page cache stays: everything that it wrote is still there, synced or not. After a
@@ -31,8 +29,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How long a sync usually takes, in microseconds. The clock of a world counts milliseconds, so less than half of one
-/// takes no time.
+/// How long a sync usually takes, in microseconds. The clock of a run counts milliseconds, so less than half of one takes no
+/// time.
 const SYNC_US: (u64, u64) = (100, 3_000);
 
 /// One node's disk. It outlives the node's processes. A clone is another handle to the same.
@@ -90,7 +88,7 @@ pub struct DiskCounts {
     pub log_files_purged: u64,
 }
 
-/// A part of a data folder.
+/// A part of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DataPart {
     /// The log and the vote.
@@ -118,7 +116,7 @@ pub enum Loss {
     All,
     /// Nothing, because the data had reached the disk by chance.
     Nothing,
-    /// The seed decides for each file and folder.
+    /// The seed decides for each file and directory.
     Some,
     /// The last write to the log is cut in the middle. The seed decides about the rest.
     Torn,
@@ -206,15 +204,14 @@ impl Disk {
         state.room = bytes.map(|free| state.names.bytes().saturating_add(free));
     }
 
-    /// Flips one bit of that part of the disk, while the node runs or afterwards. Returns a description of the bit;
-    /// `None` if nothing can be damaged, because the part is empty or has a torn end, where damage can't be told from a
-    /// crash.
+    /// Flips one bit of that part of the disk, while the node runs or afterwards. Returns a description of the bit; `None` if
+    /// nothing can be damaged, because the part is empty or has a torn end, where damage can't be distinguished from a crash.
     pub fn flip_bit(&self, part: DataPart) -> Option<String> {
         self.state().flip_bit(part)
     }
 
-    /// Moves the last synced write of the log onto older data of the log or of a snapshot, as if the disk had put it there. Returns
-    /// a description; `None` as for [`Disk::flip_bit`].
+    /// Moves the last synced write of the log onto older data of the log or of a snapshot, as if the disk had put it there.
+    /// Returns a description; `None` as for [`Disk::flip_bit`].
     pub fn misdirect_write(&self) -> Option<String> {
         self.state().misdirect_write()
     }

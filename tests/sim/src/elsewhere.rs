@@ -1,7 +1,5 @@
-//! Makes a process see another machine, to check that a seed gives the same world there.
-//!
-//! Owns: the differences: the host's name, the number of cores, the environment, the working folder. Never: compares
-//! worlds.
+//! Changes the host name, cores, environment and working directory of a process, to check that a seed gives the same run on
+//! another machine.
 
 use std::process::Command;
 
@@ -50,7 +48,7 @@ mod system {
             libc::CPU_ZERO(&mut set);
             libc::CPU_SET(core, &mut set);
         }
-        // SAFETY: `set` may be read, and is as large as said. A refusal changes nothing.
+        // SAFETY: `set` may be read, and is as large as said. A failure changes nothing.
         unsafe { libc::sched_setaffinity(0, size, &raw const set) };
     }
 
@@ -58,7 +56,7 @@ mod system {
     pub(super) fn change_host_name() {
         // SAFETY: it takes no pointer. The process has one thread so far.
         if unsafe { libc::unshare(libc::CLONE_NEWUTS) } == 0 {
-            // SAFETY: `NAME` may be read, and is as long as said. A refusal changes nothing.
+            // SAFETY: `NAME` may be read, and is as long as said. A failure changes nothing.
             unsafe { libc::sethostname(NAME.as_ptr().cast(), NAME.len()) };
         }
     }

@@ -1,6 +1,4 @@
-//! The faults, one file for each kind of thing that fails.
-//!
-//! Owns: which fault begins when, by the seed. Never: a fault that a cluster needn't survive.
+//! Chooses from the seed which fault begins when. Every fault is one that a cluster must survive.
 
 mod clocks;
 mod connections;

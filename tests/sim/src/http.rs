@@ -1,6 +1,4 @@
-//! HTTP calls from any host to a node.
-//!
-//! Owns: one connection for each call, as with curl. Never: repeats a call.
+//! Makes HTTP calls from any simulated host to a node. Each call has its own connection, and is never retried.
 
 use crate::network::HostNetwork;
 use http::header::AUTHORIZATION;
@@ -52,7 +50,7 @@ pub async fn call(
     Ok(HttpAnswer { status, position, body: serde_json::from_slice(&bytes).unwrap_or(Value::Null) })
 }
 
-/// Opens a stream of events, and calls `told` with each event when it comes, until the stream ends. A refusal counts as an
+/// Opens a stream of events, and calls `on_event` with each event when it comes, until the stream ends. An error counts as an
 /// event.
 ///
 /// # Errors
@@ -61,7 +59,7 @@ pub async fn events(
     from: CallFrom<'_>,
     address: &str,
     path: &str,
-    mut told: impl FnMut(&Value),
+    mut on_event: impl FnMut(&Value),
 ) -> io::Result<()> {
     let (answer, _connection) = send(from, address, Method::GET, path, None).await?;
     let mut body = answer.into_body();
@@ -69,7 +67,7 @@ pub async fn events(
     let mut take = |line: &[u8]| {
         // Only the data of events is JSON.
         if let Ok(event) = serde_json::from_slice(line.strip_prefix(b"data: ").unwrap_or(line)) {
-            told(&event);
+            on_event(&event);
         }
     };
     while let Some(frame) = body.frame().await {

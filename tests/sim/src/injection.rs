@@ -1,7 +1,4 @@
-//! The planted bugs, from the command line.
-//!
-//! Owns: the report whether a bug was found, and the time that it took. Never: a bug; those are in the library's
-//! `bugs`.
+//! The commands that inject bugs, and report whether and how fast each was found.
 
 use crate::batch::uptime;
 use kunci_sim::bugs::{self, InjectedBug};
@@ -18,10 +15,10 @@ pub(crate) fn list() -> bool {
     true
 }
 
-/// Plants one bug by its name. The run has to fail; a bug that isn't found is reported as such.
+/// Injects one bug by its name. The run has to fail; a bug that isn't found is reported as such.
 pub(crate) fn run(name: &str) -> bool {
     let Some(bug) = bugs::named(name) else {
-        println!("no plant has the name {name}: cargo xtask sim --injected-bugs shows all of them");
+        println!("no injected bug has the name {name}: cargo xtask sim --injected-bugs shows all of them");
         return false;
     };
     let began = cpu();
@@ -35,8 +32,8 @@ pub(crate) fn run(name: &str) -> bool {
     false
 }
 
-/// Plants each bug, and succeeds only if each is found by a property that it breaks. Each gets a process of its own,
-/// because some bugs affect the whole program; `threads` of these run at a time.
+/// Injects each bug, and succeeds only if each is found by a property that it breaks. Each gets a process of its own, because
+/// some bugs affect the whole program; `threads` of these run at a time.
 pub(crate) fn check(threads: usize) -> bool {
     let all: Vec<&InjectedBug> = bugs::all().collect();
     let (next, found, began) = (AtomicUsize::new(0), AtomicUsize::new(0), uptime());
@@ -56,7 +53,7 @@ pub(crate) fn check(threads: usize) -> bool {
         }
     });
     let (found, took) = (found.into_inner(), uptime().saturating_sub(began));
-    println!("{found} of {} planted bugs found in {} s", all.len(), took.as_secs());
+    println!("{found} of {} injected bugs found in {} s", all.len(), took.as_secs());
     found == all.len() && found > 0
 }
 
@@ -64,7 +61,7 @@ fn check_in_own_process(bug: &InjectedBug) -> std::io::Result<ExitStatus> {
     Command::new(std::env::current_exe()?).args(["--check-injected-bug", bug.name]).status()
 }
 
-/// Plants one bug, and succeeds if it is found. The search is bounded by a number of seeds, not by time.
+/// Injects one bug, and succeeds if it is found. The search is bounded by a number of seeds, not by time.
 pub(crate) fn check_one(name: &str) -> bool {
     let began = cpu();
     let caught = bugs::named(name).and_then(|bug| bug.run(TraceLines::Dropped));

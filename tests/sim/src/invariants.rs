@@ -1,8 +1,8 @@
 //! The properties that must hold, one file for each.
 //!
-//! Owns: the properties of a load, each under the name of its file. The oracle checks the history that clients saw.
-//! Here its results are compared with the committed history, which only a simulator sees. Never: leaves a case
-//! undecided: the answers have positions, and are replayed in that order without a search.
+//! Each property has the name of its file. The oracle checks the history that clients saw. Here its results are compared with
+//! the committed history, which only a simulator sees. No case stays undecided, because the answers have positions and are
+//! replayed in that order without a search.
 //!
 //! The checks of running nodes (`s1_one_state`, `s1_one_history`, `l4_serves`, `l4_heals`, `node_lives`) are in
 //! `simulation/observations.rs` and `simulation/processes.rs`, those at the moment when a node applies an entry in
@@ -62,11 +62,11 @@ pub(crate) struct LoadRecord {
     pub(crate) calls: Vec<RecordedCall>,
     /// Every write to the protected store.
     pub(crate) writes: Vec<Write>,
-    /// The work of callers whose rights change; empty in a world that doesn't require access.
+    /// The work of callers whose rights change; empty in a run that doesn't require access.
     pub(crate) access: AccessRecord,
-    /// What the clients of the Redis door and the etcd door were told; empty in a world without them.
+    /// The responses that the Redis and etcd clients got. Empty in a run without them.
     pub(crate) keys: KeyRecord,
-    /// The time without any fault, in µs of the world.
+    /// The time without any fault, in µs of simulated time.
     pub(crate) well: Option<Range<u64>>,
     /// The shortest retry window of all policies.
     pub(crate) retry_window_ms: u64,
@@ -103,7 +103,7 @@ impl Evidence<'_> {
         of_rule.map(|breach| Violation { text: breach.text.clone(), calls: breach.calls.clone() }).collect()
     }
 
-    /// The revision of all entries that a node had applied before a moment of the world; `None` after a gap.
+    /// The revision of all entries that a node had applied before a moment of simulated time; `None` after a gap.
     fn revision_before(&self, at_us: u64) -> Option<u64> {
         let revision = self.watched.revision_before(at_us)?.unwrap_or(self.committed.last);
         self.committed.is_whole(0, revision).then_some(revision)
@@ -159,7 +159,7 @@ const OF_PRIORITY: [Property; 6] = [
 ];
 
 /// The most violations of one property that are shown.
-const TOLD_MAX: usize = 5;
+const REPORTED_MAX: usize = 5;
 
 /// Checks all properties against the record of a load.
 pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
@@ -183,14 +183,14 @@ pub(crate) fn check_all(sim: &Simulation, gathered: &LoadRecord) {
     };
     sim.tell(|| format!("checked: {summary}; {} writes", gathered.writes.len()));
     for &(property, check) in if is_quorum { &ALL[..] } else { &OF_PRIORITY } {
-        for found in check(&case).iter().take(TOLD_MAX) {
-            sim.broken(property, || told(found, &gathered.calls));
+        for found in check(&case).iter().take(REPORTED_MAX) {
+            sim.broken(property, || describe(found, &gathered.calls));
         }
     }
 }
 
 /// A violation with the calls that show it, as text.
-fn told(found: &Violation, calls: &[RecordedCall]) -> String {
+fn describe(found: &Violation, calls: &[RecordedCall]) -> String {
     let mut text = found.text.clone();
     for number in &found.calls {
         let Some(call) = usize::try_from(*number).ok().and_then(|number| calls.get(number)) else { continue };

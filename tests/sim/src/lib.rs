@@ -1,7 +1,7 @@
-//! The simulated world: many cluster-hours of the product's own replica, server and client code on one thread.
+//! The simulator, which runs many cluster-hours of the product's own replica, server and client code on one thread.
 //!
-//! Owns: a network, disks, clocks and processes that follow a seed; the faults; the load; the checks. Never: a model of
-//! the product. The product itself runs here, through interfaces that it has anyway.
+//! The network, disks, clocks, processes, faults and load all follow from a seed. There is no model of the product: the real
+//! code runs here, through interfaces that it has anyway.
 
 pub mod bugs;
 pub mod clock;

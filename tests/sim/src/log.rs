@@ -1,6 +1,4 @@
-//! The product's log lines and panics in a world.
-//!
-//! Owns: writing both to the trace of their world. Never: to its hash, which is the same whether or not lines are kept.
+//! Writes the product's log lines and panics to the trace of their run. They aren't part of the trace's hash.
 
 use crate::trace::{Trace, TraceLines};
 use kunci_process::Process;
@@ -18,7 +16,7 @@ thread_local! {
 
 static HOOK: Once = Once::new();
 
-/// Writes this thread's log lines and panics to a world's trace from now on.
+/// Writes this thread's log lines and panics to a run's trace from now on.
 pub(crate) fn into(trace: &Trace, lines: TraceLines) -> Option<DefaultGuard> {
     HOOK.call_once(|| {
         let before = std::panic::take_hook();
@@ -35,7 +33,7 @@ pub(crate) fn into(trace: &Trace, lines: TraceLines) -> Option<DefaultGuard> {
     (lines != TraceLines::Dropped).then(|| tracing::subscriber::set_default(Logs { trace: trace.clone() }))
 }
 
-/// The panics of this thread's world.
+/// The panics of this thread's run.
 pub(crate) fn panics() -> Vec<String> {
     PANICS.take()
 }

@@ -1,4 +1,4 @@
-//! Runs seeds: `cargo xtask sim --help`.
+//! The simulator's command line: `cargo xtask sim --help`.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -21,46 +21,45 @@ use minimums::RunMinimums;
 use std::ops::Range;
 use std::process::ExitCode;
 
-/// With the system's allocator a tenth of a world's time goes into allocating.
+/// With the system's allocator a tenth of a run's time goes into allocating.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Runs the product's own replica, server and clients in a simulated world that follows from a seed.
+/// Runs kunci's own replica, server and clients in a simulation that is determined by a seed.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask sim")]
 struct Arguments {
-    /// The seed of one world.
+    /// Run this one seed.
     #[arg(required_unless_present_any = ["seeds", "hours", "meta", "inject", "injected_bugs", "check_injected_bugs", "check_injected_bug"])]
     seed: Option<u64>,
-    /// Show what happens in it: who, when, what. The lines go to stderr.
+    /// Print every event of the run to stderr.
     #[arg(long, requires = "seed")]
     trace: bool,
-    /// Run many worlds, from the first seed to the last, that one not included.
+    /// Run a range of seeds. The end of the range isn't included.
     #[arg(long, value_name = "A..B", value_parser = range, conflicts_with = "seed")]
     seeds: Option<Range<u64>>,
-    /// Run worlds of new seeds until this many hours are simulated.
+    /// Run new seeds until this many hours are simulated.
     #[arg(long, conflicts_with_all = ["seed", "seeds"])]
     hours: Option<f64>,
-    /// Check first of all that a seed is the same world each time: twice in this process, in a fresh one, and as on
-    /// another machine.
+    /// First check that a seed always gives the same run: twice in this process, in a fresh one, and as on another machine.
     #[arg(long, value_name = "A..B", value_parser = range, conflicts_with_all = ["seed", "seeds", "hours"])]
     meta: Option<Range<u64>>,
-    /// Plant a bug, and run worlds until it is found: always a failure, which names the property that it breaks.
+    /// Inject this bug, and run seeds until it is found. Always fails, and names the property that the bug breaks.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["seed", "seeds", "hours", "meta"])]
     inject: Option<String>,
-    /// Show all bugs that can be planted.
+    /// Show all bugs that can be injected.
     #[arg(long)]
     injected_bugs: bool,
-    /// Plant each bug, and fail unless each is found.
+    /// Inject each bug, and fail unless each is found.
     #[arg(long)]
     check_injected_bugs: bool,
-    /// How many worlds run at the same time.
+    /// How many seeds run at the same time.
     #[arg(long, value_name = "NUMBER", default_value_t = 2)]
     threads: usize,
-    /// With --seeds or --hours: also fail if the worlds had too little of any fault, kind of lock or rare path.
+    /// With --seeds or --hours: also fail if the runs had too little of any fault, kind of lock or rare path.
     #[arg(long)]
     check_coverage: bool,
-    /// Plant this bug, and fail unless it is found. `--check-injected-bugs` starts one such process for each bug.
+    /// Inject this bug, and fail unless it is found. `--check-injected-bugs` starts one such process for each bug.
     #[arg(long, value_name = "NAME", hide = true)]
     check_injected_bug: Option<String>,
     /// Run the seed as on another machine: one core, another host name. `--meta` compares.
@@ -68,7 +67,7 @@ struct Arguments {
     elsewhere: bool,
 }
 
-/// One bug often breaks a world in many places.
+/// One bug often breaks a run in many places.
 const BROKEN_SHOWN_MAX: usize = 8;
 
 fn range(text: &str) -> Result<Range<u64>, String> {
@@ -89,7 +88,7 @@ fn main() -> ExitCode {
     }
     if !runtime::IS_REPRODUCIBLE {
         eprintln!(
-            "warning: built without its flags, a seed isn't the same world each time, and properties that watch the log may \
+            "warning: built without its flags, a seed doesn't always give the same run, and properties that watch the log may \
              fail falsely: use cargo xtask sim"
         );
     }
@@ -107,7 +106,7 @@ fn main() -> ExitCode {
     if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Runs one seed and shows all of it.
+/// Runs one seed and prints its whole result.
 fn one(seed: u64, trace: bool) -> bool {
     let lines = if trace { TraceLines::Shown } else { TraceLines::Dropped };
     match simulation::run(&Plan::drawn(seed), lines) {

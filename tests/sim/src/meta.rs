@@ -1,6 +1,4 @@
-//! Checks the simulator itself: a seed gives the same world each time.
-//!
-//! Owns: the comparison, also with another machine (see `elsewhere`). Never: checks the properties of a world.
+//! Checks the simulator itself: a seed gives the same run each time.
 
 use crate::elsewhere;
 use kunci_sim::plan::Plan;
@@ -15,12 +13,12 @@ pub(crate) fn check(seeds: Range<u64>) -> bool {
     let count = seeds.end - seeds.start;
     for seed in seeds {
         if let Err(why) = same(seed) {
-            println!("seed {seed} isn't the same world each time: {why}");
+            println!("seed {seed} doesn't give the same run each time: {why}");
             return false;
         }
     }
     println!(
-        "{count} seeds are the same worlds each time, in one process, in a fresh one, and as on another machine"
+        "{count} seeds give the same runs each time, in one process, in a fresh one, and as on another machine"
     );
     true
 }

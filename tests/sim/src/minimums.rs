@@ -1,11 +1,9 @@
-//! The minimums of a run, so that a change can't make it smaller unnoticed.
-//!
-//! Owns: the minimums, and the messages about missed ones. Never: broken properties.
+//! The minimum coverage of a batch of runs, so that a change can't reduce it unnoticed.
 
 use kunci_sim::faults;
 use kunci_sim::report::{KeyUse, KindUse, RarePath, SentOver, SimulationCounts};
 
-/// The number of worlds for which [`FULL_RUN`] gives its totals.
+/// The number of runs for which [`FULL_RUN`] gives its totals.
 const FULL_RUN_SEEDS: u64 = 2_000;
 
 const FULL_RUN: RunMinimums = RunMinimums {
@@ -21,18 +19,18 @@ const FULL_RUN: RunMinimums = RunMinimums {
     mixed_minutes_least: 60,
 };
 
-/// The minimums of a run. The default asks for nothing.
+/// The minimums of a batch. The default asks for nothing.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RunMinimums {
     /// How often each kind of fault struck.
     faults_least: u64,
-    /// The faults in a world, on average.
+    /// The faults in a run, on average.
     faults_a_seed_least: u64,
     /// Simulated hours.
     hours_least: f64,
     /// Checked operations of clients for each simulated second outside of lulls.
     operations_least: u64,
-    /// The percentage of the worlds with a quorum that began with five members or more.
+    /// The percentage of the runs with a quorum that began with five members or more.
     fives_least: u64,
     /// How often each rare path was taken: a purge, a full queue, an abandoned grant, and so on.
     paths_least: u64,
@@ -47,7 +45,7 @@ pub(crate) struct RunMinimums {
 }
 
 impl RunMinimums {
-    /// The minimums for so many worlds. Totals scale with their number; averages and percentages don't.
+    /// The minimums for so many runs. Totals scale with their number; averages and percentages don't.
     pub(crate) fn of_seeds(seeds: u64) -> Self {
         let share = |total: u64| total.saturating_mul(seeds) / FULL_RUN_SEEDS;
         Self {
@@ -62,7 +60,7 @@ impl RunMinimums {
         }
     }
 
-    /// The minimums that the run didn't reach.
+    /// The minimums that the batch didn't reach.
     pub(crate) fn lacks(&self, counts: &SimulationCounts) -> Vec<String> {
         let seconds = counts.busy_time().as_secs();
         let mut lacks = Vec::new();
@@ -126,7 +124,7 @@ fn all_uses() -> impl Iterator<Item = (SentOver, KindUse)> {
 mod tests {
     use super::*;
 
-    /// A kind of fault that no longer occurs fails the run, and so does each other missed minimum.
+    /// A kind of fault that no longer occurs fails the batch, and so does each other missed minimum.
     #[test]
     fn a_run_that_is_too_small_says_in_what() {
         let least = RunMinimums {

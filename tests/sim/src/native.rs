@@ -1,14 +1,14 @@
-//! Requests over the native protocol from any host to a node.
+//! Sends native requests from any simulated host to a node.
 //!
-//! Owns: one connection for each request, as with `nc`. Never: repeats a request, or follows a node's `M` to the leader.
+//! Each request has its own connection. It is never retried, and a redirect to the leader (`M`) isn't followed.
 
 use crate::http::CallFrom;
 use kunci_api::native::{Answer, Hello, Line, Outcome, Request, Secret, Tag, VERSION};
 use std::io::{self, ErrorKind};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
-/// Sends a request to the node at `address`, and waits for its answer. If the node refuses the access token, that refusal is
-/// the answer.
+/// Sends a request to the node at `address`, and waits for its answer. If the node refuses the access token, that error is the
+/// answer.
 ///
 /// # Errors
 /// When there is no connection, or it ends without an answer: the request may have taken effect then.
@@ -26,7 +26,7 @@ pub async fn ask(from: CallFrom<'_>, address: &str, request: Request) -> io::Res
     while let Some(line) = answers.next_line().await? {
         let Answer { subject, outcome, tag, .. } =
             Answer::parse(line.as_bytes()).map_err(io::Error::other)?;
-        // A refusal without a subject ends the connection, and answers no request.
+        // An error without a subject ends the connection, and answers no request.
         let is_refusal = subject.is_some() && matches!(outcome, Outcome::Refused(_));
         if tag.is_some() || is_refusal {
             return Ok(outcome);

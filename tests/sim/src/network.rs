@@ -1,7 +1,7 @@
-//! The network of a simulated world: byte streams between hosts, with all faults that TCP allows.
+//! The network of a simulation run: byte streams between hosts, with all faults that TCP allows.
 //!
-//! Owns: hosts, their listeners, the data in flight and its arrival times. Never: loses or reorders bytes within a
-//! stream: TCP doesn't. Lost data is sent again later, and late data may arrive after that of newer connections.
+//! As in TCP, bytes within a stream are never lost or reordered. Lost data is sent again later, and late data may arrive after
+//! that of newer connections.
 //!
 //! One task delivers everything: it sleeps until the next arrival, delivers all data that is due, and wakes the
 //! receivers.
@@ -44,7 +44,7 @@ pub enum HostEnd {
     Machine,
 }
 
-/// One world's network. A clone is another handle to the same.
+/// One run's network. A clone is another handle to the same.
 #[derive(Clone)]
 pub struct Network {
     shared: Arc<NetworkShared>,

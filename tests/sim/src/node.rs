@@ -1,6 +1,4 @@
-//! A node of the simulated world: the product's own, on a simulated disk and network.
-//!
-//! Owns: one machine and its processes, one after another. Never: builds a node in another way than the product does.
+//! A simulated machine, which runs the product's own node on a simulated disk and network.
 
 use crate::disk::Disk;
 use crate::network::{CLIENTS, Network, PEER};
@@ -83,7 +81,7 @@ pub fn member(name: &str) -> Member {
     Member { peer: address(PEER), address: address(CLIENTS), zone: None, priority: 100, ..Member::default() }
 }
 
-/// The machines of a priority cluster are those that its world begins with.
+/// The machines of a priority cluster are those that its run begins with.
 fn agreement(plan: &Plan) -> AgreementSettings {
     let peers: Vec<String> = (1..=plan.nodes).map(|number| member(&format!("n{number}")).peer).collect();
     match (plan.priority, peers.join(",").parse()) {
@@ -167,7 +165,7 @@ impl Machine {
                 },
                 ..ReplicaConfig::new("/data", Member { version: self.version.clone(), ..member(&self.name) })
             },
-            // The audit log needs a thread and real files, which a world doesn't have.
+            // The audit log needs a thread and real files, which a run doesn't have.
             audit: None,
             doors: DoorSettings::of(OpenDoors::ALL),
             http_limits: plan.constants.http.clone(),

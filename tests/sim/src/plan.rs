@@ -1,6 +1,4 @@
-//! The parameters of a world, drawn from its seed: size of the cluster, heartbeat, quality of the network, duration.
-//!
-//! Owns: the draws that a world begins with. Never: a draw while it runs.
+//! The parameters of a run, drawn from its seed: size of the cluster, heartbeat, quality of the network, duration.
 
 mod constants;
 
@@ -10,23 +8,23 @@ use crate::network::RouteQuality;
 use crate::randomness::Seeded;
 use std::time::Duration;
 
-/// One of this many worlds requires access.
+/// One of this many runs requires access.
 const ACCESS_ONE_OF: u64 = 4;
-/// One of this many worlds has clients of the Redis door and the etcd door. They make it dearer by a quarter.
+/// One of this many runs has clients of the Redis and etcd protocols. They make it a quarter slower.
 const KEYS_ONE_OF: u64 = 8;
 
-/// The nodes of one of this many worlds are upgraded to the next release.
+/// The nodes of one of this many runs are upgraded to the next release.
 const UPGRADES_ONE_OF: u64 = 3;
-/// One of this many worlds has a priority cluster.
+/// One of this many runs has a priority cluster.
 const PRIORITY_ONE_OF: u64 = 8;
-/// One of this many worlds is long, unless it has keys or requires access. It shares no divisor with the numbers above.
+/// One of this many runs is long, unless it has keys or requires access. It shares no divisor with the numbers above.
 const LONG_ONE_OF: u64 = 17;
-/// One of this many worlds has a large table. That makes it about eight times dearer.
+/// One of this many runs has a large table. That makes it about eight times slower.
 const LARGE_ONE_OF: u64 = 101;
-/// One of this many worlds has little room for its state, unless it has keys or requires access.
+/// One of this many runs has little room for its state, unless it has keys or requires access.
 const SMALL_STATE_ONE_OF: u64 = 13;
 
-/// The parameters of a world.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// The seed.
@@ -49,9 +47,9 @@ pub struct Plan {
     pub quality: RouteQuality,
     /// How long faults occur.
     pub storm: Duration,
-    /// How long the faults and most clients rest in the middle of that time; zero but in a long world.
+    /// How long the faults and most clients rest in the middle of that time; zero but in a long run.
     pub lull: Duration,
-    /// How many locks one more program holds; 0 but in a world with a large table.
+    /// How many locks one more program holds; 0 but in a run with a large table.
     pub table_leases: u64,
     /// The bounds and timeouts of the nodes, and the first policy.
     pub constants: Constants,
@@ -59,15 +57,15 @@ pub struct Plan {
     pub fault_every: Duration,
     /// Whether the cluster requires access. Then callers with changing rights work there too.
     pub requires_access: bool,
-    /// Whether the Redis door and the etcd door have clients.
+    /// Whether the Redis and etcd protocols have clients.
     pub has_keys: bool,
     /// Whether the nodes are upgraded to the next release while the faults occur.
     pub upgrades: bool,
     /// How many of a hundred jobs of the HTTP clients are about the resources that are used with all kinds of locks.
     pub mixed_percent: u64,
-    /// The bug that is planted in it; empty for none.
+    /// The bug that is injected in it; empty for none.
     pub bug: &'static str,
-    /// What a world with a priority cluster has beside; `None` for a quorum.
+    /// The further parameters of a run with a priority cluster; `None` for a quorum.
     pub priority: Option<PriorityPlan>,
 }
 
@@ -82,7 +80,7 @@ pub struct PriorityPlan {
     pub trial: PriorityTrial,
 }
 
-/// A test of one promise of a priority cluster, in a world without other faults.
+/// A test of one promise of a priority cluster, in a run without other faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PriorityTrial {
     /// P5: the leader is stopped while its followers lag.
@@ -118,7 +116,7 @@ impl Plan {
         let mut random = Seeded::of(seed, "size");
         let is_plain = !plan.has_keys && !plan.requires_access;
         if seed % LONG_ONE_OF == 7 && is_plain {
-            // Longer than the product's retry window, and sometimes than it keeps an idle connection.
+            // Longer than the product's retry window, and sometimes longer than its idle timeout.
             let lull = Duration::from_secs(random.between(130, 660));
             // Heartbeats are most of what a lull costs.
             let heartbeat = Duration::from_millis(200);
@@ -137,7 +135,7 @@ impl Plan {
         }
     }
 
-    /// The same world with a priority cluster.
+    /// The same run with a priority cluster.
     #[must_use]
     pub fn by_priority(self) -> Self {
         let mut random = Seeded::of(self.seed, "priority");
@@ -157,7 +155,7 @@ impl Plan {
         }
     }
 
-    /// Draws the parameters of a world with a quorum from any seed.
+    /// Draws the parameters of a run with a quorum from any seed.
     pub fn of_quorum(seed: u64) -> Self {
         let mut random = Seeded::of(seed, "plan");
         let nodes = match random.below(40) {
@@ -168,8 +166,8 @@ impl Plan {
             17..39 => 5,
             _ => 7,
         };
-        // A quarter of the worlds has the product's heartbeat. The others have fewer messages, and so simulate more
-        // hours in the same time.
+        // A quarter of the runs has the product's heartbeat. The others have fewer messages, and so simulate more hours in the
+        // same time.
         let heartbeat_ms = match random.below(8) {
             0 | 1 => 50,
             2 => 100,
@@ -186,7 +184,7 @@ impl Plan {
             1 => 16,
             _ => 1_000,
         };
-        // With the product's own limits, a world of half a minute would have no purge and no second file of the log.
+        // With the product's own limits, a run of half a minute would have no purge and no second file of the log.
         let entries_purged_min = *random.pick(&[1, 8, 64, 1_024]).unwrap_or(&1);
         let log_file_records_max = *random.pick(&[8, 32, 128, 50_000]).unwrap_or(&8);
         let loss_ppm = match random.below(4) {

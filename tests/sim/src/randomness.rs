@@ -1,6 +1,6 @@
-//! The random source of a simulated world.
+//! The random source of a simulation run.
 //!
-//! Owns: the generators that follow a world's seed. Our own code draws through `kunci_process`, from its host's generator.
+//! kunci's own code draws through `kunci_process`, from its host's generator.
 //!
 //! Two libraries ask the system themselves, and nothing can be passed to them: the standard library for the seeds of hash
 //! maps, and `rand::rng()` for the consensus library's election timeouts. Only for them libc's `getrandom` is replaced on a
@@ -85,7 +85,7 @@ impl Randomness for ProcessSource {
     }
 }
 
-/// A host whose random bits follow from the seed and from `process`, a name that no other process of the world has.
+/// A host whose random bits follow from the seed and from `process`, a name that no other process of the run has.
 pub fn seeded_host(seed: u64, process: &str) -> Host {
     Host::default()
         .with_randomness(ProcessSource(Mutex::new(Seeded::of(seed, &format!("process {process}")))))
@@ -109,10 +109,10 @@ fn fill(bytes: &mut [u8]) -> bool {
     true
 }
 
-/// Runs a world on a fresh thread, where all randomness and every clock follow from `seed`.
+/// Runs a simulation on a fresh thread, where all randomness and every clock follow from `seed`.
 ///
 /// # Errors
-/// The message, when it panicked.
+/// The panic's message, if it panicked.
 pub fn on_seeded_thread<R: Send>(seed: u64, work: impl FnOnce() -> R + Send) -> Result<R, String> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().name(format!("seed {seed}")).spawn_scoped(scope, || {
@@ -132,7 +132,7 @@ fn words(panic: &(dyn std::any::Any + Send)) -> String {
 /// Checks that the system's source was replaced.
 ///
 /// # Errors
-/// When a world's randomness wouldn't follow its seed.
+/// When a run's randomness wouldn't follow its seed.
 pub fn check() -> Result<(), String> {
     let draw = || RandomState::new().hash_one(0);
     let [first, second] = [1, 1].map(|seed| on_seeded_thread(seed, draw));

@@ -1,6 +1,4 @@
-//! The results of one world, or of many.
-//!
-//! Owns: the counts, and the broken properties. Never: checks a property.
+//! The results of one simulation run, or of many: the counts, and the broken properties.
 
 use crate::disk;
 use std::collections::BTreeMap;
@@ -16,7 +14,7 @@ pub struct BrokenProperty {
     pub what: String,
 }
 
-/// A use of a kind of lock, as its client was told of it.
+/// A use of a kind of lock, as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KindUse {
     /// A shared lease was granted.
@@ -48,7 +46,7 @@ impl KindUse {
     ];
 }
 
-/// A use of keys, as its client was told of it.
+/// A use of keys, as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyUse {
     /// `SET NX` took a name that only keys hold.
@@ -75,7 +73,7 @@ pub enum KeyUse {
     KeepAlive,
     /// A keep-alive found its session over.
     KeepAliveTooLate,
-    /// A watch told a change.
+    /// A watch reported a change.
     ChangeWatched,
 }
 
@@ -98,7 +96,7 @@ impl KeyUse {
     ];
 }
 
-/// Something that the product seldom does with its own constants, or in a short world.
+/// Something that the product seldom does with its own constants, or in a short run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RarePath {
     /// A file of the log was begun behind another one.
@@ -166,7 +164,7 @@ pub enum SentOver {
 /// The counts.
 #[derive(Clone, Debug, Default)]
 pub struct SimulationCounts {
-    /// Worlds.
+    /// Simulation runs.
     pub seeds: u64,
     /// Those with a quorum that began with five members or more.
     pub seeds_of_five: u64,
@@ -176,7 +174,7 @@ pub struct SimulationCounts {
     pub overlap: Duration,
     /// Simulated time.
     pub time: Duration,
-    /// The part of it in the lulls of long worlds.
+    /// The part of it in the lulls of long runs.
     pub lulls: Duration,
     /// The part of it in which nodes of two releases ran.
     pub mixed_releases: Duration,
@@ -247,7 +245,7 @@ impl SimulationCounts {
         self.add_path(RarePath::LogFilePurged, disk.log_files_purged);
     }
 
-    /// Adds those of another world.
+    /// Adds those of another run.
     pub fn add(&mut self, other: &Self) {
         self.seeds += other.seeds;
         self.seeds_of_five += other.seeds_of_five;
@@ -322,7 +320,7 @@ impl fmt::Display for SimulationCounts {
     }
 }
 
-/// The result of one world.
+/// The result of one run.
 #[derive(Clone, Debug)]
 pub struct SimulationReport {
     /// Its seed.

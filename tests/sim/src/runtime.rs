@@ -1,15 +1,13 @@
-//! The runtime of a world.
+//! Builds the tokio runtime of a simulation run, whose own random choices follow the seed. Examples are the first branch of a
+//! `select!`, and the first waiter of a watch to wake.
 //!
-//! Owns: making tokio's own random choices follow the seed, such as the first branch of a `select!` and the first
-//! waiter of a watch to wake. Never: waits for a socket or a thread of the system.
-//!
-//! Tokio seeds that generator from a counter of the whole program, and lets it be set only with `--cfg tokio_unstable`.
-//! `cargo xtask sim` builds with this flag. Without it a world runs too, but the same seed gives another world.
+//! Tokio seeds that generator from a counter of the whole program, and lets it be set only with `--cfg tokio_unstable`. `cargo
+//! xtask sim` builds with this flag. Without it the simulator works too, but a seed isn't reproducible.
 
 use std::io;
 use tokio::runtime::{Builder, Runtime};
 
-/// Whether the same seed gives the same world again.
+/// Whether the same seed gives the same run again.
 pub const IS_REPRODUCIBLE: bool = cfg!(tokio_unstable);
 
 /// A runtime for this thread alone, whose time passes only when nothing can run.

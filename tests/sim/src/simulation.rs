@@ -1,8 +1,6 @@
-//! One simulated world, from its seed to its last check.
+//! One simulation run, from its seed to its last check.
 //!
-//! Owns: the machines, which of them run, and the order of a world: a cluster is formed, clients work, faults occur and
-//! end, and then everything has to be well. Never: a fault itself (see `faults`), or the clients' work (see
-//! `workload`).
+//! A cluster is formed, clients work, faults occur and end, and then the cluster must be healthy again.
 
 mod members;
 mod observations;
@@ -31,14 +29,14 @@ use tokio_util::sync::CancellationToken;
 pub use observations::Observations;
 pub use processes::{ClaimedMachine, Death};
 
-/// How long a whole world may take, without its lull. After this time, some fault didn't undo itself.
+/// How long a whole run may take, without its lull. After this time, some fault didn't undo itself.
 const ENDS_WITHIN: Duration = Duration::from_secs(15 * 60);
 /// How long the load may take to end after the last fault.
 const WELL_WITHIN: Duration = Duration::from_secs(150);
 /// How long the first members may take to become a cluster.
 const FORMED_WITHIN: Duration = Duration::from_secs(60);
 
-/// One world. A clone is another handle to the same.
+/// One run. A clone is another handle to the same.
 #[derive(Clone)]
 pub struct Simulation {
     inner: Arc<SimulationState>,
@@ -55,7 +53,7 @@ struct SimulationState {
     broken: Mutex<Vec<BrokenProperty>>,
     observed: Mutex<Observations>,
     watched: Mutex<ApplyRecord>,
-    /// Whether the lull of a long world lasts.
+    /// Whether the lull of a long run lasts.
     is_lull: watch::Sender<bool>,
     /// Cancelled when no more faults begin.
     storm_over: CancellationToken,
@@ -65,7 +63,7 @@ struct SimulationState {
     changing: tokio::sync::Mutex<()>,
 }
 
-/// Runs the world of a seed on a thread of its own.
+/// Runs the simulation of a seed on a thread of its own.
 ///
 /// # Errors
 /// When the simulator itself panics.
@@ -108,14 +106,14 @@ impl Simulation {
         tokio::spawn(sim.network().clone().run());
         let within = ENDS_WITHIN + sim.plan().lull;
         if timeout(within, sim.run()).await.is_err() {
-            sim.broken("simulator", || format!("the world didn't come to its end within {within:?}"));
+            sim.broken("simulator", || format!("the run didn't end within {within:?}"));
         }
         Ok(sim.report())
     }
 
     async fn run(&self) {
         let plan = self.plan();
-        self.tell(|| format!("a world of {} members: {plan:?}", plan.nodes));
+        self.tell(|| format!("a run with {} members: {plan:?}", plan.nodes));
         if timeout(FORMED_WITHIN, self.form()).await.is_err() {
             self.broken("l4_serves", || format!("no cluster within {FORMED_WITHIN:?}"));
             return;
@@ -227,7 +225,7 @@ impl Simulation {
         self.inner.calm.is_cancelled()
     }
 
-    /// Records a broken property. The world goes on, because its next events may explain it.
+    /// Records a broken property. The run goes on, because its next events may explain it.
     pub fn broken(&self, property: &'static str, what: impl FnOnce() -> String) {
         let what = what();
         self.inner.trace.tell("BROKEN", || format!("{property}: {what}"));
@@ -244,7 +242,7 @@ impl Simulation {
         *self.counts().faults.entry(kind).or_default() += 1;
     }
 
-    /// Adds an event of the world itself to the trace.
+    /// Adds an event of the simulator itself to the trace.
     pub fn tell(&self, what: impl FnOnce() -> String) {
         self.inner.trace.tell("world", what);
     }

@@ -1,7 +1,6 @@
-//! The trace of a world's events, and its hash.
+//! The trace of a run's events, and its hash.
 //!
-//! Owns: the hash, which is equal for two runs of one seed, and the lines for people. Never: changes a run; keeping
-//! lines makes no difference.
+//! Two runs of one seed have the same hash. Keeping the lines doesn't change a run.
 
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,7 +20,7 @@ pub enum TraceLines {
     Shown,
 }
 
-/// The trace of one world. A clone is another handle to the same.
+/// The trace of one run. A clone is another handle to the same.
 #[derive(Clone)]
 pub struct Trace {
     inner: Arc<Mutex<TraceState>>,
@@ -35,13 +34,13 @@ struct TraceState {
 }
 
 impl Trace {
-    /// An empty one of a world that begins now.
+    /// An empty one of a run that begins now.
     pub fn new(lines: TraceLines) -> Self {
         let inner = TraceState { began: Instant::now(), hash: OFFSET, lines, text: String::new() };
         Self { inner: Arc::new(Mutex::new(inner)) }
     }
 
-    /// When the world began.
+    /// When the run began.
     pub fn began(&self) -> Instant {
         self.lock().began
     }

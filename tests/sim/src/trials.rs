@@ -1,6 +1,4 @@
-//! The last test of a world with a priority cluster: one promise, under just the faults that it is about.
-//!
-//! Owns: these faults, and what a client must see after them. It asks over HTTP, as any client does.
+//! The last test of a run with a priority cluster. It checks one guarantee over HTTP, under only the faults that it is about.
 
 use crate::disk::Loss;
 use crate::http::{self, CallFrom, HttpAnswer};
@@ -267,7 +265,7 @@ impl TrialClient<'_> {
     ) -> Option<TrialLease> {
         let asking = async {
             loop {
-                // A node that passes a request on to a dead leader answers late, so only those are asked that lead.
+                // A node that forwards a request to a dead leader answers late, so only those are asked that lead.
                 let leads = |name: &&String| {
                     self.sim.replica(name).is_some_and(|replica| replica.check_serves().is_ok())
                 };

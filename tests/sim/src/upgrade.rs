@@ -1,7 +1,7 @@
 //! An upgrade while the faults occur: nodes go to the next release and back, then all go on, and the feature level is raised.
 //!
-//! The next release is this code with a feature level that has no commands yet. So a world shows that releases and levels are
-//! kept track of, and that no node meets a level that it doesn't know: that node would end, and break `node_lives`. It can't show
+//! The next release is this code with a feature level that has no commands yet. So a run shows that releases and levels are kept
+//! track of, and that no node meets a level that it doesn't know: that node would end, and break `node_lives`. It can't show
 //! that a real next release writes the formats of this one; tests/upgrade does.
 
 use crate::node::Machine;
@@ -57,7 +57,7 @@ pub(crate) async fn run(sim: &Simulation) {
     raise(sim).await;
 }
 
-/// Raises the level in a world without faults, unless that has been done.
+/// Raises the level in a run without faults, unless that has been done.
 pub(crate) async fn finish(sim: &Simulation) {
     if !sim.plan().upgrades {
         return;

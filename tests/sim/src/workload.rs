@@ -1,9 +1,4 @@
-//! The clients of a simulated world.
-//!
-//! Owns: their number, their processes, and the check of all their answers. Never: a rule; those are in `invariants`.
-//! Next: `workload/jobs.rs` has the work of the HTTP clients, whose calls are all recorded; `workload/holders.rs` the
-//! work of programs with the product's own client, `workload/access.rs` the callers of worlds that require access,
-//! `workload/keys.rs` the clients of the Redis door and the etcd door.
+//! Runs the clients of a simulation, and has all their answers checked.
 
 mod access;
 mod beliefs;
@@ -52,7 +47,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long clients may take to finish their work.
 const FINISH_WITHIN: Duration = Duration::from_secs(60);
 
-/// Lets clients work until the world has been well for a while, and checks all their answers.
+/// Lets clients work until the cluster has been healthy for a while, and checks all their answers.
 pub(crate) async fn run(sim: Simulation) {
     let history = History::default();
     let shared = HolderContext {
@@ -111,8 +106,8 @@ async fn call(sim: Simulation, number: u64, history: History, finish: Finish) {
     .await;
 }
 
-/// Runs `work` in one process after another, which are paused and killed until the world is calm. It gets the host and
-/// the number of each.
+/// Runs `work` in one process after another, which are paused and killed until the faults are over. It gets the host and the
+/// number of each.
 async fn restart_until_calm<F>(sim: &Simulation, name: &str, work: impl Fn(HostNetwork, u64) -> F)
 where
     F: Future<Output = ()> + Send + 'static,

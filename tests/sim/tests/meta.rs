@@ -1,4 +1,4 @@
-//! The same seed twice is the same world.
+//! Checks that the same seed gives the same run twice.
 
 use kunci_sim::plan::Plan;
 use kunci_sim::simulation::run;

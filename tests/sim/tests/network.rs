@@ -145,7 +145,7 @@ async fn an_old_connections_bytes_may_come_after_a_newer_ones() {
     assert_eq!(pair.far.read(&mut read).await.unwrap(), 0);
 }
 
-/// Seed 2379 once took this silence for a node's.
+/// The checks must not blame a node for this silence.
 #[tokio::test(start_paused = true)]
 async fn a_late_reset_keeps_a_mended_connection_silent_until_the_last_arrival() {
     let mut pair = Pair::connected(CLIENTS).await;

@@ -1,4 +1,4 @@
-//! A world's randomness and clocks follow from its seed, and other threads aren't affected.
+//! A run's randomness and clocks follow from its seed, and other threads aren't affected.
 
 use kunci_sim::randomness::{check, on_seeded_thread, seeded_host};
 use std::hash::{BuildHasher as _, RandomState};

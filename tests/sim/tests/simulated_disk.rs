@@ -24,7 +24,7 @@ use std::time::Duration;
 
 const DATA: &str = "/data";
 
-/// Opens the node's folder as a new process would.
+/// Opens the node's directory as a new process would.
 async fn open(disk: &Disk) -> Result<(DataFolder, Stores), FolderError> {
     open_at(disk, DATA, None).await
 }
@@ -57,13 +57,13 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, (Disk, DataFolder)> for On
     async fn build(&self) -> Result<((Disk, DataFolder), LogStore, StateMachine), StorageError<TypeConfig>> {
         let number = self.built.fetch_add(1, Ordering::Relaxed);
         let disk = Disk::new(Seeded::new(number));
-        // Each store has its own folder.
+        // Each store has its own directory.
         let (data, stores) = open_at(&disk, &format!("/{number}"), Some(self.cluster_id)).await.unwrap();
         Ok(((disk, data), stores.log, StateMachine::open(stores.snapshots).unwrap()))
     }
 }
 
-/// The same contract as on files of the system.
+/// The same tests as on real files.
 #[test]
 fn the_storage_contract_of_the_consensus_library_holds_on_a_simulated_disk() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
@@ -148,8 +148,8 @@ impl WrittenData {
     }
 }
 
-/// Defends S4, cases C103, C104 and C106: a node opens after any crash at any time, and has all its acknowledged data.
-/// This includes data that it found after only its process had died, and relied on since.
+/// Defends S4: a node opens after any crash at any time, and has all its acknowledged data. This includes data that it found
+/// after only its process had died, and relied on since.
 #[tokio::test(start_paused = true)]
 async fn what_was_acknowledged_outlives_any_crash_and_no_crash_is_taken_for_damage() {
     let mut torn = 0;
@@ -176,8 +176,8 @@ async fn what_was_acknowledged_outlives_any_crash_and_no_crash_is_taken_for_dama
     assert!(torn > 100, "only {torn} torn files: the seeds test too little");
 }
 
-/// Defends S4: the process that made the folder may have been killed before it synced the folder's name, and a power
-/// cut would then remove the folder with all its data.
+/// Defends S4: the process that made the directory may have been killed before it synced the directory's name, and a power cut
+/// would then remove the directory with all its data.
 #[tokio::test(start_paused = true)]
 async fn a_folder_that_an_earlier_process_made_outlives_a_power_cut_once_a_node_has_started_in_it() {
     let disk = Disk::new(Seeded::new(7));
@@ -196,7 +196,7 @@ async fn a_folder_that_an_earlier_process_made_outlives_a_power_cut_once_a_node_
     assert_eq!(texts(&mut stores.log).await, ["one"]);
 }
 
-/// Case C105.
+/// Damage to stored data is detected.
 #[tokio::test(start_paused = true)]
 async fn a_flipped_bit_is_found_wherever_it_is() {
     for seed in 0..300 {

@@ -1,4 +1,4 @@
-//! What the benches of time have in common: the program's allocator, a clock and a median.
+//! Shared parts of the timing benchmarks: the allocator that `kunci` uses, a clock and a median.
 
 use rustix::time::{ClockId, clock_gettime};
 use std::hint::black_box;
@@ -16,7 +16,7 @@ pub(crate) fn timed<T>(work: impl FnOnce() -> T) -> Duration {
     now().saturating_sub(began)
 }
 
-/// The middle one of at least one time.
+/// The median. `times` must not be empty.
 pub(crate) fn median(times: impl Iterator<Item = Duration>) -> Duration {
     let mut times: Vec<_> = times.collect();
     times.sort_unstable();

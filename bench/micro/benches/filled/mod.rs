@@ -1,7 +1,6 @@
-//! A table with a given number of resources, and commands on it, each made from a number.
+//! Builds a lock table with a given number of resources, and commands for it.
 //!
-//! Owns: the content of the table: half of its resources are held, the others had a lease that ended and whose request
-//! is still remembered. Never: a measurement.
+//! Half of the resources are held. The others had a lease that has ended, and whose request is still remembered.
 
 #![allow(dead_code, reason = "each bench uses its part")]
 
@@ -19,7 +18,7 @@ use kunci_types::{
 pub(crate) const AT_ONCE: u64 = 500;
 /// One of this many resources is held.
 const HELD_OF: u64 = 2;
-/// The step between numbers that are to be far apart; a prime, so that few steps never meet the same number.
+/// The step between numbers that must be far apart. It is a prime, so a short sequence of steps repeats no number.
 const FAR: u64 = 7_919;
 
 /// A table of `count` resources.

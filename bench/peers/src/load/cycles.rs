@@ -1,4 +1,4 @@
-//! Closed loops of acquire and release on names of one's own.
+//! A closed-loop workload: each caller acquires and releases its own lock.
 
 use super::{Measured, WARM_UP, latencies, measured, note};
 use crate::driver::System;

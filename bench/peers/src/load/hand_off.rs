@@ -1,4 +1,4 @@
-//! One name that all callers want: how long it belongs to nobody.
+//! A workload in which all callers want one lock. It measures how long the lock stays free between holders.
 
 use super::{Measured, WARM_UP, latencies, measured, note};
 use crate::driver::System;

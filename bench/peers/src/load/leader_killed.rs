@@ -1,4 +1,4 @@
-//! The leader dies under load: how long nothing is granted.
+//! A workload in which the leader is killed. It measures how long nothing is granted.
 
 use super::{Measured, WARM_UP};
 use crate::driver::System;

@@ -1,4 +1,4 @@
-//! The leader is asked to stop under load: how long its hand-over keeps a caller waiting.
+//! A workload in which the leader is asked to stop. It measures how long the handover keeps a caller waiting.
 
 use super::{Measured, WARM_UP};
 use crate::driver::System;

@@ -1,4 +1,4 @@
-//! An open loop: leases are held, and so many are acquired, renewed and released in each second.
+//! An open-loop workload: leases are held, and a fixed number are acquired, renewed and released each second.
 
 use super::{Measured, WARM_UP, latencies, measured, note};
 use crate::driver::System;

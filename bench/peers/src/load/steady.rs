@@ -1,4 +1,4 @@
-//! Closed loops of acquire and release for a long time: whether the last part is as good as the first.
+//! A long closed-loop workload of acquire and release, which shows whether the system slows down over time.
 
 use super::{Measured, WARM_UP, latencies, note};
 use crate::driver::System;

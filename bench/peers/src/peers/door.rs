@@ -1,4 +1,4 @@
-//! kunci's three nodes under the very callers that load Redis and etcd.
+//! Measures kunci's Redis and etcd protocols on three nodes, with the same callers that load Redis and etcd.
 
 use super::kunci::{Agreement, Kunci};
 use super::{etcd, redis};
@@ -7,14 +7,14 @@ use crate::servers::{Servers, Site};
 use async_trait::async_trait;
 use std::path::Path;
 
-/// Whose callers come.
+/// The system whose callers are used.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Protocol {
     Redis,
     Etcd,
 }
 
-/// Three nodes, and the door that is loaded.
+/// Three nodes, and the protocol under test.
 pub(crate) struct Door {
     kunci: Kunci,
     protocol: Protocol,

@@ -106,7 +106,7 @@ impl Lease {
     async fn renew(&mut self, client: &mut Client) -> anyhow::Result<()> {
         let (keeper, answers) = match &mut self.stream {
             Some(stream) => stream,
-            // To open it renews too.
+            // Opening the stream also renews the lease.
             None => {
                 self.stream = Some(client.lease_keep_alive(self.id).await?);
                 return Ok(());
@@ -121,7 +121,7 @@ impl Lease {
 
 struct OneCaller {
     client: Client,
-    /// What its locks hang on, as in a session of etcd's own lock library.
+    /// The lease that its locks are attached to, as in a session of etcd's own lock library.
     session: Lease,
     /// The key that each lock has in etcd.
     held: HashMap<String, Vec<u8>>,

@@ -16,7 +16,7 @@ use std::process::Command;
 /// More than any load has.
 const WAITERS_MAX: u32 = 20_000;
 
-/// How the nodes agree.
+/// The replication mode.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Agreement {
     Quorum,
@@ -57,7 +57,7 @@ impl Kunci {
         }
         // The nodes of a priority cluster join by themselves.
         for address in listen {
-            until("see a node serve", || async { kunci.told(&["ready"], address) }).await?;
+            until("see a node serve", || async { kunci.command_output(&["ready"], address) }).await?;
         }
         kunci.let_many_wait()?;
         Ok(kunci)
@@ -69,11 +69,11 @@ impl Kunci {
     }
 
     async fn retried(&self, what: &str, arguments: &[&str]) -> anyhow::Result<String> {
-        until(what, || async { self.told(arguments, self.listen[0]) }).await
+        until(what, || async { self.command_output(arguments, self.listen[0]) }).await
     }
 
-    /// What the command line says to the node at `address`.
-    fn told(&self, arguments: &[&str], address: SocketAddr) -> anyhow::Result<String> {
+    /// Runs a `kunci` command against the node at `address`, and returns its output.
+    fn command_output(&self, arguments: &[&str], address: SocketAddr) -> anyhow::Result<String> {
         let output = Command::new(&self.program)
             .args(arguments)
             .args(["--endpoints", &address.to_string()])
@@ -125,8 +125,8 @@ impl System for Kunci {
 
     async fn leader(&self) -> anyhow::Result<usize> {
         for asked in self.listen {
-            let Ok(told) = self.told(&["cluster", "status", "--json"], asked) else { continue };
-            let status: Value = serde_json::from_str(&told).context("read the cluster's status")?;
+            let Ok(printed) = self.command_output(&["cluster", "status", "--json"], asked) else { continue };
+            let status: Value = serde_json::from_str(&printed).context("read the cluster's status")?;
             let leads = |node: &&Value| node["id"].is_u64() && node["id"] == status["leader"];
             let leader = status["nodes"].as_array().into_iter().flatten().find(leads);
             let address = leader.and_then(|node| node["address"].as_str()).unwrap_or_default();

@@ -15,7 +15,7 @@ use zookeeper_client::{Acls, Client, CreateMode, LockOptions, LockPrefix};
 const JARS: &str = "/usr/share/java";
 const JAR: &str = "zookeeper-3.";
 const CLASSES: &str = "/etc/zookeeper/conf:/usr/share/java/*";
-/// Every lock has a folder of its own in here.
+/// Every lock has a directory of its own in here.
 const ROOT: &str = "/locks";
 
 /// Three nodes.
@@ -101,9 +101,9 @@ impl System for ZooKeeper {
         for (place, port) in self.clients.iter().enumerate() {
             let mut stream = TcpStream::connect(("127.0.0.1", *port)).await.context("connect")?;
             stream.write_all(b"srvr").await.context("ask")?;
-            let mut told = String::new();
-            stream.read_to_string(&mut told).await.context("listen")?;
-            if told.contains("Mode: leader") {
+            let mut response = String::new();
+            stream.read_to_string(&mut response).await.context("listen")?;
+            if response.contains("Mode: leader") {
                 return Ok(place);
             }
         }
@@ -113,7 +113,7 @@ impl System for ZooKeeper {
 
 struct OneCaller {
     session: Client,
-    /// The node that each lock is.
+    /// The ZooKeeper node of each lock.
     held: HashMap<String, String>,
 }
 

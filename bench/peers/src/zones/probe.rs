@@ -1,6 +1,4 @@
-//! The round trip that two zones really have: a datagram goes there and back.
-//!
-//! Owns: setting the relay by it, and measuring it beside a load. Never: the time that a server waits for its processor.
+//! Measures the real round trip between two zones with datagrams, to calibrate the relay and to check it under load.
 
 use super::relay::Relay;
 use super::{joined, run_first};
@@ -97,7 +95,7 @@ impl Probe {
 }
 
 impl Watch {
-    /// Ends it, and tells what it found.
+    /// Stops the probe, and returns its results.
     pub(crate) fn end(self) -> anyhow::Result<RelayFigures> {
         drop(self.goes_on);
         let mut trips = joined(self.thread)?;

@@ -2,7 +2,7 @@
 //!
 //! It needs no netem, which the kernels of many virtual machines lack.
 //!
-//! Owns: the device and the thread. Never: reads, drops or reorders a packet.
+//! It never drops or reorders a packet.
 
 use anyhow::Context;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -26,7 +26,7 @@ const ENDS_WITHIN: Duration = Duration::from_millis(100);
 pub(super) struct Relay {
     orders: Arc<Orders>,
     thread: Option<JoinHandle<()>>,
-    /// The thread's folder in `/proc`.
+    /// The thread's directory in `/proc`.
     pub(super) folder: PathBuf,
 }
 

@@ -1,9 +1,7 @@
 //! An equal share of the processors for each of three nodes.
 //!
-//! Each node is bound to one core. The callers get the cores that are left, or all where none is. A share below a whole core is the
-//! quota of a cgroup.
-//!
-//! Owns: the cgroups, and this program's own cores meanwhile. Never: a cgroup that it didn't make.
+//! Each node is bound to one core. The callers get the cores that are left, or all where none is. A share below a whole core is
+//! the quota of a cgroup.
 
 use super::run;
 use crate::machine;

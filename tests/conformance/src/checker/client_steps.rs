@@ -1,6 +1,4 @@
-//! The steps that begin with a client's letter.
-//!
-//! Owns: the player's commands for each step, and their time limits. Never: lets a player judge itself.
+//! Runs the steps that begin with a client's letter: sends the driver its commands, and checks the answers and their times.
 
 use super::connect::ConnectOptions;
 use super::{SETTLES_WITHIN, ScenarioChecker};
@@ -13,9 +11,9 @@ use std::time::Duration;
 
 /// How long a call may take that has no wait of its own.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
-/// The contract's limit for a release.
+/// The time within which a library must finish a release.
 const RELEASED_WITHIN: Duration = Duration::from_secs(5);
-/// A question that needs no server gets only the room.
+/// A question that needs no server gets only the tolerance.
 const AT_ONCE: Duration = Duration::ZERO;
 
 impl<'a> ScenarioChecker<'a> {
@@ -56,12 +54,12 @@ impl<'a> ScenarioChecker<'a> {
         Ok(if is_receipt && !command.starts_with("loses") { String::new() } else { answer })
     }
 
-    /// A holder must know of its own deadline in time on any machine. How soon a server's word reaches it is a latency.
+    /// A holder must notice its own deadline in time on any machine. How soon a server's message reaches it is a latency.
     fn room_of_loss(&self, step: &ScriptStep) -> Duration {
         if step.expects("deadline") || step.expects("hold_limit") { self.room } else { latency(self.room) }
     }
 
-    /// A step that isn't one command of the player.
+    /// A step that isn't one command of the driver.
     async fn compound_step(&mut self, letter: &'a str, step: &ScriptStep<'a>) -> anyhow::Result<String> {
         match step.words[1..] {
             ["connects"] => {
@@ -110,21 +108,24 @@ impl<'a> ScenarioChecker<'a> {
                 self.drivers.remove(letter).context("the client is dead already")?.kill().await?;
                 Ok(String::new())
             }
-            _ => bail!("expected a step that the head of the play lists"),
+            _ => bail!("expected a step that the top of docs/conformance.txt lists"),
         }
     }
 
     /// Compares a client's token with the cluster's as text, and then with the tokens before it.
     async fn token(&mut self, letter: &'a str, verb: &str, key: &str) -> anyhow::Result<String> {
-        let told = self.ask(letter, &format!("{verb} key={key}"), AT_ONCE).await?;
+        let client_token = self.ask(letter, &format!("{verb} key={key}"), AT_ONCE).await?;
         let status = self.nodes.operator.status(key).await?;
         let of_several = match verb {
             "token" => status.get("fenceEpoch"),
             _ => status["holders"].as_array().and_then(|holders| holders.last()?.get("fencingToken")),
         };
         let granted = of_several.unwrap_or(&status["fencingToken"]).to_string();
-        ensure!(told == granted, "the client has the token {told}, and the cluster has granted {granted}");
-        let token: u64 = told.parse()?;
+        ensure!(
+            client_token == granted,
+            "the client has the token {client_token}, and the cluster has granted {granted}"
+        );
+        let token: u64 = client_token.parse()?;
         let found = match token.cmp(&self.largest_token) {
             Ordering::Greater => "larger",
             Ordering::Equal => "same",
@@ -141,7 +142,7 @@ fn wait_of(step: &ScriptStep, time: &str) -> anyhow::Result<Duration> {
     Ok(if step.expects("held") { latency(wait) } else { wait })
 }
 
-/// A step's fields as a player takes them: times are milliseconds.
+/// A step's fields as a driver takes them: times are milliseconds.
 fn driver_fields(step: &ScriptStep) -> anyhow::Result<String> {
     let field = |&(name, value): &(&str, &str)| match name {
         "wait" => Ok(format!(" wait={}", wait_of(step, value)?.as_millis())),

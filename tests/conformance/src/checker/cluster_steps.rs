@@ -1,6 +1,4 @@
-//! The steps of the network, the nodes and the operator.
-//!
-//! Owns: what each of them does, and the cluster's own answers. Never: asks a player.
+//! Runs the steps that act on the network, the nodes or the cluster.
 
 use super::{SETTLES_WITHIN, ScenarioChecker};
 use crate::nodes::NODES;
@@ -72,7 +70,7 @@ impl ScenarioChecker<'_> {
             ["waiters", resource] => operator.status(resource).await?["queueLength"].to_string(),
             ["grants", resource] => operator.grants(resource).await?.to_string(),
             ["locks"] => operator.locks().await?.to_string(),
-            _ => bail!("expected a step that the head of the play lists"),
+            _ => bail!("expected a step that the top of docs/conformance.txt lists"),
         })
     }
 
@@ -92,7 +90,7 @@ impl ScenarioChecker<'_> {
                 self.nodes.kill(next).await?;
                 self.nodes.kill(leader).await
             }
-            _ => bail!("expected a step that the head of the play lists"),
+            _ => bail!("expected a step that the top of docs/conformance.txt lists"),
         }
     }
 
@@ -109,7 +107,7 @@ impl ScenarioChecker<'_> {
                 self.change(letters, |faults| faults.delay = delay)
             }
             ["drops", letter, "answer", operation] => {
-                // Only the answer of a request that took effect: a redirect or a refusal gets through.
+                // Only the answer of a request that took effect is lost: a redirect or an error gets through.
                 let head = match operation {
                     "acquire" => "A A ",
                     "renew" => "N N ",
@@ -119,7 +117,7 @@ impl ScenarioChecker<'_> {
                 };
                 self.change(&[letter], |faults| faults.drops = Some(head))
             }
-            _ => bail!("expected a step that the head of the play lists"),
+            _ => bail!("expected a step that the top of docs/conformance.txt lists"),
         }
     }
 

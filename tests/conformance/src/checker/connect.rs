@@ -1,6 +1,4 @@
-//! The start of a client.
-//!
-//! Owns: the addresses and the files that a player is given. Never: a later step.
+//! Starts a client's driver, and gives it its addresses and files.
 
 use super::ScenarioChecker;
 use crate::driver::Driver;
@@ -45,7 +43,9 @@ impl<'a> ScenarioChecker<'a> {
                 forwarding.spawn(proxy::forward(listener, all[0]));
                 vec![address]
             }
-            Some(other) => bail!("found `to={other}`, expected one that the head of the play lists"),
+            Some(other) => {
+                bail!("found `to={other}`, expected one that the top of docs/conformance.txt lists")
+            }
         };
         let files: &[(&str, &str)] = match options.with {
             None if !is_secure => &[],
@@ -54,7 +54,9 @@ impl<'a> ScenarioChecker<'a> {
             Some("no_proof") => &[("ca", "ca.pem")],
             Some("no_tls") => &[],
             Some("other_ca") => &[("ca", "other/ca.pem"), ("token_file", TOKEN_FILE)],
-            Some(other) => bail!("found `with={other}`, expected one that the head of the play lists"),
+            Some(other) => {
+                bail!("found `with={other}`, expected one that the top of docs/conformance.txt lists")
+            }
         };
         let mut command = format!("connect endpoints={} owner={letter}", endpoints(&addresses));
         for (field, name) in files {

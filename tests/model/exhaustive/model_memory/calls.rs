@@ -1,4 +1,4 @@
-//! What the calls of the model's clients are told.
+//! Checks the responses to the calls of the model's clients.
 
 use super::{CALLS_MAX, Promise, StepChecker};
 use crate::exhaustive::Action;
@@ -17,7 +17,7 @@ impl StepChecker<'_> {
             (Action::TakeOver | Action::StepAndTakeOver, _) => self.memory.takeovers += 1,
             (Action::Close, _) => self.memory.has_closed = true,
             (Action::Try(request) | Action::Wait(request), Some(Reply::Acquire(reply))) => {
-                // Whatever the newest call is told, an older one of the same request has been answered by now.
+                // Whatever response the newest call gets, an older call of the same request has been answered by now.
                 let known = self.memory.requests[request];
                 self.expect(Promise::OneFinalAnswerForACall, !known.pending.contains(&true));
                 match reply {
@@ -35,8 +35,8 @@ impl StepChecker<'_> {
             }
             _ => {}
         }
-        // Whose client stayed away from a new leader is detached without a word: the call's node, which isn't the
-        // leader any more, has ended the call. Its wait may even be over in the same entry.
+        // A waiter whose client didn't return to a new leader is detached without a response, because the former leader has
+        // already ended the call. Its wait may even be over in the same entry.
         for (request, is_attached) in self.attached.into_iter().enumerate() {
             if self.memory.takeovers > 0 && !is_attached {
                 self.memory.requests[request].pending = [false; CALLS_MAX];
@@ -51,14 +51,14 @@ impl StepChecker<'_> {
         match reply {
             // A call may be granted, and an abandon or a release in the same entry end the lease.
             AcquireReply::Granted(grant) => {
-                let told = (grant.token.get(), grant.fence_epoch.get());
+                let reported = (grant.token.get(), grant.fence_epoch.get());
                 self.expect(
                     Promise::OneGrantForARequest,
                     known.granted == Some(grant.lease_id.as_bytes()[1].into()),
                 );
                 self.expect(
                     Promise::EpochOfTheRun,
-                    known.lease.is_none_or(|lease| (lease.token, lease.epoch) == told),
+                    known.lease.is_none_or(|lease| (lease.token, lease.epoch) == reported),
                 );
             }
             AcquireReply::Refused(AcquireRefusal::TimedOut(_) | AcquireRefusal::Cancelled(_)) => {

@@ -1,4 +1,4 @@
-//! What the table has said so far, and the promises that what it says next is held to.
+//! Records the table's output so far, and checks its next output against the guarantees.
 
 mod calls;
 
@@ -73,7 +73,7 @@ pub(crate) struct Current {
     until: u64,
 }
 
-/// Holds one entry against the memory, and adds it to it.
+/// Checks one entry against the record, and then adds it.
 pub(crate) struct StepChecker<'a> {
     bound: &'a Bound,
     table: &'a LockTable,
@@ -226,7 +226,7 @@ impl<'a> StepChecker<'a> {
         self.memory.requests[request].delay = (until > self.now).then_some(until);
     }
 
-    /// How things stand after the entry: the table shows the holders that it has told of, and nobody waits needlessly.
+    /// After the entry, the table must show the holders that it has reported, and nobody may wait needlessly.
     fn resources(&mut self) {
         // While time is behind, a delay may be there beyond its end, and an open may not have reached every queue.
         let is_behind = self.table.is_behind();

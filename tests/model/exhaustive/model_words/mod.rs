@@ -1,4 +1,4 @@
-//! The model's actions as entries, and the names in them.
+//! Turns the model's actions into log entries, and defines the names in them.
 
 use super::{Action, Bound, Fixture, STEP_MS, TTL_MS, WAIT_MS};
 use kunci_core::RequestKey;

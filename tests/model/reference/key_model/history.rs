@@ -1,6 +1,6 @@
-//! Random entries with few names, sessions and callers, so that they meet.
+//! Generates random entries with few names, sessions and callers, so that they conflict.
 //!
-//! Owns: the mixture. Numbers are drawn near those of the model's state, so that compares hold about as often as they fail.
+//! Numbers are drawn near those of the model's state, so that compares succeed about as often as they fail.
 
 use super::KeyModel;
 use kunci_core::command::{
@@ -40,7 +40,8 @@ pub(super) fn origin(command: &Command) -> Origin {
 pub(super) struct EntryDraw<'a> {
     pub(super) bytes: Iter<'a, u8>,
     pub(super) model: &'a KeyModel,
-    /// Whether few keys and leases are allowed. Then no request waits or leaves a delay: the twin has those at a limit.
+    /// Whether few keys and leases are allowed. Then no request waits or leaves a delay: the reference model has those at a
+    /// limit.
     pub(super) is_tight: bool,
     /// How many requests for leases there have been.
     pub(super) requests: &'a mut u64,

@@ -1,7 +1,7 @@
-//! Keys, sessions and transactions a second time: naive on purpose, written from their documentation, all linear scans.
+//! A reference model of keys, sessions and transactions. It is deliberately naive, and written from their documentation.
 //!
-//! It has only as much of leases as keys can meet: exclusive ones, their waiters and delays, and closures. Never: shares a
-//! line with the lock table, beyond the words that both speak.
+//! It has only the parts of leases that keys interact with: exclusive leases, their waiters and delays, and closures. It shares
+//! no code with the lock table except the types of commands and answers.
 
 mod history;
 mod requests;
@@ -77,7 +77,7 @@ struct NaiveEvent {
     states: [Option<NaiveKey>; 2],
 }
 
-/// A reply to a request about keys; or, where it has faults, the word of each. The documentation doesn't rank them.
+/// A reply to a request about keys, or the name of each error that applies. The documentation doesn't rank the errors.
 type NaiveReply = Result<KeyReply, Vec<String>>;
 
 impl NaiveTimer {

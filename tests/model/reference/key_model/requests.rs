@@ -1,4 +1,4 @@
-//! What requests about keys and sessions do to the naive model.
+//! Requests about keys and sessions in the reference model.
 
 use super::history::MAY_FORCE;
 use super::{KeyModel, NaiveEnd, NaiveKey, NaiveReply, NaiveSession, NaiveTimer};

@@ -1,4 +1,4 @@
-//! Random histories with keys, lived by the lock table and by the naive model, which must agree on every answer, event and
+//! Runs random histories with keys through the lock table and the reference model, which must agree on every answer, event and
 //! watch; through restores from snapshots too.
 
 use super::history::{EntryDraw, MAY_FORCE, MAY_LOCK, NAMES, name, origin};
@@ -18,7 +18,7 @@ use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-/// What the histories must reach: refusals by their first and last word, events, and answers without an entry.
+/// What the histories must reach: errors by their first and last word, events, and answers without an entry.
 const REACHED: [&str; 21] = [
     "Blocked Closed",
     "Blocked Held",
@@ -43,7 +43,7 @@ const REACHED: [&str; 21] = [
     "read of a try",
 ];
 
-/// Both, and what they have been through.
+/// The lock table and the model, and the cases that they have reached.
 struct KeyReferences {
     table: LockTable,
     model: KeyModel,
@@ -188,7 +188,7 @@ impl KeyReferences {
     }
 }
 
-/// A refusal as the model says it.
+/// An error as the model says it.
 fn word_of(reply: &Result<KeyReply, KeyRefusal>) -> String {
     let first = |what: String| what.split(['(', ' ']).next().unwrap().to_owned();
     match reply {

@@ -1,4 +1,4 @@
-//! Close and open in the naive table.
+//! Close and open in the reference model.
 
 use super::paths::Path;
 use super::{Closure, Delay, Reference};

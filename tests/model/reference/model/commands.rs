@@ -1,4 +1,4 @@
-//! What each command does in the naive table.
+//! What each command does in the reference model.
 
 use super::Reference;
 use super::paths::Path;

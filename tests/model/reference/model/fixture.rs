@@ -1,4 +1,4 @@
-//! The clients of a random history: they make commands of its steps, from what is known when each runs.
+//! Turns the steps of a random history into commands, using what the clients know at each step.
 
 use super::history::{Asked, Shown, Step, Whose, name, policy};
 use super::{Lease, Reference, fence};
@@ -45,9 +45,9 @@ impl Fixture {
                 let resource = one_of(self.requests.get(request).map(|(first, _)| &first.locks), resource);
                 Command::Cancel(Cancel { resource, caller: who(request).0, request_id: request_id(request) })
             }
-            Step::Detach { whose, back, told } => {
+            Step::Detach { whose, back, is_answered } => {
                 let (request, attempt) = self.call(self.request(whose, reference), back);
-                let departure = if told { Departure::Answered } else { Departure::Lost };
+                let departure = if is_answered { Departure::Answered } else { Departure::Lost };
                 Command::Detach(Detach { request, attempt, departure })
             }
             Step::Abandon { whose, back } => {

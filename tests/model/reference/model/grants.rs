@@ -1,4 +1,4 @@
-//! Who may have a resource in the naive table, and how leases begin and end.
+//! Who may have a resource in the reference model, and how leases begin and end.
 
 use super::paths::Path;
 use super::{Call, Delay, Lease, Reference, State, Terms, fence};

@@ -1,4 +1,4 @@
-//! The commands about a current lease in the naive table.
+//! The commands about a current lease in the reference model.
 
 use super::paths::Path;
 use super::{Arguments, Lease, Record, Reference, State, Terms, fence};

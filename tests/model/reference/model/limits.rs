@@ -1,4 +1,4 @@
-//! The limits of the policy in the naive table: all that there is is counted anew for each request.
+//! The limits of the policy in the reference model: all that there is is counted anew for each request.
 
 use super::paths::Path;
 use super::{Arguments, From, Reference, State, Terms, network};

@@ -1,6 +1,6 @@
-//! A second lock table: naive on purpose, written from the contract, all linear scans.
+//! The reference model of the lock table. It is deliberately naive, and written from the specified behaviour.
 //!
-//! Never: shares a line with the one that it is compared with, beyond the words that both speak.
+//! It shares no code with the real table except the types of commands and answers.
 
 mod closures;
 mod commands;
@@ -41,7 +41,7 @@ pub(crate) struct Reference {
     delays: Vec<Delay>,
     closures: BTreeMap<ClosureId, Closure>,
     pub(crate) records: Vec<Record>,
-    answers: Vec<Told3>,
+    answers: Vec<WaiterAnswer>,
     events: Vec<Event>,
     /// Where the command comes from that is carried out.
     address: Option<ClientAddress>,
@@ -61,12 +61,12 @@ fn network(address: Option<ClientAddress>) -> From {
 }
 
 /// An answer to a waiting call, and the revision after it.
-pub(crate) type Told3 = (Attempt, AcquireReply, u64);
+pub(crate) type WaiterAnswer = (Attempt, AcquireReply, u64);
 
 /// What an entry brings about, without the places.
 pub(crate) struct Outcome {
     pub(crate) replies: Vec<(Reply, u64)>,
-    pub(crate) answers: Vec<Told3>,
+    pub(crate) answers: Vec<WaiterAnswer>,
     pub(crate) events: Vec<Event>,
 }
 

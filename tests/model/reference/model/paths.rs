@@ -1,10 +1,11 @@
-//! The rare turns that a history can take. The twin notes those that it takes, since agreement proves nothing of the others.
+//! The rare paths that a history can take. The model records those that it takes, because a match proves nothing about the
+//! others.
 
 use super::Reference;
 
 macro_rules! paths {
     ($($path:ident),+ $(,)?) => {
-        /// A turn of a history. `After…` is a grant to a waiter, by what caused its hand-off.
+        /// A rare path of a history. `After…` is a grant to a waiter, by what caused its hand-off.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum Path { $($path),+ }
 

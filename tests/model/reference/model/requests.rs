@@ -1,4 +1,4 @@
-//! Acquire, cancel and detach in the naive table.
+//! Acquire, cancel and detach in the reference model.
 
 use super::grants::alike;
 use super::paths::Path;

@@ -1,4 +1,4 @@
-//! What time brings about in the naive table.
+//! Expiry and timeouts in the reference model.
 
 use super::paths::Path;
 use super::{Call, Reference, State, Waiting, fence};
@@ -107,7 +107,7 @@ impl Reference {
             Call::Open { attempt, .. } => {
                 self.answers.push((attempt, AcquireReply::Refused(refusal), self.revision));
             }
-            // Nobody was ever told the request id, so nobody can come back and ask.
+            // No client ever received the request id, so none can come back and ask.
             Call::Away { .. } if waiting.terms.server_made => {
                 self.records.retain(|record| record.request != *request);
             }

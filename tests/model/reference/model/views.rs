@@ -1,4 +1,4 @@
-//! What can be read of a resource in the naive table.
+//! What can be read of a resource in the reference model.
 
 use super::{Call, Delay, Lease, Reference, State, Waiting, fence};
 use kunci_core::key::ViewOf;

@@ -1,6 +1,4 @@
-//! Calls to a cluster where access is required, and the rules that they met.
-//!
-//! Owns: the record of both. Never: judges it; `invariants/s10_access.rs` does.
+//! Records the calls to a cluster that requires access, and the rules in force. `invariants/s10_access.rs` checks them.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +8,7 @@ pub type TokenRights = BTreeMap<String, Vec<PrefixRight>>;
 /// A right for all resources whose names begin with a prefix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PrefixRight {
-    /// The right, in the contract's words: `lock`, `read` and so on.
+    /// The name of the right: `lock`, `read` and so on.
     pub right: &'static str,
     /// The prefix.
     pub prefix: String,
@@ -29,7 +27,7 @@ pub struct RulesChange {
     pub rules: TokenRights,
 }
 
-/// A call, or an event that a stream told, with what the rules did with it. Calls that no rule decided aren't recorded.
+/// A call, or an event that a stream delivered, with what the rules did with it. Calls that no rule decided aren't recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessCall {
     /// When the call or the stream began, on the one clock of the history.
@@ -49,11 +47,11 @@ pub struct AccessCall {
 /// What the rules did with a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RulesVerdict {
-    /// It was carried out, or told something.
+    /// It was carried out, or its data was delivered.
     Allowed {
-        /// The revision of the event that was told: of a grant its token.
+        /// The revision of the delivered event. For a grant, this is its token.
         revision: Option<u64>,
-        /// The lease that was told.
+        /// The lease in the response.
         lease: Option<String>,
     },
     /// The client proved no caller.

@@ -47,7 +47,7 @@ pub struct RecordedAnswer {
 }
 
 impl RecordedAnswer {
-    /// The stable code of a refusal.
+    /// The stable code of an error.
     pub fn code(&self) -> Option<&str> {
         self.body["code"].as_str()
     }
@@ -94,7 +94,7 @@ impl RecordedCall {
         }
     }
 
-    /// Whether it may have taken effect. A refusal with `applied: no` didn't; a call without an answer may have.
+    /// Whether it may have taken effect. An error with `applied: no` didn't; a call without an answer may have.
     pub fn may_have_applied(&self) -> bool {
         match &self.outcome {
             RecordedOutcome::Answer(answer) => answer.body["applied"] != "no",

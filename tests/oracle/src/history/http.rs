@@ -1,6 +1,4 @@
-//! Operations as HTTP requests: the counterpart of `parsed_answer`, for all who record calls.
-//!
-//! Owns: method, path and body. Never: sends anything.
+//! Turns operations into HTTP requests. `parsed_answer` reads the responses.
 
 use super::operation::{AskedMode, AskedScope, Operation};
 use serde_json::{Value, json};

@@ -1,6 +1,4 @@
-//! Answers, parsed.
-//!
-//! Owns: reading the JSON of an answer. Never: judges whether it can be true.
+//! Parses the JSON of answers.
 
 use super::call::RecordedAnswer;
 use super::operation::Operation;
@@ -15,13 +13,13 @@ pub struct HolderInfo {
     pub holder: String,
     /// How long the lease lasts, in ms.
     pub remaining_ms: u64,
-    /// The lease's TTL, in ms; refusals leave it out.
+    /// The lease's TTL, in ms; errors leave it out.
     pub ttl_ms: Option<u64>,
     /// How many hold the resource.
     pub count: u64,
 }
 
-/// A refusal.
+/// An error.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ParsedRefusal {
     /// The stable code.
@@ -30,15 +28,15 @@ pub struct ParsedRefusal {
     pub reason: Option<String>,
     /// Who holds the resource.
     pub held: Option<HolderInfo>,
-    /// The token in the refusal.
+    /// The token in the error.
     pub token: Option<u64>,
-    /// The remaining time in the refusal, in ms.
+    /// The remaining time in the error, in ms.
     pub remaining_ms: Option<u64>,
 }
 
 /// A parsed answer.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(missing_docs, reason = "the fields are the contract's words")]
+#[expect(missing_docs, reason = "the fields are named after those of the HTTP API")]
 pub enum ParsedAnswer {
     /// The caller holds it, or the recipient of a transfer does. `epoch` is what a fence is shown.
     Granted { token: u64, epoch: u64, lease: String, remaining_ms: u64, repeated: bool },
@@ -66,7 +64,7 @@ pub enum ParsedAnswer {
     Refused(ParsedRefusal),
 }
 
-/// The codes of refusals that the log decided. Only these have a place in its order.
+/// The codes of errors that the log decided. Only these have a place in its order.
 const DECIDED: [&str; 13] = [
     "held",
     "lock_delay",
@@ -87,7 +85,7 @@ impl ParsedAnswer {
     /// Reads an answer to `op`.
     ///
     /// # Errors
-    /// Tells what is missing. An answer that can't be parsed is a breach too.
+    /// Says what is missing. An answer that can't be parsed is a breach too.
     pub fn read(op: &Operation, answer: &RecordedAnswer) -> Result<Self, String> {
         let body = &answer.body;
         let missing = |what: &str| format!("status {} without {what}: {body}", answer.status);

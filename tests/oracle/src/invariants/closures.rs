@@ -19,7 +19,7 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let over = |resources: &[&str]| -> Vec<&ClosureCalls<'_>> {
         all.iter().filter(|closure| resources.iter().any(|name| closure.scope.covers(name))).collect()
     };
-    let breaches = facts.iter().filter_map(|fact| match &fact.told {
+    let breaches = facts.iter().filter_map(|fact| match &fact.parsed {
         ParsedAnswer::Granted { token, .. } => {
             let closures = over(&facts.lease(*token)?.resources);
             let closure = closures.iter().find(|closure| closure.forbids(*token, fact.call))?;

@@ -1,7 +1,7 @@
 //! The current leases of each resource, followed in the log's order.
 //!
-//! Owns: the rule behind S1, S3 and S8: once a lease has ended, or a newer one was the only or the oldest one, no later
-//! answer may show it as current. The operation decides which guarantee an answer breaks.
+//! This is the rule behind S1, S3 and S8: once a lease has ended, or a newer one was the only or the oldest one, no later answer
+//! may show it as current. The operation decides which guarantee an answer breaks.
 
 use super::facts::{Fact, HistoryFacts};
 use super::leases::GrantedLease;
@@ -85,7 +85,7 @@ impl<'a> Walk<'a> {
 
     /// The smallest token that can be current from this fact on.
     fn oldest_by(&self, facts: &HistoryFacts<'_>, fact: &Fact<'_>) -> Option<u64> {
-        match &fact.told {
+        match &fact.parsed {
             ParsedAnswer::Status { held: None, .. } => Some(self.newest + 1),
             // They name the oldest lease.
             ParsedAnswer::Status { .. } | ParsedAnswer::Refused(_) => facts.current(fact),
@@ -100,7 +100,7 @@ impl<'a> Walk<'a> {
 /// The lease that has ended by this fact.
 pub(super) fn ended_by(facts: &HistoryFacts<'_>, fact: &Fact<'_>) -> Option<u64> {
     let meant = facts.lease_meant(&fact.call.op).map(|lease| lease.token);
-    match &fact.told {
+    match &fact.parsed {
         // Of the calls that get a grant, only a transfer names a lease.
         ParsedAnswer::Released { .. } | ParsedAnswer::Granted { .. } => meant,
         ParsedAnswer::Refused(refused) if refused.code == "lease_ended" => meant.or(refused.token),

@@ -15,7 +15,7 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     for (resource, of_one) in facts.by_resource() {
         let mut granted = BTreeMap::new();
         for (fact, current) in with_current_leases(facts, of_one) {
-            let ParsedAnswer::Granted { token, epoch, .. } = fact.told else { continue };
+            let ParsedAnswer::Granted { token, epoch, .. } = fact.parsed else { continue };
             let Some(lease) = facts.lease(token) else { continue };
             granted.insert(token, lease);
             // The lease itself is among them: a repeated grant has the epoch of the first.

@@ -1,7 +1,7 @@
-//! A history as facts, which are answers in the log's order.
+//! Turns a history into facts, which are answers in the log's order.
 //!
-//! Owns: which answers have a place in that order, and their resources. Answers without a place (no leader,
-//! no quorum, unknown outcome) and calls without an answer aren't facts, but they may explain some.
+//! Answers without a place in that order (no leader, no quorum, unknown outcome) and calls without an answer aren't facts, but
+//! they may explain some.
 
 use super::Breach;
 use super::leases::{GrantedLease, GrantedLeases};
@@ -15,7 +15,7 @@ pub(super) struct Fact<'a> {
     pub(super) revision: u64,
     pub(super) call: &'a RecordedCall,
     pub(super) resource: String,
-    pub(super) told: ParsedAnswer,
+    pub(super) parsed: ParsedAnswer,
 }
 
 /// All of them.
@@ -39,7 +39,7 @@ impl<'a> HistoryFacts<'a> {
         let touched: BTreeSet<&str> = calls.iter().flat_map(|call| call.op.resources()).collect();
         calls.iter().for_each(|call| facts.take(call, &touched));
         // Within a step, the end of a lease comes before the grants that follow from it.
-        facts.facts.sort_by_key(|fact| (fact.at, rank(&fact.told), fact.call.number));
+        facts.facts.sort_by_key(|fact| (fact.at, rank(&fact.parsed), fact.call.number));
         facts.leases = GrantedLeases::read(calls, &facts.facts);
         facts.index();
         facts
@@ -47,8 +47,8 @@ impl<'a> HistoryFacts<'a> {
 
     fn take(&mut self, call: &'a RecordedCall, touched: &BTreeSet<&str>) {
         let Some(answer) = call.answer() else { return };
-        let told = match ParsedAnswer::read(&call.op, answer) {
-            Ok(told) if told.is_decided() => told,
+        let parsed = match ParsedAnswer::read(&call.op, answer) {
+            Ok(parsed) if parsed.is_decided() => parsed,
             Ok(_) => return,
             Err(text) => return self.unreadable.push(Breach::new("an answer", text, &[call])),
         };
@@ -56,10 +56,10 @@ impl<'a> HistoryFacts<'a> {
             let text = "an answer without a position or revision";
             return self.unreadable.push(Breach::new("an answer", text, &[call]));
         };
-        let mut add = |resource: &str, told: ParsedAnswer| {
-            self.facts.push(Fact { at, revision, call, resource: resource.to_owned(), told });
+        let mut add = |resource: &str, parsed: ParsedAnswer| {
+            self.facts.push(Fact { at, revision, call, resource: resource.to_owned(), parsed });
         };
-        match (&call.op, told) {
+        match (&call.op, parsed) {
             (Operation::List { prefix }, ParsedAnswer::List { locks, is_whole }) => {
                 let listed: BTreeMap<_, _> = locks.into_iter().collect();
                 let here = touched.iter().filter(|name| name.starts_with(prefix.as_str()));
@@ -69,17 +69,17 @@ impl<'a> HistoryFacts<'a> {
                     add(resource, ParsedAnswer::Status { held, queue_length: 0 });
                 }
             }
-            (Operation::Acquire { resource, .. }, told @ ParsedAnswer::Refused(_)) => {
-                // The refusal of several locks is about the one that is in the way.
-                add(answer.body["resource"].as_str().unwrap_or(resource), told);
+            (Operation::Acquire { resource, .. }, parsed @ ParsedAnswer::Refused(_)) => {
+                // The error of several locks is about the one that is in the way.
+                add(answer.body["resource"].as_str().unwrap_or(resource), parsed);
             }
-            (op, told) => add(op.resource().unwrap_or_default(), told),
+            (op, parsed) => add(op.resource().unwrap_or_default(), parsed),
         }
     }
 
     fn index(&mut self) {
         for (index, fact) in self.facts.iter().enumerate() {
-            let lease = match fact.told {
+            let lease = match fact.parsed {
                 ParsedAnswer::Granted { token, .. } => self.leases.by_token.get(&token),
                 _ => self.leases.meant(&fact.call.op),
             };
@@ -159,7 +159,7 @@ impl<'a> HistoryFacts<'a> {
 
     /// The token that is current at a fact's place, according to the fact.
     pub(super) fn current(&self, fact: &Fact<'_>) -> Option<u64> {
-        match &fact.told {
+        match &fact.parsed {
             ParsedAnswer::Granted { token, .. } => Some(*token),
             ParsedAnswer::Renewed { .. } | ParsedAnswer::Released { already: false } => {
                 self.lease_meant(&fact.call.op).map(|lease| lease.token)
@@ -178,8 +178,8 @@ pub(super) fn unreadable(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     facts.unreadable.clone()
 }
 
-fn rank(told: &ParsedAnswer) -> (u8, u64) {
-    match told {
+fn rank(parsed: &ParsedAnswer) -> (u8, u64) {
+    match parsed {
         ParsedAnswer::Released { .. } => (0, 0),
         ParsedAnswer::Granted { token, .. } => (1, *token),
         _ => (2, 0),

@@ -1,7 +1,7 @@
 //! A test of the checks: they find no breach in the history of a real run, but find one after a small falsification.
 //!
-//! Owns: the falsifications. Each is made at many places of a history, one at a time. At some places the result is true
-//! by chance or can't be disproved, so a check must find it at most of them, not at all.
+//! Each falsification is made at many places of a history, one at a time. At some places the result is true by chance or can't
+//! be disproved, so a check must find it at most of them, not at all.
 
 use super::{HistoryFacts, breaches};
 use crate::history::{Operation, Position, RecordedAnswer, RecordedCall, RecordedOutcome};
@@ -90,7 +90,7 @@ fn earlier_place(mut calls: Vec<RecordedCall>, at: usize) -> Option<Vec<Recorded
     Some(calls)
 }
 
-/// An answer with a holder: a status, or the refusal of a try-once.
+/// An answer with a holder: a status, or the error of a try-once.
 fn status(call: &mut RecordedCall) -> Option<&mut Value> {
     let looks = matches!(call.op, Operation::Status { .. });
     body(call).map(|(body, _)| body).filter(|body| (looks && body["held"] == true) || body["code"] == "held")
@@ -134,7 +134,7 @@ fn lost_release(mut calls: Vec<RecordedCall>, at: usize) -> Option<Vec<RecordedC
     Some(calls)
 }
 
-/// Turns a successful renewal into the refusal for an expired lease.
+/// Turns a successful renewal into the error for an expired lease.
 fn ended_at_once(mut calls: Vec<RecordedCall>, at: usize) -> Option<Vec<RecordedCall>> {
     let renews = matches!(calls[at].op, Operation::Renew { .. });
     let RecordedOutcome::Answer(answer) = &mut calls[at].outcome else { return None };

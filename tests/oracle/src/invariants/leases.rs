@@ -1,6 +1,4 @@
-//! The leases that clients were told of.
-//!
-//! Owns: the terms of each lease, which are in its request and not in its grant, and the calls that may have ended it.
+//! Collects the leases that clients were granted, each with the terms from its request and the calls that may have ended it.
 
 use super::facts::Fact;
 use crate::history::{AskedMode, Operation, ParsedAnswer, RecordedCall};
@@ -46,7 +44,7 @@ impl<'a> GrantedLeases<'a> {
         }
         let mut leases = Self::default();
         for fact in facts {
-            let ParsedAnswer::Granted { token, epoch, lease: id, .. } = &fact.told else { continue };
+            let ParsedAnswer::Granted { token, epoch, lease: id, .. } = &fact.parsed else { continue };
             let asked = leases.asked_by(first_calls.get(&fact.call.op.request()).unwrap_or(&fact.call));
             let lease = GrantedLease { token: *token, epoch: *epoch, id: id.clone(), ..asked };
             leases.by_token.entry(*token).or_insert(lease);

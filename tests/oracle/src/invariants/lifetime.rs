@@ -1,8 +1,8 @@
 //! The shortest time that a lease must last.
 //!
-//! Owns: the time arithmetic of clients (section 4 of the contract). A client counts the remaining time of an answer
-//! from before its call, and the cluster's clock never runs ahead of real time by more than 500 ppm. So by this
-//! machine's clock the lease can't end earlier, unless its holder releases or transfers it.
+//! As "Time" in docs/guarantees.md describes, a client counts the remaining time of an answer from before its call, and the
+//! cluster's clock never runs ahead of real time by more than 500 ppm. So by this machine's clock the lease can't end earlier,
+//! unless its holder releases or transfers it.
 
 use super::facts::HistoryFacts;
 use super::leases::GrantedLease;
@@ -18,8 +18,8 @@ pub(super) fn guaranteed_until_us(
     before: Position,
 ) -> Option<u64> {
     // A lease with no time left is due: the entry that ends it may have been proposed before this answer.
-    let told = told_remaining(facts, lease, before).filter(|(_, remaining_ms)| *remaining_ms > 0);
-    let until = told.map(|(call, remaining_ms)| {
+    let reported = reported_remaining(facts, lease, before).filter(|(_, remaining_ms)| *remaining_ms > 0);
+    let until = reported.map(|(call, remaining_ms)| {
         // The lease of a waiter begins at its grant, after the call began. So this is early, which is safe.
         call.began_us + at_least_us(remaining_ms)
     });
@@ -38,13 +38,13 @@ pub(super) fn over_by_us(
     lease: &GrantedLease<'_>,
     before: Position,
 ) -> Option<u64> {
-    told_remaining(facts, lease, before)
+    reported_remaining(facts, lease, before)
         .map(|(call, remaining_ms)| call.ended_us + remaining_ms * 1_000)
         .max()
 }
 
 /// Every answer before a position that tells how long the lease lasts.
-fn told_remaining<'f, 'a>(
+fn reported_remaining<'f, 'a>(
     facts: &'f HistoryFacts<'a>,
     lease: &'f GrantedLease<'_>,
     before: Position,
@@ -54,7 +54,7 @@ fn told_remaining<'f, 'a>(
         .iter()
         .flat_map(move |resource| facts.of(resource).take_while(move |fact| fact.at < before));
     of_lease.filter_map(move |fact| {
-        let remaining_ms = match &fact.told {
+        let remaining_ms = match &fact.parsed {
             ParsedAnswer::Granted { token, remaining_ms, .. } if *token == lease.token => *remaining_ms,
             ParsedAnswer::Renewed { remaining_ms } if means(&fact.call.op, lease) => *remaining_ms,
             ParsedAnswer::Status { held: Some(held), .. } if held.token == lease.token => held.remaining_ms,

@@ -71,13 +71,13 @@ fn is_linearizable(facts: &HistoryFacts<'_>, calls: &[&RecordedCall]) -> Option<
     let mut tester = LinearizabilityTester::new(lock);
     let mut events = Vec::new();
     for call in calls {
-        let Some((asked, told)) = as_lock_call(facts, call) else { continue };
-        if told.is_none() && matches!(asked, LockCall::Renew(_) | LockCall::Look) {
+        let Some((asked, parsed)) = as_lock_call(facts, call) else { continue };
+        if parsed.is_none() && matches!(asked, LockCall::Renew(_) | LockCall::Look) {
             continue; // Whether it took effect makes no difference.
         }
         events.push((call.began_us, 1, call.number, CallEvent::Asked(asked)));
-        if let Some(told) = told {
-            events.push((call.ended_us, 0, call.number, CallEvent::Told(told)));
+        if let Some(parsed) = parsed {
+            events.push((call.ended_us, 0, call.number, CallEvent::Answered(parsed)));
         }
     }
     events.sort_by_key(|(at, kind, number, _)| (*at, *kind, *number));
@@ -85,7 +85,7 @@ fn is_linearizable(facts: &HistoryFacts<'_>, calls: &[&RecordedCall]) -> Option<
         // Each call is a thread of its own; the order of a client's calls follows from their times.
         match event {
             CallEvent::Asked(asked) => drop(tester.on_invoke(number, asked)),
-            CallEvent::Told(told) => drop(tester.on_return(number, told)),
+            CallEvent::Answered(parsed) => drop(tester.on_return(number, parsed)),
         }
     }
     // The tester can't be stopped early, so a silent panic in the model ends the search and is caught here.
@@ -94,7 +94,7 @@ fn is_linearizable(facts: &HistoryFacts<'_>, calls: &[&RecordedCall]) -> Option<
 
 enum CallEvent {
     Asked(LockCall),
-    Told(LockAnswer),
+    Answered(LockAnswer),
 }
 
 /// A call, as the model of a lock sees it.
@@ -180,9 +180,9 @@ impl SequentialSpec for LockModel {
         LockAnswer::Free
     }
 
-    fn is_valid_step(&mut self, op: &LockCall, told: &LockAnswer) -> bool {
+    fn is_valid_step(&mut self, op: &LockCall, parsed: &LockAnswer) -> bool {
         self.step();
-        match (op, told) {
+        match (op, parsed) {
             // Only a grant makes a token current. Other calls may show one whose grant was never answered.
             (LockCall::Acquire, LockAnswer::Current(token)) => self.is_current(*token),
             (_, LockAnswer::Current(token)) => self.holder != Holder::Nobody && self.is_current(*token),
@@ -242,15 +242,15 @@ fn as_lock_call(facts: &HistoryFacts<'_>, call: &RecordedCall) -> Option<(LockCa
         | Operation::Policy
         | Operation::ChangePolicy { .. } => return None,
     };
-    let told = call
+    let parsed = call
         .answer()
         .and_then(|answer| ParsedAnswer::read(&call.op, answer).ok())
         .filter(ParsedAnswer::is_decided);
-    let Some(told) = told else {
+    let Some(parsed) = parsed else {
         return (call.may_have_applied() && !matches!(call.op, Operation::Cancel { .. }))
             .then_some((asked, None));
     };
-    let heard = match told {
+    let heard = match parsed {
         ParsedAnswer::Granted { token, .. } => LockAnswer::Current(token),
         ParsedAnswer::Renewed { .. } => LockAnswer::Current(facts.lease_meant(&call.op)?.token),
         ParsedAnswer::Released { already } => {
@@ -260,7 +260,7 @@ fn as_lock_call(facts: &HistoryFacts<'_>, call: &RecordedCall) -> Option<(LockCa
         ParsedAnswer::Status { held: Some(held), .. } => LockAnswer::Current(held.token),
         ParsedAnswer::Status { held: None, .. } => LockAnswer::Free,
         ParsedAnswer::Refused(refused) if refused.code == "held" => {
-            // The refusal changes nothing, so it is a read of the lock.
+            // The error changes nothing, so it is a read of the lock.
             return Some((LockCall::Look, Some(LockAnswer::Current(refused.held?.token))));
         }
         ParsedAnswer::Refused(refused) if refused.code == "lease_ended" => {

@@ -1,7 +1,7 @@
 //! The order of the log: the positions of decided answers agree with real time.
 //!
-//! Owns: comparing positions with real time and with revisions. A call that ended before another one began has the
-//! smaller position; two reads may have the same, since a read comes after the whole entry.
+//! A call that ended before another one began has the smaller position; two reads may have the same, since a read comes after
+//! the whole entry.
 
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
@@ -47,18 +47,18 @@ fn may_follow(before: &Fact<'_>, after: &Fact<'_>) -> bool {
 
 /// An open that finds no closure may be answered by a read, and so may a try that finds something in its way.
 fn is_read(fact: &Fact<'_>) -> bool {
-    match (&fact.call.op, &fact.told) {
+    match (&fact.call.op, &fact.parsed) {
         (Operation::Acquire { wait_ms: 0, .. }, ParsedAnswer::Refused(refused)) => {
             ["held", "lock_delay", "closed", "waiters_ahead"].contains(&refused.code.as_str())
         }
-        (op, told) => op.is_read() || *told == ParsedAnswer::Opened,
+        (op, parsed) => op.is_read() || *parsed == ParsedAnswer::Opened,
     }
 }
 
 /// A request that waited too long in its node before it was proposed is timed out by the node, and has no place in the
 /// log's order.
 fn has_place(fact: &Fact<'_>) -> bool {
-    !matches!(&fact.told, ParsedAnswer::Refused(refused) if refused.code == "timed_out")
+    !matches!(&fact.parsed, ParsedAnswer::Refused(refused) if refused.code == "timed_out")
 }
 
 /// The revision counts events: it never goes back.

@@ -1,6 +1,6 @@
-//! Every answer has a reason: the contract allows it after the calls before it.
+//! Checks that every answer has a reason in the calls before it.
 //!
-//! Owns: the reasons for answers. Overlapping leases, growing tokens and the like are checked by S1 to S8.
+//! Overlapping leases, growing tokens and the like are left to the checks of S1 to S8.
 
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
@@ -27,9 +27,9 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     explained.collect()
 }
 
-/// What the contract doesn't allow about an answer, if anything.
+/// Why an answer isn't allowed, if it isn't.
 fn unexplained(facts: &HistoryFacts<'_>, fact: &Fact<'_>, of_request: &[&RecordedCall]) -> Option<String> {
-    match &fact.told {
+    match &fact.parsed {
         ParsedAnswer::Granted { token, remaining_ms, .. } => {
             let ttl_ms = facts.lease(*token)?.ttl_ms;
             let nonsense = *remaining_ms == 0 || (ttl_ms > 0 && *remaining_ms > ttl_ms);
@@ -106,7 +106,7 @@ fn lease_ended(
     let is_among = |calls: &[&RecordedCall]| {
         calls.iter().any(|call| call.number != fact.call.number && is_before(call, fact))
     };
-    // A transfer that is repeated is told of the end of the new lease.
+    // A repeated transfer may report the end of the new lease.
     let meant = facts.lease_meant(&fact.call.op).filter(|_| !is_among(of_request));
     let lease = meant.or_else(|| refused.token.and_then(|token| facts.lease(token)))?;
     match refused.reason.as_deref() {
@@ -118,7 +118,7 @@ fn lease_ended(
     }
 }
 
-/// Whether an operation may have put in a request's way what its refusal names.
+/// Whether an operation may have caused the obstacle that a request's error names.
 fn may_cause(facts: &HistoryFacts<'_>, op: &Operation, code: &str, fact: &Fact<'_>) -> bool {
     let resource = fact.resource.as_str();
     match (code, op) {

@@ -1,8 +1,8 @@
-//! S10: nothing is carried out, and nothing told, that the rules in force don't allow to whoever asks.
+//! S10: no call is carried out, and no data delivered, unless the rules in force allow it to the caller.
 //!
-//! Any rules may have decided a call that were in force between its beginning and its answer. A wait or a stream may go on
-//! for a second after it lost its right, by the cluster's clock, so that what it tells then is judged by that second's rules
-//! too, and not by older ones.
+//! A call may have been decided by any rules that were in force between its beginning and its answer. A wait or a stream may go
+//! on for one second of cluster time after it lost its right. So what it delivers is also checked against the rules of that
+//! second, but not against older ones.
 
 use super::Breach;
 use crate::history::{AccessCall, RulesChange, RulesVerdict, TokenRights};
@@ -21,7 +21,7 @@ pub fn check_access(
 ) -> Vec<Breach> {
     let wrong = calls.iter().filter(|call| !is_explained(changes, call, &cluster_ms));
     let wrong = wrong.map(|call| Breach::new("S10", format!("no rules in force decide so: {call:?}"), &[]));
-    wrong.chain(told_to_others(calls)).collect()
+    wrong.chain(leases_given_to_others(calls)).collect()
 }
 
 /// Whether some rules that were in force then decide so.
@@ -37,19 +37,19 @@ fn is_explained(
     possible.iter().any(|change| decides_so(&change.rules, call))
 }
 
-/// How many changes had been made for so long, when what is told happened, that the rules before them can't have allowed it.
+/// How many changes were so old at the time of the delivered event that the rules before them can't have allowed it.
 fn over_for_long(
     changes: &[RulesChange],
     call: &AccessCall,
     cluster_ms: &impl Fn(u64) -> Option<u64>,
 ) -> usize {
-    let RulesVerdict::Allowed { revision: Some(told), .. } = call.verdict else { return 0 };
-    let Some(told_ms) = cluster_ms(told) else { return 0 };
+    let RulesVerdict::Allowed { revision: Some(event), .. } = call.verdict else { return 0 };
+    let Some(event_ms) = cluster_ms(event) else { return 0 };
     let is_long_ago = |change: &RulesChange| {
         // A change is stamped when it is proposed, and may come into force seconds later.
         call.ended_us > change.ended_us + OUTLIVES_MS * 1_000
-            && change.revision < told
-            && cluster_ms(change.revision).is_some_and(|made_ms| told_ms > made_ms + OUTLIVES_MS)
+            && change.revision < event
+            && cluster_ms(change.revision).is_some_and(|made_ms| event_ms > made_ms + OUTLIVES_MS)
     };
     changes.iter().rposition(is_long_ago).map_or(0, |last| last + 1)
 }
@@ -66,14 +66,18 @@ fn decides_so(rules: &TokenRights, call: &AccessCall) -> bool {
     }
 }
 
-/// A lease is told to the caller that acquired it, also when another one names the same owner and request id.
-fn told_to_others(calls: &[AccessCall]) -> Vec<Breach> {
-    let mut first_told: BTreeMap<&str, &AccessCall> = BTreeMap::new();
+/// Only the caller that acquired a lease receives it, even if another caller names the same owner and request id.
+fn leases_given_to_others(calls: &[AccessCall]) -> Vec<Breach> {
+    let mut first_receiver: BTreeMap<&str, &AccessCall> = BTreeMap::new();
     let others = calls.iter().filter_map(|call| {
         let RulesVerdict::Allowed { lease: Some(lease), .. } = &call.verdict else { return None };
-        let first = first_told.entry(lease).or_insert(call);
+        let first = first_receiver.entry(lease).or_insert(call);
         (first.shown != call.shown).then(|| {
-            Breach::new("S10", format!("a caller is told another one's lease: {first:?}, then {call:?}"), &[])
+            Breach::new(
+                "S10",
+                format!("a caller receives another one's lease: {first:?}, then {call:?}"),
+                &[],
+            )
         })
     });
     others.collect()
@@ -111,7 +115,7 @@ mod tests {
         }
     }
 
-    fn told(revision: impl Into<Option<u64>>) -> RulesVerdict {
+    fn delivered(revision: impl Into<Option<u64>>) -> RulesVerdict {
         RulesVerdict::Allowed { revision: revision.into(), lease: None }
     }
 
@@ -121,25 +125,25 @@ mod tests {
 
     #[test]
     fn a_call_after_a_change_was_answered_is_never_decided_by_the_old_rules() {
-        assert_eq!(found(&call(111, 200, told(None))), 1);
+        assert_eq!(found(&call(111, 200, delivered(None))), 1);
         assert_eq!(found(&call(111, 200, RulesVerdict::Forbidden)), 0);
         assert_eq!(found(&call(5_011, 5_020, RulesVerdict::Forbidden)), 1);
-        assert_eq!(found(&call(5_011, 5_020, told(None))), 0);
+        assert_eq!(found(&call(5_011, 5_020, delivered(None))), 0);
     }
 
     #[test]
     fn while_a_change_is_made_both_rules_may_decide() {
         for (from_ms, to_ms) in [(90, 100), (105, 107), (110, 200), (4_000, 5_000)] {
-            assert_eq!(found(&call(from_ms, to_ms, told(None))), 0);
+            assert_eq!(found(&call(from_ms, to_ms, delivered(None))), 0);
             assert_eq!(found(&call(from_ms, to_ms, RulesVerdict::Forbidden)), 0);
         }
     }
 
     #[test]
     fn what_no_rule_ever_allowed_is_found() {
-        assert_eq!(found(&AccessCall { scope: "b/1".to_owned(), ..call(1, 2, told(None)) }), 1);
-        assert_eq!(found(&AccessCall { right: "lock", ..call(1, 2, told(None)) }), 1);
-        assert_eq!(found(&AccessCall { shown: None, ..call(1, 2, told(None)) }), 1);
+        assert_eq!(found(&AccessCall { scope: "b/1".to_owned(), ..call(1, 2, delivered(None)) }), 1);
+        assert_eq!(found(&AccessCall { right: "lock", ..call(1, 2, delivered(None)) }), 1);
+        assert_eq!(found(&AccessCall { shown: None, ..call(1, 2, delivered(None)) }), 1);
         assert_eq!(found(&AccessCall { shown: None, ..call(1, 2, RulesVerdict::Forbidden) }), 1);
         assert_eq!(found(&AccessCall { shown: None, ..call(1, 2, RulesVerdict::Unauthenticated) }), 0);
     }
@@ -147,15 +151,15 @@ mod tests {
     /// The stream began while its reader had the right.
     #[test]
     fn an_event_is_told_for_a_second_after_the_right_is_lost() {
-        assert_eq!(found(&call(50, 1_200, told(30))), 0);
-        assert_eq!(found(&call(50, 1_200, told(31))), 1);
-        assert_eq!(found(&call(50, 6_000, told(95))), 0);
+        assert_eq!(found(&call(50, 1_200, delivered(30))), 0);
+        assert_eq!(found(&call(50, 1_200, delivered(31))), 1);
+        assert_eq!(found(&call(50, 6_000, delivered(95))), 0);
     }
 
     /// The change waited for a quorum, so the next entry's time is more than a second after its own.
     #[test]
     fn the_second_counts_from_when_a_change_came_into_force() {
-        assert_eq!(found(&call(105, 150, told(31))), 0);
+        assert_eq!(found(&call(105, 150, delivered(31))), 0);
     }
 
     #[test]
@@ -163,7 +167,7 @@ mod tests {
         let grant = RulesVerdict::Allowed { revision: None, lease: Some("l".to_owned()) };
         let mine = call(1, 2, grant);
         let others = AccessCall { shown: Some("other".to_owned()), ..mine.clone() };
-        assert_eq!(told_to_others(&[mine.clone(), mine.clone()]), []);
-        assert_eq!(told_to_others(&[mine, others]).len(), 1);
+        assert_eq!(leases_given_to_others(&[mine.clone(), mine.clone()]), []);
+        assert_eq!(leases_given_to_others(&[mine, others]).len(), 1);
     }
 }

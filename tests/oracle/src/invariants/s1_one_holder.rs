@@ -8,7 +8,7 @@ use crate::history::{AskedMode, ParsedAnswer};
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let of_grants = contradictions(facts)
         .into_iter()
-        .filter(|found| matches!(found.fact.told, ParsedAnswer::Granted { .. }));
+        .filter(|found| matches!(found.fact.parsed, ParsedAnswer::Granted { .. }));
     let breaches = of_grants.map(|found| Breach::new("S1", found.text, &[found.because, found.fact.call]));
     breaches.chain(misfits(facts)).collect()
 }
@@ -17,7 +17,7 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
 fn misfits(facts: &HistoryFacts<'_>) -> impl Iterator<Item = Breach> {
     let all = facts.by_resource().flat_map(|(_, of_one)| with_current_leases(facts, of_one));
     all.filter_map(|(fact, mut others)| {
-        let ParsedAnswer::Granted { token, .. } = fact.told else { return None };
+        let ParsedAnswer::Granted { token, .. } = fact.parsed else { return None };
         let mode = facts.lease(token)?.mode;
         others.retain(|other| other.token != token);
         (mode != AskedMode::Exclusive && !mode.fits(others.iter().map(|other| other.mode))).then(|| {

@@ -18,13 +18,14 @@ fn growing(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut breaches = Vec::new();
     let mut last: Option<(u64, &Fact<'_>)> = None;
     for fact in facts.iter() {
-        let ParsedAnswer::Granted { token, repeated, .. } = &fact.told else { continue };
+        let ParsedAnswer::Granted { token, repeated, .. } = &fact.parsed else { continue };
         if *token > TOKEN_MAX {
             breaches.push(Breach::new("S2", format!("token {token} is above 2^53 - 1"), &[fact.call]));
         }
         if *repeated {
             if *token > fact.revision {
-                let text = format!("token {token} is told at revision {}, before its grant", fact.revision);
+                let text =
+                    format!("token {token} is reported at revision {}, before its grant", fact.revision);
                 breaches.push(Breach::new("S2", text, &[fact.call]));
             }
             continue;
@@ -51,7 +52,7 @@ fn one_to_one(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut breaches = Vec::new();
     let (mut by_token, mut by_lease) = (BTreeMap::new(), BTreeMap::new());
     for fact in facts.iter() {
-        let ParsedAnswer::Granted { token, lease, .. } = &fact.told else { continue };
+        let ParsedAnswer::Granted { token, lease, .. } = &fact.parsed else { continue };
         let (first_lease, by) = by_token.entry(*token).or_insert((lease, fact.call));
         if *first_lease != lease {
             breaches.push(Breach::new("S2", format!("token {token} is of two leases"), &[*by, fact.call]));

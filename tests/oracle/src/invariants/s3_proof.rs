@@ -8,20 +8,20 @@ use std::collections::BTreeMap;
 
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let of_proofs = contradictions(facts).into_iter().filter(|found| {
-        matches!(found.fact.told, ParsedAnswer::Renewed { .. } | ParsedAnswer::Released { .. })
+        matches!(found.fact.parsed, ParsedAnswer::Renewed { .. } | ParsedAnswer::Released { .. })
     });
     let breaches = of_proofs.map(|found| Breach::new("S3", found.text, &[found.because, found.fact.call]));
     breaches.chain(late_transfers(facts)).collect()
 }
 
-/// Transfers of leases whose end an earlier answer has told.
+/// Transfers of leases whose end an earlier answer has reported.
 fn late_transfers(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let mut ends = BTreeMap::new();
     let mut breaches = Vec::new();
     for fact in facts.iter() {
         let Some(old) = ended_by(facts, fact) else { continue };
         let end = *ends.entry(old).or_insert(fact);
-        if matches!(fact.told, ParsedAnswer::Granted { token, .. } if token > end.revision) {
+        if matches!(fact.parsed, ParsedAnswer::Granted { token, .. } if token > end.revision) {
             let text = format!("{} at {}: token {old} is transferred after its end", fact.resource, fact.at);
             breaches.push(Breach::new("S3", text, &[end.call, fact.call]));
         }

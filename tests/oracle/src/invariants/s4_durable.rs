@@ -15,10 +15,10 @@ fn of_resource(facts: &HistoryFacts<'_>, of_one: &[&Fact<'_>]) -> Vec<Breach> {
     let mut breaches = Vec::new();
     let mut granted = Vec::new();
     for fact in of_one {
-        if let ParsedAnswer::Granted { token, .. } = &fact.told {
+        if let ParsedAnswer::Granted { token, .. } = &fact.parsed {
             granted.extend(facts.lease(*token));
         }
-        match &fact.told {
+        match &fact.parsed {
             ParsedAnswer::Refused(refused) if refused.reason.as_deref() == Some("unknown_lease") => {
                 // Tests are shorter than the retry window: every lease is still remembered.
                 if let Some(lease) = facts.lease_meant(&fact.call.op) {

@@ -43,7 +43,7 @@ fn of_request(of_one: &[&Fact<'_>]) -> Vec<Breach> {
 }
 
 fn what<'f, 'a>(fact: &'f Fact<'a>) -> Option<RequestProgress<'f, 'a>> {
-    match &fact.told {
+    match &fact.parsed {
         ParsedAnswer::Granted { token, .. } => Some(RequestProgress::Granted(*token, fact)),
         ParsedAnswer::Cancelled => Some(RequestProgress::Over(fact)),
         ParsedAnswer::Refused(refused) => match refused.code.as_str() {
@@ -57,7 +57,7 @@ fn what<'f, 'a>(fact: &'f Fact<'a>) -> Option<RequestProgress<'f, 'a>> {
 /// Whether a request is queued or refused as if it were new, although the log knows it.
 fn is_as_if_new(fact: &Fact<'_>) -> bool {
     let acquires = matches!(fact.call.op, Operation::Acquire { .. } | Operation::Transfer { .. });
-    match &fact.told {
+    match &fact.parsed {
         ParsedAnswer::Queued { .. } => acquires,
         ParsedAnswer::Refused(refused) => {
             acquires

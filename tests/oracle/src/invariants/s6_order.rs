@@ -1,9 +1,8 @@
 //! S6: attached waiters are served in the order of the queue; nobody barges.
 //!
-//! Clients see the queue when they read it. A waiter whose only call was open from before that read until its grant
-//! was attached all the time. So no request behind it, and no later one, may be granted in between. A waiter with an
-//! earlier call that broke off isn't judged: the queue may have shown that call, whose waiter is detached until the
-//! next call reaches the log.
+//! Clients see the queue when they read it. A waiter whose only call was open from before that read until its grant was attached
+//! all the time. So no request behind it, and no later one, may be granted in between. A waiter with an earlier call that broke
+//! off isn't checked: the queue may have shown that call, whose waiter is detached until the next call reaches the log.
 
 use super::Breach;
 use super::facts::{Fact, HistoryFacts};
@@ -63,7 +62,7 @@ fn followed<'f, 'a>(of_one: &[&'f Fact<'a>], acquires: &Acquires<'_>) -> Vec<Fol
     let grants: Vec<&Fact<'a>> = of_one.iter().copied().filter(|fact| is_first_grant(fact)).collect();
     let mut found = Vec::new();
     for seen in of_one {
-        let ParsedAnswer::Queue { waiters } = &seen.told else { continue };
+        let ParsedAnswer::Queue { waiters } = &seen.parsed else { continue };
         for (place, (owner, attached)) in waiters.iter().enumerate() {
             let waited_through = |grant: &&&Fact<'_>| {
                 owner_of(grant.call) == Some(owner)
@@ -106,7 +105,7 @@ fn of_resource(of_one: &[&Fact<'_>], acquires: &Acquires<'_>) -> Vec<Breach> {
 
 fn is_first_grant(fact: &Fact<'_>) -> bool {
     matches!(
-        (&fact.told, &fact.call.op),
+        (&fact.parsed, &fact.call.op),
         (ParsedAnswer::Granted { repeated: false, .. }, Operation::Acquire { .. })
     )
 }

@@ -12,7 +12,7 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     for (resource, of_one) in facts.by_resource() {
         let mut holding: Vec<&GrantedLease<'_>> = Vec::new();
         for fact in of_one {
-            let ParsedAnswer::Granted { token, .. } = fact.told else { continue };
+            let ParsedAnswer::Granted { token, .. } = fact.parsed else { continue };
             let Some(lease) = facts.lease(token) else { continue };
             holding.retain(|other| {
                 other.token != token && holds_until_us(facts, other, fact) > fact.call.ended_us

@@ -1,4 +1,4 @@
-//! S8: no stale reads. Statuses, lists and refusals with a holder show the state at their place in the log.
+//! S8: no stale reads. Statuses, lists and errors with a holder show the state at their place in the log.
 //!
 //! `log_order` checks that this place isn't before the call began.
 
@@ -10,7 +10,7 @@ use crate::history::{HolderInfo, ParsedAnswer};
 pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     let of_reads = contradictions(facts)
         .into_iter()
-        .filter(|found| matches!(found.fact.told, ParsedAnswer::Status { .. } | ParsedAnswer::Refused(_)));
+        .filter(|found| matches!(found.fact.parsed, ParsedAnswer::Status { .. } | ParsedAnswer::Refused(_)));
     let mut breaches: Vec<Breach> =
         of_reads.map(|found| Breach::new("S8", found.text, &[found.because, found.fact.call])).collect();
     breaches.extend(facts.iter().filter_map(|fact| untrue(facts, fact)));
@@ -59,7 +59,7 @@ fn untrue(facts: &HistoryFacts<'_>, fact: &Fact<'_>) -> Option<Breach> {
 }
 
 fn shown<'f>(fact: &'f Fact<'_>) -> Option<&'f HolderInfo> {
-    match &fact.told {
+    match &fact.parsed {
         ParsedAnswer::Status { held, .. } => held.as_ref(),
         ParsedAnswer::Refused(refused) => refused.held.as_ref(),
         _ => None,

@@ -1,4 +1,4 @@
-//! Histories written by hand, for the checks' own tests.
+//! Builds scripted histories, for the checks' own tests.
 //!
 //! Times are in milliseconds; each lease id is made from its token, and each request id from its owner and token.
 
@@ -128,10 +128,10 @@ impl Script {
         &mut self,
         resource: &str,
         owner: &str,
-        (of, told): (u64, u64),
+        (of, reported): (u64, u64),
         at: (u64, u32),
     ) {
-        self.add(acquire(resource, owner, of, 0), granted(told, told, true), at);
+        self.add(acquire(resource, owner, of, 0), granted(reported, reported, true), at);
     }
 
     pub(super) fn renewed(&mut self, resource: &str, token: u64, revision: u64, at: (u64, u32)) {

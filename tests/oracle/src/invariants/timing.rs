@@ -32,7 +32,7 @@ pub(super) fn of_facts(facts: &HistoryFacts<'_>) -> Vec<HandOver> {
     for (_, of_one) in facts.by_resource().filter(|(resource, _)| !mixed.contains(resource)) {
         let grants: Vec<&Fact<'_>> = of_one
             .into_iter()
-            .filter(|fact| matches!(fact.told, ParsedAnswer::Granted { repeated: false, .. }))
+            .filter(|fact| matches!(fact.parsed, ParsedAnswer::Granted { repeated: false, .. }))
             .collect();
         found.extend(grants.windows(2).filter_map(|pair| hand_over(facts, pair[0], pair[1])));
     }
@@ -41,7 +41,7 @@ pub(super) fn of_facts(facts: &HistoryFacts<'_>) -> Vec<HandOver> {
 
 fn hand_over(facts: &HistoryFacts<'_>, before: &Fact<'_>, after: &Fact<'_>) -> Option<HandOver> {
     let (ParsedAnswer::Granted { token, .. }, ParsedAnswer::Granted { token: next, .. }) =
-        (&before.told, &after.told)
+        (&before.parsed, &after.parsed)
     else {
         return None;
     };

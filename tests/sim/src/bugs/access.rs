@@ -1,4 +1,4 @@
-//! Bugs in what callers may do, in worlds that require access.
+//! Bugs in what callers may do, in runs that require access.
 
 use super::InjectedBug;
 use crate::plan::Plan;

@@ -12,7 +12,7 @@ pub(super) static ALL: &[InjectedBug] = &[
     InjectedBug {
         name: "grant_before_quorum",
         what: "a leader answers an acquire with what its own table would say, before anybody else has it",
-        // The server asserts that no token is newer than its answer, so it stops before a client is told.
+        // The server asserts that no token is newer than its answer, so it stops before a client gets the response.
         breaks: &["s4_quorum", "s1_one_holder", "s2_tokens", "no_panic"],
         aim: as_drawn,
         begin: || inject(Rc::new(GrantBeforeQuorum)),
@@ -26,7 +26,7 @@ pub(super) static ALL: &[InjectedBug] = &[
     },
     InjectedBug {
         name: "long_leases_not_renewed",
-        what: "renewals of leases that last for long come to nothing, and nobody is told",
+        what: "renewals of long leases have no effect, and nobody is notified",
         breaks: &["renewing_holder"],
         aim: as_drawn,
         begin: || inject(Rc::new(LongLeasesNotRenewed)),

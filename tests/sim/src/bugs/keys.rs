@@ -1,5 +1,5 @@
-//! Bugs in keys, sessions and their doors. The table's own invariants are off while one of the table's is planted,
-//! so a property has to find it.
+//! Bugs in keys, sessions and the Redis and etcd protocols. The table's own invariants are off while one of the table's is
+//! injected, so a property has to find it.
 
 use super::InjectedBug;
 use crate::plan::Plan;
@@ -51,7 +51,7 @@ pub(super) static ALL: &[InjectedBug] = &[
     },
     InjectedBug {
         name: "watch_misses_a_delete",
-        what: "a watch isn't told of the keys that time ends",
+        what: "a watch isn't notified of keys that expire",
         breaks: &["key_watches"],
         aim: with_keys,
         begin: || inject(Bug::WatchMissesDelete),

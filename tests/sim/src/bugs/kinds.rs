@@ -1,4 +1,4 @@
-//! Bugs in the kinds of locks. The table's own invariants are off while one is planted, so a property has to find it.
+//! Bugs in the kinds of locks. The table's own invariants are off while one is injected, so a property has to find it.
 
 use super::InjectedBug;
 use crate::plan::Plan;

@@ -1,4 +1,4 @@
-//! Bugs outside of the lock table: in the log on disk, and in the leader's duties.
+//! Bugs outside of the lock table: in the log on disk, and in the leader's background tasks.
 
 use super::{InjectedBug, as_drawn};
 use kunci_replica::injected::{Bug, inject_bug};

@@ -1,6 +1,4 @@
-//! The bytes of one file.
-//!
-//! Owns: which bytes are on the disk, and which others survive a crash. Never: the file's name.
+//! The bytes of one simulated file: which are on the disk, and which others survive a crash.
 
 use super::Loss;
 use crate::randomness::Seeded;

@@ -1,7 +1,6 @@
-//! Damage to the synced data of a disk.
+//! Damages the synced data of a disk with flipped bits and misdirected writes.
 //!
-//! Owns: where a bit flips, where a misdirected write lands, and whether the damage is still there. Never: damages a log with a
-//! torn end, where damage can't be told from a crash.
+//! A log with a torn end is never damaged, because damage there can't be distinguished from a crash.
 
 use super::content::{self, Content};
 use super::{DataPart, SimDiskState};

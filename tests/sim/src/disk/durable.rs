@@ -1,7 +1,6 @@
-//! The durable part of a node's log, which a crash of the machine can't remove any more.
+//! Records the log entries of a node that are or were durable.
 //!
-//! Owns: the record of all entries that are or were durable. Never: trusts the node; it reads the synced bytes itself.
-//! It reads only new bytes, because it runs at every sync.
+//! It reads the synced bytes itself instead of trusting the node. It reads only new bytes, because it runs at every sync.
 
 use super::DataPart;
 use super::content::{self, Content};

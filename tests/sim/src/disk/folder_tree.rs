@@ -1,7 +1,4 @@
-//! The folders of a disk: which name is which file.
-//!
-//! Owns: the names as processes see them, the names on the disk, and the changes that aren't synced yet. Never: the
-//! bytes of a file.
+//! The directories of a simulated disk: the names that processes see, the names on the disk, and the unsynced changes.
 
 use super::Loss;
 use super::content::{self, Content};
@@ -11,26 +8,26 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// A file or folder.
+/// A file or directory.
 #[derive(Clone)]
 enum FolderEntry {
     Folder,
     File(Arc<Mutex<Content>>),
 }
 
-/// One change of a folder.
+/// One change of a directory.
 enum NameChange {
     Set(PathBuf, FolderEntry),
     Moved { from: PathBuf, to: PathBuf },
     Gone(PathBuf),
 }
 
-/// The names of a disk. The root, and the folder above a data folder, are always there.
+/// The names of a disk. The root, and the directory above a data directory, are always there.
 #[derive(Default)]
 pub(super) struct FolderTree {
     seen: BTreeMap<PathBuf, FolderEntry>,
     on_disk: BTreeMap<PathBuf, FolderEntry>,
-    /// The changes that aren't on the disk yet, by folder, oldest first.
+    /// The changes that aren't on the disk yet, by directory, oldest first.
     changes: BTreeMap<PathBuf, Vec<NameChange>>,
 }
 
@@ -77,7 +74,7 @@ impl FolderTree {
 
     pub(super) fn rename(&mut self, from: &Path, to: &Path) -> io::Result<()> {
         let (Some(folder), true) = (from.parent(), from.parent() == to.parent()) else {
-            // The product never moves a file to another folder, so this isn't simulated.
+            // The product never moves a file to another directory, so this isn't simulated.
             return Err(io::ErrorKind::CrossesDevices.into());
         };
         let named = self.seen.remove(from).ok_or(io::ErrorKind::NotFound)?;
@@ -132,12 +129,12 @@ impl FolderTree {
         self.files().map(|(_, file)| content::lock(file).bytes().len() as u64).sum()
     }
 
-    /// How many changes of a folder aren't on the disk.
+    /// How many changes of a directory aren't on the disk.
     pub(super) fn changes_of(&self, folder: &Path) -> usize {
         self.changes.get(folder).map_or(0, Vec::len)
     }
 
-    /// The oldest `count` changes of a folder have reached the disk.
+    /// The oldest `count` changes of a directory have reached the disk.
     pub(super) fn sync(&mut self, folder: &Path, count: usize) {
         let Some(changes) = self.changes.get_mut(folder) else { return };
         for change in changes.drain(..count.min(changes.len())) {
@@ -171,7 +168,7 @@ impl FolderTree {
         }
         self.changes.clear();
         self.seen = std::mem::take(&mut self.on_disk);
-        // The content of a lost folder is lost too.
+        // The content of a lost directory is lost too.
         let reachable = |names: &Self, path: &Path| path.parent().is_none_or(|above| names.is_folder(above));
         while let Some(lost) = self.seen.keys().find(|path| !reachable(self, path)).cloned() {
             self.seen.remove(&lost);

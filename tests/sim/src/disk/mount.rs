@@ -1,7 +1,6 @@
-//! The view that one process of a node has of its disk.
+//! The product's file operations on a simulated disk, for one process of a node.
 //!
-//! Owns: the product's file operations on a simulated disk. Never: works for a process that lost the disk, because it
-//! is dead, and its destructors must have no effect.
+//! They have no effect once the process is dead, so its destructors can't change the disk.
 
 use super::content::{self, Content};
 use super::{DataPart, Disk, SimDiskState};
@@ -188,7 +187,7 @@ impl Files for Mount {
     }
 
     fn sync_way_to(&self, folder: &Path) -> Synced {
-        // The folder above a data folder is the root, which is always there.
+        // The directory above a data directory is the root, which is always there.
         self.sync_folder(folder.parent().unwrap_or(Path::new("")))
     }
 

@@ -1,4 +1,4 @@
-//! Clocks go wrong.
+//! Faults of clocks.
 
 use super::last;
 use crate::clock::step_wall_clock;

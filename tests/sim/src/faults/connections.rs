@@ -26,8 +26,8 @@ pub(super) async fn late(sim: Simulation, mut random: Seeded) -> bool {
     slow.is_some()
 }
 
-/// A living node refuses new connections, as behind a firewall that rejects, and mostly its open ones are reset. Its own connections
-/// go on. To those that it refuses, its process looks dead. Every guarantee holds, however wrong they are about that.
+/// A living node refuses new connections, as behind a firewall that rejects, and mostly its open ones are reset. Its own
+/// connections go on. To those that it refuses, its process looks dead. Every guarantee holds, however wrong they are about that.
 pub(super) async fn refuse(sim: Simulation, mut random: Seeded) -> bool {
     let leader = sim.leader().filter(|_| random.below(2) == 0).map(|(name, ..)| name);
     let Some(name) = leader.or_else(|| random.pick(&sim.names()).cloned()) else { return false };

@@ -1,7 +1,6 @@
 //! Observes the nodes while they apply their log.
 //!
-//! Owns: the record of these observations, and the checks that are possible only then. Never: changes anything. The
-//! nodes report through `injected.rs`, so a simulator that was built without planted bugs sees nothing here.
+//! The nodes report through `injected.rs`, so a simulator that was built without `--cfg kunci_inject` sees nothing here.
 
 use super::priority::Lineages;
 #[cfg(kunci_inject)]
@@ -38,9 +37,9 @@ pub(crate) struct ApplyRecord {
     pub(super) leaders: BTreeMap<RaftTerm, NodeId>,
     /// When each lease expires after its last renewal, in cluster time, by token.
     ends_ms: BTreeMap<u64, u64>,
-    /// When the entry of each index was first applied, in µs of the world.
+    /// When the entry of each index was first applied, in µs of simulated time.
     applied_us: BTreeMap<LogIndex, u64>,
-    /// The times at which entries were first applied: the world's time in µs, and the cluster time in ms.
+    /// The times at which entries were first applied: the simulation's time in µs, and the cluster time in ms.
     times: Vec<(u64, u64)>,
     /// The revision before each of those entries.
     revisions: Vec<u64>,
@@ -58,20 +57,20 @@ impl ApplyRecord {
         self.ends_ms.get(&token).copied()
     }
 
-    /// When the entry of an index was first applied, in µs of the world.
+    /// When the entry of an index was first applied, in µs of simulated time.
     pub(super) fn applied_us(&self, index: LogIndex) -> Option<u64> {
         self.applied_us.get(&index).copied()
     }
 
-    /// The latest possible cluster time at a moment of the world.
+    /// The latest possible cluster time at a moment of simulated time.
     pub(super) fn cluster_ms_at_most(&self, at_us: u64) -> Option<u64> {
         let after = self.times.partition_point(|(seen_us, _)| *seen_us < at_us);
         // Each was seen before its entry took effect, and the next one shows that entry's own time.
         self.times.get(after + 1).map(|(_, ms)| *ms)
     }
 
-    /// The revision of all entries that were applied before a moment of the world. The outer `None` says that nothing
-    /// was observed; the inner one that no entry followed.
+    /// The revision of all entries that were applied before a moment of simulated time. The outer `None` says that nothing was
+    /// observed; the inner one that no entry followed.
     pub(super) fn revision_before(&self, at_us: u64) -> Option<Option<u64>> {
         let next = self.times.partition_point(|(seen_us, _)| *seen_us < at_us);
         (!self.times.is_empty()).then(|| self.revisions.get(next).copied())
@@ -98,7 +97,7 @@ pub(crate) fn entered(sim: &Simulation, name: &str, node_id: NodeId) {
     }
 }
 
-/// Observes every node of a world, until it is dropped.
+/// Observes every node of a run, until it is dropped.
 #[cfg(kunci_inject)]
 pub(crate) struct WatcherGuard;
 

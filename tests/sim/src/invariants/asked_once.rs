@@ -1,7 +1,7 @@
 //! Waiters that were attached for their whole time in the queue.
 //!
-//! Owns: finding them. If a request had only one call, and the log answered it, the waiter was attached all the time.
-//! A call is matched with its events by their owner, so only owners that made a single request count.
+//! If a request had only one call, and the log answered it, the waiter was attached all the time. A call is matched with its
+//! events by their owner, so only owners that made a single request count.
 
 use super::Evidence;
 use kunci_core::RequestKey;

@@ -1,7 +1,7 @@
 //! The committed history, as the nodes reported it while they applied it.
 //!
-//! Owns: that record in the order of revisions. Never: fills a gap. There is one when a node was killed right after it
-//! applied an entry, while the others installed a snapshot.
+//! The record may have gaps, which are never filled. There is one when a node was killed right after it applied an entry, while
+//! the others installed a snapshot.
 
 use crate::simulation::Simulation;
 use kunci_core::RequestKey;

@@ -1,4 +1,4 @@
-//! S7 for keys: a key lasts as long as its client was told, unless that client ends it, and not much longer.
+//! S7 for keys: a key lasts as long as the response to its client said, unless that client ends it, and not much longer.
 //!
 //! A key of a session lasts as long as the session. Clients know a latest end only without faults, because the cluster's
 //! clock stands still without a leader. During faults it is checked by the cluster's clock, for keys with a life of their
@@ -30,7 +30,7 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
 fn ended_early(case: &Evidence<'_>, hold: &KeyHold) -> Option<String> {
     let until_us = case.gathered.keys.sure_until_us(hold);
     let mut within = case.gathered.keys.sightings.iter().filter(|seen| {
-        hold.told_us <= seen.during_us.start && seen.during_us.end < until_us && seen.denies(&hold.key)
+        hold.answered_us <= seen.during_us.start && seen.during_us.end < until_us && seen.denies(&hold.key)
     });
     let how = match within.next() {
         Some(seen) => format!("{} finds it gone at {:.3} s", seen.who, seconds(seen.during_us.end)),
@@ -38,7 +38,7 @@ fn ended_early(case: &Evidence<'_>, hold: &KeyHold) -> Option<String> {
             let revision = case.revision_before(until_us)?;
             let there = case.keys.at(&NameSet::One(hold.key.name.clone()), revision);
             let is_gone = !there.iter().any(|key| key.fits(&hold.key));
-            (is_gone && hold.told_us < until_us).then(|| format!("it is gone at revision {revision}"))?
+            (is_gone && hold.answered_us < until_us).then(|| format!("it is gone at revision {revision}"))?
         }
     };
     Some(format!("{} is sure of {:?} until {:.3} s, and {how}", hold.who, hold.key, seconds(until_us)))

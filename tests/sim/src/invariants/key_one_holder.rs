@@ -1,7 +1,7 @@
-//! S1 across doors: while a client of Redis or etcd can be sure of its lock, no client of any protocol is told that it
-//! holds the same, and the other way round.
+//! S1 across protocols: while a Redis or etcd client can be sure of its lock, no client of any protocol is granted the same
+//! lock, and the other way round.
 //!
-//! Only what clients were told counts here. `s1_one_holder` checks keys and leases in the committed history.
+//! Only the responses to clients count here. `s1_one_holder` checks keys and leases in the committed history.
 
 use super::{Evidence, Violation, seconds};
 use kunci_oracle::{Operation, ParsedAnswer, RecordedCall};
@@ -13,7 +13,7 @@ struct Tenure<'a> {
     is_key: bool,
     token: Option<u64>,
     /// It had begun by then.
-    told_us: u64,
+    answered_us: u64,
     /// It didn't end before.
     sure_until_us: u64,
     call: Option<&'a RecordedCall>,
@@ -24,12 +24,14 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     let mut by_lock: BTreeMap<&str, Vec<Tenure<'_>>> = BTreeMap::new();
     for hold in &keys.holds {
         let (who, token, sure_until_us) = (hold.who.clone(), hold.key.token, keys.sure_until_us(hold));
-        let tenure = Tenure { who, is_key: true, token, told_us: hold.told_us, sure_until_us, call: None };
+        let tenure =
+            Tenure { who, is_key: true, token, answered_us: hold.answered_us, sure_until_us, call: None };
         by_lock.entry(&hold.lock).or_default().push(tenure);
     }
     for (at_us, belief) in &keys.beliefs {
         let (who, token) = (belief.who.clone(), Some(belief.token));
-        let tenure = Tenure { who, is_key: false, token, told_us: *at_us, sure_until_us: *at_us, call: None };
+        let tenure =
+            Tenure { who, is_key: false, token, answered_us: *at_us, sure_until_us: *at_us, call: None };
         if let Some(all) = by_lock.get_mut(belief.resource.as_str()) {
             all.push(tenure);
         }
@@ -53,8 +55,8 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
 
 /// The lease that an HTTP call was granted, without its renewals.
 fn of_lease<'a>(case: &Evidence<'_>, call: &'a RecordedCall) -> Option<Tenure<'a>> {
-    let told = ParsedAnswer::read(&call.op, call.answer()?).ok()?;
-    let ParsedAnswer::Granted { lease: id, token, remaining_ms, .. } = told else { return None };
+    let parsed = ParsedAnswer::read(&call.op, call.answer()?).ok()?;
+    let ParsedAnswer::Granted { lease: id, token, remaining_ms, .. } = parsed else { return None };
     let ends = case.calls().iter().filter(|end| {
         matches!(&end.op, Operation::Release { lease, .. } | Operation::Transfer { lease, .. } if *lease == id)
     });
@@ -64,7 +66,7 @@ fn of_lease<'a>(case: &Evidence<'_>, call: &'a RecordedCall) -> Option<Tenure<'a
         who: format!("client {}", call.client),
         is_key: false,
         token: Some(token),
-        told_us: call.ended_us,
+        answered_us: call.ended_us,
         sure_until_us: ends.map(|end| end.began_us).fold(due_us, u64::min),
         call: Some(call),
     })
@@ -74,14 +76,14 @@ fn overlap(lock: &str, first: &Tenure<'_>, next: &Tenure<'_>) -> Option<Violatio
     // Without tokens, the next one must have been there at a moment of the first one's time.
     let follows = match first.token.zip(next.token) {
         Some((first, next)) => first <= next,
-        None => first.told_us <= next.told_us && next.told_us <= next.sure_until_us,
+        None => first.answered_us <= next.answered_us && next.answered_us <= next.sure_until_us,
     };
-    (follows && next.told_us < first.sure_until_us).then(|| {
+    (follows && next.answered_us < first.sure_until_us).then(|| {
         let text = format!(
             "{} holds {lock} with token {:?} at {:.3} s, and {} with token {:?} until {:.3} s",
             next.who,
             next.token,
-            seconds(next.told_us),
+            seconds(next.answered_us),
             first.who,
             first.token,
             seconds(first.sure_until_us)

@@ -1,5 +1,5 @@
-//! A session and its keys end together: once a client was told that its session is over, no key of it is left, and a
-//! session whose key time has ended is never extended. No session is over before its time.
+//! A session and its keys end together: once a client was notified that its session is over, no key of it is left, and a session
+//! whose key time has ended is never extended. No session is over before its time.
 //!
 //! This holds during faults too. `key_life` checks that the keys of a session last as long as it does.
 
@@ -20,13 +20,13 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
 }
 
 fn over_early(life: &PromisedLife) -> Option<String> {
-    let (over_us, until_us) = (life.told_over_us?, life.sure_until_us.min(life.ending_us));
+    let (over_us, until_us) = (life.notified_over_us?, life.sure_until_us.min(life.ending_us));
     (over_us < until_us)
         .then(|| format!("is over at {:.3} s, and lasts until {:.3} s", seconds(over_us), seconds(until_us)))
 }
 
 fn key_is_left(case: &Evidence<'_>, id: u64, life: &PromisedLife) -> Option<String> {
-    let over_us = life.told_over_us?;
+    let over_us = life.notified_over_us?;
     let later = case.gathered.keys.sightings.iter().filter(|seen| seen.during_us.start >= over_us);
     let committed =
         case.revision_before(over_us + 1).map(|at| case.keys.at(&NameSet::Prefix(String::new()), at));

@@ -1,7 +1,7 @@
 //! The state of each name after each revision, as clients of keys must see it.
 //!
-//! Owns: those states, which follow from the committed events. Never: a rule, or the lock table's reads of keys, whose
-//! mistakes it would repeat.
+//! The states are computed from the committed events. The lock table's own reads aren't used, since its mistakes would be
+//! repeated.
 
 use super::committed::CommittedHistory;
 use crate::workload::{NameSet, SeenKey};

@@ -1,15 +1,16 @@
 //! L1: a dead holder's resource reaches the next waiter in time while there are no faults. During faults, the time
 //! without a leader comes on top; `lost_wake_up` checks that case.
 //!
-//! This is checked twice: by the cluster's clock, exactly as the contract says, and by the world's clock, as clients
-//! see it, in case the cluster's clock stands still.
+//! This is checked twice: by the cluster's clock, exactly as L1 states it, and by the simulation's clock, as clients see it, in
+//! case the cluster's clock stands still.
 
 use super::{Evidence, Violation};
 use kunci_oracle::{HandOver, ParsedAnswer, RecordedCall, hand_overs};
 
-/// The contract's bound, in ms of a leader's time.
+/// The bound of L1, in ms of a leader's time.
 const WITHIN_MS: u64 = 250;
-/// On a network that loses data, nothing is committed while a message is sent again, twice at most in practice (seed 506273292368).
+/// On a network that loses data, nothing is committed while a message is sent again, twice at most in practice (seed
+/// 506273292368).
 const SENT_AGAIN_MS: u64 = 600;
 /// The additional time that a client may see: the commit, and data that has to be sent again.
 const SEEN_LATER_MS: u64 = 650;
@@ -30,7 +31,7 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
         }
         let late = late_by_cluster_ms(case, &hand_over).filter(|late| *late > within_ms);
         if let Some(late) = late {
-            found.push(told(
+            found.push(late_hand_over(
                 &hand_over,
                 next,
                 &format!("{late} ms of cluster time later, within {within_ms} ms"),
@@ -38,7 +39,7 @@ pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
         }
         if hand_over.delay_ms > WITHIN_MS + SEEN_LATER_MS {
             let (seen, within) = (hand_over.delay_ms, WITHIN_MS + SEEN_LATER_MS);
-            found.push(told(&hand_over, next, &format!("{seen} ms later, within {within} ms")));
+            found.push(late_hand_over(&hand_over, next, &format!("{seen} ms later, within {within} ms")));
         }
     }
     found
@@ -54,7 +55,7 @@ fn late_by_cluster_ms(case: &Evidence<'_>, hand_over: &HandOver) -> Option<u64> 
     Some(granted.at_ms.saturating_sub(end_ms.max(queued_ms)))
 }
 
-fn told(hand_over: &HandOver, next: &RecordedCall, when: &str) -> Violation {
+fn late_hand_over(hand_over: &HandOver, next: &RecordedCall, when: &str) -> Violation {
     let text = format!(
         "the lease of token {} was over, and its resource came to the next {when} expected",
         hand_over.token
@@ -63,6 +64,6 @@ fn told(hand_over: &HandOver, next: &RecordedCall, when: &str) -> Violation {
 }
 
 fn grants(call: &RecordedCall, wanted: u64) -> bool {
-    let told = call.answer().and_then(|answer| ParsedAnswer::read(&call.op, answer).ok());
-    matches!(told, Some(ParsedAnswer::Granted { token, repeated: false, .. }) if token == wanted)
+    let parsed = call.answer().and_then(|answer| ParsedAnswer::read(&call.op, answer).ok());
+    matches!(parsed, Some(ParsedAnswer::Granted { token, repeated: false, .. }) if token == wanted)
 }

@@ -2,17 +2,17 @@
 //! own timing; with slower heartbeats and elections it may take longer. An election without a winner is rare but
 //! possible, so this allows for one more election.
 //!
-//! It is checked at the end of a world without other faults: the leader is killed, and all other nodes are asked.
+//! It is checked at the end of a run without other faults: the leader is killed, and all other nodes are asked.
 
 use crate::simulation::Simulation;
 use std::time::Duration;
 
-/// The heartbeat that the contract speaks of.
+/// The heartbeat interval that L4 assumes.
 const HEARTBEAT: Duration = Duration::from_millis(50);
-/// The contract's limit with that heartbeat, and one more election.
+/// The limit of L4 with that heartbeat, plus one more election.
 const WITHIN: Duration = Duration::from_millis(1_000 + 600);
 
-/// How long a new leader may take in this world.
+/// How long a new leader may take in this run.
 pub(crate) fn within(sim: &Simulation) -> Duration {
     let longer = sim.plan().heartbeat.as_secs_f64() / HEARTBEAT.as_secs_f64();
     WITHIN.mul_f64(longer.max(1.0))

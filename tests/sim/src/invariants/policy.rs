@@ -1,8 +1,8 @@
 //! Limits are replicated: a change names the policy that it replaces, clients read the policy in force, and every
 //! request is decided by it.
 //!
-//! Owns: finding the policy in force at each revision from the answers. A change is an event with its own revision, so
-//! an answer's revision shows which policy decided it. A policy whose values no client ever read isn't checked.
+//! A change is an event with its own revision, so an answer's revision shows which policy decided it. A policy whose values no
+//! client ever read isn't checked.
 
 use super::committed::CommittedHistory;
 use super::replayed::wrong_grants;
@@ -172,7 +172,7 @@ fn wrongly_decided(case: &Evidence<'_>, policies: &Policies<'_>) -> Vec<Violatio
         let Operation::Acquire { owner, request, .. } = &call.op else { return None };
         let is_only = requests.get(&(owner.as_str(), request.as_str())) == Some(&1);
         let answer = call.answer().filter(|_| is_only)?;
-        let told = ParsedAnswer::read(&call.op, answer).ok().filter(ParsedAnswer::is_decided)?;
+        let parsed = ParsedAnswer::read(&call.op, answer).ok().filter(ParsedAnswer::is_decided)?;
         let (_, until) = answered(call)?;
         let before = by_end.partition_point(|(ended_us, _)| *ended_us < call.began_us);
         let from =
@@ -181,8 +181,8 @@ fn wrongly_decided(case: &Evidence<'_>, policies: &Policies<'_>) -> Vec<Violatio
             return None;
         }
         let limits = policies.between(from, until)?;
-        let refused = matches!(&told, ParsedAnswer::Refused(refused) if refused.code == "out_of_policy");
-        let is_timed_out = matches!(&told, ParsedAnswer::Refused(refused) if refused.code == "timed_out");
+        let refused = matches!(&parsed, ParsedAnswer::Refused(refused) if refused.code == "out_of_policy");
+        let is_timed_out = matches!(&parsed, ParsedAnswer::Refused(refused) if refused.code == "timed_out");
         if refused && limits.iter().all(|limits| limits.allow(&call.op)) {
             return Some(Violation::new("refused as out of policy, and every policy allowed it", &[call]));
         }
@@ -198,8 +198,8 @@ fn wrongly_decided(case: &Evidence<'_>, policies: &Policies<'_>) -> Vec<Violatio
 /// The end of a call, and the revision of its answer.
 fn answered(call: &RecordedCall) -> Option<(u64, u64)> {
     let answer = call.answer()?;
-    let told = ParsedAnswer::read(&call.op, answer).ok()?;
-    told.is_decided().then_some((call.ended_us, answer.body["revision"].as_u64()?))
+    let parsed = ParsedAnswer::read(&call.op, answer).ok()?;
+    parsed.is_decided().then_some((call.ended_us, answer.body["revision"].as_u64()?))
 }
 
 /// A resource gets more holders than the policy allows. A transfer adds none.

@@ -1,4 +1,4 @@
-//! The promises of a priority cluster that hold in any world. `trials.rs` has those that need faults of their own.
+//! The promises of a priority cluster that hold in any run. `trials.rs` has those that need faults of their own.
 //!
 //! P1: no token is granted twice. P2: a leader's tokens are larger than any that its predecessor could have granted. P4: S1,
 //! S3, S5 and S6 hold within each block of tokens, between merges. P7: there is one leader 3 s after the last fault.
@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The contract's bound for P6 and P7.
+/// The time bound of P6 and P7.
 pub(crate) const WITHIN: Duration = Duration::from_secs(3);
-/// The contract's size of a block, as a power of two.
+/// The size of a block of tokens, as a power of two.
 const BLOCK_BITS: u32 = 30;
 /// The rules of the oracle that P4 names.
 const RULES_OF_ONE_LIFE: [&str; 4] = ["S1", "S3", "S5", "S6"];

@@ -34,13 +34,13 @@ pub(crate) fn check(sim: &Simulation, lost: &LostLock<'_>) {
     }
     let LostLock { who, resource, token, loss, was_well, was_frozen, served_for } = lost;
     let why = if matches!(loss, Loss::Ended(Ending::Expired | Ending::Abandoned | Ending::Unknown)) {
-        // A lease that its holder was told of is never abandoned.
+        // A lease whose grant reached its holder is never abandoned.
         if *was_frozen && *loss != Loss::Ended(Ending::Abandoned) {
             return;
         }
         "before its own deadline".to_owned()
     } else if *loss == Loss::HoldLimit {
-        // A policy of this world limited the hold.
+        // A policy of this run limited the hold.
         return;
     } else if *was_well {
         "though nothing was at fault".to_owned()

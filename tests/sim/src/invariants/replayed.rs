@@ -1,7 +1,7 @@
 //! The leases, delays, queues and closures that follow from the committed events.
 //!
-//! Owns: that state before each event. At a gap it forgets everything, so what it has is always true, and is all there is
-//! only before the first gap. Never: a rule, or code of the lock table, whose mistakes it would repeat.
+//! At a gap in the events everything is forgotten. So the state is always true, but complete only before the first gap. No code
+//! of the lock table is used, since its mistakes would be repeated.
 
 use super::committed::{CommittedEvent, CommittedHistory};
 use super::{Evidence, Violation};

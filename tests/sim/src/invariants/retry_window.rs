@@ -18,13 +18,13 @@ pub(super) struct NewBeginning {
 pub(super) fn check(case: &Evidence<'_>) -> Vec<Violation> {
     let window_ms = case.gathered.retry_window_ms;
     let early = new_beginnings(case.committed).into_iter().filter(|again| again.after_ms < window_ms);
-    let told = early.map(|NewBeginning { revision, after_ms }| {
+    let violations = early.map(|NewBeginning { revision, after_ms }| {
         let text = format!(
             "a request begins again at revision {revision}, {after_ms} ms after its end, within the window of {window_ms} ms"
         );
         Violation::new(text, &[])
     });
-    told.collect()
+    violations.collect()
 }
 
 /// All of them.
@@ -51,8 +51,8 @@ pub(super) fn new_beginnings(committed: &CommittedHistory) -> Vec<NewBeginning> 
     found
 }
 
-/// The calls as the oracle may judge them. An answer counts as unknown if it came a whole window after an earlier call of its
-/// request began, or if it doesn't know a lease that was asked for so long before.
+/// The calls in the form that the oracle can check. An answer counts as unknown if it came a whole window after an earlier call
+/// of its request began, or if it doesn't know a lease that was asked for so long before.
 pub(super) fn within_window(calls: &[RecordedCall], window_ms: u64) -> Vec<RecordedCall> {
     // A thousandth is more than the rate error of the cluster's clock.
     let window_us = window_ms * 999;
@@ -68,10 +68,10 @@ pub(super) fn within_window(calls: &[RecordedCall], window_ms: u64) -> Vec<Recor
         calls.iter().filter_map(|call| Some((call.answer()?.body["leaseId"].as_str()?, first_us(call)?)));
     let leases_us: BTreeMap<&str, u64> = granted.collect();
     let is_beyond = |call: &RecordedCall| {
-        let Some(Ok(told)) = call.answer().map(|answer| ParsedAnswer::read(&call.op, answer)) else {
+        let Some(Ok(parsed)) = call.answer().map(|answer| ParsedAnswer::read(&call.op, answer)) else {
             return false;
         };
-        let is_forgotten = matches!(told, ParsedAnswer::Refused(refused) if refused.reason.as_deref() == Some("unknown_lease"));
+        let is_forgotten = matches!(parsed, ParsedAnswer::Refused(refused) if refused.reason.as_deref() == Some("unknown_lease"));
         let of_lease =
             call.op.lease().filter(|_| is_forgotten).and_then(|lease| leases_us.get(lease).copied());
         let of_request = first_us(call).filter(|first_us| *first_us < call.began_us);

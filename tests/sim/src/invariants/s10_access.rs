@@ -1,4 +1,4 @@
-//! S10: the rules in force decide every call, and nothing is told to a caller without the right. The oracle has the rule.
+//! S10: the rules in force decide every call, and nothing is delivered to a caller without the right. The oracle has the rule.
 //!
 //! Here it gets the cluster time of each event, by which a wait or a stream must end within a second.
 

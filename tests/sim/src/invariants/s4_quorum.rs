@@ -1,7 +1,7 @@
 //! S4: nothing is acknowledged before a quorum has it on disk, and acknowledged data is never lost.
 //!
-//! When the first node applies an entry, which is before any answer, the entry is synced on the disks of a majority of
-//! the voters. And every grant and release that a client was told of is in the committed history.
+//! When the first node applies an entry, which is before any answer, the entry is synced on the disks of a majority of the
+//! voters. And every grant and release that was acknowledged to a client is in the committed history.
 
 use super::{Evidence, Violation};
 #[cfg(kunci_inject)]
@@ -75,9 +75,9 @@ fn too_early(case: &Evidence<'_>, call: &RecordedCall) -> Option<Violation> {
 /// The event in the committed history that differs from a client's answer.
 fn missing(case: &Evidence<'_>, call: &RecordedCall) -> Option<Violation> {
     let answer = call.answer()?;
-    let told = ParsedAnswer::read(&call.op, answer).ok()?;
+    let parsed = ParsedAnswer::read(&call.op, answer).ok()?;
     let revision = answer.body["revision"].as_u64().unwrap_or(0);
-    if told.is_decided() && revision > case.committed.last {
+    if parsed.is_decided() && revision > case.committed.last {
         let last = case.committed.last;
         return Some(Violation::new(
             format!("revision {revision} was answered, and the last one is {last}"),
@@ -85,7 +85,7 @@ fn missing(case: &Evidence<'_>, call: &RecordedCall) -> Option<Violation> {
         ));
     }
     let resource = call.op.resource()?;
-    match told {
+    match parsed {
         ParsedAnswer::Granted { token, .. } => {
             let lacking = call
                 .op

@@ -1,6 +1,4 @@
 //! One connection: the data in flight in both directions, and the state of each end.
-//!
-//! Owns: the bytes. Never: knows whether a route is open.
 
 use super::route::Host;
 use bytes::{Buf as _, BytesMut};

@@ -1,6 +1,4 @@
-//! The arrival of data, and its effects.
-//!
-//! Owns: the moment of arrival. Never: draws a fault.
+//! Delivers the data in flight when it is due.
 
 use super::connection::{ConnectionPhase, Segment, SegmentInFlight, Side};
 use super::state::{Key, NetworkEvent, NetworkState};

@@ -1,6 +1,4 @@
 //! The effects of faults on the network.
-//!
-//! Owns: cuts and their end, broken and slow connections, and ends that receive nothing. Never: decides when.
 
 use super::connection::{ConnectionPhase, Segment, SegmentInFlight, Side, SimConnection};
 use super::route::{Host, Route, RouteQuality, sent_again_after};

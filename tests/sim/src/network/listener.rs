@@ -1,6 +1,4 @@
-//! Connects the product's code to this network, as the network of a simulated process.
-//!
-//! Owns: which process of a host is calling. Never: serves a dead process.
+//! Connects the product's code to the simulated network. A dead process gets no service.
 
 use super::NetworkShared;
 use super::connection::{ConnectionPhase, Side};

@@ -1,6 +1,4 @@
-//! The requests of clients on ended connections, for a network that duplicates them.
-//!
-//! Owns: keeping a limited number of native requests. Never: their meaning.
+//! Keeps a limited number of native requests from ended connections, so that a fault can send them again.
 
 use crate::randomness::Seeded;
 use bytes::{Bytes, BytesMut};

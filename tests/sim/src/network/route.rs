@@ -1,6 +1,4 @@
 //! The routes between hosts, each for one direction.
-//!
-//! Owns: the delay, the loss and the cuts of a route. Never: looks at its data.
 
 use crate::randomness::Seeded;
 use std::collections::BTreeMap;

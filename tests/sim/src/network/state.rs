@@ -1,7 +1,4 @@
-//! The state of a network.
-//!
-//! Owns: hosts, connections, and the planned events. Never: delivers data (see `delivery`), or causes faults (see
-//! `faults`).
+//! The state of the simulated network: its hosts, its connections and its planned events.
 
 use super::HostEnd;
 use super::connection::{ConnectionEnd, ConnectionPhase, Segment, Side, SimConnection, WINDOW_BYTES};

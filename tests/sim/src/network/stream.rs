@@ -1,6 +1,4 @@
 //! One end of a connection, as the product's code sees it.
-//!
-//! Owns: the waiting tasks. Never: holds a byte.
 
 use super::NetworkShared;
 use super::connection::Side;
@@ -96,7 +94,7 @@ impl AsyncWrite for SimStream {
 }
 
 impl From<SimStream> for Stream {
-    /// The hosts of a world have no addresses of their own, so a few connections share each one.
+    /// The hosts of a run have no addresses of their own, so a few connections share each one.
     fn from(stream: SimStream) -> Self {
         let last = u8::try_from(stream.key % 250).unwrap_or_default();
         Self::simulated(stream, Some(SocketAddr::from(([10, 0, 0, last], 1))))

@@ -1,7 +1,7 @@
-//! The bounds and timeouts of a world's nodes, and the first policy of its cluster.
+//! Draws the limits and timeouts of a run's nodes, and the first policy of its cluster.
 //!
-//! Owns: their draw. Each is the product's own value in some worlds, and in the others so small that half a minute with a few
-//! clients reaches it. Never: a value with which the contract promises less.
+//! Each is the product's own value in some runs. In the others it is so small that a few clients reach it in half a minute. No
+//! value weakens a guarantee.
 
 use crate::randomness::Seeded;
 use kunci_replica::{BatchLimits, Member, ReplicaConfig};
@@ -13,7 +13,7 @@ use std::time::Duration;
 /// The shortest retry window that a policy may have.
 const RETRY_WINDOW_MS_MIN: u64 = 10_000;
 
-/// The constants of a world.
+/// The constants of a run.
 #[derive(Clone, Debug)]
 pub struct Constants {
     /// The most commands that wait to be proposed.
@@ -26,9 +26,9 @@ pub struct Constants {
     pub log_file_bytes_max: usize,
     /// The cluster time between two states whose digests the members compare.
     pub digest_every: Duration,
-    /// The limits of the HTTP door.
+    /// The limits of the HTTP protocol.
     pub http: HttpLimits,
-    /// The limits of the native door.
+    /// The limits of the native protocol.
     pub native: NativeLimits,
     /// The policy's retry window, which a client sets when the load begins.
     pub retry_window_ms: u64,
@@ -95,7 +95,7 @@ impl Constants {
         }
     }
 
-    /// The same with the product's queues, for a world with thousands of leases: the renewals of one program fill a small one.
+    /// The same with the product's queues, for a run with thousands of leases: the renewals of one program fill a small one.
     pub(super) fn with_usual_queues(self) -> Self {
         let usual = Self::default();
         Self {
@@ -112,7 +112,7 @@ impl Constants {
     }
 }
 
-/// One of the small values in two worlds of five.
+/// One of the small values in two runs of five.
 fn small_or<T: Copy>(random: &mut Seeded, small: &[T], usual: T) -> T {
     random.pick(small).copied().filter(|_| random.below(5) < 2).unwrap_or(usual)
 }

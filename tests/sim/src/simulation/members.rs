@@ -1,7 +1,4 @@
-//! The membership of the cluster.
-//!
-//! Owns: forming it, and asking its leader for changes, as an operator does. Never: a change that the product doesn't make
-//! itself.
+//! Forms the simulated cluster, and asks its leader for membership changes as an operator does.
 
 use super::{Death, Simulation};
 use crate::node::{NodeProcess, member};
@@ -53,7 +50,7 @@ impl Simulation {
 
     /// Waits until a node of a priority cluster has a state on its disk. It joins by itself.
     pub async fn has_state(&self, name: &str) {
-        // In the node's process: a leader reads its clock for this, and the world's would stop its cluster time.
+        // In the node's process: a leader reads its clock for this, and the simulation's clock would stop its cluster time.
         let snapshot_bytes = || {
             let node = self.with_machine(name, |machine| machine.process.clone()).flatten()?;
             let replica = node.replica()?;
@@ -69,8 +66,9 @@ impl Simulation {
         self.with_machine(name, |machine| machine.process.clone()).flatten()?.replica()
     }
 
-    /// Whether a node's data may be lost now. A quorum of one or two can't do without a member. A node of a priority cluster that has lost its data learns the blocks of tokens from
-    /// one other node, and P1 doesn't hold if that one has missed an earlier loss.
+    /// Whether a node's data may be lost now. A quorum of one or two can't do without a member. A node of a priority cluster that
+    /// has lost its data learns the blocks of tokens from one other node, and P1 doesn't hold if that one has missed an earlier
+    /// loss.
     pub fn may_lose_data(&self) -> bool {
         match self.plan().priority {
             Some(_) => self.machines().values().all(|machine| machine.disk.wipes() == 0),
@@ -137,8 +135,8 @@ impl Simulation {
     /// The members, as the leader sees them; `None` without a leader.
     pub fn members(&self) -> Option<Vec<MemberStatus>> {
         let (_, node, replica) = self.leader()?;
-        // Read by the node's own clock. After a suspend, everything that it knows about the others would be outdated by
-        // the world's clock.
+        // Read by the node's own clock. After a suspend, everything that it knows about the others would be outdated by the
+        // simulation's clock.
         Some(node.process.enter(|| replica.status()).members)
     }
 

@@ -1,7 +1,4 @@
-//! Observes the nodes from outside of their processes.
-//!
-//! Owns: the check that two nodes never differ at the same place of the log, and the committed history. Never: changes
-//! a node.
+//! Observes the nodes from outside: records the committed history, and checks that no two nodes differ at the same log index.
 
 use super::Simulation;
 use crate::report::{RarePath, SimulationCounts};

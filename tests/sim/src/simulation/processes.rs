@@ -1,7 +1,4 @@
-//! The processes of the nodes.
-//!
-//! Owns: starting and killing processes of nodes, and restarting those that ended by themselves. Never: decides which;
-//! faults do.
+//! Starts and kills the processes of the nodes, and restarts those that end by themselves.
 
 use super::{Simulation, lock};
 use crate::disk::{Disk, Loss};
@@ -43,7 +40,7 @@ impl Simulation {
         self.machines().get_mut(name).map(work)
     }
 
-    /// Every machine that belongs to the world, by name.
+    /// Every machine of the run, by name.
     pub fn names(&self) -> Vec<String> {
         self.machines().keys().cloned().collect()
     }
@@ -90,7 +87,7 @@ impl Simulation {
         name
     }
 
-    /// Takes a machine that is off out of the world.
+    /// Removes a machine that is off from the run.
     pub fn remove_machine(&self, name: &str) {
         let removed = self.machines().remove(name);
         if let Some(machine) = removed {

@@ -1,8 +1,4 @@
-//! The callers of a world that requires access.
-//!
-//! Owns: their names, access tokens and first rights, and the record of their calls. Never: a verdict; those are in
-//! `invariants`. Next: `access/administrator.rs` changes the rights, `access/caller.rs` has the work of the callers,
-//! `access/reader.rs` reads events, and `access/limited.rs` reaches its limit of leases.
+//! Sets up the callers of a run that requires access, and records their calls.
 
 mod administrator;
 mod caller;
@@ -27,7 +23,7 @@ const SHARED: &str = "shared/";
 pub(crate) const LIMITED: &str = "limited";
 /// That limit.
 pub(crate) const LEASES_MAX: u64 = 2;
-/// The caller of all other clients in the world. It may do everything.
+/// The caller of all other clients in the run. It may do everything.
 const OTHERS: &str = "others";
 
 /// The access token of a caller.
@@ -37,12 +33,12 @@ fn token_of(caller: &str) -> AccessToken {
     AccessToken::new(&bytes)
 }
 
-/// The access token that may do everything, in a world that requires access.
+/// The access token that may do everything, in a run that requires access.
 pub(crate) fn token_with_all_rights() -> AccessToken {
     token_of(OTHERS)
 }
 
-/// The access token for clients whose rights don't matter; `None` in a world that doesn't require access.
+/// The access token for clients whose rights don't matter; `None` in a run that doesn't require access.
 pub(super) fn token(sim: &Simulation) -> Option<String> {
     sim.plan().requires_access.then(|| token_with_all_rights().reveal().to_owned())
 }
@@ -73,7 +69,7 @@ impl AccessHistory {
     }
 }
 
-/// Requires access and starts the callers, if the world's plan says so.
+/// Requires access and starts the callers, if the run's plan says so.
 pub(super) async fn begin(sim: &Simulation, finish: &Finish, clients: &mut JoinSet<()>) -> AccessHistory {
     let history = AccessHistory::default();
     if !sim.plan().requires_access {

@@ -1,6 +1,4 @@
-//! The holders' beliefs about their locks, read from all of them at the same moment.
-//!
-//! Owns: the list of all `HeldLock`s, and reading their states. Never: keeps one alive.
+//! Reads from all holders, at the same moment, whether they believe that they hold their locks. It keeps no lock alive.
 
 use super::holders::ProgramProcess;
 use kunci_client::{HeldLock, State};
@@ -25,7 +23,8 @@ pub(crate) struct Belief {
     pub(crate) token: u64,
     /// Whether the client says that it holds the lock.
     pub(crate) believes: bool,
-    /// Whether it would say so too if its clocks had gone on while its machine was frozen. Only such a belief is promised to be true.
+    /// Whether it would say so too if its clocks had gone on while its machine was frozen. Only such a belief is promised to be
+    /// true.
     pub(crate) is_promised: bool,
     /// Whether the client has said before that the lock is lost.
     pub(crate) had_lost: bool,

@@ -1,7 +1,6 @@
 //! One kept HTTP connection over the simulated network.
 //!
-//! Owns: a request's bytes and an answer's. Never: a retry. Dropping it closes the stream at once, so that an answer which
-//! is still to come is lost.
+//! Dropping it closes the stream at once, so an answer that is still to come is lost.
 
 use crate::http::{CallFrom, with_token};
 use crate::network::CLIENTS;

@@ -1,7 +1,4 @@
-//! The end of the load.
-//!
-//! Owns: the time without faults, the last test (`finish/trial.rs`), and the moment from which no new work begins.
-//! Never: stops a client.
+//! Ends the load: first a time without faults, then the last test (`finish/trial.rs`), and then no new work begins.
 
 mod trial;
 
@@ -38,7 +35,7 @@ pub(super) struct Finish {
 }
 
 impl Finish {
-    /// Begins to watch the world. Writes in flight run outside of every process.
+    /// Begins to watch the cluster. Writes in flight run outside of every process.
     pub(super) fn watch(sim: &Simulation) -> Self {
         let (arrivals, mut arriving) = mpsc::unbounded_channel::<Arrival>();
         tokio::spawn(async move {
@@ -85,7 +82,7 @@ impl Finish {
         self.well().since.is_some()
     }
 
-    /// The time in which everything was well, in µs of the world.
+    /// The time in which everything was well, in µs of simulated time.
     pub(super) fn well_us(&self, sim: &Simulation) -> Option<Range<u64>> {
         let us = |at: Instant| u64::try_from((at - sim.began()).as_micros()).unwrap_or(u64::MAX);
         let FaultFreePeriod { since, until } = *self.well();

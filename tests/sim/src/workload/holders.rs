@@ -1,7 +1,5 @@
 //! Programs that use the product's own client. They hold locks of all kinds, pass them on to each other, are paused
 //! for longer than their leases last, die, cancel requests, and write to the protected store.
-//!
-//! Owns: the work of such a program. Never: looks at a node. Next: `holders/fate.rs` has its faults.
 
 mod fate;
 
@@ -37,7 +35,7 @@ const RESOURCES: u64 = 2;
 const SURVIVES: Duration = Duration::from_secs(9);
 /// Some of these locks are held for longer than the TTL, in steps of up to half of it.
 const STEPS_OF_LONG: (u64, u64) = (2, 7);
-/// The largest rate error of a program's clock, in millionths, as the contract states it.
+/// The largest rate error of a program's clock, in millionths, as docs/guarantees.md states it.
 const RATE_PPM: u64 = 500;
 
 /// The parts that all programs share.
@@ -75,7 +73,7 @@ struct HoldTerms {
     ttl: Duration,
 }
 
-/// Runs one process after another, with faults until the world is calm.
+/// Runs one process after another, with faults until the time of faults is over.
 pub(super) async fn live(shared: HolderContext, number: u64) {
     let name = format!("h{number}");
     let sim = &shared.sim;

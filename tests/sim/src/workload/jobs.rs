@@ -1,8 +1,7 @@
 //! The work of one HTTP client, one job after another.
 //!
-//! Owns: the mixture: holds with renewals alone and in batches, waits, tries, cancels, lost answers, retries with the
-//! same request id on another node, late proofs, and reads. Never: checks an answer; `invariants` does. Next:
-//! `jobs/mixed.rs` has the calls that only the resources with all kinds of locks get.
+//! The jobs mix holds with single and batched renewals, waits, tries, cancels, lost answers, retries with the same request id on
+//! another node, late proofs, and reads.
 
 mod mixed;
 
@@ -21,7 +20,7 @@ const TRIES: u32 = 40;
 const LOST_ANSWERS: u64 = 10;
 /// How many of a hundred requests share their owner with others of their client.
 const SHARED_OWNERS: u64 = 15;
-/// How often the limits change before a hundred jobs of one client, in worlds where they change.
+/// How often the limits change before a hundred jobs of one client, in runs where they change.
 const POLICY_CHANGES: u64 = 4;
 /// Resources change after this time, so that the history of each stays short.
 const EPOCH: Duration = Duration::from_secs(15);
@@ -43,7 +42,7 @@ pub(super) struct Worker {
     is_mixed: bool,
 }
 
-/// A lease that this client was told of.
+/// A lease that this client was granted.
 struct HeldLease {
     /// Any one of its resources.
     resource: String,
@@ -116,7 +115,7 @@ impl Worker {
     }
 
     async fn settle(&mut self, op: &Operation, tries: u32) -> Option<ParsedAnswer> {
-        self.caller.settle(op, tries).await.map(|(told, _)| told)
+        self.caller.settle(op, tries).await.map(|(parsed, _)| parsed)
     }
 
     /// One job, and the time until the next.

@@ -1,8 +1,4 @@
-//! The clients of the Redis door and of the etcd door.
-//!
-//! Owns: their number, their names for locks, and what they do alike. Never: a verdict; those are in `invariants`.
-//! Next: `keys/redis.rs` and `keys/recipes.rs` have their work, `keys/watcher.rs` watches, and `keys/record.rs` is what
-//! they were told.
+//! Starts the Redis and etcd clients of a run, and has the code that they share.
 
 mod etcd;
 mod grpc;
@@ -44,7 +40,7 @@ const BEAT_US: u64 = 400_000;
 /// How long a client waits for a connection.
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
-/// Starts the clients, if the world's plan says so.
+/// Starts the clients, if the run's plan says so.
 pub(super) fn begin(shared: &HolderContext, clients: &mut JoinSet<()>) {
     if !shared.sim.plan().has_keys {
         return;
@@ -76,7 +72,7 @@ struct KeyClient {
     random: Seeded,
 }
 
-/// A client's way to the nodes and to the record.
+/// A client's access to the nodes and to the record.
 #[derive(Clone)]
 struct KeyLink {
     shared: HolderContext,
@@ -130,9 +126,9 @@ impl KeyLink {
     /// Records that the client holds a lock from now on. Returns the number of that hold.
     fn holds(&self, lock: &str, key: SeenKey, life: LifeOf, asked_us: u64) -> usize {
         self.tell(|| format!("holds {lock} by {key:?}"));
-        let (who, lock, told_us) = (self.name.clone(), lock.to_owned(), self.now_us());
+        let (who, lock, answered_us) = (self.name.clone(), lock.to_owned(), self.now_us());
         let mut record = self.record();
-        record.holds.push(KeyHold { who, lock, key, life, asked_us, told_us, ending_us: u64::MAX });
+        record.holds.push(KeyHold { who, lock, key, life, asked_us, answered_us, ending_us: u64::MAX });
         record.holds.len() - 1
     }
 

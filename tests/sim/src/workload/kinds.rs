@@ -1,7 +1,7 @@
 //! The mixture of kinds of locks, for the clients of both protocols.
 //!
-//! Owns: what a request asks for in a group of resources, whose names are a prefix and a number. Resource 0 has readers
-//! and writers, resource 1 has permits, and requests for several locks overlap both. Never: makes a call.
+//! The resources of a group are named by a prefix and a number. Resource 0 has readers and writers, resource 1 has permits, and
+//! requests for several locks overlap both.
 
 use crate::randomness::Seeded;
 use crate::report::{KindUse, SentOver};

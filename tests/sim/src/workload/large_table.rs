@@ -1,7 +1,7 @@
 //! A program that holds thousands of locks, and dies with them.
 //!
-//! Owns: the size of the table: the nodes write, send and restore large snapshots, renew in large batches, and in the end have more
-//! leases to end at once than one entry ends. Never: contends with another client; the committed history judges its locks.
+//! It makes the nodes write, send and restore large snapshots, renew in large batches, and end more leases at once than one
+//! entry can. It contends with no other client. Its locks are checked in the committed history.
 
 use super::holders::{self, HolderContext};
 use crate::network::HostEnd;

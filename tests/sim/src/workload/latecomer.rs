@@ -1,6 +1,4 @@
-//! An HTTP client that sets the world's first policy, and then repeats its requests around the end of the retry window.
-//!
-//! Owns: when a request is repeated. Never: contends with another client, or checks an answer; `invariants/retry_window.rs` does.
+//! An HTTP client that sets the run's first policy, and then repeats its requests around the end of the retry window.
 
 use super::finish::Finish;
 use super::recording_client::RecordingClient;
@@ -18,7 +16,7 @@ const TRIES: u32 = 3;
 /// The most requests that wait to be repeated.
 const WAITING_MAX: usize = 4;
 
-/// Works until the load finishes, unless the world is too short for its retry window.
+/// Works until the load finishes, unless the run is too short for its retry window.
 pub(super) async fn work(sim: Simulation, number: u64, history: History, finish: Finish) {
     let host = sim.network().attach_host(&format!("c{number}"));
     let mut caller = RecordingClient::new(&sim, number, host, &history);
@@ -41,7 +39,7 @@ pub(super) async fn work(sim: Simulation, number: u64, history: History, finish:
         } else if waiting.len() < WAITING_MAX {
             let acquire = acquire(&mut random);
             let release = ask(&mut caller, &acquire).await;
-            // Cluster time stands still without a leader, so the window lasts longer by the world's clock.
+            // Cluster time stands still without a leader, so the window lasts longer by the simulation's clock.
             let after = Duration::from_millis(random.between(window_ms * 3 / 4, window_ms * 3 / 2));
             waiting.insert(Instant::now() + after, [acquire].into_iter().chain(release).collect());
         }
@@ -49,7 +47,7 @@ pub(super) async fn work(sim: Simulation, number: u64, history: History, finish:
     }
 }
 
-/// Returns whether the policy has the world's constants.
+/// Returns whether the policy has the run's constants.
 async fn set_policy(caller: &mut RecordingClient, constants: &Constants) -> bool {
     let Some((ParsedAnswer::Policy { since, limits }, _)) = caller.settle(&Operation::Policy, TRIES).await
     else {

@@ -1,7 +1,6 @@
 //! An operator who changes the limits while clients work.
 //!
-//! Owns: the choice of limits and values: low enough for the load to reach them, and back to the defaults. Never: an
-//! invalid policy.
+//! The values are valid, and either low enough for the load to reach them or the defaults.
 
 use super::recording_client::{ANSWER_WITHIN, RecordingClient};
 use crate::randomness::Seeded;
@@ -46,7 +45,7 @@ fn drawn(random: &mut Seeded) -> Value {
         4 => json!({ "lockDelayMsMax": limit(random.between(50, 600), 60_000) }),
         5 => json!({ "waitersPerResourceMax": limit(random.between(1, 3), 1_024) }),
         6 => json!({ "holdersPerResourceMax": limit(random.between(1, 2), 1_024) }),
-        // Mostly short, so that it ends before the world does.
+        // Mostly short, so that it ends before the run does.
         7 => json!({ "waiterGraceMs": random.between(1_000, 3_000) }),
         _ => json!({ "waiterGraceMs": limit(random.between(1_000, 3_000), WAITER_GRACE_MS) }),
     }

@@ -1,7 +1,7 @@
 //! An HTTP client that records each of its calls.
 //!
-//! Owns: which node is asked next, and what goes into the history: a call whose client dies in the middle of it, too. Like
-//! a client of the contract's section 5: one connection to each node, taken in turn, a broken one left out for a while.
+//! A call is recorded even if its client dies in the middle of it. The client keeps one connection to each node, uses them in
+//! turn, and leaves a broken one out for a while.
 
 use super::access;
 use super::connection::{HttpConnection, HttpRequest};
@@ -65,7 +65,7 @@ impl Drop for OpenCall {
     }
 }
 
-/// The world's time, which is the clock of every history.
+/// The simulation's time, which is the clock of every history.
 pub(super) fn now_us(sim: &Simulation) -> u64 {
     u64::try_from(sim.began().elapsed().as_micros()).unwrap_or(u64::MAX)
 }
@@ -177,10 +177,10 @@ impl RecordingClient {
     ) -> Option<(ParsedAnswer, RecordedAnswer)> {
         for turn in 0..tries {
             if let RecordedOutcome::Answer(answer) = self.once_within(op, within).await
-                && let Ok(told) = ParsedAnswer::read(op, &answer)
-                && is_final(&told)
+                && let Ok(parsed) = ParsedAnswer::read(op, &answer)
+                && is_final(&parsed)
             {
-                return Some((told, answer));
+                return Some((parsed, answer));
             }
             kunci_process::sleep(Duration::from_millis(u64::from(30 + 40 * turn.min(10)))).await;
         }
@@ -212,11 +212,11 @@ fn waits(op: &Operation) -> Duration {
 }
 
 /// Whether a repeated call would get the same answer.
-fn is_final(told: &ParsedAnswer) -> bool {
-    match told {
+fn is_final(parsed: &ParsedAnswer) -> bool {
+    match parsed {
         ParsedAnswer::Queued { .. } => false,
         ParsedAnswer::Refused(refused) => {
-            told.is_decided() && refused.code != "superseded" && refused.code != "over_limit"
+            parsed.is_decided() && refused.code != "superseded" && refused.code != "over_limit"
         }
         _ => true,
     }

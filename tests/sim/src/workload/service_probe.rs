@@ -1,7 +1,7 @@
 //! Probes whether the cluster serves a program while it holds a lock.
 //!
-//! Owns: reads of the lock's status from the program's endpoints in turn. They run in its own process, so that they are
-//! paused and cut off together with it. Never: renews a lease, or uses the product's client.
+//! It reads the lock's status from the program's endpoints in turn, without the product's client. The reads run in the program's
+//! process, so they are paused and cut off together with it.
 
 use super::access;
 use crate::http::{self, CallFrom};

@@ -1,7 +1,6 @@
 //! A small protected store, which keeps the largest token that it has seen for each resource.
 //!
-//! Owns: comparing and writing in one step, and the journal of all writes. Never: knows locks, leases or time; it gets
-//! only a token.
+//! It compares the token and writes in one step, and keeps a journal of all writes. It knows nothing of locks, leases or time.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

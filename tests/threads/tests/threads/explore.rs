@@ -1,7 +1,4 @@
-//! Runs a scenario in many orders of its threads.
-//!
-//! Owns: the number of runs, and which race is planted. Never: a random choice of its own; the
-//! same source gives the same runs.
+//! Runs a scenario in many orders of its threads. The same source always gives the same runs.
 
 use crate::races::Race;
 use crate::scheduled::kunci_process::all_tasks_ended;

@@ -1,7 +1,7 @@
 //! The parts of a node that threads share, under shuttle: a scheduler that chooses which thread goes on at each lock and channel.
 //!
-//! Owns: the product's files as modules of this crate. `build.rs` takes them, `scheduled` gives them their locks, channels and
-//! tasks, and `stand_ins` the modules that they name and that need a disk or peers. The tests are in `of_*`.
+//! The product's files are modules of this crate. `build.rs` copies them, `scheduled` gives them their locks, channels and
+//! tasks, and `stand_ins` replaces the modules that need a disk or peers. The tests are in `of_*`.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a scenario fails by a panic")]
 
 mod explore;
@@ -36,7 +36,7 @@ product_modules! {
     denial_budget queue
 }
 
-/// Measures decide nothing, so their atomics stay the real ones, at which no thread is switched.
+/// Metrics decide nothing, so their atomics stay the real ones, at which no thread is switched.
 #[allow(dead_code, unreachable_pub, reason = "checked in its own crate")]
 mod measures {
     include!(concat!(env!("OUT_DIR"), "/measures.rs"));

@@ -1,4 +1,4 @@
-//! The way from an applied entry, through the observer and the audit log's queue, to the thread that writes.
+//! Tests the path from an applied entry, through the observer and the audit log's queue, to the thread that writes.
 
 use crate::denied::Denied;
 use crate::explore::{finds, holds};

@@ -110,7 +110,7 @@ async fn a_lease_expires_while_its_holder_begins_to_listen() {
     replica.apply_after(ttl_ms, Vec::new()).await;
 
     if holder.await.unwrap().is_ok() {
-        assert!(ends.try_recv().is_ok(), "the holder wasn't told");
+        assert!(ends.try_recv().is_ok(), "the holder wasn't notified");
     }
     assert_eq!(ends.try_recv(), Err(mpsc::error::TryRecvError::Disconnected));
 }
@@ -122,5 +122,5 @@ fn a_holder_that_listens_is_told_once_of_the_end_of_its_lease() {
 
 #[test]
 fn a_holder_that_listens_late_is_found() {
-    finds(&races::LISTENS_LATE, "wasn't told", a_lease_expires_while_its_holder_begins_to_listen);
+    finds(&races::LISTENS_LATE, "wasn't notified", a_lease_expires_while_its_holder_begins_to_listen);
 }

@@ -1,6 +1,6 @@
-//! The planted races: mistakes that do no harm while tasks take turns at their `await`s, as in the simulator.
+//! The injected races: mistakes that do no harm while tasks take turns at their `await`s, as in the simulator.
 //!
-//! Owns: their code, which `build.rs` puts into its copy of the product's files. Never: a line in the product.
+//! `build.rs` puts their code into its copy of the product's files. The product itself has none of it.
 
 /// Code that is put into a file of the product.
 #[allow(dead_code, reason = "the build script reads all fields, the tests only the name")]

@@ -1,8 +1,8 @@
-//! What the product's files get here under the names `std`, `tokio` and `kunci_process`.
+//! Replacements for `std`, `tokio` and `kunci_process` that let the scheduler switch threads in the product's files.
 //!
-//! Owns: where the scheduler may switch threads: at each operation of a lock, an atomic, a `Notify` or a `watch`, and before a
-//! `oneshot` is sent. Locks and atomics are shuttle's; the rest is tokio's own code, with a switch before each call.
-//! Never: real time. A timeout never ends, so a lost wake-up shows as a deadlock.
+//! It may switch at each operation of a lock, an atomic, a `Notify` or a `watch`, and before a `oneshot` is sent. Locks and
+//! atomics are shuttle's; the rest is tokio's own code, with a switch before each call. A timeout never ends, so a lost wake-up
+//! shows as a deadlock.
 
 use ::std::ops::{Deref, DerefMut};
 

@@ -1,6 +1,6 @@
 //! The scheduler: it lets threads stand still at random steps, mostly until no other one can go on.
 //!
-//! Owns: every choice of a run, from the run's number. A race here needs one thread to stand between two neighbouring steps while a
+//! Every choice follows from the run's number. A race here needs one thread to stand between two neighbouring steps while a
 //! command goes all the way through the others. Shuttle's random scheduler hardly ever does that, and its PCT too seldom for CI.
 
 use rand::rngs::Xoshiro256PlusPlus;

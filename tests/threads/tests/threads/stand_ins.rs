@@ -1,6 +1,4 @@
-//! The modules that the product's files name, and that can't be taken because they need a disk or peers.
-//!
-//! Owns: the least that lets those files compile, and an agreement in memory. Never: code that a test here is about.
+//! Minimal replacements for the product's modules that need a disk or peers, including replication in memory.
 
 /// Applies entries in their order on a task of its own, as the consensus library does.
 pub(crate) mod agreement {
@@ -149,7 +147,7 @@ pub(crate) mod kunci_replica {
     pub(crate) use crate::observer::*;
 }
 
-/// What the audit log's queue needs of a refusal.
+/// What the audit log's queue needs of an error.
 pub(crate) mod denied {
     #[derive(Debug)]
     pub(crate) struct Denied {

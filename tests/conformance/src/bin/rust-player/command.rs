@@ -1,6 +1,4 @@
-//! One command of the harness.
-//!
-//! Owns: its verb and its fields. Never: what they mean.
+//! Parses one command of the harness into its name and its fields.
 
 use anyhow::Context;
 use percent_encoding::percent_decode_str;

@@ -1,6 +1,4 @@
-//! One client, with its locks and its work in the background.
-//!
-//! Owns: the library's call for each command. Never: uses more than the public interface and the clock.
+//! Carries out the harness's commands with one client, using only the library's public interface and the clock.
 
 use crate::command::DriverCommand;
 use crate::words;

@@ -1,6 +1,4 @@
-//! The player of `kunci-client`, as `docs/conformance.md` describes it.
-//!
-//! Owns: standard input and output. Never: judges an answer.
+//! The conformance driver for `kunci-client`, as `docs/conformance.md` describes it.
 #![expect(clippy::print_stdout, reason = "the harness reads the answers there")]
 
 mod command;
@@ -36,7 +34,7 @@ async fn answer_all(mut input: mpsc::UnboundedReceiver<String>) -> anyhow::Resul
             }),
             _ => locks.as_mut().context("expected `connect` first")?.answer(&command).await,
         };
-        // An error of the library is an answer. Any other one is a fault of the harness, and ends the player.
+        // An error of the library is an answer. Any other one is a fault of the harness, and ends the driver.
         println!("{}", answer.or_else(|error| error.downcast().map(|error| words::error(&error)))?);
     }
     Ok(())

@@ -1,6 +1,4 @@
-//! The clients of a soak.
-//!
-//! Owns: their loop, and the times at which each believed in its lock. Never: compares them.
+//! Runs the clients of a soak test, and records when each believed that it held its lock.
 
 use crate::command::DriverCommand;
 use kunci_client::{Client, HeldLock, State};

@@ -1,6 +1,4 @@
-//! The library's values as the words of an answer.
-//!
-//! Owns: their spelling. Never: calls the library.
+//! Formats the library's values for the driver's answers.
 
 use kunci_client::{Certainty, Ending, Error, ErrorKind, Loss, Retry, State};
 

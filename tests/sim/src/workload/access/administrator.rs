@@ -1,7 +1,7 @@
 //! The administrator of access: takes rights away from callers, and gives them back.
 //!
-//! Owns: one change after another, each repeated until it is made. So the record has the rules in force at every time.
-//! Never: changes access over HTTP: the leader's replica answers with the revision of the change.
+//! Changes are made one at a time, and each is repeated until it succeeds, so the record has the rules in force at every time.
+//! They go to the leader's replica and not over HTTP, because the replica answers with the revision of the change.
 
 use super::{AccessHistory, CALLERS, LEASES_MAX, LIMITED, OTHERS, SHARED, token_of};
 use crate::randomness::Seeded;

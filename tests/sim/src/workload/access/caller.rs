@@ -1,7 +1,6 @@
 //! The work of a caller whose rights change.
 //!
-//! Owns: the mixture of its calls: with its own access token, an unknown one or none, for its own resources, shared ones
-//! and those of others. Never: an expectation about an answer.
+//! It calls with its own access token, an unknown one or none, for its own resources, shared ones and those of others.
 
 use super::sender::{CallContent, Sender, SentCall};
 use super::{CALLERS, SHARED};

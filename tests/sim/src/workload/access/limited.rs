@@ -1,7 +1,6 @@
 //! The work of a caller that reaches its limit of leases.
 //!
-//! Owns: acquires of more leases than it may have, some of which it releases. Never: waits for a lease; so its events show
-//! exactly which leases it has.
+//! It never waits for a lease, so its events show exactly which leases it has.
 
 use super::LIMITED;
 use super::sender::{CallContent, Sender, SentCall};

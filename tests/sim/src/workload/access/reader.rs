@@ -1,7 +1,6 @@
 //! Reads events for a caller whose rights change.
 //!
-//! Owns: one stream after another, each from the present on, and the record of every event. Never: asks for old events:
-//! then it wouldn't be known whether the reader had the right when they happened.
+//! It never asks for old events, because it would be unknown whether the reader had the right when they happened.
 
 use super::SHARED;
 use super::sender::{CallContent, Sender, SentCall, verdict_of};
@@ -24,15 +23,15 @@ pub(super) async fn work(sender: Sender, finish: Finish) {
         let Some(node) = random.pick(&sender.sim.names()).cloned() else { return };
         let (address, began_us) = (format!("{node}:{CLIENTS}"), now_us(&sender.sim));
         let path = format!("/events?prefix={}", prefix.replace('/', "%2F"));
-        let told = |event: &Value| record(&sender, began_us, &prefix, event);
+        let on_event = |event: &Value| record(&sender, began_us, &prefix, event);
         let from = CallFrom { host: &sender.host, token: Some(token.reveal()) };
         let patience = Duration::from_millis(random.between(2_000, 15_000));
-        drop(timeout(patience, http::events(from, &address, &path, told)).await);
+        drop(timeout(patience, http::events(from, &address, &path, on_event)).await);
         sleep(Duration::from_millis(random.between(50, 500))).await;
     }
 }
 
-/// Records an event, or the refusal of the stream.
+/// Records an event, or the error of the stream.
 fn record(sender: &Sender, began_us: u64, prefix: &str, event: &Value) {
     let (scope, verdict) = match event["code"].as_str().and_then(Code::read) {
         Some(code) => (prefix, verdict_of(code)),

@@ -1,6 +1,4 @@
 //! Sends a caller's calls over either protocol, and records what the rules did with them.
-//!
-//! Owns: the forms of each call, and which answers show a decision of the rules. Never: judges one.
 
 use super::{AccessHistory, LIMITED, token_of};
 use crate::http::{self, CallFrom};
@@ -59,7 +57,7 @@ pub(super) enum CallContent {
 /// The parts of an answer that matter here.
 #[derive(Debug, Default)]
 pub(super) struct CallerAnswer {
-    /// The code of a refusal.
+    /// The code of an error.
     pub(super) code: Option<Code>,
     /// The lease id of a grant.
     pub(super) lease: Option<String>,

@@ -1,6 +1,4 @@
-//! The last test of a world without other faults: its leader dies.
-//!
-//! Owns: the death, and asking all others until one serves. Never: a verdict; that is `invariants/l4_new_leader.rs`'.
+//! The last test of a run without other faults: its leader dies.
 
 use crate::http::{self, CallFrom};
 use crate::invariants::l4_new_leader;

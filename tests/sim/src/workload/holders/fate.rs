@@ -1,7 +1,6 @@
-//! The faults of a program with the product's own client.
+//! The faults of a program that uses the product's own client: pauses, clock errors and death.
 //!
-//! Owns: its pauses, the errors of its clocks, its death, and the record of the time that its clocks have missed. Never: tells the
-//! program of that time.
+//! The time that its clocks miss is recorded for the checks. The program itself never learns it.
 
 use crate::faults::{CATCHES_UP_PPM, PROGRAM_FREEZE, PROGRAM_SLEW};
 use crate::network::HostEnd;
@@ -23,7 +22,7 @@ pub(in crate::workload) struct ProgramProcess {
 struct Freeze {
     /// What the program's clock showed meanwhile.
     shown: Moment,
-    /// Its beginning and its length, by the world's clock.
+    /// Its beginning and its length, by the simulation's clock.
     began: Instant,
     lasts: Duration,
 }
@@ -57,7 +56,7 @@ impl ProgramProcess {
         self.freezes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Causes faults until the world is calm, or the program is killed.
+    /// Causes faults until the time of faults is over, or the program is killed.
     pub(super) async fn befall(&self, sim: &Simulation, name: &str, random: &mut Seeded) {
         loop {
             sim.rest().await;

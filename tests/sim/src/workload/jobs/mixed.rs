@@ -7,7 +7,7 @@ use crate::workload::kinds::CLOSED_MS_MAX;
 use kunci_oracle::{AskedScope, Operation, ParsedAnswer};
 
 impl Worker {
-    /// Transfers a lease, and goes on as its recipient. After a refusal it goes on with the old lease.
+    /// Transfers a lease, and goes on as its recipient. After an error it goes on with the old lease.
     pub(super) async fn transfer(&mut self, old: HeldLease) -> HeldLease {
         self.pause(0, 250).await;
         let ttl_ms = self.random.between(1_000, 3_000);

@@ -1,6 +1,4 @@
-//! The calls of an etcd client.
-//!
-//! Owns: their messages, and recording what each answer says. Never: the order of calls; `recipes` has that.
+//! Makes the calls of an etcd client, and records each answer.
 
 use super::grpc::{AfterRequest, GrpcChannel, GrpcFailure};
 use super::{KeyClaim, KeyLink, LifeOf, NameSet, RangePick, SeenKey, WatchRecord};
@@ -119,14 +117,14 @@ impl EtcdCalls {
         let request = wire::LeaseName { id: session.id.cast_signed() };
         let answer = self.ask::<wire::HeaderResponse>("/etcdserverpb.Lease/LeaseRevoke", &request).await;
         if matches!(answer, Ok(_) | Err(EtcdFailure::SessionOver)) {
-            self.told_over(session);
+            self.note_session_over(session);
         }
     }
 
     /// Records that an answer has just said that the session is over.
-    pub(super) fn told_over(&self, session: OwnSession) {
+    pub(super) fn note_session_over(&self, session: OwnSession) {
         if let Some(life) = self.link.record().lives.get_mut(&LifeOf::Session(session.id)) {
-            life.told_over_us.get_or_insert(self.link.now_us());
+            life.notified_over_us.get_or_insert(self.link.now_us());
         }
     }
 

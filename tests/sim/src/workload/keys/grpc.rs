@@ -1,6 +1,4 @@
-//! Calls of gRPC to the etcd door, all on one HTTP/2 connection.
-//!
-//! Owns: that connection, which is to any node, and the frames of messages. Never: repeats a call.
+//! Makes gRPC calls to a node's etcd protocol, all on one HTTP/2 connection. A call is never retried.
 
 use super::KeyLink;
 use crate::randomness::Seeded;

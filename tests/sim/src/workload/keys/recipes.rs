@@ -1,7 +1,6 @@
 //! The work of one etcd client: sessions, and the three ways in which etcd's users lock.
 //!
-//! Owns: the order of their calls. Never: uses a session again after a call with an unknown outcome, since that call may
-//! yet delete a key of the same name.
+//! A session is never used again after a call with an unknown outcome, since that call may yet delete a key of the same name.
 
 use super::etcd::{EtcdCalls, EtcdFailure, EtcdResult, OwnSession};
 use super::{KEYS_ONLY, KeyClient, LifeOf, NameSet, QUEUE, RangePick, SeenKey};
@@ -35,7 +34,7 @@ pub(super) async fn work(mut client: KeyClient) {
         if client.percent(30) {
             calls.channel.turn();
         }
-        // Every policy of a world allows these TTLs.
+        // Every policy of a run allows these TTLs.
         let ttl_ms = client.random.between(2, 3) * 1_000;
         let session = OwnSession { id: client.random.bits() >> 1 | 1, ttl_ms };
         if calls.begin_session(session).await.is_err() {
@@ -51,12 +50,12 @@ pub(super) async fn work(mut client: KeyClient) {
             Ok(SessionEnd::Lapses(key)) => {
                 client.pause(ttl_ms / 2, ttl_ms + 1_200).await;
                 if calls.keep_alive(session).await == Err(EtcdFailure::SessionOver) {
-                    calls.told_over(session);
+                    calls.note_session_over(session);
                 }
                 drop(calls.range(&NameSet::One(key.name), RangePick::All).await);
                 calls.revoke(session).await;
             }
-            Err(EtcdFailure::SessionOver) => calls.told_over(session),
+            Err(EtcdFailure::SessionOver) => calls.note_session_over(session),
             Err(EtcdFailure::Blocked) => {
                 client.link.nonsense("that a name is blocked which no lease has had");
             }

@@ -1,6 +1,4 @@
-//! What the clients of keys were told.
-//!
-//! Owns: that record, and the time arithmetic of a client. All times are µs of the world. Never: looks at a node.
+//! Records the responses that the Redis and etcd clients got. All times are µs of simulated time.
 
 use crate::workload::Belief;
 use std::collections::BTreeMap;
@@ -10,12 +8,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The stated rate error of the cluster's clock, in millionths.
 const RATE_PPM: u64 = 500;
 
-/// The record of all clients of keys; empty in a world without them.
+/// The record of all clients of keys; empty in a run without them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KeyRecord {
     /// The life of every Redis key and every session that was asked for and not refused.
     pub(crate) lives: BTreeMap<LifeOf, PromisedLife>,
-    /// Every lock that a client was told it holds.
+    /// Every lock that a client was granted.
     pub(crate) holds: Vec<KeyHold>,
     /// Every answer that tells of the state of a name.
     pub(crate) sightings: Vec<Sighting>,
@@ -27,7 +25,7 @@ pub(crate) struct KeyRecord {
     pub(crate) beliefs: Vec<(u64, Belief)>,
 }
 
-/// What has a life. No value and no session is used twice.
+/// Something with a lifetime. No value and no session is used twice.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LifeOf {
     /// The Redis key with this value.
@@ -45,12 +43,12 @@ pub(crate) struct PromisedLife {
     pub(crate) asked_us: u64,
     /// Time can't end it before this.
     pub(crate) sure_until_us: u64,
-    /// The most remaining time that an answer told.
+    /// The most remaining time that an answer reported.
     pub(crate) left_ms_max: u64,
     /// When its client began to revoke the session.
     pub(crate) ending_us: u64,
-    /// When its client was first told that the session is over.
-    pub(crate) told_over_us: Option<u64>,
+    /// When its client first learned that the session is over.
+    pub(crate) notified_over_us: Option<u64>,
     /// The last answer to a call that began or extended it.
     extended_us: u64,
     /// The calls that may yet extend it.
@@ -68,7 +66,7 @@ pub(crate) struct SeenKey {
     pub(crate) session: Option<u64>,
 }
 
-/// A lock that a client was told it holds.
+/// A lock that a client was granted.
 #[derive(Clone, Debug)]
 pub(crate) struct KeyHold {
     pub(crate) who: String,
@@ -79,7 +77,7 @@ pub(crate) struct KeyHold {
     /// When the call began that created the key.
     pub(crate) asked_us: u64,
     /// When the client knew that it holds the lock.
-    pub(crate) told_us: u64,
+    pub(crate) answered_us: u64,
     /// When the client began to delete the key.
     pub(crate) ending_us: u64,
 }
@@ -154,7 +152,7 @@ impl KeyRecord {
             sure_until_us: 0,
             left_ms_max: 0,
             ending_us: u64::MAX,
-            told_over_us: None,
+            notified_over_us: None,
             extended_us: 0,
             unanswered: 0,
         };

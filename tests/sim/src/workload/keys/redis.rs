@@ -1,7 +1,7 @@
 //! The work of one Redis client, one job after another.
 //!
-//! Owns: the commands of a lock library: `SET NX PX`, extend and release by script, reads, and `KUNCI.TOKEN`; also too
-//! late, as from a paused program. Never: repeats a `SET`; each has a value of its own, by which its key is known.
+//! It sends the commands of a lock library: `SET NX PX`, extend and release by script, reads, and `KUNCI.TOKEN`. Some come too
+//! late, as from a paused program. A `SET` is never repeated, and each has its own value, which identifies its key.
 
 use super::resp::{RespAnswer, RespStream};
 use super::{KEYS_ONLY, KeyClaim, KeyClient, LifeOf, NameSet, RangePick, SeenKey};

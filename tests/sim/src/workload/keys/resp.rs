@@ -1,6 +1,4 @@
-//! One connection to the Redis door, in RESP2.
-//!
-//! Owns: the bytes of commands and answers. Never: code of the door, whose mistakes it would repeat.
+//! One Redis connection, in RESP2. It uses no code of the server, whose mistakes it would repeat.
 
 use crate::network::SimStream;
 use std::io::{self, ErrorKind};

@@ -1,6 +1,6 @@
 //! An etcd client that only watches and reads.
 //!
-//! Owns: one watch after another, each at any node, and from where the last one of its names ended. Never: writes.
+//! Each watch goes to any node, and continues where the last watch of its names ended.
 
 use super::etcd::EtcdCalls;
 use super::{KEYS_ONLY, KeyClient, NameSet, QUEUE, RangePick};
