@@ -1,6 +1,4 @@
 //! Builds and runs `bench/peers`, which measures kunci beside etcd, ZooKeeper and Redis.
-//!
-//! Owns: what is built. Never: a load, or a figure.
 
 use crate::repo::Repo;
 use crate::{programs, run};

@@ -1,4 +1,4 @@
-//! Runs the steps of CI one after the other, and says what each took.
+//! Runs the steps of CI one after the other, and reports the time of each.
 
 use crate::repo::Repo;
 use crate::{passed, run, sim};

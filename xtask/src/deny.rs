@@ -1,6 +1,4 @@
-//! Dependencies against `deny.toml`.
-//!
-//! Owns: the version of cargo-deny. Never: the rules; these are in `deny.toml`.
+//! Checks the dependencies against `deny.toml`, with a pinned cargo-deny.
 
 use crate::repo::Repo;
 use crate::run;
@@ -21,7 +19,7 @@ const CARGO_DENY: Tool = Tool {
 pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     let mut command = Command::new(CARGO_DENY.provide(repo)?);
     command.current_dir(repo.root()).args(["--locked", "check"]);
-    // An exception that is no longer needed is a hole.
+    // An exception that is no longer needed could let a new violation pass.
     command.args(["-D", "unnecessary-skip", "-D", "unmatched-skip"]);
     command.args(["bans", "licenses", "sources"]);
     run::shown(command)

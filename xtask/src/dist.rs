@@ -1,6 +1,4 @@
-//! `kunci` as it is shipped: static, the same bytes wherever it is built, and with its symbols in a file beside it.
-//!
-//! Owns: the flags of that build, and which file is which. Never: a package; those are made from these files.
+//! Builds `kunci` as it is shipped: static, the same bytes wherever it is built, and with its symbols in a file beside it.
 
 use crate::repo::Repo;
 use crate::{programs, run};
@@ -25,7 +23,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Builds the checkout in `source`, and returns the folder below `target` that has the result.
+/// Builds the checkout in `source`, and returns the directory below `target` that has the result.
 pub(crate) fn build(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
     programs::provide_all(&["musl-gcc", "make"])?;
     let ask = |words: &[&str]| run::line_in(source, words);
@@ -53,8 +51,8 @@ pub(crate) fn build(source: &Path, target: &Path) -> anyhow::Result<PathBuf> {
     Ok(folder)
 }
 
-/// The folders of this machine that compilers would write into the program, each with the name that they write instead. Of two that
-/// match a path, the later one counts.
+/// The directories of this machine that compilers would write into the program, each with the name that they write instead. Of
+/// two that match a path, the later one counts.
 fn renamed_folders(source: &Path, target: &Path) -> anyhow::Result<[(PathBuf, String); 4]> {
     let home = || std::env::home_dir().map(|home| home.join(".cargo"));
     let cargo =
@@ -74,8 +72,8 @@ fn renamed_folders(source: &Path, target: &Path) -> anyhow::Result<[(PathBuf, St
     ])
 }
 
-/// Writes a program without its symbols into `folder`, and those into `NAME.debug` beside it. Debuggers, and the program itself when
-/// it panics, find them there by the link that the program keeps.
+/// Writes a program without its symbols into `folder`, and those into `NAME.debug` beside it. Debuggers, and the program itself
+/// when it panics, find them there by the link that the program keeps.
 pub(crate) fn split(program: &Path, folder: &Path) -> anyhow::Result<[PathBuf; 2]> {
     let name = program.file_name().context("a program has a name")?;
     fs::create_dir_all(folder).with_context(|| format!("make {}", folder.display()))?;

@@ -1,6 +1,6 @@
 //! Checks that the documentation builds, and that its links lead somewhere.
 //!
-//! Owns: rustdoc with warnings denied, and the links between Markdown files. Never: follows a link to the network.
+//! Rustdoc runs with warnings denied. Links to the network aren't followed.
 //!
 //! Generated files such as the OpenAPI document are compared by tests of the crate that generates them.
 

@@ -1,6 +1,4 @@
 //! Runs the scripts in `examples/` as a reader would.
-//!
-//! Owns: which are run, and that `kunci` and the programs next to them are on their path. Never: what they show.
 
 use crate::repo::Repo;
 use crate::{dist, run};

@@ -1,6 +1,4 @@
-//! Runs other people's Redis and etcd lock clients against the doors.
-//!
-//! Owns: which `kunci` they meet. Never: a client, a server or an exception; those are in `tests/foreign`.
+//! Runs third-party Redis and etcd lock clients against kunci. The suites are in `tests/foreign`.
 
 use crate::repo::Repo;
 use crate::{programs, run, sim};

@@ -1,6 +1,4 @@
-//! The fuzz targets in `fuzz/`, run for a short while.
-//!
-//! Owns: how they are built on the stable compiler, and where what they find goes. Never: what they check.
+//! Builds the fuzz targets in `fuzz/` on the stable compiler, and runs each for a short while.
 
 use crate::repo::Repo;
 use crate::{programs, run};
@@ -8,7 +6,7 @@ use anyhow::{Context, anyhow, bail};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// How long each target runs in `ci --full`. The corpus is played first, whatever that takes.
+/// How long each target runs in `ci --full`. The corpus is run first, whatever that takes.
 const SECONDS: u32 = 10;
 
 /// What `cargo fuzz` passes to a nightly compiler, less the address sanitizer: nothing here is unsafe.
@@ -63,19 +61,19 @@ fn fuzz(folder: &Path, target: &Path, fuzzed: &Target, seconds: u32) -> anyhow::
     // An input that takes seconds is a fault too, and so is one that takes memory.
     command.args(["-max_len=5000", "-timeout=5", "-rss_limit_mb=1024", "-print_final_stats=1"]);
     command.arg(format!("-artifact_prefix={}/", faults.display()));
-    // What is new goes into the first folder; the committed corpus is only read.
+    // What is new goes into the first directory; the committed corpus is only read.
     command.arg(&found).arg(folder.join("corpus").join(&fuzzed.name));
     let words = run::words(&command);
     let output = command.output().with_context(|| format!("start {words}"))?;
-    let told = String::from_utf8_lossy(&output.stderr);
+    let printed = String::from_utf8_lossy(&output.stderr);
     if output.status.success() {
-        let figures: Vec<_> = told.lines().filter(|line| line.starts_with("stat::")).collect();
+        let figures: Vec<_> = printed.lines().filter(|line| line.starts_with("stat::")).collect();
         println!("--> {}\n{}", fuzzed.name, figures.join("\n"));
         return Ok(());
     }
-    println!("{told}");
+    println!("{printed}");
     bail!(
-        "{words} ended with {}; the input is in {}; to play it again: {} FILE",
+        "{words} ended with {}; the input is in {}; to replay it: {} FILE",
         output.status,
         faults.display(),
         fuzzed.program.display()

@@ -1,7 +1,6 @@
 //! Compares the cost of each command on a large table with that on a small one.
 //!
-//! Owns: counting instructions under valgrind, so that a busy machine changes nothing, and how much more a large table may
-//! cost. Never: a time.
+//! It counts instructions under valgrind, so a busy machine doesn't change the result.
 
 use crate::repo::Repo;
 use crate::{programs, run};
@@ -78,7 +77,7 @@ fn count(repo: &Repo, program: &Path, resources: u64) -> anyhow::Result<Costs> {
     std::fs::create_dir_all(&folder).with_context(|| format!("make folder {}", folder.display()))?;
     let profile = folder.join(format!("callgrind-{resources}"));
     let mut command = Command::new("valgrind");
-    // Filling the table isn't counted, and takes a minute uncounted.
+    // Filling the table isn't counted. Even so it takes a minute.
     command.args(["--quiet", "--tool=callgrind", "--instr-atstart=no"]);
     command.arg(format!("--callgrind-out-file={}", profile.display()));
     command.arg(program).arg(resources.to_string());

@@ -1,7 +1,4 @@
-//! Checks which crate depends on which.
-//!
-//! Owns: the table of crates and the allow-list of the core's dependencies. Never: looks inside a file; what a
-//! crate can't name, it can't use.
+//! Checks which crate depends on which, and that the core's dependencies are on its allow-list.
 
 use crate::repo::Repo;
 use crate::run;

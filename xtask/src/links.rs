@@ -1,6 +1,4 @@
-//! Relative links in Markdown.
-//!
-//! Owns: what a link in a page is, and where it leads inside the repository. Never: reads a file or the network.
+//! Finds the relative links in Markdown pages, and checks their targets.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Every check and tool of this repository, for people and CI: `cargo xtask --help`.
 //!
-//! Owns: what each step is called and in which order CI takes them. Never: a step that only CI can run.
+//! Every step of CI can also be run locally.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -57,24 +57,24 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run the steps of CI; say what each took, and how to run one alone that failed.
+    /// Run the steps of CI. Prints the time of each, and how to run a failed one alone.
     Ci {
         /// Also run the long steps, and check the tests' bounds on latency. A release requires it.
         #[arg(long)]
         full: bool,
     },
-    /// Format the code; with --check only say what isn't formatted.
+    /// Format the code.
     Fmt {
         /// Change nothing: fail when a file isn't formatted.
         #[arg(long)]
         check: bool,
     },
-    /// Check what neither rustfmt nor clippy knows: our words, file sizes, headers, purity of the core.
+    /// Check the rules that rustfmt and clippy don't: names, file sizes, headers, and the purity of the core.
     ///
-    /// Each finding is one line, `file:line: what was found and what to do`. Files over 400 lines (without their
-    /// tests) are listed, over 600 they fail. Functions over 70 lines are clippy's: see clippy.toml.
+    /// Each finding is one line, `file:line: what was found and what to do`. Files over 400 lines (without their tests) are
+    /// listed, and those over 600 fail. Clippy limits functions to 70 lines: see clippy.toml.
     Tidy,
-    /// Check which crate names which, and that kunci-core depends on nothing but its allow-list.
+    /// Check which crate depends on which, and that kunci-core depends on nothing but its allow-list.
     Layers,
     /// Run clippy over every target of every crate; any warning fails.
     Clippy,
@@ -97,32 +97,33 @@ enum Task {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Run the fuzz targets in fuzz/ for a while, after their corpus; what they find new is kept in target/fuzz/found.
+    /// Run the fuzz targets in fuzz/ on their corpus, and then on new inputs for a while.
     ///
-    /// An input that fails is kept in target/fuzz/faults, and the message says how to play it again.
+    /// New inputs are kept in target/fuzz/found. A failing input is kept in target/fuzz/faults, and the message says how to
+    /// replay it.
     Fuzz {
         /// For how long to run each target; ten seconds by default.
         #[arg(long, value_name = "SECONDS")]
         seconds: Option<u32>,
     },
-    /// Run the simulator: `cargo xtask sim --help` is its own. Without arguments, everything that CI runs of it.
+    /// Run the simulator. Without arguments, run what CI runs. `cargo xtask sim --help` lists its options.
     #[command(disable_help_flag = true)]
     Sim {
-        /// What the simulator takes: a seed, for example.
+        /// Arguments for the simulator, such as a seed.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
     /// Run the simulator and the other random tests with new seeds, and say how to replay what fails. A release requires it.
     ///
-    /// Needs root, and the players that `cargo xtask sdk` builds.
+    /// Needs root, and the drivers that `cargo xtask sdk` builds.
     Soak {
         /// How many hours to simulate, all seeds together. Fewer than the default don't count for a release.
         #[arg(default_value_t = soak::HOURS)]
         hours: f64,
     },
-    /// Stop real holders past their lease, let others take over, wake the first: their late writes must be refused.
+    /// Pause real holders until others have taken over their locks, then check that their late writes are refused.
     ///
-    /// Twenty rounds each against PostgreSQL, Redis, a file and the HTTP proxy, with real servers and a cluster of three.
+    /// Runs twenty rounds each against PostgreSQL, Redis, a file and the HTTP proxy, with real servers and a cluster of three.
     Zombie {
         /// Write without the fence: shows which values are lost, and ends with exit code 1.
         #[arg(long)]
@@ -142,25 +143,25 @@ enum Task {
         #[arg(value_name = "TAG", default_value = release::BASELINE)]
         from: String,
     },
-    /// Count what each command costs on a table of 1,000 resources and on one of 1,000,000; more than twice fails.
+    /// Compare the cost of each command on tables of 1,000 and 1,000,000 resources, and fail if it more than doubles.
     ///
     /// Instructions are counted under valgrind, so a busy machine changes nothing. Takes about two minutes.
     Growth,
     /// Measure kunci beside etcd, ZooKeeper and Redis on this machine, and write one table. Takes a quarter of an hour.
     ///
-    /// Let nothing else run. `cargo xtask bench-peers --help` is its own. With `--check` alone it is only compiled.
+    /// Let nothing else run. `cargo xtask bench-peers --help` lists its options. With `--check` alone it is only compiled.
     #[command(disable_help_flag = true)]
     BenchPeers {
-        /// What it takes: `--rounds 5 --out docs/peers.md`, for example.
+        /// Arguments for the benchmark, such as `--rounds 5 --out docs/peers.md`.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
     /// Run every script in examples/ against a freshly built `kunci`.
     Examples,
-    /// Hold docs/openapi.json against a running node: some thousands of calls, each answer as the document says.
+    /// Make some thousands of calls to a running node, and check each answer against docs/openapi.json.
     ///
-    /// And types of TypeScript made from it, compiled against those answers. What it needs from PyPI and npm is installed
-    /// under target/, pinned. Exceptions, with their reasons, are in tests/openapi/schemathesis.toml.
+    /// Also generates TypeScript types from the document, and compiles them against those answers. Pinned tools from PyPI and
+    /// npm are installed under target/. Exceptions, with their reasons, are in tests/openapi/schemathesis.toml.
     Openapi,
     /// Run the recipes of docs/how-to with Terraform, OpenTofu and local runners of GitHub and GitLab, against three nodes.
     ///
@@ -185,25 +186,26 @@ enum Task {
         #[arg(value_name = "LANGUAGE", value_parser = sdk::LANGUAGES)]
         only: Vec<String>,
     },
-    /// Test client libraries against real nodes under faults. Without arguments: the play of all five; `soak` soaks them.
+    /// Test client libraries against real nodes under faults.
     ///
-    /// `cargo xtask conformance --help` is the harness's own; docs/conformance.md explains it.
+    /// Without arguments, runs the scenarios with all five libraries; `soak` runs the soak test with them. `cargo xtask
+    /// conformance --help` lists the options, and docs/conformance.md explains the tests.
     #[command(disable_help_flag = true)]
     Conformance {
-        /// What the harness takes: `scenarios --only suspend target/sdk/go/player`, for example.
+        /// Arguments for the harness: `scenarios --only suspend target/sdk/go/player`, for example.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
     /// Run other people's Redis and etcd lock clients, unchanged, against clusters of three.
     ///
-    /// `cargo xtask foreign --help` is the harness's own; tests/foreign/README.md explains it.
+    /// `cargo xtask foreign --help` lists the options, and tests/foreign/README.md explains the tests.
     #[command(disable_help_flag = true)]
     Foreign {
-        /// What the harness takes: `--originals redis-py`, for example.
+        /// Arguments for the harness: `--originals redis-py`, for example.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Build `kunci` as it is shipped, into target/shipped: static, and without its symbols, which stand in kunci.debug beside it.
+    /// Build `kunci` as it is shipped, into target/shipped: static, and without its symbols, which are in kunci.debug beside it.
     ///
     /// Keep both files of a release: a backtrace has names and lines only where kunci.debug is beside kunci.
     Dist,
@@ -211,14 +213,14 @@ enum Task {
     ///
     /// Needs root, for namespaces in which it boots systemd and runs the containers. The machine itself isn't changed.
     Packages {
-        /// Pack this program, and build none.
+        /// Pack this program instead of building one.
         #[arg(long, value_name = "FILE")]
         program: Option<PathBuf>,
         /// Only these checks.
         #[arg(value_name = "PART", value_parser = ["files", "debian", "containers", "kubernetes", "mending"])]
         parts: Vec<String>,
     },
-    /// Build, check and sign all that goes out with a release, into target/releases. Nothing is sent.
+    /// Build, check and sign all that goes out with a release, into target/releases. Nothing is published.
     ///
     /// docs/releasing.md says what to do before and after.
     Release(release::ReleaseArgs),

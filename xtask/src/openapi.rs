@@ -1,7 +1,7 @@
 //! Checks the OpenAPI document against a running node.
 //!
-//! Owns: that a validator takes the document, that a node answers thousands of calls as it says, and that types made from
-//! it fit those answers. Never: the document, which is made from the server's code.
+//! A validator must accept the document, a node must answer thousands of calls as it says, and types that are generated from it
+//! must fit those answers.
 
 use crate::repo::Repo;
 use crate::{programs, run};
@@ -14,7 +14,7 @@ use std::process::{Child, Command, Stdio};
 /// What schemathesis says when Python 3.11 counted the depth of its own C code wrongly while it compiled a strategy. It comes by
 /// chance and says nothing of the node.
 const FAULT_OF_PYTHON: &str = "AST constructor recursion depth mismatch";
-/// How often the calls are begun at most, should that come.
+/// The most attempts when that error occurs.
 const TRIES_MAX: usize = 3;
 
 /// Runs all three.
@@ -43,7 +43,7 @@ pub(crate) fn run(repo: &Repo) -> anyhow::Result<()> {
     types(&config, &work, &document, &answers)
 }
 
-/// Runs a command, and again where Python failed and not what it tried.
+/// Runs a command, and retries if Python itself failed.
 fn unless_python_fails(command: impl Fn() -> Command) -> anyhow::Result<()> {
     for _ in 1..TRIES_MAX {
         let output = command().stderr(Stdio::inherit()).output().context("start schemathesis")?;
@@ -60,7 +60,7 @@ fn unless_python_fails(command: impl Fn() -> Command) -> anyhow::Result<()> {
     run::shown(command())
 }
 
-/// The folder of the Python programs, exactly those that `requirements.txt` pins.
+/// The directory of the Python programs, exactly those that `requirements.txt` pins.
 pub(crate) fn python(config: &Path, work: &Path) -> anyhow::Result<PathBuf> {
     let (wanted, venv) = (config.join("requirements.txt"), work.join("python"));
     let (tools, installed) = (venv.join("bin"), venv.join("requirements.txt"));
@@ -122,7 +122,7 @@ impl TestNode {
             fs::remove_dir_all(&data).with_context(|| format!("remove {}", data.display()))?;
         }
         let log = fs::File::create(work.join("node.log")).context("make target/openapi/node.log")?;
-        // Free a moment ago, which is as good as it gets for a program that is told its address.
+        // The port was free a moment ago. Nothing better is possible, since the program needs its address in advance.
         let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
         let mut command = Command::new(repo.target().join("debug/kunci"));
         command.args(["server", "--peer", "127.0.0.1:0", "--listen", &address]);

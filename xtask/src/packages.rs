@@ -1,7 +1,6 @@
 //! Packs a program as deb, image and archive, and checks those by running them.
 //!
-//! Owns: the tools that this takes, and their versions. Never: what is in a package (`packaging/`), or what is checked
-//! (`tests/packages/`).
+//! The packages are defined in `packaging/`, and the checks in `tests/packages/`.
 
 use crate::repo::Repo;
 use crate::tools::Tool;
@@ -83,12 +82,12 @@ impl<'repo> Scripts<'repo> {
         command
     }
 
-    /// Writes and signs the checksums of a folder.
+    /// Writes and signs the checksums of a directory.
     pub(crate) fn seal(&self, folder: &Path, key: &str) -> anyhow::Result<()> {
         run::shown(self.command("packaging/seal", &[folder, Path::new(key)]))
     }
 
-    /// The command that checks a sealed folder.
+    /// The command that checks a sealed directory.
     pub(crate) fn check(&self, folder: &Path) -> Command {
         self.command("tests/packages/check", &[folder, &self.repo.target().join("packages/checks")])
     }

@@ -1,6 +1,4 @@
-//! Programs that tests and steps of CI start.
-//!
-//! Owns: which of them are missing here, and installing those or saying how. Never: the list, which is `programs.txt`.
+//! Finds out which programs of `programs.txt` are missing, and installs them or says how.
 
 use crate::run;
 use anyhow::{bail, ensure};
@@ -23,13 +21,13 @@ struct Program {
     needed_by: &'static str,
 }
 
-/// Sees to it that the programs of the system tests are there. Fails without root, before minutes of building.
+/// Ensures that the programs of the system tests are there. Fails without root, before minutes of building.
 pub(crate) fn provide_for_system_tests() -> anyhow::Result<()> {
     ensure!(is_root(), "the system tests mount disks and make networks: run them as root");
     provide(&list().filter(|program| program.needed_by == "system").collect::<Vec<_>>())
 }
 
-/// Sees to it that these programs are there.
+/// Ensures that these programs are there.
 pub(crate) fn provide_all(names: &[&str]) -> anyhow::Result<()> {
     provide(&list().filter(|program| names.contains(&program.name)).collect::<Vec<_>>())
 }
@@ -42,7 +40,7 @@ fn list() -> impl Iterator<Item = Program> {
     })
 }
 
-/// Installs what is missing, or says the one line that does.
+/// Installs what is missing, or prints the command that does.
 fn provide(programs: &[Program]) -> anyhow::Result<()> {
     let missing: BTreeSet<_> =
         programs.iter().filter(|program| !program.is_there()).map(|program| program.package).collect();

@@ -1,6 +1,4 @@
-//! The recipes for Terraform and for CI systems, run with those programs against real nodes.
-//!
-//! Owns: the versions of the programs from conda-forge, and that all are on the path of `tests/recipes`. Never: what is tried.
+//! Runs the recipes for Terraform and for CI systems (`tests/recipes`) with those programs against real nodes.
 
 use crate::repo::Repo;
 use crate::tools::Tool;
@@ -43,7 +41,7 @@ pub(crate) fn run(repo: &Repo, names: &[String]) -> anyhow::Result<()> {
     run::shown(command)
 }
 
-/// The folder of the programs that `package-lock.json` pins.
+/// The directory of the programs that `package-lock.json` pins.
 fn from_npm(tests: &Path, work: &Path) -> anyhow::Result<PathBuf> {
     for name in ["package.json", "package-lock.json"] {
         fs::copy(tests.join(name), work.join(name)).with_context(|| format!("copy {name}"))?;

@@ -1,6 +1,4 @@
-//! Everything that goes out with a release, built, checked and signed in one folder.
-//!
-//! Owns: what goes out, and the order of the work. Never: sends anything, or tags a commit.
+//! Builds, checks and signs all files of a release in one directory. It publishes nothing, and tags no commit.
 
 use crate::packages::{Scripts, THROWAWAY_KEY};
 use crate::repo::Repo;
@@ -12,7 +10,7 @@ use std::path::{Path, PathBuf};
 /// The commit that counts as the first release: programs and data of its time keep working.
 pub(crate) const BASELINE: &str = "16a694699891060ba7338deefffbc21a94cde0fe";
 
-/// The libraries for users, and the crates that they stand on.
+/// The libraries for users, and the crates that they depend on.
 pub(crate) const CRATES: [&str; 6] =
     ["kunci-types", "kunci-process", "kunci-api", "kunci-tls", "kunci-client", "kunci-fence"];
 
@@ -31,11 +29,11 @@ const SOURCES: [&str; 8] = [
 /// How a release is made.
 #[derive(clap::Args)]
 pub(crate) struct ReleaseArgs {
-    /// The key of gpg's that signs.
+    /// The gpg key to sign with.
     #[arg(long, value_name = "KEY", required_unless_present = "rehearse")]
     key: Option<String>,
-    /// Sign with a key that is thrown away afterwards, take a changelog that calls the version unreleased, and
-    /// require neither `ci --full` nor `soak`.
+    /// Sign with a temporary key, accept a changelog that calls the version unreleased, and require neither `ci --full` nor
+    /// `soak`.
     #[arg(long, conflicts_with = "key")]
     rehearse: bool,
     /// Take two results of `cargo xtask dist`, such as those of two machines, and don't build the program.

@@ -1,12 +1,10 @@
-//! The repository as files.
-//!
-//! Owns: where the repository is and which text files it has. Never: what they should say.
+//! Finds the repository, and reads its text files.
 
 use anyhow::{Context, bail};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Folders that hold nothing of ours.
+/// Directories that hold nothing of ours.
 const SKIPPED_FOLDERS: [&str; 4] = [".git", "kunci-data", "node_modules", "target"];
 
 /// The repository this tool was built in.
@@ -16,13 +14,13 @@ pub(crate) struct Repo {
 
 /// One text file.
 pub(crate) struct TextFile {
-    /// Its path from the root, with `/` between folders.
+    /// Its path from the root, with `/` between directories.
     pub(crate) path: String,
     pub(crate) text: String,
 }
 
 impl Repo {
-    /// Finds the root: two folders above this crate.
+    /// Finds the root: two directories above this crate.
     pub(crate) fn find() -> anyhow::Result<Self> {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
         match here.ancestors().nth(1) {
@@ -31,7 +29,7 @@ impl Repo {
         }
     }
 
-    /// The root folder.
+    /// The root directory.
     pub(crate) fn root(&self) -> &Path {
         &self.root
     }

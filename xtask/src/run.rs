@@ -1,6 +1,4 @@
-//! Other programs.
-//!
-//! Owns: how they are started and what is said when they fail. Never: what they are for.
+//! Starts other programs, and reports their failures.
 
 use crate::repo::Repo;
 use anyhow::{Context, bail};
@@ -47,7 +45,7 @@ pub(crate) fn captured(mut command: Command) -> anyhow::Result<String> {
     String::from_utf8(output.stdout).with_context(|| format!("read the output of {words}"))
 }
 
-/// Runs a program with its arguments in a folder, and gives what it wrote without the last newline.
+/// Runs a program with its arguments in a directory, and gives what it wrote without the last newline.
 pub(crate) fn line_in(folder: &std::path::Path, words: &[&str]) -> anyhow::Result<String> {
     let (program, arguments) = words.split_first().context("a command names a program")?;
     let mut command = Command::new(program);

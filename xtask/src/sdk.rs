@@ -1,6 +1,4 @@
-//! Checks the client libraries in `sdk/`, and holds all libraries to the conformance play.
-//!
-//! Owns: the list of languages and players. Never: a language's tools, which its `check.sh` knows.
+//! Checks the client libraries in `sdk/` with their `check.sh`, and runs the conformance scenarios with all libraries.
 
 use crate::repo::Repo;
 use crate::{programs, run, sim};
@@ -9,10 +7,10 @@ use std::ffi::OsStr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// The folders of `sdk/`.
+/// The directories of `sdk/`.
 pub(crate) const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
 
-/// The players that the checks leave. Each uses its library as it was installed from the built package.
+/// The drivers that the checks leave. Each uses its library as it was installed from the built package.
 const PLAYERS: [&str; 5] = [
     "target/sdk/python/player",
     "target/sdk/python/player-asyncio",
@@ -27,7 +25,7 @@ const WORKER_PLAYER: &str = "target/sdk/typescript/player worker";
 /// A check that hangs must not take CI's whole time.
 const SECONDS_MAX: &str = "600";
 
-/// Most scenarios wait most of the time. The room is for a machine that CI shares with others.
+/// Most scenarios wait most of the time. The tolerance is for a machine that CI shares with others.
 const SCENARIOS: [&str; 5] = ["scenarios", "--jobs", "10", "--room", "6"];
 
 /// Runs the checks of these languages, or of all when none is named.
@@ -52,8 +50,8 @@ pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyho
     Ok(())
 }
 
-/// Builds the harness and runs it with `arguments`. With none it plays the scenarios with all libraries, and `soak` takes all
-/// libraries too unless a player is named.
+/// Builds the harness and runs it with `arguments`. With none it runs the scenarios with all libraries, and `soak` takes all
+/// libraries too unless a driver is named.
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {

@@ -98,7 +98,7 @@ fn features(repo: &Repo, workspace: &Path) -> anyhow::Result<BTreeSet<String>> {
     Ok(features)
 }
 
-/// Writes the JSON of the working tree, and returns its folder.
+/// Writes the JSON of the working tree, and returns its directory.
 fn document_working_tree(repo: &Repo, features: &BTreeSet<String>) -> anyhow::Result<PathBuf> {
     let mut cargo = cargo_doc(repo)?;
     // With the selection of `cargo xtask docs`, every dependency has been checked already.
@@ -108,9 +108,9 @@ fn document_working_tree(repo: &Repo, features: &BTreeSet<String>) -> anyhow::Re
     Ok(repo.target().join("doc"))
 }
 
-/// Writes the JSON of the first release unless this toolchain has done so before, and returns its folder.
+/// Writes the JSON of the first release unless this toolchain has done so before, and returns its directory.
 fn document_baseline(repo: &Repo, sources: &Path) -> anyhow::Result<PathBuf> {
-    // In the working tree's target folder, cargo would take the crates of one checkout for those of the other.
+    // In the working tree's target directory, cargo would take the crates of one checkout for those of the other.
     let target = repo.target().join("semver/baseline");
     let (folder, mark) = (target.join("doc"), target.join("complete"));
     let made_from = format!("{BASELINE} {}", run::line_in(repo.root(), &["rustc", "--version"])?);

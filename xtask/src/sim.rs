@@ -1,7 +1,4 @@
-//! Builds and runs the simulator.
-//!
-//! Owns: the profile and the flag that a reproducible world needs. Never: an argument's meaning; the simulator has its own
-//! `--help`.
+//! Builds and runs the simulator, with the profile and the flags that make a seed reproducible.
 
 use crate::repo::Repo;
 use crate::run;
@@ -9,7 +6,7 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-/// Lets the simulator seed tokio's own generator (see tests/sim/src/runtime.rs), and plant bugs (tests/sim/src/bugs.rs).
+/// Lets the simulator seed tokio's own generator (see tests/sim/src/runtime.rs), and inject bugs (tests/sim/src/bugs.rs).
 const FLAG: &str = "--cfg tokio_unstable --cfg kunci_inject";
 
 /// The members that are built in the profile `sim`. Each command names all, so that all get the same features and share what
@@ -17,7 +14,7 @@ const FLAG: &str = "--cfg tokio_unstable --cfg kunci_inject";
 pub(crate) const PACKAGES: [&str; 5] =
     ["kunci-cli", "kunci-conformance", "kunci-model", "kunci-sim", "kunci-system-tests"];
 
-/// The checks of the simulator itself: whether a seed always gives the same world, and whether planted bugs are found.
+/// The checks of the simulator itself: whether a seed always gives the same run, and whether injected bugs are found.
 const CHECKS: [&[&str]; 2] = [&["--meta", "0..4"], &["--check-injected-bugs"]];
 
 /// The seeds of every CI run.

@@ -1,6 +1,4 @@
-//! The documentation as a web site.
-//!
-//! Owns: the version of mdBook, and the order in which the site is made and checked. Never: what a page says.
+//! Builds the documentation as a web site with mdBook, and checks its links.
 //!
 //! A page has the same path in the site as in the repository, so one relative link works in both.
 
@@ -56,7 +54,7 @@ pub(crate) fn run_with(repo: &Repo, kunci: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The text files that git doesn't ignore. A folder that a page links to may also hold somebody's keys.
+/// The text files that git doesn't ignore. A directory that a page links to may also hold somebody's keys.
 fn publishable(repo: &Repo) -> anyhow::Result<Texts> {
     let mut command = Command::new("git");
     command.current_dir(repo.root()).args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
@@ -74,7 +72,7 @@ fn kunci(repo: &Repo) -> anyhow::Result<PathBuf> {
     Ok(repo.target().join("debug/kunci"))
 }
 
-/// Runs mdBook over a copy of the chapters. It would put every file below its source folder into the site.
+/// Runs mdBook over a copy of the chapters. It would put every file below its source directory into the site.
 fn build(repo: &Repo, summary: &summary::Summary, texts: &Texts, site: &Path) -> anyhow::Result<()> {
     let book = repo.target().join("site-source");
     drop(fs::remove_dir_all(&book));
@@ -124,7 +122,7 @@ fn fail_with(what: &str, faults: &[String]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes a file, and makes the folders above it.
+/// Writes a file, and makes the directories above it.
 fn write(path: &Path, bytes: impl AsRef<[u8]>) -> anyhow::Result<()> {
     let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
     folder.and_then(|()| fs::write(path, bytes)).with_context(|| format!("write {}", path.display()))

@@ -1,6 +1,4 @@
-//! Rules that neither rustfmt nor clippy checks.
-//!
-//! Owns: which files each rule looks at, and how a finding reads. Never: a rule; each has a file under `tidy/`.
+//! Checks the rules that neither rustfmt nor clippy checks. Each rule has a file under `tidy/`.
 
 mod circles;
 mod clippy_files;
@@ -75,7 +73,7 @@ fn is_rust(file: &TextFile) -> bool {
     file.path.ends_with(".rs")
 }
 
-/// Whether `path` has only code of tests and benches, by its name or a folder's.
+/// Whether `path` has only code of tests and benches, by its name or a directory's.
 fn is_test_file(path: &str) -> bool {
     // The sources of the test tools, such as the simulator, follow the rules for sources.
     let is_tool = ["tests/conformance/src/", "tests/oracle/src/", "tests/sim/src/"]
@@ -87,7 +85,7 @@ fn is_test_file(path: &str) -> bool {
     })
 }
 
-/// Whether `path` is in the sources or tests of one of these crates, named by folder.
+/// Whether `path` is in the sources or tests of one of these crates, named by directory.
 fn is_in_crate(path: &str, crates: &[&str]) -> bool {
     let mut parts = path.split('/');
     parts.next() == Some("crates") && parts.next().is_some_and(|folder| crates.contains(&folder))

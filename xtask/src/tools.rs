@@ -1,6 +1,4 @@
-//! Pinned programs from conda-forge.
-//!
-//! Owns: where each is installed, and how. Never: which version a step needs, or the programs of Debian.
+//! Installs pinned programs from conda-forge.
 
 use crate::repo::Repo;
 use crate::run;
@@ -30,7 +28,7 @@ impl Tool {
         }
         let installation = self.installation(repo, &folder)?;
         println!("{} {} isn't in {}: installing it", self.package, self.version, folder.display());
-        // micromamba makes nothing in a folder that an interrupted installation has filled.
+        // micromamba makes nothing in a directory that an interrupted installation has filled.
         drop(fs::remove_dir_all(&folder));
         run::shown(installation)?;
         ensure!(program.exists(), "the package {} has no program {}", self.package, self.program);

@@ -1,6 +1,6 @@
-//! The dashboard: its build from `ui/`, and its tests in a browser.
+//! Builds the dashboard from `ui/`, checks that `ui/dist` matches the result, and tests it in a browser.
 //!
-//! Owns: that what is committed in `ui/dist` is what the sources give. Never: a part of `cargo build`, which needs no Node.
+//! This is separate from `cargo build`, which needs no Node.
 
 use crate::repo::Repo;
 use crate::{programs, run, sim};
@@ -74,7 +74,7 @@ fn test(repo: &Repo) -> anyhow::Result<()> {
     })
 }
 
-/// Each failed test leaves a folder. The end of a run names them, since CI may show no more than that.
+/// Each failed test leaves a directory. The end of a run names them, since CI may show no more than that.
 fn failed_tests(results: &Path) -> Vec<String> {
     let folders = fs::read_dir(results).into_iter().flatten().flatten().filter(|item| item.path().is_dir());
     folders.map(|folder| folder.file_name().to_string_lossy().into_owned()).collect()
@@ -91,7 +91,7 @@ fn in_ui(repo: &Repo, command: &mut Command) {
     command.current_dir(repo.root().join("ui")).stdin(Stdio::null());
 }
 
-/// Each file's bytes, by its path in the folder.
+/// Each file's bytes, by its path in the directory.
 type Files = BTreeMap<String, Vec<u8>>;
 
 fn read(folder: &Path) -> anyhow::Result<Files> {

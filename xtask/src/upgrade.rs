@@ -1,6 +1,4 @@
-//! An upgrade of real nodes from an earlier release to this build.
-//!
-//! Owns: building the earlier release. Never: the steps of the upgrade; they are in tests/faults/cases/day.rs.
+//! Builds an earlier release, and tests the upgrade of real nodes from it. The steps are in tests/faults/cases/day.rs.
 
 use crate::repo::Repo;
 use crate::{run, system};

@@ -1,6 +1,4 @@
-//! The zombie test: with the fence, and without it.
-//!
-//! Owns: how `tests/zombie` is run, and how its report is shown. Never: what happens in it.
+//! Runs the test in `tests/zombie` with or without the fence, and shows its report.
 
 use crate::repo::Repo;
 use crate::{run, system};
@@ -15,7 +13,7 @@ pub(crate) const TARGETS: [&str; 4] = ["postgres", "redis", "file", "proxy"];
 const WITHOUT_FENCE: &str = "KUNCI_ZOMBIE_WITHOUT_FENCE";
 const REPORT: &str = "KUNCI_ZOMBIE_REPORT";
 
-/// How a value that a late write destroyed is told.
+/// The words by which the report names a value that a late write destroyed.
 const LOST: &str = "    LOST ";
 
 /// Runs it with the fence, against one target or all: every late write has to be refused.
@@ -52,8 +50,8 @@ pub(crate) fn run_without_fence(repo: &Repo, only: Option<&str>) -> anyhow::Resu
     bail!("{lost} values of newer holders were destroyed by late writes: this is what the fence is for");
 }
 
-/// What `ci --full` checks: without the fence this very program shows the loss at every target and ends with 1. The rounds with the
-/// fence are among the system tests.
+/// What `ci --full` checks: without the fence this very program shows the loss at every target and ends with 1. The rounds with
+/// the fence are among the system tests.
 pub(crate) fn check() -> anyhow::Result<()> {
     let program = std::env::current_exe().context("find this program")?;
     let mut command = Command::new(program);
@@ -89,7 +87,7 @@ fn chosen(only: Option<&str>) -> Vec<&str> {
     only.map_or_else(|| TARGETS.to_vec(), |target| vec![target])
 }
 
-/// The folder with one file of words for each target.
+/// The directory with one report for each target.
 struct Reports {
     folder: PathBuf,
 }

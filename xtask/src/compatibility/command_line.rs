@@ -9,7 +9,7 @@ use std::process::Command;
 
 /// Prints what bash offers after the command in its arguments, and after each of that command's flags.
 ///
-/// Unlike the help, completion has the values of every flag. In an empty folder it offers no files.
+/// Unlike the help, completion has the values of every flag. In an empty directory it offers no files.
 const COMPLETE: &str = r#"
 source ../completion.bash
 offer() {

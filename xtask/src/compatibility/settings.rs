@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// A key or value that is wrong everywhere, and so unlike any other that the refusal lists them all.
+/// A key or value that is wrong everywhere, and so unlike any other that the error lists them all.
 const WRONG: &str = "0000000000";
 
 /// The keys of a node's file with their variables, those of the fence proxy's file, and those of the policy.
@@ -59,7 +59,7 @@ fn refusal(kunci: &Path, work: &Path, command: [&str; 2], text: &str) -> anyhow:
     Ok(String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
-/// The words of a refusal that ends with `expected text or json`; none where it describes a value in prose.
+/// The words of an error that ends with `expected text or json`; none where it describes a value in prose.
 fn choices(refusal: &str) -> Vec<&str> {
     let Some((_, list)) = refusal.trim().rsplit_once("expected ") else { return Vec::new() };
     let words: Vec<&str> = list.split(" or ").flat_map(|part| part.split(", ")).collect();

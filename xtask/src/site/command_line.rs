@@ -1,6 +1,4 @@
-//! The reference of the command line.
-//!
-//! Owns: a page for each command, made of its `--help`. Never: a word about a command that the program doesn't say.
+//! Generates the command-line reference: one page for each command, from its `--help`.
 
 use crate::run;
 use anyhow::ensure;

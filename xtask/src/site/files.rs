@@ -1,6 +1,4 @@
-//! Files and folders of the repository that pages link to.
-//!
-//! Owns: their copies in the site, and the pages that show them. Never: a file that no page leads to.
+//! Copies the files and directories that pages link to into the site.
 //!
 //! The site stands by itself, without a public repository. A browser would download a copy of `worker.rs`, so a link
 //! to it leads to a page that shows it.
@@ -32,7 +30,7 @@ pub(super) fn add_linked(repo: &Repo, texts: &Texts, site: &Path) -> anyhow::Res
     added.iter().try_for_each(|(path, text)| write(&site.join(path), text))
 }
 
-/// The page with its links to files and folders changed; what they now lead to is put into `added`.
+/// The page with its links to files and directories changed; what they now lead to is put into `added`.
 fn relinked(from: &str, page: &str, texts: &Texts, added: &mut Texts) -> String {
     let mut changed = page.to_owned();
     for target in html::targets(page, "href").collect::<BTreeSet<_>>() {
@@ -63,7 +61,7 @@ fn add_file(path: &str, text: &str, added: &mut Texts) {
     added.insert(path.to_owned(), text.to_owned());
 }
 
-/// Adds all files below a folder, and a page that lists them; false if there are none.
+/// Adds all files below a directory, and a page that lists them; false if there are none.
 fn add_folder(folder: &str, texts: &Texts, added: &mut Texts) -> bool {
     let (prefix, mut list) = (format!("{folder}/"), String::new());
     for (path, text) in texts {
@@ -79,7 +77,7 @@ fn add_folder(folder: &str, texts: &Texts, added: &mut Texts) -> bool {
     !list.is_empty()
 }
 
-/// A whole page, `depth` folders below the root of the site.
+/// A whole page, `depth` directories below the root of the site.
 fn page(title: &str, depth: usize, body: &str) -> String {
     let (title, root) = (escaped(title), "../".repeat(depth));
     format!(

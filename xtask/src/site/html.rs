@@ -1,6 +1,4 @@
-//! Links and images in the built site.
-//!
-//! Owns: where they are in a page of HTML, and whether they lead somewhere. Never: follows one to the network.
+//! Checks the links and images in the built site. Links to the network aren't followed.
 
 use super::Texts;
 use crate::links::resolve;

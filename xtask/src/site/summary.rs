@@ -1,6 +1,4 @@
-//! The site's table of contents.
-//!
-//! Owns: which pages the site has, and that none of `docs/` is left out. Never: reads a file.
+//! Reads the site's table of contents, and checks that no page of `docs/` is left out.
 
 use super::Texts;
 use crate::links::resolve;

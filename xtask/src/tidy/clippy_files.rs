@@ -1,6 +1,4 @@
-//! Each crate's clippy.toml repeats the root's, and each crate takes the workspace's lints.
-//!
-//! Owns: that a crate can't drop a rule by having a file of its own. Never: which rules there are.
+//! Checks that each crate's clippy.toml repeats the root's, and that each crate uses the workspace's lints.
 
 use super::Finding;
 use crate::repo::TextFile;

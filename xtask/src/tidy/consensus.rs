@@ -1,10 +1,10 @@
-//! The consensus library is named in one folder, so that it can be read, updated or exchanged there.
+//! The consensus library is named in one directory, so that it can be read, updated or exchanged there.
 
 use super::source::RustSource;
 use super::{Finding, is_test_file};
 use crate::repo::TextFile;
 
-/// The module's own file and its folder both begin so.
+/// The module's own file and its directory both begin so.
 const HOME: &str = "crates/replica/src/quorum";
 /// The library's types under kunci's names, which the stores use too.
 const TYPES: &str = "crates/replica/src/raft_types";

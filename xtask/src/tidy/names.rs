@@ -1,7 +1,4 @@
 //! Finds type names with more than one meaning.
-//!
-//! Owns: how often a struct, enum or trait may have the same name, and the exceptions. Never: which words are ours; those
-//! are in `words`.
 
 use super::source::RustSource;
 use super::{Finding, is_test_file};

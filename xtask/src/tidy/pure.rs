@@ -1,6 +1,4 @@
-//! Keeps the pure crates pure where the compiler can't.
-//!
-//! Owns: what `types` and `core` may not have. Never: dependencies; those are `cargo xtask layers`.
+//! Checks the purity rules of `types` and `core` that the compiler can't enforce.
 
 use super::source::RustSource;
 use super::{Finding, is_in_crate};

@@ -1,6 +1,4 @@
-//! Limits the length of files.
-//!
-//! Owns: how long a file may be without its tests, and how long the front page. Never: functions; clippy counts those.
+//! Limits the length of source files, without their tests, and of the README.
 
 use super::source::RustSource;
 use super::{Finding, is_test_file};
@@ -33,7 +31,7 @@ pub(super) fn advice(file: &TextFile) -> Option<Finding> {
 }
 
 fn finding(file: &TextFile, lines: usize, most: usize) -> Finding {
-    let text = format!("{lines} lines without tests, expected at most {most}: split it by what it owns");
+    let text = format!("{lines} lines without tests, expected at most {most}: split it by responsibility");
     Finding { path: file.path.clone(), line: 1, text }
 }
 

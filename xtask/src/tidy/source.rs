@@ -1,6 +1,4 @@
 //! Rust text, split into code and comments.
-//!
-//! Owns: where a comment, a string and a test module begin and end. Never: parses further.
 
 /// One file's text twice, line for line: only its code, and only its comments; the rest is blank.
 pub(super) struct RustSource {

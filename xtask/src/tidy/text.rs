@@ -1,12 +1,10 @@
-//! Finds paths of one machine, and unfinished work without an issue, in any text file.
-//!
-//! Owns: the two, in every language. Never: spelling or layout.
+//! Finds machine-specific paths and marks of unfinished work in any text file.
 
 use super::Finding;
 use super::source::RustSource;
 use crate::repo::TextFile;
 
-/// Folders that only one machine has. Split in two, so that this file passes its own rule.
+/// Directories that only one machine has. Split in two, so that this file passes its own rule.
 const MACHINE_FOLDERS: [&str; 3] = [concat!("/", "work/"), concat!("/", "root/"), concat!("/", "home/")];
 
 /// Marks of unfinished work.
@@ -29,10 +27,10 @@ pub(super) fn findings(file: &TextFile) -> Vec<Finding> {
     let is_rust = file.path.ends_with(".rs");
     let marked = if is_rust { RustSource::of(&file.text).comments } else { file.text.clone() };
     for (index, line) in marked.lines().enumerate() {
-        if let Some(mark) = MARKS.iter().find(|mark| has_unnumbered(line, mark)) {
+        if let Some(mark) = MARKS.iter().find(|mark| has_word(line, mark)) {
             findings.push(finding(
                 index + 1,
-                format!("{mark} without an issue: file one and write `{mark}(#12)`"),
+                format!("{mark} marks unfinished work: finish it, or file an issue and remove the mark"),
             ));
         }
     }
@@ -47,14 +45,12 @@ fn has_path(line: &str, folder: &str) -> bool {
     })
 }
 
-/// Whether `mark` stands as a word without an issue's number behind it.
-fn has_unnumbered(line: &str, mark: &str) -> bool {
+/// Whether `mark` is a whole word in this line.
+fn has_word(line: &str, mark: &str) -> bool {
     line.match_indices(mark).any(|(at, _)| {
         let (before, after) = (&line[..at], &line[at + mark.len()..]);
         let is_word_char = |c: char| c.is_alphanumeric() || c == '_';
-        let is_word = !before.ends_with(is_word_char) && !after.starts_with(is_word_char);
-        let number = after.strip_prefix("(#").map_or("", |rest| rest.split(')').next().unwrap_or(""));
-        is_word && (number.is_empty() || number.parse::<u32>().is_err())
+        !before.ends_with(is_word_char) && !after.starts_with(is_word_char)
     })
 }
 
@@ -79,10 +75,10 @@ mod tests {
     }
 
     #[test]
-    fn unfinished_work_names_its_issue() {
+    fn a_mark_of_unfinished_work_is_found_even_with_an_issue_number() {
         let mark = MARKS[0];
-        assert!(check("a.toml", &format!("# {mark}: later"))[0].contains("without an issue"));
-        assert_eq!(check("a.toml", &format!("# {mark}(#12): later")), [""; 0]);
+        assert!(check("a.toml", &format!("# {mark}: later"))[0].contains("unfinished work"));
+        assert!(check("a.toml", &format!("# {mark}(#12): later"))[0].contains("unfinished work"));
         assert_eq!(
             check("crates/api/src/a.rs", &format!("//! Head.\nconst A: &str = \"{mark}\";\n")),
             [""; 0]

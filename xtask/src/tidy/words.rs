@@ -1,12 +1,10 @@
 //! Finds misleading words in identifiers.
-//!
-//! Owns: which words mislead, and which to use. Never: prose; only identifiers are read.
 
 use super::source::RustSource;
 use super::{Finding, is_in_crate};
 use crate::repo::TextFile;
 
-/// The crates whose names people meet.
+/// The crates whose identifiers users see.
 const CRATES: [&str; 4] = ["types", "core", "api", "cli"];
 
 /// Each word in all its forms, and what to say.
