@@ -24,7 +24,6 @@ const COOKIE_SECONDS: u32 = 12 * 60 * 60;
     get, path = "/access", tag = "access",
     responses(
         (status = 200, description = "The mode, callers, roles, and access tokens without their secrets.", body = AccessBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
     )
 )]
 pub(super) async fn access(context: HandlerContext, from: CallSource) -> Answer {
@@ -37,8 +36,7 @@ pub(super) async fn access(context: HandlerContext, from: CallSource) -> Answer 
     request_body = ModeRequest,
     responses(
         (status = 200, description = "In force.", body = AccessChangeBody),
-        (status = 409, description = "Nobody could change access any more: `last_admin`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Nobody could change access any more: `last_admin`."),
     )
 )]
 pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -54,8 +52,7 @@ pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request:
     request_body = CallerRequest,
     responses(
         (status = 200, description = "In force.", body = AccessChangeBody),
-        (status = 409, description = "`access_changed` or `last_admin`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "`access_changed` or `last_admin`."),
     )
 )]
 pub(super) async fn put_caller(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -78,8 +75,7 @@ pub(super) async fn put_caller(context: HandlerContext, from: CallSource, reques
     ),
     responses(
         (status = 200, description = "There is no such caller.", body = AccessChangeBody),
-        (status = 409, description = "Nobody could change access any more: `last_admin`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Nobody could change access any more: `last_admin`."),
     )
 )]
 pub(super) async fn delete_caller(
@@ -111,8 +107,7 @@ pub(super) async fn delete_caller(
     request_body = RoleRequest,
     responses(
         (status = 200, description = "In force. `warnings` names prefixes that cover more than may be meant.", body = AccessChangeBody),
-        (status = 409, description = "`access_changed` or `last_admin`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "`access_changed` or `last_admin`."),
     )
 )]
 pub(super) async fn put_role(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -127,10 +122,7 @@ pub(super) async fn put_role(context: HandlerContext, from: CallSource, request:
 #[utoipa::path(
     delete, path = "/access/roles/{role}", tag = "access",
     params(("role" = String, Path, description = "The role's name, percent-encoded.")),
-    responses(
-        (status = 200, description = "There is no such role.", body = AccessChangeBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "There is no such role.", body = AccessChangeBody))
 )]
 pub(super) async fn delete_role(context: HandlerContext, from: CallSource, uri: Uri) -> Answer {
     let role = named(&uri).and_then(|name| role_name(&name)).map_err(|invalid| context.refuse(invalid))?;
@@ -145,10 +137,7 @@ pub(super) async fn delete_role(context: HandlerContext, from: CallSource, uri: 
     put, path = "/access/tokens/{id}", tag = "access",
     params(("id" = String, Path, description = "The 16 hexadecimal digits in the token's text.")),
     request_body = AccessTokenRequest,
-    responses(
-        (status = 200, description = "In force.", body = AccessChangeBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "In force.", body = AccessChangeBody))
 )]
 pub(super) async fn put_token(context: HandlerContext, from: CallSource, request: Request) -> Answer {
     let id = named(request.uri()).and_then(|id| access_token_id(&id));
@@ -164,8 +153,7 @@ pub(super) async fn put_token(context: HandlerContext, from: CallSource, request
     params(("id" = String, Path, description = "The 16 hexadecimal digits in the token's text.")),
     responses(
         (status = 200, description = "There is no such access token.", body = AccessChangeBody),
-        (status = 409, description = "Nobody could change access any more: `last_admin`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Nobody could change access any more: `last_admin`."),
     )
 )]
 pub(super) async fn delete_token(context: HandlerContext, from: CallSource, uri: Uri) -> Answer {
@@ -182,10 +170,7 @@ pub(super) async fn delete_token(context: HandlerContext, from: CallSource, uri:
         ("resource" = Option<String>, Query, description = "For this resource."),
         ("prefix" = Option<String>, Query, description = "Or for all whose names begin with this. Without either: for everything."),
     ),
-    responses(
-        (status = 200, description = "Whether it may.", body = AccessCheckBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "Whether it may.", body = AccessCheckBody))
 )]
 pub(super) async fn check(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let read = || {
@@ -202,10 +187,7 @@ pub(super) async fn check(context: HandlerContext, from: CallSource, RawQuery(qu
 /// Who the client is, and what it may do.
 #[utoipa::path(
     get, path = "/whoami", tag = "access",
-    responses(
-        (status = 200, description = "The caller that its credentials prove.", body = WhoAmIBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "The caller that its credentials prove.", body = WhoAmIBody))
 )]
 pub(super) async fn who_am_i(context: HandlerContext, from: CallSource) -> Answer {
     ok(context.service.who_am_i(&from).await)
@@ -216,10 +198,7 @@ pub(super) async fn who_am_i(context: HandlerContext, from: CallSource) -> Answe
 /// The access token comes in `Authorization`, as with every other call. `POST /logout` ends the session.
 #[utoipa::path(
     post, path = "/login", tag = "access",
-    responses(
-        (status = 200, description = "The session is in the cookie `__Host-kunci`.", body = AccessChangeBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "The session is in the cookie `__Host-kunci`.", body = AccessChangeBody))
 )]
 pub(super) async fn login(context: HandlerContext, from: CallSource) -> Answer {
     let mut random = [0; 40];
@@ -237,10 +216,7 @@ pub(super) async fn login(context: HandlerContext, from: CallSource) -> Answer {
 /// End the session of a browser.
 #[utoipa::path(
     post, path = "/logout", tag = "access",
-    responses(
-        (status = 200, description = "The session is over, and its cookie is gone.", body = AccessChangeBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "The session is over, and its cookie is gone.", body = AccessChangeBody))
 )]
 pub(super) async fn logout(context: HandlerContext, from: CallSource) -> Answer {
     let answer = ok(context.service.end_session(&from).await)?;

@@ -24,8 +24,7 @@ use kunci_types::RequestId;
     responses(
         (status = 200, description = "Granted.", body = GrantBody),
         (status = 202, description = "Still queued: call again with the same `requestId`.", body = QueuedBody),
-        (status = 409, description = "Refused: `held`, `lock_delay`, `closed`, `waiters_ahead`, `other_mode`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Refused: `held`, `lock_delay`, `closed`, `waiters_ahead`, `other_mode`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`."),
     )
 )]
 pub(super) async fn acquire(
@@ -51,8 +50,7 @@ pub(super) async fn acquire(
     responses(
         (status = 200, description = "Granted.", body = GrantBody),
         (status = 202, description = "Still queued: call again with the same `requestId`.", body = QueuedBody),
-        (status = 409, description = "Refused: `held`, `lock_delay`, `closed`, `waiters_ahead`, `other_mode`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Refused: `held`, `lock_delay`, `closed`, `waiters_ahead`, `other_mode`, `timed_out`, `cancelled`, `superseded`, `lease_ended` or `request_id_reused`."),
     )
 )]
 pub(super) async fn acquire_several(

@@ -38,8 +38,7 @@ const NUMBER_MAX: u64 = (1 << 53) - 1;
     ),
     responses(
         (status = 200, description = "The records; gaps are always among them.", body = AuditBody),
-        (status = 404, description = "This node keeps no audit log: `not_found`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "This node keeps no audit log: `not_found`."),
     )
 )]
 pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {

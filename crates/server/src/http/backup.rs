@@ -7,7 +7,6 @@ use crate::service::{CallSource, Stamped};
 use axum::body::Body;
 use axum::response::IntoResponse as _;
 use http::header::CONTENT_TYPE;
-use kunci_api::Problem;
 
 /// A backup of the cluster, with every change that was acknowledged before the call.
 ///
@@ -16,7 +15,6 @@ use kunci_api::Problem;
     get, path = "/backup", tag = "cluster",
     responses(
         (status = 200, description = "The bytes of a file for `kunci backup restore`.", content_type = "application/octet-stream"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
     )
 )]
 pub(super) async fn backup(context: HandlerContext, from: CallSource) -> Answer {

@@ -7,16 +7,13 @@ use super::query::decode;
 use crate::service::CallSource;
 use axum::extract::Request;
 use http::Uri;
-use kunci_api::{CloseRequest, ClosedBody, ClosuresBody, Invalid, OpenedBody, Problem, closure_id};
+use kunci_api::{CloseRequest, ClosedBody, ClosuresBody, Invalid, OpenedBody, closure_id};
 use kunci_types::ClosureId;
 
 /// The closures that close something which the caller may read.
 #[utoipa::path(
     get, path = "/closures", tag = "closures",
-    responses(
-        (status = 200, description = "Those in force, in order of id.", body = ClosuresBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "Those in force, in order of id.", body = ClosuresBody))
 )]
 pub(super) async fn closures(context: HandlerContext, from: CallSource) -> Answer {
     ok(context.service.closures(&from).await)
@@ -31,8 +28,7 @@ pub(super) async fn closures(context: HandlerContext, from: CallSource) -> Answe
     request_body = CloseRequest,
     responses(
         (status = 200, description = "In force.", body = ClosedBody),
-        (status = 409, description = "A closure of something else has this id: `closure_id_taken`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "A closure of something else has this id: `closure_id_taken`."),
     )
 )]
 pub(super) async fn put_closure(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -46,10 +42,7 @@ pub(super) async fn put_closure(context: HandlerContext, from: CallSource, reque
 #[utoipa::path(
     delete, path = "/closures/{id}", tag = "closures",
     params(("id" = String, Path, description = "The closure's name, percent-encoded: 1 to 128 bytes decoded.")),
-    responses(
-        (status = 200, description = "It has ended, now or before.", body = OpenedBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "It has ended, now or before.", body = OpenedBody))
 )]
 pub(super) async fn delete_closure(context: HandlerContext, from: CallSource, uri: Uri) -> Answer {
     let id = named(&uri).map_err(|invalid| context.service.refuse(invalid))?;
@@ -60,10 +53,7 @@ pub(super) async fn delete_closure(context: HandlerContext, from: CallSource, ur
 #[utoipa::path(
     post, path = "/locks/{resource}/open", tag = "closures",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
-    responses(
-        (status = 200, description = "No release keeps it closed any more.", body = OpenedBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "No release keeps it closed any more.", body = OpenedBody))
 )]
 pub(super) async fn open_resource(
     context: HandlerContext,

@@ -6,8 +6,8 @@ use super::context::HandlerContext;
 use crate::service::{CallSource, Stamped};
 use axum::extract::{Request, State};
 use kunci_api::{
-    AddBody, AddRequest, ClusterBody, NodeBody, Problem, RaiseLevelBody, RaiseLevelRequest, RemoveBody,
-    RemoveRequest, ReplaceBody, ReplaceRequest, TransferBody, TransferRequest,
+    AddBody, AddRequest, ClusterBody, NodeBody, RaiseLevelBody, RaiseLevelRequest, RemoveBody, RemoveRequest,
+    ReplaceBody, ReplaceRequest, TransferBody, TransferRequest,
 };
 use kunci_replica::{Position, Removal};
 use kunci_types::NodeId;
@@ -17,10 +17,7 @@ use kunci_types::NodeId;
 /// A node that belongs to no cluster yet answers with itself alone: role `new`, id 0.
 #[utoipa::path(
     get, path = "/cluster", tag = "cluster",
-    responses(
-        (status = 200, description = "What this node knows.", body = ClusterBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "What this node knows.", body = ClusterBody))
 )]
 pub(super) async fn cluster(State(shared): State<HttpConnections>, from: CallSource) -> Answer {
     match shared.service.get() {
@@ -69,9 +66,8 @@ fn of_no_cluster(shared: &HttpConnections) -> ClusterBody {
     request_body = AddRequest,
     responses(
         (status = 200, description = "It is a member.", body = AddBody),
-        (status = 409, description = "Not now, or not this node: `change_in_progress`, `other_cluster`, `version_too_old` or `not_ready`.", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "It doesn't answer: `peer_unreachable`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Not now, or not this node: `change_in_progress`, `other_cluster`, `version_too_old` or `not_ready`."),
+        (status = 503, description = "It doesn't answer: `peer_unreachable`."),
     )
 )]
 pub(super) async fn add(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -86,9 +82,8 @@ pub(super) async fn add(context: HandlerContext, from: CallSource, request: Requ
     request_body = ReplaceRequest,
     responses(
         (status = 200, description = "It is a learner, and will take the other one's place.", body = ReplaceBody),
-        (status = 409, description = "Not now, or not these nodes: `change_in_progress`, `unknown_node`, `other_cluster`, `version_too_old` or `not_ready`.", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "The new node doesn't answer: `peer_unreachable`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Not now, or not these nodes: `change_in_progress`, `unknown_node`, `other_cluster`, `version_too_old` or `not_ready`."),
+        (status = 503, description = "The new node doesn't answer: `peer_unreachable`."),
     )
 )]
 pub(super) async fn replace(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -103,8 +98,7 @@ pub(super) async fn replace(context: HandlerContext, from: CallSource, request: 
     request_body = RemoveRequest,
     responses(
         (status = 200, description = "It is no member.", body = RemoveBody),
-        (status = 409, description = "Not now, or never: `change_in_progress`, `unsafe_change` or `unknown_node`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Not now, or never: `change_in_progress`, `unsafe_change` or `unknown_node`."),
     )
 )]
 pub(super) async fn remove(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -120,8 +114,7 @@ pub(super) async fn remove(context: HandlerContext, from: CallSource, request: R
     request_body = TransferRequest,
     responses(
         (status = 200, description = "It leads.", body = TransferBody),
-        (status = 409, description = "That member can't lead: `not_ready` or `unknown_node`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "That member can't lead: `not_ready` or `unknown_node`."),
     )
 )]
 pub(super) async fn transfer(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -136,9 +129,8 @@ pub(super) async fn transfer(context: HandlerContext, from: CallSource, request:
     request_body = RaiseLevelRequest,
     responses(
         (status = 200, description = "It is in force.", body = RaiseLevelBody),
-        (status = 409, description = "A member doesn't know it: `version_too_old`.", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "A member doesn't answer: `peer_unreachable`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "A member doesn't know it: `version_too_old`."),
+        (status = 503, description = "A member doesn't answer: `peer_unreachable`."),
     )
 )]
 pub(super) async fn raise_level(context: HandlerContext, from: CallSource, request: Request) -> Answer {

@@ -45,8 +45,7 @@ const EVENTS_PER_CHUNK: usize = 256;
     ),
     responses(
         (status = 200, description = "The stream.", body = EventBody, content_type = "text/event-stream"),
-        (status = 410, description = "Events after that revision are no longer kept: `compacted`. Or this cluster hasn't given out that revision, or isn't the one that was named: `other_history`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 410, description = "Events after that revision are no longer kept: `compacted`. Or this cluster hasn't given out that revision, or isn't the one that was named: `other_history`."),
     )
 )]
 pub(super) async fn events(

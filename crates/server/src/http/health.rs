@@ -22,7 +22,7 @@ pub(super) async fn livez(State(shared): State<HttpConnections>) -> Answer {
     get, path = "/readyz", tag = "node",
     responses(
         (status = 200, description = "It serves.", body = ReadyBody),
-        (status = 503, description = "It doesn't serve now: it knows no leader (`no_leader`, `no_quorum`), belongs to no cluster, or is about to stop.", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "It doesn't serve now: it knows no leader (`no_leader`, `no_quorum`), belongs to no cluster, or is about to stop."),
     )
 )]
 pub(super) async fn readyz(State(shared): State<HttpConnections>) -> Answer {

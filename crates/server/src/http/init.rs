@@ -43,8 +43,7 @@ impl FormRequest {
     request_body = InitRequest,
     responses(
         (status = 200, description = "Formed. The others are added to it, one by one; those of a priority cluster join by themselves.", body = InitBody),
-        (status = 409, description = "This node belongs to a cluster: `already_formed`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "This node belongs to a cluster: `already_formed`."),
     )
 )]
 pub(super) async fn init(

@@ -16,7 +16,7 @@ use kunci_api::{
     request_body = RenewManyRequest,
     responses(
         (status = 200, description = "One result for each lease, in the order of the request.", body = RenewManyBody),
-        (status = "default", description = "Refused as a whole: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = "default", description = "Refused as a whole: see docs/errors.md."),
     )
 )]
 pub(super) async fn renew_many(context: HandlerContext, from: CallSource, request: Request) -> Answer {
@@ -33,10 +33,7 @@ pub(super) async fn renew_many(context: HandlerContext, from: CallSource, reques
 #[utoipa::path(
     post, path = "/fencing-rejections", tag = "leases",
     request_body = FencingRejectionRequest,
-    responses(
-        (status = 200, description = "The report was taken.", body = FencingRejectionBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "The report was taken.", body = FencingRejectionBody))
 )]
 pub(super) async fn report_fencing_rejection(
     context: HandlerContext,

@@ -25,8 +25,7 @@ const PAGE_MAX: u64 = 1_000;
     request_body = RenewRequest,
     responses(
         (status = 200, description = "Renewed.", body = RenewBody),
-        (status = 409, description = "Not the caller's lease, or ended: `lease_ended` or `not_holder`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Not the caller's lease, or ended: `lease_ended` or `not_holder`."),
     )
 )]
 pub(super) async fn renew(
@@ -47,8 +46,7 @@ pub(super) async fn renew(
     request_body = ReleaseRequest,
     responses(
         (status = 200, description = "Released, now or by an earlier call.", body = ReleaseBody),
-        (status = 409, description = "Not the caller's lease, or ended otherwise: `lease_ended` or `not_holder`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Not the caller's lease, or ended otherwise: `lease_ended` or `not_holder`."),
     )
 )]
 pub(super) async fn release(
@@ -69,8 +67,7 @@ pub(super) async fn release(
     request_body = ReleaseRequest,
     responses(
         (status = 200, description = "Released, now or by an earlier call.", body = ReleaseBody),
-        (status = 409, description = "Not the caller's lease, or ended otherwise: `lease_ended` or `not_holder`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Not the caller's lease, or ended otherwise: `lease_ended` or `not_holder`."),
     )
 )]
 pub(super) async fn delete(
@@ -92,8 +89,7 @@ pub(super) async fn delete(
     request_body = LeaseTransferRequest,
     responses(
         (status = 200, description = "The new lease.", body = GrantBody),
-        (status = 409, description = "Refused: `lease_ended`, `not_holder`, `closed` or `request_id_reused`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Refused: `lease_ended`, `not_holder`, `closed` or `request_id_reused`."),
     )
 )]
 pub(super) async fn transfer_lease(
@@ -118,8 +114,7 @@ pub(super) async fn transfer_lease(
     request_body = CancelRequest,
     responses(
         (status = 200, description = "Cancelled; or, when `acquired` is true, the grant that came first, as an acquire answers it.", body = CancelAnswer),
-        (status = 409, description = "The request was granted and is over: `lease_ended`; or belongs to another resource: `request_id_reused`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "The request was granted and is over: `lease_ended`; or belongs to another resource: `request_id_reused`."),
     )
 )]
 pub(super) async fn cancel(
@@ -145,8 +140,7 @@ pub(super) async fn cancel(
     request_body = EndedRequest,
     responses(
         (status = 200, description = "The lease is still current: call again.", body = StatusBody),
-        (status = 409, description = "It has ended, or isn't the caller's: `lease_ended` or `not_holder`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "It has ended, or isn't the caller's: `lease_ended` or `not_holder`."),
     )
 )]
 pub(super) async fn ended(
@@ -176,8 +170,7 @@ pub(super) async fn ended(
     request_body = ForceReleaseRequest,
     responses(
         (status = 200, description = "The lease is over.", body = ForceReleaseBody),
-        (status = 409, description = "Another lease or none is current: `not_holder`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "Another lease or none is current: `not_holder`."),
     )
 )]
 pub(super) async fn force_release(
@@ -195,10 +188,7 @@ pub(super) async fn force_release(
 #[utoipa::path(
     get, path = "/locks/{resource}", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
-    responses(
-        (status = 200, description = "Its status.", body = StatusBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "Its status.", body = StatusBody))
 )]
 pub(super) async fn status(
     context: HandlerContext,
@@ -212,10 +202,7 @@ pub(super) async fn status(
 #[utoipa::path(
     get, path = "/locks/{resource}/queue", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
-    responses(
-        (status = 200, description = "Its waiters.", body = QueueBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "Its waiters.", body = QueueBody))
 )]
 pub(super) async fn queue(context: HandlerContext, Resource(resource): Resource, from: CallSource) -> Answer {
     ok(context.service.queue(resource, &from).await)
@@ -228,10 +215,7 @@ pub(super) async fn queue(context: HandlerContext, Resource(resource): Resource,
         ("resource" = String, Path, description = "The resource's name, percent-encoded."),
         ("limit" = Option<u64>, Query, description = "Only this number of the newest events: 1 to 1,000. Without it: all."),
     ),
-    responses(
-        (status = 200, description = "Its events, oldest first.", body = HistoryBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "Its events, oldest first.", body = HistoryBody))
 )]
 pub(super) async fn history(
     context: HandlerContext,
@@ -254,10 +238,7 @@ pub(super) async fn history(
         ("after" = Option<String>, Query, description = "Only names after this one: the `next` of the page before."),
         ("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100."),
     ),
-    responses(
-        (status = 200, description = "One page.", body = ListBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "One page.", body = ListBody))
 )]
 pub(super) async fn list(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let read = parameters(query.as_deref(), ["prefix", "after", "limit"]);
@@ -270,10 +251,7 @@ pub(super) async fn list(context: HandlerContext, from: CallSource, RawQuery(que
 #[utoipa::path(
     get, path = "/hot", tag = "locks",
     params(("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100.")),
-    responses(
-        (status = 200, description = "Those that are waited for.", body = ListBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "Those that are waited for.", body = ListBody))
 )]
 pub(super) async fn hot(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let read = parameters(query.as_deref(), ["limit"]);
@@ -288,10 +266,7 @@ pub(super) async fn hot(context: HandlerContext, from: CallSource, RawQuery(quer
 #[utoipa::path(
     get, path = "/expiring", tag = "locks",
     params(("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100.")),
-    responses(
-        (status = 200, description = "Those that end next.", body = ListBody),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "Those that end next.", body = ListBody))
 )]
 pub(super) async fn expiring(context: HandlerContext, from: CallSource, RawQuery(query): RawQuery) -> Answer {
     let read = parameters(query.as_deref(), ["limit"]);

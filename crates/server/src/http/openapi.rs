@@ -67,7 +67,7 @@ use utoipa::OpenApi;
         metrics::metrics,
         openapi,
     ),
-    components(schemas(kunci_api::GrantBody))
+    components(schemas(kunci_api::GrantBody, kunci_api::Problem))
 )]
 struct Document;
 

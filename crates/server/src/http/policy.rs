@@ -4,15 +4,12 @@ use super::answer::{Answer, ok};
 use super::context::HandlerContext;
 use crate::service::CallSource;
 use axum::extract::Request;
-use kunci_api::{PolicyAnswer, PolicyChangeRequest, Problem};
+use kunci_api::{PolicyAnswer, PolicyChangeRequest};
 
 /// The limits in force.
 #[utoipa::path(
     get, path = "/policy", tag = "policy",
-    responses(
-        (status = 200, description = "The limits, and the revision at which they were set.", body = PolicyAnswer),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
-    )
+    responses((status = 200, description = "The limits, and the revision at which they were set.", body = PolicyAnswer))
 )]
 pub(super) async fn policy(context: HandlerContext, from: CallSource) -> Answer {
     ok(context.service.policy(&from).await)
@@ -24,9 +21,8 @@ pub(super) async fn policy(context: HandlerContext, from: CallSource) -> Answer 
     request_body = PolicyChangeRequest,
     responses(
         (status = 200, description = "The limits now in force.", body = PolicyAnswer),
-        (status = 409, description = "The policy was changed meanwhile: `policy_changed`.", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "The limits can't work together: `out_of_policy`.", body = Problem, content_type = "application/problem+json"),
-        (status = "default", description = "Refused: see docs/errors.md.", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "The policy was changed meanwhile: `policy_changed`."),
+        (status = 422, description = "The limits can't work together: `out_of_policy`."),
     )
 )]
 pub(super) async fn change_policy(context: HandlerContext, from: CallSource, request: Request) -> Answer {

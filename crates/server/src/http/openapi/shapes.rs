@@ -17,6 +17,8 @@ const ADDRESS: &str = r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\]):([1-9][0-9]{0,3
 const TIME: &str = r"^([0-9]{1,15}|(19[7-9][0-9]|[2-8][0-9]{3})-(0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](\.[0-9]{1,9})?Z)$";
 /// The largest number that JSON carries exactly to everybody.
 const NUMBER_MAX: u64 = (1 << 53) - 1;
+/// The paths that list all their responses themselves.
+const WITHOUT_DEFAULT_RESPONSE: [&str; 4] = ["/livez", "/metrics", "/openapi.json", "/readyz"];
 
 /// Adds to the document what belongs to a value by its name, and to an answer because it is one.
 pub(super) fn complete(document: &mut Value) {
@@ -48,8 +50,9 @@ pub(super) fn complete(document: &mut Value) {
     let any = json!({ "type": "object", "additionalProperties": true });
     document["paths"]["/openapi.json"]["get"]["responses"]["200"]["content"]["application/json"]["schema"] =
         any;
-    for (_, path) in members(document.get_mut("paths")) {
+    for (route, path) in members(document.get_mut("paths")) {
         for (_, call) in members(Some(path)) {
+            complete_errors(route, &mut call["responses"]);
             for parameter in items(call.get_mut("parameters")) {
                 let name = parameter["name"].as_str().unwrap_or_default().to_owned();
                 // A parameter is left out, never null.
@@ -77,6 +80,19 @@ pub(super) fn complete(document: &mut Value) {
     });
     complete_access(document);
     complete_kinds(document);
+}
+
+/// Adds the `default` response where an operation declares none, and gives every error response its body, a `Problem`.
+fn complete_errors(route: &str, responses: &mut Value) {
+    if !WITHOUT_DEFAULT_RESPONSE.contains(&route) && responses.get("default").is_none() {
+        responses["default"] = json!({ "description": "Refused: see docs/errors.md." });
+    }
+    let problem = json!({ "schema": { "$ref": "#/components/schemas/Problem" } });
+    for (status, response) in members(Some(responses)) {
+        if !status.starts_with('2') {
+            response["content"] = json!({ "application/problem+json": problem });
+        }
+    }
 }
 
 /// Adds which modes go with permits and with several resources, and the form of a closure.
