@@ -37,10 +37,10 @@ cd "$out/project"
 printf 'module example\n\ngo 1.22\n' >go.mod
 install=$(grep "^GOPROXY=.* go get $module@$version$" "$here/README.md")
 KUNCI_REPO=$repo bash -c "$install"
-cp -R "$here"/dev/{player,readme} .
+cp -R "$here"/dev/{driver,readme} .
 awk -v out=readme -f readme/extract.awk "$here/README.md"
 go test -vet=off -count=1 -timeout=5m ./readme
 
-go build -o "$out/player.bin" ./player
-printf '#!/usr/bin/env bash\nGORACE=%q exec %q\n' "$GORACE" "$out/player.bin" >"$out/player"
-chmod +x "$out/player"
+go build -o "$out/driver.bin" ./driver
+printf '#!/usr/bin/env bash\nGORACE=%q exec %q\n' "$GORACE" "$out/driver.bin" >"$out/driver"
+chmod +x "$out/driver"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests and builds the Java libraries, tries the installed jars, and leaves target/sdk/java/{dist,docs,names.txt,player}.
+# Tests and builds the Java libraries, tries the installed jars, and leaves target/sdk/java/{dist,docs,names.txt,driver}.
 set -euo pipefail
 KUNCI_BIN=$(realpath "${KUNCI_BIN:-$(dirname "$0")/../../target/debug/kunci}")
 export KUNCI_BIN
@@ -8,7 +8,7 @@ out=$(cd ../.. && pwd)/target/sdk/java
 repository=$out/repository
 client=$repository/kunci/kunci-client/0.1.0/kunci-client-0.1.0.jar
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData)
-rm -rf "$out"/{build,dist,docs,installed,player*} "$repository/kunci"
+rm -rf "$out"/{build,dist,docs,installed,driver*} "$repository/kunci"
 mkdir -p "$out"
 
 # Only a failed download is tried again, never a failed test.

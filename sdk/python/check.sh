@@ -31,7 +31,7 @@ KUNCI_PROJECT_PYTHON=$out/project/bin/python "$tools/python" -B -m pytest --quie
 "$tools/python" reference.py "$out/docs"
 "$tools/python" names.py >"$out/names.txt"
 
-for player in player player-asyncio; do
-    printf '#!/usr/bin/env bash\nexec %q -B -E %q\n' "$out/project/bin/python" "$here/conformance/${player/-/_}.py" >"$out/$player"
-    chmod +x "$out/$player"
+for driver in driver driver-asyncio; do
+    printf '#!/usr/bin/env bash\nexec %q -B -E %q\n' "$out/project/bin/python" "$here/conformance/${driver/-/_}.py" >"$out/$driver"
+    chmod +x "$out/$driver"
 done

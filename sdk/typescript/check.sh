@@ -25,11 +25,11 @@ echo '{ "private": true, "type": "module" }' | tee "$out/build/package.json" > "
 npm install --offline --no-audit --no-fund --prefix "$out/project" "$out"/dist/*.tgz
 node "$out/build/dev/names.js" "$out/project/node_modules/kunci-client" > "$out/names.txt"
 cp -R "$out"/build/{conformance,examples} "$out/project"
-cat > "$out/player" << 'END'
+cat > "$out/driver" << 'END'
 #!/bin/sh
-exec node "$(dirname "$0")/project/conformance/player.js" "$@"
+exec node "$(dirname "$0")/project/conformance/driver.js" "$@"
 END
-chmod +x "$out/player"
+chmod +x "$out/driver"
 
 # Several tests provoke warnings, and check them.
 node --no-warnings --test --test-timeout=300000 --test-concurrency=3 --test-reporter=spec "$out"/build/test/*.test.js

@@ -192,7 +192,7 @@ enum Task {
     /// conformance --help` lists the options, and docs/conformance.md explains the tests.
     #[command(disable_help_flag = true)]
     Conformance {
-        /// Arguments for the harness: `scenarios --only suspend target/sdk/go/player`, for example.
+        /// Arguments for the harness: `scenarios --only suspend target/sdk/go/driver`, for example.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },

@@ -11,16 +11,16 @@ use std::process::{Command, Stdio};
 pub(crate) const LANGUAGES: [&str; 4] = ["python", "typescript", "go", "java"];
 
 /// The drivers that the checks leave. Each uses its library as it was installed from the built package.
-const PLAYERS: [&str; 5] = [
-    "target/sdk/python/player",
-    "target/sdk/python/player-asyncio",
-    "target/sdk/typescript/player",
-    "target/sdk/go/player",
-    "target/sdk/java/player",
+const DRIVERS: [&str; 5] = [
+    "target/sdk/python/driver",
+    "target/sdk/python/driver-asyncio",
+    "target/sdk/typescript/driver",
+    "target/sdk/go/driver",
+    "target/sdk/java/driver",
 ];
 
 /// TypeScript with `renewOn: "worker"`. It stays out of the soak, where each of its clients would start a JavaScript engine.
-const WORKER_PLAYER: &str = "target/sdk/typescript/player worker";
+const WORKER_DRIVER: &str = "target/sdk/typescript/driver worker";
 
 /// A check that hangs must not take CI's whole time.
 const SECONDS_MAX: &str = "600";
@@ -55,16 +55,16 @@ pub(crate) fn check_against(repo: &Repo, kunci: &Path, only: &[String]) -> anyho
 pub(crate) fn conformance(repo: &Repo, arguments: &[String]) -> anyhow::Result<()> {
     let arguments: Vec<_> = arguments.iter().map(String::as_str).collect();
     let start = match arguments[..] {
-        [] => [&SCENARIOS[..], &[WORKER_PLAYER]].concat(),
+        [] => [&SCENARIOS[..], &[WORKER_DRIVER]].concat(),
         ["soak"] | ["soak", "--seed", _] => arguments,
         _ => return harness(repo, &arguments),
     };
-    for player in PLAYERS {
-        ensure!(repo.root().join(player).exists(), "{player} is missing: `cargo xtask sdk` builds it");
+    for driver in DRIVERS {
+        ensure!(repo.root().join(driver).exists(), "{driver} is missing: `cargo xtask sdk` builds it");
     }
-    let rust = sim::build(repo, "rust-player")?;
+    let rust = sim::build(repo, "rust-driver")?;
     let rust = rust.strip_prefix(repo.root()).unwrap_or(&rust).to_string_lossy();
-    harness(repo, &[&start[..], &[&*rust], &PLAYERS].concat())
+    harness(repo, &[&start[..], &[&*rust], &DRIVERS].concat())
 }
 
 fn harness(repo: &Repo, arguments: &[impl AsRef<OsStr>]) -> anyhow::Result<()> {

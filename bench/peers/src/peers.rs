@@ -59,7 +59,7 @@ impl Peer {
                  waiters in order"
             }
             Self::Priority => {
-                "three nodes with `--agreement priority`; **no quorum**: a grant is answered from the leader's memory, and reaches \
+                "three nodes with `--replication priority`; **no quorum**: a grant is answered from the leader's memory, and reaches \
                  its disk and the other nodes afterwards; a lease per lock, a fencing token, waiters in order"
             }
             Self::RedisDoor => {

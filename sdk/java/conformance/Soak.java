@@ -35,7 +35,7 @@ final class Soak {
             return null;
           });
     }
-    for (Future<Void> done : Player.THREADS.invokeAll(clients)) {
+    for (Future<Void> done : Driver.THREADS.invokeAll(clients)) {
       done.get();
     }
   }
@@ -69,6 +69,6 @@ final class Soak {
       Thread.sleep(50);
     }
     until.ifPresent(
-        last -> Player.OUT.println("belief " + key + " " + lock.token() + " " + from + " " + last));
+        last -> Driver.OUT.println("belief " + key + " " + lock.token() + " " + from + " " + last));
   }
 }

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Builds DIR/player against a jar of the client: `build.sh JAR DIR`, with absolute paths and KUNCI_BIN.
+# Builds DIR/driver against a jar of the client: `build.sh JAR DIR`, with absolute paths and KUNCI_BIN.
 set -euo pipefail
 client=$1 out=$2
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData)
-player=("${quick[@]}" -Xlog:disable -cp "$client:$out/player.jar" Player)
+driver=("${quick[@]}" -Xlog:disable -cp "$client:$out/driver.jar" Driver)
 
-javac "${quick[@]/#/-J}" -Xlint:all -Werror -encoding UTF-8 -cp "$client" -d "$out/player-classes" "$(dirname "$0")"/*.java
-jar "${quick[@]/#/-J}" -cf "$out/player.jar" -C "$out/player-classes" .
-printf '#!/usr/bin/env bash\nexec java %s\n' "$(printf '%q ' "-XX:SharedArchiveFile=$out/player.jsa" "${player[@]}")" >"$out/player"
-chmod +x "$out/player"
+javac "${quick[@]/#/-J}" -Xlint:all -Werror -encoding UTF-8 -cp "$client" -d "$out/driver-classes" "$(dirname "$0")"/*.java
+jar "${quick[@]/#/-J}" -cf "$out/driver.jar" -C "$out/driver-classes" .
+printf '#!/usr/bin/env bash\nexec java %s\n' "$(printf '%q ' "-XX:SharedArchiveFile=$out/driver.jsa" "${driver[@]}")" >"$out/driver"
+chmod +x "$out/driver"
 
 # The harness starts a JVM for each client. An archive of the classes of one short scenario lets them start sooner.
 coproc server { exec "$KUNCI_BIN" test-server; }
@@ -16,9 +16,9 @@ read -r -t 60 announcement <&"${server[0]}"
 [[ $announcement =~ \"endpoint\":\"([^\"]+) ]]
 commands=("connect endpoints=${BASH_REMATCH[1]} owner=a" "acquire key=r ttl=300" "loses key=r time=150" "release key=r"
     "all keys=p,q" "try key=p" "begin key=p" "abandon key=p" "acquire key=p wait=1" "works key=w time=1" "ends key=w" closes)
-mkfifo "$out/player.answers"
-trap 'rm "$out/player.answers"' EXIT
+mkfifo "$out/driver.answers"
+trap 'rm "$out/driver.answers"' EXIT
 for command in "${commands[@]}"; do
     echo "$command"
     read -r -t 60
-done <"$out/player.answers" | java "-XX:ArchiveClassesAtExit=$out/player.jsa" "${player[@]}" >"$out/player.answers"
+done <"$out/driver.answers" | java "-XX:ArchiveClassesAtExit=$out/driver.jsa" "${driver[@]}" >"$out/driver.answers"

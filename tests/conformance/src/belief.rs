@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     fn passes(lines: [&str; 2]) -> bool {
-        check(&mut lines.map(|line| HolderBelief::read("player", line).unwrap())).is_ok()
+        check(&mut lines.map(|line| HolderBelief::read("driver", line).unwrap())).is_ok()
     }
 
     #[test]

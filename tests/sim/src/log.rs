@@ -23,7 +23,7 @@ pub(crate) fn into(trace: &Trace, lines: TraceLines) -> Option<DefaultGuard> {
         std::panic::set_hook(Box::new(move |panic| {
             if crate::clock::is_simulated() {
                 let who = Process::current()
-                    .map_or_else(|| "world".to_owned(), |process| process.name().to_owned());
+                    .map_or_else(|| "sim".to_owned(), |process| process.name().to_owned());
                 PANICS.with_borrow_mut(|panics| panics.push(format!("{who}: {panic}")));
             } else {
                 before(panic);
@@ -59,7 +59,7 @@ impl Subscriber for Logs {
     fn event(&self, event: &Event<'_>) {
         let mut words = Words(String::new());
         event.record(&mut words);
-        let who = Process::current().map_or_else(|| "world".to_owned(), |process| process.name().to_owned());
+        let who = Process::current().map_or_else(|| "sim".to_owned(), |process| process.name().to_owned());
         self.trace.say(&who, &format!("{}:{}", event.metadata().level(), words.0));
     }
 

@@ -244,7 +244,7 @@ impl Simulation {
 
     /// Adds an event of the simulator itself to the trace.
     pub fn tell(&self, what: impl FnOnce() -> String) {
-        self.inner.trace.tell("world", what);
+        self.inner.trace.tell("sim", what);
     }
 
     fn machines(&self) -> MutexGuard<'_, BTreeMap<String, Machine>> {

@@ -156,7 +156,7 @@ impl Injected for LeaseTakenAway {
         else {
             return table.apply(entry);
         };
-        let Ok(reason) = Reason::parse("planted") else { return table.apply(entry) };
+        let Ok(reason) = Reason::parse("injected") else { return table.apply(entry) };
         let force = ForceRelease { resource, token: current.token, reason };
         let first = table.apply(&Entry::new(entry.now, vec![Command::ForceRelease(force)]));
         let mut applied = table.apply(entry);

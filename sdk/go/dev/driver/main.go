@@ -22,7 +22,7 @@ func main() {
 	// Input is read while a command runs, so that its end also ends a command that waits.
 	lines := make(chan string, 1024)
 	go func() {
-		p := newPlayer()
+		p := newDriver()
 		for line := range lines {
 			fmt.Println(answer(p.play(parse(line))))
 		}

@@ -24,7 +24,7 @@ from kunci_client import AsyncClient, AsyncHeldLock, KunciError, Loss
 Result = AsyncHeldLock | str | None
 
 
-class Player:
+class Driver:
     client: AsyncClient
 
     def __init__(self) -> None:
@@ -199,14 +199,14 @@ class Player:
 
 
 async def main() -> None:
-    player = Player()
+    driver = Driver()
     commands: asyncio.Queue[Command] = asyncio.Queue()
     loop = asyncio.get_running_loop()
     listen(lambda command: loop.call_soon_threadsafe(commands.put_nowait, command))
     while True:
         command = await commands.get()
         try:
-            say(await getattr(player, f"do_{command.verb}")(command))
+            say(await getattr(driver, f"do_{command.verb}")(command))
         except KunciError as error:
             say(describe(error))
 

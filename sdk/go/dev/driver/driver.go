@@ -50,24 +50,24 @@ func (s *slot) begin(work func(context.Context) (string, error)) (string, error)
 	return "begun", nil
 }
 
-type player struct {
+type driver struct {
 	client *kunci.Client
 	clock  *leapingClock
 	slots  map[string]*slot
 }
 
-func newPlayer() *player {
-	return &player{clock: &leapingClock{Clock: kunci.SystemClock()}, slots: map[string]*slot{}}
+func newDriver() *driver {
+	return &driver{clock: &leapingClock{Clock: kunci.SystemClock()}, slots: map[string]*slot{}}
 }
 
-func (p *player) slot(key string) *slot {
+func (p *driver) slot(key string) *slot {
 	if p.slots[key] == nil {
 		p.slots[key] = new(slot)
 	}
 	return p.slots[key]
 }
 
-func (p *player) play(c command) (word string, err error) {
+func (p *driver) play(c command) (word string, err error) {
 	ctx, key := context.Background(), c.text("key")
 	switch s := p.slot(key); c.verb {
 	case "connect":
@@ -169,7 +169,7 @@ func (s *slot) play(c command) (string, error) {
 	}
 }
 
-func (p *player) work(ctx context.Context, c command) (string, error) {
+func (p *driver) work(ctx context.Context, c command) (string, error) {
 	own, entered := errors.New("the body's own error"), false
 	err := p.client.Do(ctx, c.text("key"), func(ctx context.Context, _ *kunci.Lock) error {
 		entered = true
@@ -187,7 +187,7 @@ func (p *player) work(ctx context.Context, c command) (string, error) {
 	}
 }
 
-func (p *player) campaign(ctx context.Context, c command, s *slot) error {
+func (p *driver) campaign(ctx context.Context, c command, s *slot) error {
 	election := p.client.Election(c.text("key"), c.options()...)
 	return election.Run(ctx, func(ctx context.Context, lock *kunci.Lock) error {
 		s.lock.Store(lock)
@@ -198,7 +198,7 @@ func (p *player) campaign(ctx context.Context, c command, s *slot) error {
 	})
 }
 
-func (p *player) crowd(ctx context.Context, c command) (string, error) {
+func (p *driver) crowd(ctx context.Context, c command) (string, error) {
 	noted := make(chan uint64, 2*c.number("count"))
 	err := together(c.number("count"), func(int) error {
 		return p.client.Do(ctx, c.text("key"), func(_ context.Context, lock *kunci.Lock) error {

@@ -25,7 +25,7 @@ from kunci_client import Client, HeldLock, KunciError, Loss
 Result = HeldLock | str | None
 
 
-class Player:
+class Driver:
     client: Client
 
     def __init__(self) -> None:
@@ -207,13 +207,13 @@ class Player:
 
 
 def main() -> None:
-    player = Player()
+    driver = Driver()
     commands: SimpleQueue[Command] = SimpleQueue()
     listen(commands.put)
     while True:
         command = commands.get()
         try:
-            say(getattr(player, f"do_{command.verb}")(command))
+            say(getattr(driver, f"do_{command.verb}")(command))
         except KunciError as error:
             say(describe(error))
 

@@ -36,7 +36,7 @@ import kunci.client.TestClock;
 import kunci.client.Transferred;
 
 /** The driver of {@code docs/conformance.md}. It uses only the library's public interface. */
-final class Player {
+final class Driver {
   static final PrintStream OUT = new PrintStream(System.out, true, UTF_8);
   static final ExecutorService THREADS = Executors.newCachedThreadPool();
 
@@ -53,12 +53,12 @@ final class Player {
   }
 
   public static void main(String[] arguments) {
-    Player player = new Player();
+    Driver driver = new Driver();
     // Commands run on another thread, so that the end of the input is seen during a command too.
     Executor commands = Executors.newSingleThreadExecutor();
     new BufferedReader(new InputStreamReader(System.in, UTF_8))
         .lines()
-        .forEach(line -> commands.execute(() -> OUT.println(player.answer(line))));
+        .forEach(line -> commands.execute(() -> OUT.println(driver.answer(line))));
     Runtime.getRuntime().halt(0);
   }
 
@@ -69,7 +69,7 @@ final class Player {
       if (!((thrown instanceof ExecutionException ? thrown.getCause() : thrown)
           instanceof KunciException e)) {
         thrown.printStackTrace();
-        return "player_failed " + thrown;
+        return "driver_failed " + thrown;
       }
       String kind = e.kind() == ErrorKind.REFUSED ? e.code().orElseThrow() : word(e.kind());
       return "%s certainty=%s retry=%s %s"
@@ -102,7 +102,7 @@ final class Player {
           locks
               .get(key)
               .lost()
-              .thenApply(Player::word)
+              .thenApply(Driver::word)
               .exceptionally(cancelled -> "released")
               .completeOnTimeout("held", command.number("time"), TimeUnit.MILLISECONDS)
               .get();
