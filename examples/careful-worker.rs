@@ -1,15 +1,10 @@
 //! A worker that starts nothing new while its lock is in doubt, and stops in the middle of its work when it is lost.
 //!
 //! `cargo run -p kunci-client --example careful-worker -- NAME LEDGER`, with the cluster's addresses in `KUNCI_ENDPOINTS`.
-//! Run `bash examples/careful-worker.sh` to see one that was frozen for longer than its lease, and one whose servers fall
-//! silent. Exit code 3 when the lock was lost.
-//!
-//! Owns: what the three states of a lock mean for work. Never: goes on after a loss, whatever the work thinks of that.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the ban is for the client itself: a program has tokio's clock"
-)]
-#![expect(clippy::print_stdout, reason = "it talks to whoever tries it out")]
+//! Run `bash examples/careful-worker.sh` to see a worker that was frozen for longer than its lease, and one whose servers stop
+//! answering. It exits with code 3 when the lock was lost, and never continues after that.
+#![expect(clippy::disallowed_methods, reason = "only the client library must avoid tokio's clock")]
+#![expect(clippy::print_stdout, reason = "an example prints what it does")]
 
 use kunci_client::{Client, HeldLock, InDoubt, Loss, State};
 use std::error::Error;
@@ -34,11 +29,11 @@ async fn main() -> Result<ExitCode, Box<dyn Error>> {
     Ok(ExitCode::from(3))
 }
 
-/// One step after another, until the lock is lost.
+/// Does one step after another, until the lock is lost.
 async fn work(lock: &HeldLock, name: &str, ledger: &str) -> std::io::Result<Loss> {
     for number in 1_u64.. {
-        // Read from a clock that goes on while this process or its machine stands still: whoever wakes up after an hour
-        // learns it here, before the next step.
+        // The state comes from a clock that keeps running while this process or its machine is suspended. A worker that wakes up
+        // after an hour sees the loss here, before its next step.
         match lock.check() {
             Ok(()) => {}
             Err(InDoubt::Uncertain { remaining }) => {
@@ -48,8 +43,8 @@ async fn work(lock: &HeldLock, name: &str, ledger: &str) -> std::io::Result<Loss
             }
             Err(InDoubt::Lost(loss)) => return Ok(loss),
         }
-        // A step that takes long is left in the middle when the lock is lost meanwhile. It is pushed: nobody has to
-        // ask, and no server has to answer.
+        // A long step is interrupted when the lock is lost. The client signals the loss itself, so this needs no polling and no
+        // answer from a server.
         tokio::select! {
             biased;
             loss = lock.lost() => return Ok(loss),
@@ -65,8 +60,8 @@ async fn no_longer_in_doubt(lock: &HeldLock) {
     while states.next().await == Some(State::Uncertain) {}
 }
 
-/// A step of the work. A process can be frozen between the look at the lock and the write: only the token, compared by
-/// whatever is written to, closes that gap. A file compares nothing; see `docs/clients.md`.
+/// One step of the work. A process can be frozen between checking the lock and writing. Only a store that compares the fencing
+/// token closes that gap, and a plain file doesn't; see `docs/clients.md`.
 async fn step(lock: &HeldLock, name: &str, ledger: &str, number: u64) -> std::io::Result<()> {
     let line = format!("{} {name} {number}\n", lock.token());
     fs::File::options().create(true).append(true).open(ledger)?.write_all(line.as_bytes())?;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A worker is frozen for longer than its lease, as a stalled machine would be, and wakes up when another one works. Then
-# every server falls silent. Both stop by themselves: see careful-worker.rs.
+# A worker is frozen for longer than its lease, as on a stalled machine, and wakes up while a second one works. Then all servers
+# stop answering. Both workers stop by themselves: see careful-worker.rs.
 #
 #   bash examples/careful-worker.sh     exit code 0: nobody worked after its lock was lost
 set -euo pipefail
@@ -30,7 +30,7 @@ grep -q 'one stops: the lock is lost' "$folder/one.log" || give_up "one doesn't 
 
 echo "==> every server falls silent"
 for node in 0 1 2; do kill -STOP "$(node_pid "$node")"; done
-# No server has told it anything: its own deadline has, 3 s after the last renewal at most.
+# No server has notified the worker. Its own deadline has passed, at most 3 s after the last renewal.
 must_end "$(within 6)" 3 "$two" "two"
 grep -q 'two starts nothing new' "$folder/two.log" || give_up "two has seen no doubt before the loss"
 for node in 0 1 2; do kill -CONT "$(node_pid "$node")"; done

@@ -3,12 +3,9 @@
 //! `cargo run -p kunci-client --example fleet-job -- LEDGER PERIOD`, with the cluster's addresses in `KUNCI_ENDPOINTS`.
 //! Run `bash examples/fleet-job.sh` to see five machines do it at once, and one of them die in the middle.
 //!
-//! Owns: the lock, and the record of what is done. Never: waits for the lock: whoever comes second has nothing to do.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the ban is for the client itself: a program has tokio's clock"
-)]
-#![expect(clippy::print_stdout, reason = "it talks to whoever tries it out")]
+//! It never waits for the lock: a machine that finds the lock held has nothing to do.
+#![expect(clippy::disallowed_methods, reason = "only the client library must avoid tokio's clock")]
+#![expect(clippy::print_stdout, reason = "an example prints what it does")]
 
 use kunci_client::{Client, ErrorKind, HeldLock};
 use std::error::Error;
@@ -38,14 +35,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
                     println!("{holder} does it");
                     Ok(())
                 }
-                // Nobody may be doing it: that is for cron to report.
+                // Perhaps no machine is doing the job, so fail and let cron report it.
                 _ => Err(error.into()),
             };
         }
     };
 
-    // The lock keeps two from doing it at once, not from doing it one after the other: a machine whose clock is a minute
-    // late comes when the lock is free again. What is done is written down where the job's own data is.
+    // The lock prevents two runs at once, but not one after the other: a machine whose clock is a minute late finds the lock
+    // free again. So the job records with its own data that it is done.
     if is_done(&ledger, &period) {
         println!("{period} is done already");
     } else {
@@ -58,7 +55,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The work, page by page. Before each page it asks whether it may still go on.
+/// Does the work page by page, and checks before each page that it still holds the lock.
 async fn report(lock: &HeldLock, ledger: &str, period: &str) -> Result<(), Box<dyn Error>> {
     for page in 1..=PAGES {
         lock.check()?;

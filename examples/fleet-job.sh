@@ -18,7 +18,7 @@ at_once() {
 }
 is_done() { grep -q "^$1 [0-9]* done\$" "$ledger"; }
 
-# of_day DAY PAGES: so many pages in all, one end, and tokens that never go back: nobody wrote between two others.
+# of_day DAY PAGES: checks the number of pages, that the report ends once, and that tokens never decrease.
 of_day() {
     grep "^$1 " "$ledger" | cut -d' ' -f2- >"$folder/of-day"
     (($(grep -c page "$folder/of-day") == $2)) || give_up "$1 has other pages than expected: $(<"$ledger")"

@@ -1,14 +1,11 @@
 //! Several processes, of which one leads. When it dies or is cut off, another one takes over.
 //!
 //! `cargo run -p kunci-client --example leader-election -- NAME LEDGER`, with the cluster's addresses in `KUNCI_ENDPOINTS`.
-//! Run `bash examples/leader-election.sh` to see a leader killed, one that stops in good order, and a node that dies.
+//! Run `bash examples/leader-election.sh` to see a leader killed, one that stops cleanly, and a node that dies.
 //!
-//! Owns: being a candidate, leading, and standing down. Never: leads without the lock, not even to finish something.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the ban is for the client itself: a program has tokio's clock"
-)]
-#![expect(clippy::print_stdout, reason = "it talks to whoever tries it out")]
+//! A process leads only while it holds the lock. It stops at once when the lock is lost, even with work unfinished.
+#![expect(clippy::disallowed_methods, reason = "only the client library must avoid tokio's clock")]
+#![expect(clippy::print_stdout, reason = "an example prints what it does")]
 
 use kunci_client::{Client, HeldLock};
 use std::fs;

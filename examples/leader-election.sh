@@ -2,7 +2,7 @@
 # Three candidates, one leader. The leader is killed, the next one resigns, and the third goes on leading when a node of
 # the cluster dies: see leader-election.rs.
 #
-#   bash examples/leader-election.sh     exit code 0: there was never more than one, and never none for long
+#   bash examples/leader-election.sh     exit code 0: there were never two leaders, and never a long time without one
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/shared/cluster.bash" leader-election
 start_cluster

@@ -1,14 +1,9 @@
 //! Moves money between two accounts, each of which is a file, under the locks of both.
 //!
 //! `cargo run -p kunci-client --example several-locks -- FOLDER FROM TO AMOUNT`, with the cluster's addresses in
-//! `KUNCI_ENDPOINTS`. Run `bash examples/several-locks.sh` to see twelve of them go in circles without a deadlock.
-//!
-//! Owns: the two locks and the two files. Never: touches an account without both locks.
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the ban is for the client itself: a program has tokio's clock"
-)]
-#![expect(clippy::print_stdout, reason = "it talks to whoever tries it out")]
+//! `KUNCI_ENDPOINTS`. Run `bash examples/several-locks.sh` to see twelve of them make circular transfers without a deadlock.
+#![expect(clippy::disallowed_methods, reason = "only the client library must avoid tokio's clock")]
+#![expect(clippy::print_stdout, reason = "an example prints what it does")]
 
 use kunci_client::Client;
 use std::error::Error;
@@ -29,8 +24,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let endpoints = std::env::var("KUNCI_ENDPOINTS").unwrap_or_else(|_| "127.0.0.1:7400".to_owned());
     let client = Client::connect(endpoints.split(',')).await?;
 
-    // One request asks for both, and gets both or none. So two who go opposite ways never each hold what the other waits
-    // for, in whichever order they name the accounts.
+    // One request asks for both locks, and gets both or neither. So two transfers in opposite directions can't deadlock, in
+    // whichever order they name the accounts.
     let accounts = [from, to].map(|account| format!("accounts/{account}"));
     let ten_seconds = Duration::from_secs(10);
     let locks = client.locks(accounts).ttl(ten_seconds).wait(ten_seconds).acquire().await?;
@@ -39,7 +34,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (rich, poor) = (balance(folder, from)?, balance(folder, to)?);
     // Time for somebody else to read the same balances, if locks didn't keep them out.
     tokio::time::sleep(Duration::from_millis(20)).await;
-    // Between the look and the writes nothing is awaited. What makes it sure is a token that the account itself compares.
+    // Nothing is awaited between this check and the writes. To be certain, the account itself would have to compare the token.
     locks.check()?;
     fs::write(folder.join(from), (rich - amount).to_string())?;
     fs::write(folder.join(to), (poor + amount).to_string())?;

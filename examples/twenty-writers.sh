@@ -23,7 +23,7 @@ readonly writers rounds kills lock total=$((writers * rounds))
 
 if ! command -v kunci >/dev/null; then
     root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-    # As the tests have it, so that they don't build it again.
+    # Build as the tests do, so that they don't build it again.
     echo "==> cargo build (once; a few minutes)"
     (cd "$root" && cargo build --locked --bin kunci --examples)
     PATH=${CARGO_TARGET_DIR:-$root/target}/debug:$PATH
@@ -76,7 +76,7 @@ start_node() {
     return 1
 }
 
-# A port below those that the kernel hands out to clients: a client could sit on one of those while no node runs.
+# A port below the kernel's ephemeral range: a client could take one of those ports while the node is down.
 first_start() {
     for ((port = 20000 + $$ % 10000; ; port++)); do
         export KUNCI_ENDPOINTS=127.0.0.1:$port
@@ -88,8 +88,8 @@ first_start() {
     done
 }
 
-# One writer: its rounds one after the other. A round that ended otherwise than well is asked after in the file:
-# the work either is in it or wasn't done, and then it is done again, a few times.
+# One writer, which does its rounds in order. After a failed round it looks in the file: if the work isn't there, it wasn't done,
+# and the writer retries a few times.
 write() {
     local me=$1 round code tries
     for ((round = 1; round <= rounds; round++)); do
@@ -142,7 +142,7 @@ for writer in "${pids[@]}"; do
 done
 pids=()
 
-# The verdict. Every line's number is the line's own number, every piece of work is there once, tokens grow.
+# The final check: the counter in each line equals the line number, each piece of work is there once, and tokens grow.
 faults=0
 number=0 token_before=0
 while read -r counted token who; do

@@ -18,7 +18,7 @@ from pathlib import Path
 TARGET = "x86_64-unknown-linux-musl"
 ROOT = "kunci-cli"
 LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice)", re.IGNORECASE)
-# Crates that carry another project's C code: its name, its folder in the crate, and its licence.
+# Crates that carry another project's C code: its name, its directory in the crate, and its licence.
 CARRIED = {
     "libmimalloc-sys": ("mimalloc", "mimalloc", "MIT"),
     "aws-lc-sys": ("aws-lc", "aws-lc", None),
@@ -67,7 +67,7 @@ def carried_version(name: str, crate_version: str, folder: Path) -> str:
 
 
 def musl_version() -> str | None:
-    """That of the library which rustup ships with the target. A machine without the target builds no release."""
+    """The version of the C library that rustup ships with the target. A machine without the target builds no release."""
     folder = output("rustc", "--print", "target-libdir", "--target", TARGET).strip()
     library = Path(folder, "self-contained/libc.a")
     if not library.exists():
@@ -119,7 +119,7 @@ def dashboard() -> list[dict]:
 
 
 def write_notices(path: Path, notices: list[tuple[str, list[str]]]) -> None:
-    """Each text once, below all that come with it."""
+    """Each licence text once, below the names of all components that use it."""
     users: dict[str, list[str]] = {}
     for name, texts in notices:
         for text in dict.fromkeys(texts):

@@ -1,9 +1,9 @@
-# The context is the image's file tree, which a release has with this file in it:
+# The build context is the image's file tree. Each release has it as an archive, with this file in it:
 #   docker build --tag kunci:0.1.0 - <kunci-0.1.0-image-tree.tar.gz
 FROM scratch
 COPY etc/ /etc/
 COPY usr/ /usr/
-# A new volume takes the owner of the folder that it is mounted on.
+# A new volume takes the owner of the directory that it is mounted on.
 COPY --chown=65532:65532 writable/ /
 
 USER 65532:65532

@@ -1,5 +1,5 @@
-# Three nodes with TLS and access tokens, and a job that forms their cluster. Run ../make-secrets in this folder first.
-# They share one machine, and so its fate: this is for development and trials.
+# Three nodes with TLS and access tokens, and a job that forms their cluster. Run ../make-secrets in this directory first.
+# They share one machine and fail together with it, so use this only for development and trials.
 name: kunci
 
 x-container: &container
@@ -66,7 +66,7 @@ services:
       - { source: kunci-3.pem, target: node.pem }
       - { source: kunci-3.key, target: node.key }
 
-  # Does only what is missing, so it runs at each start.
+  # Runs at each start, and changes nothing if the cluster is already complete.
   form:
     <<: *client
     command:
@@ -78,7 +78,7 @@ services:
     secrets: [ca.pem, node.token, admin.token]
     depends_on: [kunci-1, kunci-2, kunci-3]
 
-  # Any command as `admin`: docker compose run --rm cli cluster status
+  # Runs any command as `admin`: docker compose run --rm cli cluster status
   cli:
     <<: *client
     profiles: [cli]

@@ -1,10 +1,10 @@
-# Forms the cluster, adds the nodes that it lacks, and lets a node without data take the place of its former self.
+# Forms the cluster, adds missing nodes, and lets a node that lost its data replace its old membership.
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: kunci-form
 spec:
-  # A Job can't be changed, so this one goes away, and the next `kubectl apply` runs it again.
+  # A Job can't be changed, so this one is deleted when it has finished, and the next `kubectl apply` runs it again.
   ttlSecondsAfterFinished: 120
   template:
     spec:

@@ -1,4 +1,4 @@
-# Three nodes with TLS and access tokens, for Kubernetes 1.31 and later. Run ../make-secrets in this folder first.
+# Three nodes with TLS and access tokens, for Kubernetes 1.31 and later. Run ../make-secrets in this directory first.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: kunci
@@ -14,7 +14,7 @@ images:
   - name: kunci
     newTag: 0.1.0
 
-# The names stay when the content changes: nodes take up new certificates without a restart.
+# The names stay the same when the content changes, because nodes reload certificates without a restart.
 generatorOptions:
   disableNameSuffixHash: true
 secretGenerator:

@@ -10,7 +10,7 @@ spec:
   ports:
     - { name: clients, port: 7400, targetPort: clients }
 ---
-# A name for each node, also before it is ready: the members have to find each other to get ready.
+# A DNS name for each node, also before it is ready: the members must find each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -25,7 +25,7 @@ spec:
     - { name: clients, port: 7400, targetPort: clients }
     - { name: peers, port: 7401, targetPort: peers }
 ---
-# Only nodes reach the port for members.
+# Only nodes can reach the peer port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

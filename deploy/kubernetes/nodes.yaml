@@ -28,7 +28,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       terminationGracePeriodSeconds: 30
-      # Kubernetes with fewer than three machines needs this rule removed.
+      # Remove this rule if your Kubernetes cluster has fewer than three machines.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -74,11 +74,11 @@ spec:
             httpGet: { path: /readyz, port: clients, scheme: HTTPS }
             periodSeconds: 2
             timeoutSeconds: 2
-          # The Service stops sending new connections meanwhile. At TERM a leader hands the lead over by itself.
+          # The Service stops sending new connections during this pause. On TERM a leader transfers leadership by itself.
           lifecycle:
             preStop:
               sleep: { seconds: 5 }
-          # No limit on the processor: a throttled leader misses its heartbeats.
+          # No CPU limit: a throttled leader misses its heartbeats.
           resources:
             requests: { cpu: 500m, memory: 512Mi }
             limits: { memory: 2Gi }

@@ -1,5 +1,5 @@
-# What the rules say when. Each alert is seen to begin, at the second at which it should, and not before; and a healthy
-# cluster under load has none.
+# Tests of the alert rules. Each alert fires at the expected second and not before, and a healthy cluster under load has no
+# alert.
 rule_files:
   - kunci-rules.yml
 
@@ -49,7 +49,7 @@ tests:
             exp_annotations:
               summary: "a of kunci doesn't answer"
               runbook: docs/operations.md#kuncinodedown
-      # A second without a leader is what an election takes.
+      # A second without a leader is a normal election.
       - { alertname: KunciNoLeader, eval_time: 11s, exp_alerts: [] }
       - { alertname: KunciNoLeader, eval_time: 60s, exp_alerts: [] }
 
@@ -140,7 +140,7 @@ tests:
             exp_annotations:
               summary: "leases at kunci expired: holders died, were stopped, or can't reach the cluster"
               runbook: docs/operations.md#kuncileasesexpiring
-      # It is over once nothing expired for a minute.
+      # The alert ends once no lease has expired for a minute.
       - { alertname: KunciLeasesExpiring, eval_time: 2m, exp_alerts: [] }
 
   - name: a hot queue fills

@@ -1,4 +1,4 @@
-# Alerts for kunci. Each has its runbook, which says what it means and what to do: the annotation is its place in docs.
+# Alerts for kunci. The runbook annotation of each points to the docs that say what it means and what to do.
 # `cargo test -p kunci-server --test deploy` runs their tests, which are in kunci-rules-test.yml.
 groups:
   - name: kunci
@@ -23,7 +23,7 @@ groups:
           runbook: docs/operations.md#kuncinodedown
 
       - alert: KunciLeaderFlapping
-        # Each node counts what it saw; one that was down saw less.
+        # Each node counts only what it saw, so one that was down has a lower count.
         expr: max by (job) (increase(kunci_leader_changes_total[10m])) > 3
         labels:
           severity: warning
@@ -121,7 +121,7 @@ groups:
           runbook: docs/operations.md#kuncitwoleaders
 
       - alert: KunciClocksDisagree
-        # A time daemon that catches up is done by then.
+        # Long enough for a time daemon to finish correcting the clock.
         expr: increase(kunci_clocks_disagree_seconds_total[30m]) > 1200
         labels:
           severity: warning
@@ -146,7 +146,7 @@ groups:
           runbook: docs/operations.md#kuncicertificateending
 
       - alert: KunciBackupOld
-        # A nightly backup may be two hours late. A cluster that is younger than that misses none yet.
+        # A nightly backup may be two hours late. A cluster younger than this limit hasn't missed a backup yet.
         expr: |
           sum by (job) (increase(kunci_backups_total[26h])) == 0
           and on (job) kunci_backups_total offset 26h

@@ -1,4 +1,4 @@
-# An example: what Prometheus needs to know of a cluster of three. What each number means is in docs/metrics.md.
+# An example Prometheus configuration for a cluster of three nodes. docs/metrics.md describes each metric.
 global:
   evaluation_interval: 1s
 
@@ -6,9 +6,9 @@ rule_files:
   - kunci-rules.yml
 
 scrape_configs:
-  # One job for each cluster: the rules put numbers together by job.
+  # One job for each cluster: the rules aggregate by job.
   - job_name: kunci
-    # A node has a few hundred series, and answers from memory. With 15s the rules work as well, and see things later.
+    # A node has a few hundred series, and answers from memory. The rules also work with 15s, but alerts fire later.
     scrape_interval: 1s
     scrape_timeout: 1s
     # For a cluster with TLS and access: its authority, and the access token of a caller with the role `viewer`. Without

@@ -2,8 +2,8 @@
 #
 #   source "$(dirname "${BASH_SOURCE[0]}")/shared/cluster.bash" fleet-job
 #
-# Then `start_cluster` starts it and names it in KUNCI_ENDPOINTS; $folder is a temporary folder. When the
-# script ends, so does everything that it started through `start` or `start_cluster`.
+# Then `start_cluster` starts the cluster and sets KUNCI_ENDPOINTS; $folder is a temporary directory. When the script ends, so
+# does everything that it started through `start` or `start_cluster`.
 #
 # Needs bash, coreutils, and either `kunci` and the example on the PATH or cargo to build them.
 
@@ -18,14 +18,14 @@ fi
 folder=$(mktemp -d)
 cluster=
 checks_latency=${KUNCI_CHECK_LATENCY:-}
-# Whoever runs this may have settings of his own; they aren't for these nodes.
+# The user's own settings must not reach these nodes.
 unset "${!KUNCI_@}"
 
 clean_up() {
     local code=$? node pid
     trap - EXIT
     for pid in $(jobs -pr); do [[ $pid == "$cluster" ]] || kill_now "$pid"; done
-    # A node that is stopped can't end.
+    # A process that is stopped by a signal can't exit until it is continued.
     for node in 0 1 2; do kill -CONT "$(node_pid "$node")" 2>/dev/null || true; done
     if [[ -n $cluster ]]; then
         kill -TERM "$cluster" 2>/dev/null || true
@@ -43,11 +43,11 @@ give_up() {
     exit 1
 }
 
-# within SECONDS: the limit for what takes at most so long on a quiet machine. Without KUNCI_CHECK_LATENCY=1 only a hang
-# fails.
+# within SECONDS: the timeout for a step that takes at most SECONDS on an idle machine. Without KUNCI_CHECK_LATENCY=1 it is so
+# long that only a hang fails.
 within() { if [[ $checks_latency == 1 ]]; then echo "$1"; else echo 30; fi; }
 
-# wait_until SECONDS WHAT COMMAND…: asks the command again and again until it succeeds.
+# wait_until SECONDS WHAT COMMAND…: repeats the command until it succeeds.
 wait_until() {
     local seconds=$1 what=$2
     local -i end=$((${EPOCHREALTIME/./} + seconds * 1000000))
@@ -58,7 +58,7 @@ wait_until() {
     done
 }
 
-# start NAME COMMAND…: in the background; its words go to $folder/NAME.log, its process id is $started.
+# start NAME COMMAND…: runs it in the background; its output goes to $folder/NAME.log, its process id is $started.
 start() {
     local name=$1
     shift
@@ -66,7 +66,7 @@ start() {
     started=$!
 }
 
-# must_end SECONDS CODE PROCESS WHAT: waits for the end of what was started, and for that exit code.
+# must_end SECONDS CODE PROCESS WHAT: waits until the process exits, and requires that exit code.
 must_end() {
     local code=0
     wait_until "$1" "$4 ends" has_ended "$3"
@@ -75,7 +75,7 @@ must_end() {
 }
 has_ended() { ! kill -0 "$1" 2>/dev/null; }
 
-# Says nothing of it, as the shell would.
+# Suppresses the shell's message about the killed process.
 kill_now() {
     kill -9 "$1" 2>/dev/null || true
     wait "$1" 2>/dev/null || true
@@ -83,7 +83,7 @@ kill_now() {
 
 node_pid() { cat "$folder/nodes/node-$1/pid" 2>/dev/null; }
 
-# The index of the node that leads, from 0, as any node tells it.
+# The index of the leader, from 0, as any node reports it.
 leader() {
     local node address
     for node in 0 1 2; do

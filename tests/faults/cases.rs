@@ -1,4 +1,4 @@
-//! The faults, each shown on a running cluster.
+//! The fault tests, each of which runs on a real cluster.
 
 mod asking;
 mod callers;

@@ -1,12 +1,10 @@
-//! A history is judged, and a bad one fails the test.
-//!
-//! Owns: how a breach reads here. Never: a rule; those are in the oracle's `invariants`.
+//! Checks a history against the oracle's `invariants`, and fails the test with a readable list of violations.
 
 use kunci_harness::assert_latency;
 use kunci_oracle::{ParsedAnswer, RecordedCall, Summary, check_history, falsify};
 use std::collections::BTreeMap;
 
-/// Checks everything. Fails with every breach, up to a page of them.
+/// Checks everything. Fails with a list of the violations, up to a page of them.
 pub(crate) fn expect_clean(calls: &[RecordedCall], seed: u64) -> Summary {
     let (summary, breaches) = check_history(calls, seed);
     println!("{summary}");
@@ -32,7 +30,7 @@ pub(crate) fn expect_no_token_twice(calls: &[RecordedCall]) {
     }
 }
 
-/// Fails when the checks miss too many falsifications of a correct history.
+/// Corrupts a correct history in many ways, and fails if the checks miss too many of them.
 pub(crate) fn expect_falsifications_found(calls: &[RecordedCall]) {
     for falsification in falsify(calls) {
         println!("{}: caught {} of {}", falsification.what, falsification.caught, falsification.tried);

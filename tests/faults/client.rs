@@ -1,7 +1,6 @@
 //! A small HTTP client with retries, whose every call is recorded.
 //!
-//! Owns: which node is asked next, and what goes into the history. Like a client of the contract's section 5: one
-//! connection to each node, taken in turn, a broken one left out for a while.
+//! It keeps one connection to each node, uses them in turn, and skips a failed node for a while.
 
 mod connection;
 
@@ -46,7 +45,7 @@ impl Caller {
         }
     }
 
-    /// Gives a silent node up after this time.
+    /// Sets the timeout for a node that doesn't answer.
     pub(crate) fn patient_for(mut self, within: Duration) -> Self {
         self.within = within;
         self
@@ -118,7 +117,7 @@ impl Caller {
         self.settle_within(op, tries, self.within + Duration::from_millis(wait_ms)).await
     }
 
-    /// The same, with so much patience for each node.
+    /// The same, with this timeout for each node.
     pub(crate) async fn settle_within(
         &mut self,
         op: &Operation,
@@ -127,10 +126,10 @@ impl Caller {
     ) -> Option<(ParsedAnswer, RecordedAnswer)> {
         for turn in 0..tries {
             if let RecordedOutcome::Answer(answer) = self.once_within(op, within).await
-                && let Ok(told) = ParsedAnswer::read(op, &answer)
-                && is_final(&told)
+                && let Ok(parsed) = ParsedAnswer::read(op, &answer)
+                && is_final(&parsed)
             {
-                return Some((told, answer));
+                return Some((parsed, answer));
             }
             sleep(Duration::from_millis(u64::from(20 + 15 * turn.min(10)))).await;
         }
@@ -155,12 +154,12 @@ impl Caller {
     }
 }
 
-/// Nothing more will come of asking again.
-fn is_final(told: &ParsedAnswer) -> bool {
-    match told {
+/// Whether a retry would give the same result.
+fn is_final(parsed: &ParsedAnswer) -> bool {
+    match parsed {
         ParsedAnswer::Queued { .. } => false,
         ParsedAnswer::Refused(refused) => {
-            told.is_decided() && refused.code != "superseded" && refused.code != "over_limit"
+            parsed.is_decided() && refused.code != "superseded" && refused.code != "over_limit"
         }
         _ => true,
     }

@@ -1,7 +1,6 @@
-//! The clock of histories.
+//! The clock of histories: microseconds on this machine's monotonic clock.
 //!
-//! Owns: what "began" and "ended" of a call mean: microseconds on this machine's monotonic clock. Every client and
-//! every fault reads the same one, so that they can be compared.
+//! All clients and faults read the same clock, so their times can be compared.
 
 use kunci_harness::assert_latency;
 use rustix::time::{ClockId, clock_gettime};
@@ -41,7 +40,7 @@ pub(crate) fn wait_for<T>(within: Duration, mut ask: impl FnMut() -> Option<T>) 
     }
 }
 
-/// Waits for what a quiet machine does `within` this time. Where latencies aren't checked, only a hang gives no answer.
+/// Waits for something that an idle machine does `within` this time. Unless latencies are checked, only a hang gives `None`.
 #[track_caller]
 pub(crate) fn wait_in_time<T>(within: Duration, ask: impl FnMut() -> Option<T>) -> Option<T> {
     let begun = now_us();

@@ -1,7 +1,7 @@
-//! One run of one test: its seed, its folder, and what is kept when it fails.
+//! One run of one test: its seed, its directory, and what is kept when it fails.
 //!
-//! Owns: that runs come one after another (their times matter), and where a failing one leaves its history, its
-//! nodes' words and how to run it again.
+//! Only one test runs at a time, because the tests measure times. A failing run keeps its history, its nodes' logs and the
+//! command to repeat it.
 
 use crate::testbed::{leftovers, programs};
 use kunci_oracle::History;
@@ -19,7 +19,7 @@ pub(crate) struct Run {
     seed: u64,
     folder: PathBuf,
     pub(crate) history: History,
-    /// Last: the next run begins once everything of this one is gone.
+    /// The last field, so that the next run begins only when everything else is dropped.
     _turn: MutexGuard<'static, ()>,
 }
 
@@ -39,12 +39,12 @@ impl Run {
         Self { name, seed, folder, history: History::default(), _turn: turn }
     }
 
-    /// What all chance comes from.
+    /// The seed of all random choices.
     pub(crate) fn seed(&self) -> u64 {
         self.seed
     }
 
-    /// Where this run keeps its data folders and logs; gone when it ends.
+    /// Where this run keeps its data directories and logs; gone when it ends.
     pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }

@@ -1,7 +1,7 @@
 //! A toy protected store: it keeps the largest token that it has seen, and compares and writes in one step.
 //!
-//! Owns: S9 in its smallest form. A line `write <token> <writer>` is answered by `ok`, or `refused <largest token>`. It
-//! knows nothing of locks, leases or time; a token is all that it is shown.
+//! It is the smallest store that gives S9. A line `write <token> <writer>` is answered by `ok`, or by `refused <largest token>`.
+//! The store sees only tokens, and knows nothing of locks, leases or time.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,7 +1,6 @@
-//! A cluster of real processes, each on a network of its own, and what can happen to them.
+//! A cluster of real processes, each in its own network namespace, and the faults that a test can inject.
 //!
-//! Owns: the nodes and their network. Everything that it makes is gone when it is dropped, after a panic too; it
-//! signals only what it started itself.
+//! Dropping it removes everything that it created, also after a panic. It signals only processes that it started.
 
 mod disk;
 mod false_time;
@@ -33,7 +32,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// The nodes of one test.
 pub(crate) struct Testbed {
     nodes: Vec<Node>,
-    /// After the nodes that use them.
+    /// Dropped after the nodes that use them.
     disks: BTreeMap<usize, SmallDisk>,
     network: Network,
 }
@@ -49,7 +48,7 @@ impl Testbed {
         testbed
     }
 
-    /// Makes the network and the folders for `count` nodes, and starts none.
+    /// Makes the network and the directories for `count` nodes, and starts none.
     pub(crate) fn prepare(run: &Run, count: usize) -> Self {
         let network = Network::make(count);
         let node =
@@ -73,7 +72,7 @@ impl Testbed {
         &self.disks[&number]
     }
 
-    /// How many there are, running or not.
+    /// The number of nodes, running or not.
     pub(crate) fn count(&self) -> usize {
         self.nodes.len()
     }

@@ -1,7 +1,5 @@
 //! Many clients at work, with everything that clients do: holds with renewals, waits, tries, cancels, lost answers,
 //! retries, late proofs and reads; and where the plan says so, with all `kinds` of locks.
-//!
-//! Owns: how many there are and on which resources. What one of them does is in `jobs`.
 
 mod jobs;
 mod kinds;
@@ -38,7 +36,7 @@ pub(crate) struct Plan {
     pub(crate) clients: u64,
     /// Resources at a time; fewer means more waiting.
     pub(crate) resources: u64,
-    /// Of a hundred jobs so many have an answer lost on purpose.
+    /// The percentage of jobs that lose a response on purpose.
     pub(crate) lost_answers: u64,
     pub(crate) kinds: Kinds,
 }
@@ -49,7 +47,7 @@ impl Plan {
         Self { seed, clients: 16, resources: 6, lost_answers: 10, kinds: Kinds::Exclusive }
     }
 
-    /// Enough to see a loss, and too little to be what takes the time.
+    /// Enough load to show a loss, and too little to affect measured times.
     pub(crate) fn light(seed: u64) -> Self {
         Self { clients: 4, resources: 2, ..Self::usual(seed) }
     }
@@ -62,7 +60,7 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    /// Lets them begin.
+    /// Starts the clients.
     pub(crate) fn start(testbed: &Testbed, plan: &Plan, history: &History) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let (plan, history, addresses) = (plan.clone(), history.clone(), testbed.addresses());
@@ -71,7 +69,7 @@ impl Workload {
         Self { stop, thread: Some(thread) }
     }
 
-    /// Lets everybody finish what they are at, and tells what they noticed.
+    /// Lets all clients finish their jobs, and returns what they noticed.
     pub(crate) fn finish(mut self) -> Tally {
         self.stop.store(true, Ordering::Relaxed);
         let thread = self.thread.take().unwrap();
@@ -80,7 +78,7 @@ impl Workload {
 }
 
 impl Drop for Workload {
-    /// After a panic of the test: the clients end before the world goes.
+    /// After a panic of the test, the clients end before the testbed is removed.
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
@@ -155,7 +153,7 @@ async fn work(plan: Plan, history: History, addresses: Vec<SocketAddr>, stop: Ar
     all
 }
 
-/// Looks at queues all the time: only whoever looks can tell whether they are kept to.
+/// Reads the queues continuously, because the checks can verify only a queue order that was observed.
 async fn look_on(mut caller: Caller, names: Names, seed: u64, stop: Arc<AtomicBool>) {
     let mut random = Random::new(seed, ONLOOKER);
     while !stop.load(Ordering::Relaxed) {

@@ -1,4 +1,4 @@
-// Writes a node's answers as values of the types that belong to them, for tsc to judge.
+// Writes a node's responses as TypeScript values of their documented types, for tsc to check.
 // Usage: node answers.mjs openapi.json answers.har answers.ts
 import { readFileSync, writeFileSync } from "node:fs";
 

@@ -1,4 +1,4 @@
-"""What the document can't say of a call."""
+"""Constraints on calls that the OpenAPI document can't express."""
 
 import re
 
@@ -32,7 +32,7 @@ def before_call(context, case, kwargs):
         count, total = case.body.get("permits"), case.body.get("permitsOf")
         if type(count) is int and type(total) is int and 1 <= total < count <= PERMITS_MAX:
             case.body["permits"], case.body["permitsOf"] = total, count
-        # After a closure of everything no acquire would be granted any more.
+        # After a maintenance block of everything, no acquire would be granted any more.
         if case.path == "/closures/{id}" and case.body.get("prefix") == "":
             case.body["prefix"] = "closed/"
         # From then on the node would refuse all other calls. tests/system/server/access.rs tries each in that mode.

@@ -1,4 +1,4 @@
-# The life of the deb under a real systemd: installed, started, hung, upgraded, removed and purged. boot.sh runs this.
+# Tests the deb under a real systemd: installed, started, hung, upgraded, removed and purged. boot.sh runs this.
 source "$REPO/tests/packages/common.sh"
 trap '(($? == 0)) || journalctl --no-pager --lines 80' EXIT
 unit() { systemctl show --value --property "$1" kunci; }

@@ -1,4 +1,4 @@
-"""Holds files against their published schemas: `schemas.py sbom FILE`, or `schemas.py kubernetes` with manifests as input."""
+"""Validates files against their published schemas: `schemas.py sbom FILE`, or `schemas.py kubernetes` with manifests as input."""
 
 import json
 import sys

@@ -1,6 +1,6 @@
 """A cluster with TLS and access tokens, the commands of a page, and work that notices when it isn't alone.
 
-Owns: every process that a test starts, until it ends. Never: how long something may take; tests wait for what they need.
+Every process that a test starts ends with the test. Tests wait for conditions, and assert nothing about durations.
 """
 
 import contextlib
@@ -143,7 +143,7 @@ class Cluster:
 
 
 class Case(unittest.TestCase):
-    """A test with the one cluster, a folder of its own, and work to do under a lock."""
+    """A test with the one cluster, a directory of its own, and work to do under a lock."""
 
     cluster: Cluster
 
@@ -152,7 +152,7 @@ class Case(unittest.TestCase):
         self.numbers = itertools.count()
 
     def checkout(self, files):
-        """A folder with these files, and with the work as `deploy.sh`."""
+        """A directory with these files, and with the work as `deploy.sh`."""
         folder = self.folder / f"checkout-{next(self.numbers)}"
         for name, text in {"deploy.sh": WORK.format(self.folder), **files}.items():
             (folder / name).parent.mkdir(parents=True, exist_ok=True)

@@ -62,7 +62,7 @@ class Terraform(Case):
             self.cluster.admin(f"kunci force-release tf/prod --token {token} --reason over || true")
 
     def run_lines(self, lines, caller="terraform", ttl="1h", **variables):
-        """Starts lines in a new working folder, after the page's settings and `terraform init`."""
+        """Starts lines in a new working directory, after the page's settings and `terraform init`."""
         backend = block(PAGE, 'backend "http"')
         backend = backend.replace("https://state.example.com", f"http://127.0.0.1:{self.store.server_port}")
         files = {"main.tf": backend + CONFIGURATION, "terraform.token": self.cluster.secret(caller)}

@@ -1,4 +1,4 @@
-//! The audit log of real nodes: whole after kills, free of secrets, harmless on a full disk, and readable.
+//! The audit log of real nodes is complete after kills, has no secrets, blocks no lock on a full disk, and can be read.
 #![expect(clippy::disallowed_methods, reason = "the test bounds itself by the machine's clock")]
 
 use kunci_harness::assert_latency;
@@ -92,33 +92,33 @@ struct ReceivedAnswers {
     secrets: Vec<String>,
 }
 
-fn client(number: usize, http: SocketAddr, told: &Mutex<ReceivedAnswers>, stop: &CancellationToken) {
+fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, stop: &CancellationToken) {
     for turn in 0.. {
         if stop.is_cancelled() {
             return;
         }
         let (resource, id) = (format!("job-{number}-{turn}"), format!("request-{number}-{turn}"));
-        told.lock().unwrap().secrets.push(id.clone());
+        received.lock().unwrap().secrets.push(id.clone());
         let Ok((200, grant)) = acquire(http, &resource, &format!("client-{number}"), &id) else {
             std::thread::sleep(Duration::from_millis(5));
             continue;
         };
         let token = grant["fencingToken"].as_u64().unwrap();
         {
-            let mut told = told.lock().unwrap();
-            told.granted.insert(token, resource.clone());
-            told.secrets.push(grant["leaseId"].as_str().unwrap().to_owned());
+            let mut received = received.lock().unwrap();
+            received.granted.insert(token, resource.clone());
+            received.secrets.push(grant["leaseId"].as_str().unwrap().to_owned());
         }
         if turn % 2 == 1
             && let Ok((200, _)) = release(http, &resource, &grant)
         {
-            told.lock().unwrap().released.push(token);
+            received.lock().unwrap().released.push(token);
         }
     }
 }
 
-/// Case C103: killed again and again under load, one time with half a line in the file, every acknowledged grant and release
-/// is recorded once, in the order of the log, without a gap; and no secret is in the files.
+/// The node is killed repeatedly under load, once with half a line in the file. Every acknowledged grant and release is recorded
+/// once, in log order and without a gap, and no secret is in the files.
 #[test]
 fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
     let folder = tempfile::tempdir().unwrap();
@@ -126,18 +126,19 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
     // Small files, so that the log is rotated.
     let flags = ["--audit-file-bytes-max", "65536"];
     let mut node = start(&data, port, &flags);
-    let (http, told, stop) = (node.http(), Mutex::new(ReceivedAnswers::default()), CancellationToken::new());
+    let (http, received, stop) =
+        (node.http(), Mutex::new(ReceivedAnswers::default()), CancellationToken::new());
     // The last node lives until it has recorded what it acknowledged.
     let node = std::thread::scope(|scope| {
         // The clients stop after a panic too.
         let _stop = stop.drop_guard_ref();
         for number in 0..6 {
-            let (told, stop) = (&told, &stop);
-            scope.spawn(move || client(number, http, told, stop));
+            let (received, stop) = (&received, &stop);
+            scope.spawn(move || client(number, http, received, stop));
         }
         for round in 0..5_u64 {
             until("20 more grants", || {
-                (told.lock().unwrap().granted.len() as u64 > 20 * (round + 1)).then_some(())
+                (received.lock().unwrap().granted.len() as u64 > 20 * (round + 1)).then_some(())
             });
             std::thread::sleep(Duration::from_millis(350 + 90 * round));
             node.kill();
@@ -153,9 +154,9 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
         }
         node
     });
-    let told = told.into_inner().unwrap();
-    assert!(told.granted.len() > 100, "only {} grants", told.granted.len());
-    let last = *told.granted.last_key_value().unwrap().0;
+    let received = received.into_inner().unwrap();
+    assert!(received.granted.len() > 100, "only {} grants", received.granted.len());
+    let last = *received.granted.last_key_value().unwrap().0;
     // Records are written in order, so all others are there once this one is. Then no file may change while it is read.
     let (_, marker) = acquire(http, "marker", "test", "marker").unwrap();
     recorded(&data, "granted", &marker["fencingToken"]);
@@ -170,9 +171,10 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
     assert!(places.windows(2).all(|pair| pair[0] < pair[1]), "a place is there twice, or out of order");
     let gaps: Vec<&Value> = found.iter().filter(|record| record["kind"] == "gap").collect();
     assert!(gaps.is_empty(), "{gaps:?}");
-    for (kind, tokens) in
-        [("granted", told.granted.keys().copied().collect::<Vec<_>>()), ("released", told.released.clone())]
-    {
+    for (kind, tokens) in [
+        ("granted", received.granted.keys().copied().collect::<Vec<_>>()),
+        ("released", received.released.clone()),
+    ] {
         let mut times: BTreeMap<u64, u32> = BTreeMap::new();
         for record in found.iter().filter(|record| record["kind"] == kind) {
             *times.entry(record["fencingToken"].as_u64().unwrap()).or_default() += 1;
@@ -182,13 +184,13 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
         }
     }
     let grant = found.iter().find(|record| record["fencingToken"] == json!(last)).unwrap();
-    assert_eq!(grant["resource"], json!(told.granted[&last]));
+    assert_eq!(grant["resource"], json!(received.granted[&last]));
     assert!(grant["address"].as_str().unwrap().starts_with("127.0.0.1:"), "{grant}");
     assert_eq!(grant["leaseFingerprint"].as_str().unwrap().len(), 10);
 
     let text = text_of(&data);
     let words: std::collections::HashSet<&str> = text.split('"').collect();
-    for secret in told.secrets.iter().map(String::as_str).chain(["hush-hush"]) {
+    for secret in received.secrets.iter().map(String::as_str).chain(["hush-hush"]) {
         assert!(!words.contains(secret), "{secret} is in the audit log");
     }
 }

@@ -1,4 +1,4 @@
-//! A cluster that requires access, for the tests of the Redis door and the etcd door.
+//! A cluster that requires access tokens, for the tests of the Redis and etcd protocols.
 
 use kunci_harness::cluster::{Single, done};
 use std::path::Path;

@@ -38,8 +38,8 @@ struct ReceivedAnswers {
     unknown: u64,
 }
 
-/// Acquires new resources until told to stop, and releases every second one.
-fn client(number: usize, http: SocketAddr, told: &Mutex<ReceivedAnswers>, stop: &AtomicBool) {
+/// Acquires new resources until the test stops it, and releases every second one.
+fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, stop: &AtomicBool) {
     for turn in 0.. {
         if stop.load(Ordering::Relaxed) {
             return;
@@ -49,23 +49,23 @@ fn client(number: usize, http: SocketAddr, told: &Mutex<ReceivedAnswers>, stop: 
             json!({ "clientId": format!("client-{number}"), "requestId": id, "leaseDurationMs": 3_600_000 });
         let path = format!("/locks/crash%2F{id}");
         let Ok((200, grant)) = node::call(http, "POST", &format!("{path}/acquire"), Some(&body)) else {
-            told.lock().unwrap().unknown += 1;
+            received.lock().unwrap().unknown += 1;
             std::thread::sleep(Duration::from_millis(5));
             continue;
         };
-        told.lock().unwrap().grants.insert(id.clone(), grant.clone());
+        received.lock().unwrap().grants.insert(id.clone(), grant.clone());
         if turn % 2 == 1 {
             let lease = json!({ "leaseId": grant["leaseId"] });
             if let Ok((200, answer)) = node::call(http, "DELETE", &path, Some(&lease)) {
                 assert_eq!(answer["released"], json!(true), "{id}: {answer}");
-                told.lock().unwrap().released.insert(id, answer);
+                received.lock().unwrap().released.insert(id, answer);
             }
         }
     }
 }
 
-/// Defends S2, S4 and S5 on one node, cases C103, C104 and C110: killed again and again under load, and after
-/// the last start every acknowledged grant and release is there, with its token and lease id.
+/// S2, S4 and S5 on one node: it is killed repeatedly under load, and after the last start every acknowledged grant and release
+/// is there, with its token and lease id.
 #[test]
 fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
     let folder = tempfile::tempdir().unwrap();
@@ -73,15 +73,16 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
     let port = free_port();
     let mut node = start_on(&data, port);
     let http = node.http();
-    let (told, stop) = (Arc::new(Mutex::new(ReceivedAnswers::default())), Arc::new(AtomicBool::new(false)));
+    let (received, stop) =
+        (Arc::new(Mutex::new(ReceivedAnswers::default())), Arc::new(AtomicBool::new(false)));
     let clients: Vec<_> = (0..CLIENTS)
         .map(|number| {
-            let (told, stop) = (Arc::clone(&told), Arc::clone(&stop));
-            std::thread::spawn(move || client(number, http, &told, &stop))
+            let (received, stop) = (Arc::clone(&received), Arc::clone(&stop));
+            std::thread::spawn(move || client(number, http, &received, &stop))
         })
         .collect();
     for round in 0..KILLS {
-        until("ten more grants", || told.lock().unwrap().grants.len() > 10 * (round + 1));
+        until("ten more grants", || received.lock().unwrap().grants.len() > 10 * (round + 1));
         // The pauses differ, so that the node is killed at different moments, also while it starts.
         std::thread::sleep(Duration::from_millis(40 + 97 * (round as u64 % 7)));
         node.kill();
@@ -91,14 +92,14 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
     for client in clients {
         client.join().unwrap();
     }
-    let told = told.lock().unwrap();
-    assert!(told.grants.len() > 100, "only {} grants in {KILLS} rounds", told.grants.len());
-    for (id, grant) in &told.grants {
+    let received = received.lock().unwrap();
+    assert!(received.grants.len() > 100, "only {} grants in {KILLS} rounds", received.grants.len());
+    for (id, grant) in &received.grants {
         let owner = format!("client-{}", &id[1..id.find('-').unwrap()]);
         let body = json!({ "clientId": owner, "requestId": id, "leaseDurationMs": 3_600_000 });
         let (status, answer) =
             node.call("POST", &format!("/locks/crash%2F{id}/acquire"), Some(&body)).unwrap();
-        if told.released.contains_key(id) {
+        if received.released.contains_key(id) {
             assert_eq!((status, &answer["code"]), (409, &json!("lease_ended")), "{id}: {answer}");
         } else if status == 200 {
             assert_eq!(answer["leaseId"], grant["leaseId"], "{id}");
@@ -111,18 +112,18 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
         }
     }
     let mut tokens: Vec<u64> =
-        told.grants.values().map(|grant| grant["fencingToken"].as_u64().unwrap()).collect();
+        received.grants.values().map(|grant| grant["fencingToken"].as_u64().unwrap()).collect();
     tokens.sort_unstable();
     tokens.dedup();
-    assert_eq!(tokens.len(), told.grants.len(), "a token was minted twice");
+    assert_eq!(tokens.len(), received.grants.len(), "a token was minted twice");
     let newest = *tokens.last().unwrap();
     let body = json!({ "clientId": "last" });
     let (_, last) = node.call("POST", "/locks/after/acquire", Some(&body)).unwrap();
     assert!(last["fencingToken"].as_u64().unwrap() > newest, "{last}");
 }
 
-/// Case C108: the disk fills up under load. First acquires are refused and renewals go on; when there is no room at
-/// all the node ends in plain words. Nothing refused takes effect later, and once there is room it goes on with all
+/// The disk fills up under load. First acquires are refused while renewals continue. When there is no space at all, the node
+/// exits with a clear message. No refused request takes effect later, and once there is space the node continues with everything
 /// that it acknowledged.
 #[test]
 fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {

@@ -1,4 +1,4 @@
-//! What `deploy/` has for Prometheus and Grafana fits the metrics that there are, and the pages that it names.
+//! The Prometheus and Grafana files in `deploy/` name only metrics and pages that exist.
 
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -1,7 +1,6 @@
-//! The main job: real processes, a real file, and a node that is killed again and again.
+//! Runs examples/twenty-writers.sh: real processes write one file while the node is killed repeatedly.
 //!
-//! Owns: that the script succeeds with the lock and fails without it. Never: the job itself, which is
-//! examples/twenty-writers.sh.
+//! The script must succeed with the lock and fail without it.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -28,7 +27,7 @@ fn words(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
-/// Defends S1, S2, S4 and L2 on one node, case C103.
+/// S1, S2, S4 and L2 on one node that is killed repeatedly.
 #[test]
 fn twenty_writers_never_corrupt_their_counter_though_the_node_is_killed() {
     let output = twenty_writers(&[]);

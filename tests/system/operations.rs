@@ -1,7 +1,7 @@
 //! Every command in docs/operations.md, and then in docs/security.md, runs and says what the page shows.
 //!
-//! Owns: playing all machines of the page on this one: 10.N.0.1 is 127.0.N.1 here, each machine has a folder of its
-//! own, and `kunci server` runs until the page stops it. Never: runs a command that isn't on the page.
+//! All machines of the page are simulated on this one: 10.N.0.1 is 127.0.N.1 here, each machine has its own directory, and
+//! `kunci server` runs until the page stops it.
 
 use kunci_harness::console::{Step, is_as_shown, steps};
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ impl Machines {
         folder
     }
 
-    /// A program in a machine's folder, with the built `kunci` first on the path.
+    /// A program in a machine's directory, with the built `kunci` first on the path.
     fn program(&self, machine: &str, program: &str) -> Command {
         let own = std::env::var_os("PATH").unwrap_or_default();
         let built = PathBuf::from(kunci_harness::program());

@@ -113,7 +113,7 @@ fn check(node: &Node, site: (&str, &str)) {
     let began = Instant::now();
     let (status, queued) = acquire(site, "b", 600_000);
     assert!(status == 202 && began.elapsed() > Duration::from_secs(19), "{status} {queued}");
-    // The node has sent signs of life meanwhile.
+    // The node has sent keep-alives meanwhile.
     read_until(&mut events, &mut seen, ": alive", Duration::from_secs(1));
 
     let granted: Value =
@@ -257,7 +257,7 @@ fn connections_of_clients() -> u64 {
     opened.unwrap().trim().parse().unwrap()
 }
 
-/// C144: nginx with only `proxy_pass`, as people begin: HTTP/1.0 and with buffers.
+/// A minimal nginx configuration with only `proxy_pass`, which uses HTTP/1.0 and buffers responses.
 #[test]
 fn events_come_at_once_through_an_nginx_that_knows_nothing_of_them() {
     if !is_alone() {

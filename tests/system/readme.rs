@@ -1,6 +1,4 @@
 //! Every command in README.md, the tutorial and the other pages that need only kunci runs, and says what the page shows.
-//!
-//! Owns: the node and the clusters that they start. Never: a command of its own.
 
 use kunci_harness::console::{Step, blocks, is_as_shown, steps};
 use std::fmt::Write as _;
@@ -19,7 +17,7 @@ impl Drop for Node {
     }
 }
 
-/// Runs this program in this folder, with the built `kunci` first on the path and a node on another port.
+/// Runs this program in this directory, with the built `kunci` first on the path and a node on another port.
 fn in_folder(program: &str, folder: &Path, ports: &Ports) -> Command {
     let mut command = Command::new(program);
     let own = std::env::var_os("PATH").unwrap_or_default();

@@ -10,7 +10,7 @@ use kunci_harness::redis_server::RedisServer;
 use redis::{Connection, FromRedisValue, RedisError, RedisResult, cmd};
 use tempfile::TempDir;
 
-/// The two ways in.
+/// The two ways to call the fence.
 #[derive(Clone, Copy, Debug)]
 enum By {
     Library,
@@ -101,7 +101,7 @@ fn by_both(test: impl Fn(&mut Writer)) {
     }
 }
 
-/// S9: larger moves it up, equal passes, smaller is rejected with both numbers.
+/// S9: a larger token is stored, an equal one passes, and a smaller one is rejected with both numbers.
 #[test]
 fn a_smaller_token_is_rejected_with_both_numbers() {
     by_both(|writer| {

@@ -309,7 +309,7 @@ fn config_show_says_where_each_value_comes_from() {
     assert!(String::from_utf8_lossy(&refused.stderr).starts_with("kunci: --log-level: found"));
 }
 
-/// A node that speaks TLS with clients that have a certificate, in a folder with all that they need.
+/// A node that speaks TLS with clients that have a certificate, in a directory with all that they need.
 fn node_with_tls(folder: &Path) -> Node {
     for made in ["cert ca", "cert node 1 --host 127.0.0.1", "cert client admin"] {
         let (code, said) = in_folder(folder, kunci_harness::program(), made, "");
@@ -385,7 +385,7 @@ fn a_certificate_that_is_not_accepted_is_told_with_what_to_do() {
     }
 }
 
-/// Issue "Access": from nothing to a program that may lock what it needs and nothing else.
+/// Sets up access from nothing, until a program may lock what it needs and nothing else.
 #[test]
 fn an_access_token_is_drawn_shown_once_replaced_and_kept_from_commands() {
     let folder = tempfile::tempdir().unwrap();
@@ -424,7 +424,7 @@ fn an_access_token_is_drawn_shown_once_replaced_and_kept_from_commands() {
     does("acquire orders/1 --try --access-token-file one.token", "", "is yours");
     refuses("status orders/1 --access-token-file one.token", "", "`kunci whoami`");
 
-    // The command has no secret, unless it was wanted to.
+    // The command gets no secret unless the user asks for that.
     let one = read("one.token");
     let said = does("exec orders/2 -- env", &one, "KUNCI_RESOURCE=orders/2");
     assert!(!said.contains(&one), "{said}");

@@ -1,6 +1,4 @@
 //! Kunci nodes on this machine: three by `kunci dev-cluster`, or one side of a priority cluster that is split.
-//!
-//! Owns: starting, restoring and ending them. Never: a lock.
 
 use crate::worker::TTL;
 use std::fs::File;
@@ -27,7 +25,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts it in a folder of its own and waits until it serves.
+    /// Starts it in a directory of its own and waits until it serves.
     pub(crate) fn start(folder: &Path) -> Self {
         Self::start_prepared(folder, "quorum", NODES, |_| ())
     }
@@ -135,7 +133,7 @@ impl Cluster {
         false
     }
 
-    /// Everything that it has said.
+    /// All its output.
     pub(crate) fn words(&self) -> String {
         std::fs::read_to_string(self.folder.join("words")).unwrap_or_default()
     }

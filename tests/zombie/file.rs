@@ -1,6 +1,4 @@
 //! A file, used by programs that open the durable gate for each read and write.
-//!
-//! Owns: a file and how it is read and written. Never: the fence; that is `kunci_fence`.
 
 use crate::target::{Fence, Handle, Rejected, Target};
 use kunci_fence::{AdmitError, FileGate, OpenError};
@@ -9,13 +7,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// S9, C03: see `run`.
+/// S9: see `run`.
 #[test]
 fn a_late_write_to_a_file_is_refused_in_every_round() {
     crate::run::run::<Files>();
 }
 
-/// A folder for each item: its value, and the gate that guards it.
+/// A directory for each item: its value, and the gate that guards it.
 pub(crate) struct Files(PathBuf);
 
 impl Target for Files {

@@ -1,12 +1,10 @@
-//! PostgreSQL, guarded by the SQL file.
-//!
-//! Owns: a row in PostgreSQL and how it is read and written. Never: the fence; that is `kunci_fence::postgres`.
+//! The zombie test on a row in PostgreSQL, guarded by the SQL of `kunci_fence::postgres`.
 
 use crate::target::{Fence, Handle, Rejected, Target};
 use kunci_harness::postgres::{Refused, Server, Session};
 use std::path::Path;
 
-/// S9, C03: see `run`.
+/// S9: see `run`.
 #[test]
 fn a_late_write_to_postgres_is_refused_in_every_round() {
     crate::run::run::<Postgres>();
@@ -31,7 +29,7 @@ impl Target for Postgres {
     const NAME: &'static str = "postgres";
     type Handle = PostgresHandle;
 
-    // The server has a folder that another user may enter: it doesn't run as root.
+    // The server has a directory that another user may enter: it doesn't run as root.
     fn start(_folder: &Path) -> Self {
         let target = Self(Server::start(&[]));
         target.0.database(DATABASE);

@@ -1,6 +1,4 @@
 //! An HTTP service that knows nothing of tokens, behind `kunci fence proxy`.
-//!
-//! Owns: the service and how it is read and written. Never: the fence; that is the proxy.
 
 use crate::target::{Fence, Handle, Rejected, Target};
 use bytes::Bytes;
@@ -20,7 +18,7 @@ use std::sync::{Arc, Mutex};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 
-/// S9, C03: see `run`.
+/// S9: see `run`.
 #[test]
 fn a_late_write_through_the_proxy_is_refused_in_every_round() {
     crate::run::run::<Service>();

@@ -1,7 +1,7 @@
 //! Rounds with readers, who hold the lock shared and show the fence their epoch. In one a writer is stopped and readers take
 //! over; in the other a reader is stopped and a writer takes over.
 //!
-//! Owns: the order of these things, and that a reader sees no change under one lease. Never: a target's protocol.
+//! A reader must see no change while it holds one lease.
 
 use crate::cluster::Cluster;
 use crate::target::{Fence, Rejected, Target};
@@ -21,13 +21,13 @@ pub(crate) struct Reading {
     /// What the stopped holder shows to the fence, and what those after it show.
     older: u64,
     newer: u64,
-    /// What the stopped holder was told when it woke up.
+    /// The response that the stopped holder got when it woke up.
     late: Result<(), Rejected>,
     /// What a reader that had read [`FIRST`] got when it read again under the same lease.
     again: Result<String, Rejected>,
 }
 
-/// Plays one round over an item that nobody has used, and stops a holder of this role.
+/// Runs one round on an unused item, and stops a holder of this role.
 pub(crate) fn play<T: Target>(
     cluster: &Cluster,
     target: &T,
@@ -127,7 +127,7 @@ impl Reading {
     }
 }
 
-/// The story, for people.
+/// A readable account of the round.
 impl fmt::Display for Reading {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { item, older, newer, .. } = self;

@@ -1,13 +1,11 @@
-//! Redis, guarded by the function library.
-//!
-//! Owns: a value in Redis and how it is read and written. Never: the fence; that is `kunci_fence::redis`.
+//! The zombie test on a value in Redis, guarded by the function library of `kunci_fence::redis`.
 
 use crate::target::{Fence, Handle, Rejected, Target};
 use kunci_harness::redis_server::RedisServer;
 use redis::{Connection, RedisError};
 use std::path::Path;
 
-/// S9, C03: see `run`.
+/// S9: see `run`.
 #[test]
 fn a_late_write_to_redis_is_refused_in_every_round() {
     crate::run::run::<Redis>();

@@ -1,6 +1,4 @@
 //! One round: A holds the lock and is stopped in the middle of its work, B takes over and writes, A wakes up and writes late.
-//!
-//! Owns: the order of these things, and what is to be found afterwards. Never: a target's protocol.
 
 use crate::cluster::Cluster;
 use crate::target::{Fence, Rejected, Target};
@@ -20,11 +18,11 @@ pub(crate) struct Outcome {
     pub(crate) newer: u64,
     /// For how long A was stopped.
     pub(crate) stopped: Duration,
-    /// What A was told about its late write.
+    /// The response to A's late write.
     pub(crate) late: Result<(), Rejected>,
     /// The value after it.
     pub(crate) found: Option<String>,
-    /// What B was told when it went on with its work afterwards, and the value at the end.
+    /// The response to B's next write, and the value at the end.
     pub(crate) last: Result<(), Rejected>,
     pub(crate) left: Option<String>,
 }
@@ -38,7 +36,7 @@ fn last_of_b(token: u64) -> String {
     format!("the rest of B's work under token {token}")
 }
 
-/// Plays one round over an item that nobody has used.
+/// Runs one round on an unused item.
 pub(crate) fn play<T: Target>(cluster: &Cluster, target: &T, item: &str, fence: Fence) -> Outcome {
     play_over(|| cluster, cluster, target, item, fence)
 }
@@ -51,8 +49,8 @@ pub(crate) fn play_across_restore<T: Target>(folder: &Path, target: &T, item: &s
     play_over(|| old.replace_by(&backup, &folder.join("new")), &old, target, item, Fence::On)
 }
 
-/// The same, where A and B ask two leaders of one priority cluster: neither ends the other's lease. Plays one round without the fence
-/// and one with it.
+/// The same, where A and B ask two leaders of one priority cluster: neither ends the other's lease. Runs one round without the
+/// fence and one with it.
 pub(crate) fn play_with_two_leaders<T: Target>(folder: &Path, target: &T) -> [Outcome; 2] {
     let [of_a, of_b] = Cluster::split(folder);
     [("bare", Fence::Off), ("fenced", Fence::On)].map(|(name, fence)| {
@@ -129,7 +127,7 @@ impl Outcome {
     }
 }
 
-/// The story, for people.
+/// A readable account of the round.
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { item, older, newer, stopped, .. } = self;

@@ -1,6 +1,4 @@
-//! All rounds of one target.
-//!
-//! Owns: how many, how many side by side, and what they come to. Never: what happens in one; see `round` and `readers`.
+//! Runs all rounds of one target, several at a time, and checks their results.
 
 use crate::cluster::Cluster;
 use crate::readers::{self, Reading};
@@ -18,10 +16,9 @@ const READER_PAIRS: usize = 2;
 /// Rounds at a time: each of them mostly waits for a lease to end.
 const LANES: usize = 10;
 
-/// S9 on a real server, C03, C31: in each of 20 rounds the late write is refused and the data is intact. One more round
-/// goes without the fence and must lose data, or this test couldn't fail. Rounds with readers, and their controls, run meanwhile.
-/// C129: in a last round the late writer holds a lease of a lost cluster. P3: in another one, a lease of the other leader of a
-/// priority cluster.
+/// S9 on a real server: in each of 20 rounds the late write is refused and the data is intact. A control round without the fence
+/// must lose data, or this test couldn't fail. Rounds with readers, and their controls, run meanwhile. In one more round the
+/// late writer holds a lease of a lost cluster. P3: in another, it holds a lease of the other leader of a priority cluster.
 pub(crate) fn run<T: Target>() {
     let folder = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
     let (home, cluster) = (folder.path().join("target"), folder.path().join("cluster"));

@@ -1,7 +1,7 @@
 //! A protected resource, as the zombie test sees it.
 //!
-//! Owns: what each target has to bring along: a file with both traits and a `#[test]` as in `redis.rs`, a `mod` line in
-//! `main.rs`, and an arm in `worker.rs` where a worker process finds its target. Never: a word about locks or leases; a token is all that a target is shown.
+//! A new target needs a file with both traits and a `#[test]` as in `redis.rs`, a `mod` line in `main.rs`, and an arm in
+//! `worker.rs` where a worker process finds its target. A target sees only tokens, never locks or leases.
 
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -15,7 +15,7 @@ pub(crate) enum Fence {
     Off,
 }
 
-/// A read or write that the fence turned away, with what it said: the token that it found, and the larger one that it has kept.
+/// A read or write that the fence rejected, with the token that it was given and the larger one that it has stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Rejected {
     pub(crate) found: u64,
@@ -32,7 +32,7 @@ pub(crate) trait Target: Sized + Sync {
     /// How a worker reads and writes it.
     type Handle: Handle;
 
-    /// Starts it, with everything that it needs, in an empty folder of its own.
+    /// Starts it, with everything that it needs, in an empty directory of its own.
     fn start(folder: &Path) -> Self;
 
     /// All that a worker process needs to reach it, in one line.
@@ -42,8 +42,8 @@ pub(crate) trait Target: Sized + Sync {
     async fn value(&self, item: &str) -> Option<String>;
 }
 
-/// A worker's way to a target, in the worker's own process. It is opened once: a late writer's connection has been open
-/// all the while.
+/// A worker's connection to a target, in the worker's own process. It is opened once, so a late writer's connection has been
+/// open all the time.
 pub(crate) trait Handle: Sized {
     /// Opens it for one item.
     async fn open(address: &str, item: &str) -> Self;

@@ -1,7 +1,7 @@
 //! A holder as a process of its own: this test binary, executed again.
 //!
-//! Owns: what such a process does, and how the test starts it, stops it and hears from it. It is told `write <value>` or
-//! `read`, one a line, on its standard input, and tells on its standard error what became of each.
+//! The test sends `write <value>` or `read`, one per line, to the worker's standard input. The worker reports each result on its
+//! standard error.
 
 use crate::cluster::Cluster;
 use crate::file;
@@ -19,15 +19,15 @@ use std::time::Duration;
 
 /// How long a lease lasts. Each round waits for one to end; a shorter one could be lost on a machine that is busy.
 pub(crate) const TTL: Duration = Duration::from_secs(2);
-/// Everything has been said by then, or the round fails.
+/// The round fails if a worker's next line takes longer than this.
 const PATIENCE: Duration = Duration::from_secs(30);
 const STEP: Duration = Duration::from_millis(2);
 /// A process that isn't stopped after this many steps isn't there.
 const STEPS_MAX: usize = 5_000;
-/// Where a worker process finds what it is for.
+/// The environment variable that gives a worker process its task.
 const ORDER: &str = "KUNCI_ZOMBIE_ORDER";
 
-/// What a worker process is for.
+/// The task of a worker process.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Order {
     /// Where the cluster is.
@@ -82,7 +82,7 @@ pub(crate) struct Worker {
     process: Child,
     orders: Option<ChildStdin>,
     words: mpsc::Receiver<String>,
-    /// What it has said, for when it says something else than it should.
+    /// Its output so far, for the message when a line is unexpected.
     said: Vec<String>,
     name: String,
 }
@@ -108,7 +108,7 @@ impl Worker {
         Self { process, orders, words, said: Vec::new(), name: order.owner.clone() }
     }
 
-    /// Waits for the line that it says next, which begins with one of these words; the rest of it, after which word.
+    /// Waits for its next line, which must begin with one of these words. Returns that word and the rest of the line.
     fn hear<'w>(&mut self, expected: &[&'w str]) -> (&'w str, String) {
         let Ok(line) = self.words.recv_timeout(PATIENCE) else {
             panic!("{} says nothing, expected {expected:?}; it has said {:#?}", self.name, self.said);
@@ -180,10 +180,10 @@ impl Worker {
         kill_process(Pid::from_child(&self.process), Signal::CONT).unwrap();
     }
 
-    /// Tells it that there is no more to do, upon which it gives its lock back, and waits for its end.
+    /// Signals that there is no more work, so that it releases its lock, and waits until it exits.
     pub(crate) fn end(&mut self) {
         drop(self.orders.take());
-        // It hangs when its words aren't heard to their end.
+        // It would block if its output weren't read to the end.
         while let Ok(line) = self.words.recv_timeout(PATIENCE) {
             self.said.push(line);
         }

@@ -1,4 +1,4 @@
-# A node that has lost its volume comes back without a person, under a new id and with its old certificate.
+# A node that has lost its volume rejoins automatically, under a new id and with its old certificate.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

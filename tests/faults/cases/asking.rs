@@ -1,4 +1,4 @@
-//! Calls in few words.
+//! Short helpers with which a test acquires, renews, releases and reads locks.
 
 use crate::client::Caller;
 use kunci_oracle::{
@@ -7,15 +7,15 @@ use kunci_oracle::{
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Clients that a case makes by itself have names from here on.
+/// The ids of clients that a test creates itself begin here.
 const FIRST_NAME: u64 = 100;
 
-/// A client that a case makes by itself.
+/// A client that a test creates itself.
 pub(super) fn client(number: u64, addresses: &[SocketAddr], history: &History) -> Caller {
     Caller::new(FIRST_NAME + number, addresses, history)
 }
 
-/// What a lease is asked for with.
+/// The parameters of an acquire.
 #[derive(Clone, Copy)]
 pub(super) struct Ask<'a> {
     pub(super) resource: &'a str,
@@ -40,7 +40,7 @@ impl Ask<'_> {
     }
 }
 
-/// A lease that a case holds.
+/// A lease that a test holds.
 #[derive(Clone, Debug)]
 pub(super) struct Mine {
     pub(super) resource: String,
@@ -58,7 +58,7 @@ impl Mine {
     }
 }
 
-/// Asks for a lease with retries, and must get it.
+/// Acquires a lease with retries, and must get it.
 pub(super) async fn acquire(caller: &mut Caller, ask: Ask<'_>) -> Mine {
     match caller.settle(&ask.op(), 200).await {
         Some((ParsedAnswer::Granted { token, lease, .. }, _)) => {
@@ -68,22 +68,28 @@ pub(super) async fn acquire(caller: &mut Caller, ask: Ask<'_>) -> Mine {
     }
 }
 
-/// Gives a lease back with retries, and must succeed.
+/// Releases a lease with retries, and must succeed.
 pub(super) async fn release(caller: &mut Caller, mine: &Mine) {
-    let told = caller.settle(&mine.release(), 100).await;
-    assert!(matches!(told, Some((ParsedAnswer::Released { .. }, _))), "{mine:?} isn't released: {told:?}");
+    let response = caller.settle(&mine.release(), 100).await;
+    assert!(
+        matches!(response, Some((ParsedAnswer::Released { .. }, _))),
+        "{mine:?} isn't released: {response:?}"
+    );
 }
 
-/// Renews `times` times in this rhythm, and must succeed every time.
+/// Renews `times` times at this interval, and must succeed every time.
 pub(super) async fn keep(caller: &mut Caller, mine: &Mine, every: Duration, times: u32) {
     for _ in 0..times {
         tokio::time::sleep(every).await;
-        let told = caller.settle(&mine.renew(), 100).await;
-        assert!(matches!(told, Some((ParsedAnswer::Renewed { .. }, _))), "{mine:?} isn't renewed: {told:?}");
+        let response = caller.settle(&mine.renew(), 100).await;
+        assert!(
+            matches!(response, Some((ParsedAnswer::Renewed { .. }, _))),
+            "{mine:?} isn't renewed: {response:?}"
+        );
     }
 }
 
-/// What the first node that knows says of a resource.
+/// The status of a resource, from the first node that can answer.
 pub(super) async fn status(caller: &mut Caller, resource: &str) -> Option<HolderInfo> {
     match caller.settle(&Operation::Status { resource: resource.to_owned() }, 200).await {
         Some((ParsedAnswer::Status { held, .. }, _)) => held,

@@ -30,7 +30,7 @@ pub(super) async fn make_caller(address: SocketAddr, name: &str, record: &str) -
     token
 }
 
-/// A native connection that has proved its caller.
+/// An authenticated native connection.
 pub(super) struct CallerConnection(BufReader<TcpStream>);
 
 impl CallerConnection {
@@ -41,7 +41,7 @@ impl CallerConnection {
         connection
     }
 
-    /// Sends these lines at once, and returns as many.
+    /// Sends these lines at once, and returns as many responses.
     pub(super) async fn ask(&mut self, lines: &str) -> String {
         self.0.write_all(lines.as_bytes()).await.unwrap();
         let mut answers = String::new();

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 const WITHIN: Duration = Duration::from_secs(30);
 
-/// Nodes of the release before that don't run yet.
+/// Nodes of the previous release, not yet started.
 fn machines(name: &'static str, count: usize) -> Scene {
     let run = Run::begin(name);
     let mut testbed = Testbed::prepare(&run, count);
@@ -51,7 +51,7 @@ fn restart_with(scene: &mut Scene, number: usize, program: PathBuf) {
     pause(300);
 }
 
-/// Each release leads nodes of the other one, and the first node goes back once.
+/// Each release leads nodes of the other one, and the first node is downgraded once.
 fn upgrade(scene: &mut Scene) {
     let count = scene.testbed.count();
     restart_with(scene, 1, programs::kunci());
@@ -116,7 +116,7 @@ impl Drop for Job {
     }
 }
 
-/// The oracle judges the clients of each cluster, and the job's tokens show the order across the restore.
+/// The oracle checks the history of each cluster, and the job's tokens show the order across the restore.
 #[test]
 fn a_day_of_operations_breaks_no_guarantee() {
     let mut scene = machines("a_day_of_operations_breaks_no_guarantee", 5);
@@ -138,7 +138,7 @@ fn a_day_of_operations_breaks_no_guarantee() {
     scene.testbed.answers(2);
     let is_replaced =
         |scene: &Scene| scene.testbed.ask(2, "GET", "/cluster", None).filter(|(_, body)| body["nodeId"] == 6);
-    // `mend` leaves a member alone that was heard a moment ago.
+    // A repair leaves a member alone that was heard a moment ago.
     let mended = wait_for(WITHIN, || {
         try_kunci(&scene, 5, "cluster mend --after 0s");
         is_replaced(&scene)
@@ -176,7 +176,7 @@ fn restore(scene: &mut Scene) {
     form(scene, 2, 3);
     assert_eq!(try_kunci(scene, 3, "acquire day/early --try").status.code(), Some(1));
     kunci(scene, 3, "open --all");
-    // The positions of the new cluster's log begin again, so its history is another one.
+    // The new cluster's log positions start again, so it needs a separate history.
     scene.run.history = History::default();
     scene.load_lightly();
     pause(2_000);

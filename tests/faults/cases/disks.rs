@@ -9,7 +9,7 @@ use kunci_harness::assert_latency;
 use kunci_oracle::{ParsedAnswer, RecordedAnswer};
 use std::time::Duration;
 
-/// A follower whose syncs take 300 ms is no hindrance: the quorum is the other two.
+/// A follower whose syncs take 300 ms delays nobody, because the other two nodes are a quorum.
 #[test]
 fn a_slow_disk_of_one_follower_slows_nobody_down() {
     let mut scene = Scene::busy("a_slow_disk_of_one_follower_slows_nobody_down", 3);
@@ -35,8 +35,8 @@ fn a_slow_disk_of_one_follower_slows_nobody_down() {
     tally.expect_nothing_noticed();
 }
 
-/// Followers whose syncs take 400 ms let everybody wait, and are no reason to send anybody away: their word that they
-/// heard the leader waits for their disks, and comes later than an election would take.
+/// Followers whose syncs take 400 ms make requests slow, but no request is refused. Their acknowledgements to the leader wait
+/// for their disks, and so take longer than an election would.
 #[test]
 fn slow_disks_of_both_followers_let_everybody_wait_and_refuse_nobody() {
     let mut scene = Scene::busy("slow_disks_of_both_followers_let_everybody_wait_and_refuse_nobody", 3);
@@ -63,8 +63,8 @@ fn slow_disks_of_both_followers_let_everybody_wait_and_refuse_nobody() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// S4: a node whose sync fails stops at once and in plain words, and acknowledges nothing on the strength of it; the
-/// others go on, and it comes back with what it had.
+/// S4: a node whose sync fails stops at once with a clear message, and acknowledges nothing that depends on that sync. The
+/// others continue, and the node restarts with its data.
 #[test]
 fn a_failed_sync_stops_the_node_and_not_the_cluster() {
     let mut scene = Scene::busy("a_failed_sync_stops_the_node_and_not_the_cluster", 3);
@@ -89,7 +89,7 @@ fn a_failed_sync_stops_the_node_and_not_the_cluster() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// A leader whose disk hangs while its heartbeats go on gives way.
+/// A leader whose disk hangs while its heartbeats continue gives up leadership.
 #[test]
 fn a_leader_whose_disk_hangs_gives_way() {
     let mut scene = Scene::busy("a_leader_whose_disk_hangs_gives_way", 3);
@@ -111,7 +111,7 @@ fn a_leader_whose_disk_hangs_gives_way() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// C108: a leader with less room than the reserve of 64 MiB gives way to one that has it, and acquires go on.
+/// A leader with less free space than the reserve of 64 MiB hands over to a node that has enough, and acquires continue.
 #[test]
 fn a_leader_with_a_low_disk_gives_way() {
     let mut scene = Scene::on_small_disks("a_leader_with_a_low_disk_gives_way");
@@ -132,8 +132,8 @@ fn a_leader_with_a_low_disk_gives_way() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// C108: with less room than the reserve of 64 MiB on a quorum's disks new acquires are refused as `storage_low`;
-/// renewals, releases and expiries go on; with room again so do acquires.
+/// With less free space than the reserve of 64 MiB on a quorum's disks, new acquires are refused as `storage_low`. Renewals,
+/// releases and expiries continue, and acquires do once there is space again.
 #[test]
 fn low_disks_of_a_quorum_refuse_acquires_and_nothing_else() {
     let mut scene = Scene::on_small_disks("low_disks_of_a_quorum_refuse_acquires_and_nothing_else");
@@ -153,10 +153,10 @@ fn low_disks_of_a_quorum_refuse_acquires_and_nothing_else() {
             let refused = wait_low(&mut caller, leader).await;
             if let Some(answer) = &refused {
                 assert_eq!((answer.status, &answer.body["applied"]), (503, &"no".into()), "{answer:?}");
-                let told = caller.settle(&mine.renew(), 20).await;
+                let response = caller.settle(&mine.renew(), 20).await;
                 assert!(
-                    matches!(told, Some((ParsedAnswer::Renewed { .. }, _))),
-                    "not renewed on a low disk: {told:?}"
+                    matches!(response, Some((ParsedAnswer::Renewed { .. }, _))),
+                    "not renewed on a low disk: {response:?}"
                 );
                 release(&mut caller, &mine).await;
             }
@@ -175,8 +175,8 @@ fn low_disks_of_a_quorum_refuse_acquires_and_nothing_else() {
     scene.close();
 }
 
-/// C108: a leader whose disk is full to the last byte gives way, the others go on, and whenever the node stops for want
-/// of room it says so, and comes back once there is some.
+/// A leader whose disk is completely full gives up leadership, and the others continue. If the node stops for lack of space, it
+/// says so, and it starts again once there is space.
 #[test]
 fn a_full_disk_stops_one_node_and_loses_nothing() {
     let mut scene = Scene::on_small_disks("a_full_disk_stops_one_node_and_loses_nothing");
@@ -191,7 +191,7 @@ fn a_full_disk_stops_one_node_and_loses_nothing() {
     pause(3_000);
     let gap = scene.await_grant_ms(full_us);
     assert_latency!(gap < 10_000, "the others go on after {gap} ms");
-    // It stops with the first entry that finds no room, which its log file's last block may put off.
+    // It stops at the first entry that doesn't fit. Free space in the last block of its log file may delay that.
     let ended = scene.testbed.node(full).wait(Duration::from_secs(20));
     let words = scene.testbed.node(full).words();
     let status = ended.unwrap_or_else(|| panic!("node {full} goes on without any room:\n{words}"));

@@ -10,8 +10,8 @@ use std::time::Duration;
 /// How long it goes on. A soak sets `KUNCI_FAULTS_SECONDS`.
 const SECONDS: u64 = 40;
 
-/// S1 to S8 under whatever comes: kills, stalls, cuts of all kinds, losses, slow disks, planned stops, hand-overs and
-/// power cuts, one after another and sometimes two at a time; and once everything is mended, everybody is served again.
+/// S1 to S8 under random faults: kills, stalls, partitions, packet loss, slow disks, planned stops, leadership transfers and
+/// power cuts, one after another and sometimes two at a time. Once all faults are repaired, every client is served again.
 #[test]
 fn no_mixture_of_faults_breaks_a_promise() {
     let mut scene = Scene::mixed("no_mixture_of_faults_breaks_a_promise", 3);
@@ -56,7 +56,7 @@ fn one_fault(testbed: &mut Testbed, random: &mut Random) {
             pause(random.between(200, 1_500));
         }
         9 if testbed.node(number).is_answering() => drop(testbed.node(number).stop(Duration::from_secs(15))),
-        // Refused or not: nobody may notice.
+        // Whether or not this is refused, no client may notice.
         10 => drop(testbed.ask(number, "POST", "/cluster/transfer", Some(serde_json::json!({})))),
         11 if random.percent(30) => (1..=testbed.count()).for_each(|number| testbed.node(number).kill()),
         _ => {}

@@ -1,4 +1,4 @@
-//! More than the cluster can commit.
+//! Overload: more requests than the cluster can commit.
 
 use super::asking::{Ask, acquire, client, keep};
 use super::callers::{ask_quietly, make_caller};
@@ -16,28 +16,28 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// Connections of the flood, and what each asks for at once: more together than wait for a log entry.
+/// The flood's connections, and the requests that each sends at once. Together they exceed the queue of proposals.
 const CONNECTIONS: usize = 80;
 const REQUESTS: usize = 2_000;
 /// Each connection asks again until this time is over: a fast machine would end the flood before the quiet caller has felt it.
 const FLOODS_FOR: Duration = Duration::from_secs(3);
 /// A node without optimisation reads lines more slowly than it commits them, and would never fill the usual queue.
 const QUEUED_MAX: &str = "512";
-/// A sync of each follower takes so much longer: the cluster commits at most four entries meanwhile.
+/// The delay added to each follower's syncs. The cluster commits at most four entries in that time.
 const SYNC: Duration = Duration::from_millis(150);
 /// Holders, the TTL of their leases, and how often they renew them.
 const HOLDERS: u64 = 20;
 const TTL_MS: u64 = 10_000;
 const RENEW_EVERY: Duration = Duration::from_millis(1_500);
 const RENEWALS: u32 = 8;
-/// A refusal costs nothing, so it comes at once; as far as a machine is at once on which everything else is busy.
+/// The limit for an error response. It costs the node nothing, but the machine is busy with the flood.
 const REFUSED_WITHIN: Duration = Duration::from_secs(2);
 
 /// A caller that does one thing after the other is served in the next entries, however much others ask for.
 const QUIET_WITHIN: Duration = Duration::from_secs(2);
 
-/// C114 and its kind, beyond the bound of what waits: what comes on top is refused at once and with a time to come back
-/// after, over both protocols; nothing is lost on the way, no holder loses its lease, and no other caller feels it.
+/// Requests that exceed the bound of the queue are refused at once, with a time after which to retry, over both protocols. No
+/// request is lost, no holder loses its lease, and other callers aren't slowed down.
 #[test]
 fn a_flood_is_refused_and_takes_nobodys_lease() {
     let run = Run::begin("a_flood_is_refused_and_takes_nobodys_lease");
@@ -90,14 +90,14 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
     scene.close();
 }
 
-/// What the flood was answered with.
+/// The responses that the flood got.
 #[derive(Debug, Default)]
 struct FloodAnswers {
     /// How many tries were sent.
     asked: usize,
-    /// How often, by kind; of a refusal with its code and what belongs to it.
+    /// Counts by kind of response; errors are separated by their code and fields.
     answers: BTreeMap<String, usize>,
-    /// The first refusal over HTTP: after what time, and its head.
+    /// The first error over HTTP: its latency and its headers.
     over_http: Option<(Duration, String)>,
     /// How long the acquires of another caller took meanwhile.
     quiet: Vec<Duration>,
@@ -108,7 +108,7 @@ async fn flood(address: SocketAddr) -> FloodAnswers {
     assert_eq!(holder.keys().collect::<Vec<_>>(), ["A"], "{holder:?}");
     let mut asks = String::new();
     (0..REQUESTS).for_each(|number| writeln!(asks, "A flood/one 60 try #{number}").unwrap());
-    // Before the flood: these calls prove no caller either, so they would share its queue and its refusals.
+    // Do this before the flood: these calls are anonymous too, so they would share its queue and its errors.
     let quiet = make_caller(address, "quiet", "{}").await;
     let (mut flood, began) = (JoinSet::new(), Instant::now());
     let ask = || {
@@ -137,7 +137,7 @@ async fn flood(address: SocketAddr) -> FloodAnswers {
     seen
 }
 
-/// Says all lines at once, and counts the answers by what they are.
+/// Sends all lines at once, and counts the responses by kind.
 async fn ask_natively(address: SocketAddr, lines: &str) -> BTreeMap<String, usize> {
     let (read, mut write) = TcpStream::connect(address).await.unwrap().into_split();
     let asks = lines.to_owned();
@@ -155,17 +155,17 @@ async fn ask_natively(address: SocketAddr, lines: &str) -> BTreeMap<String, usiz
     answers
 }
 
-/// The result; of a refusal also its code, whether it was applied, and when to come back.
+/// The result, and for an error also its code, whether the request was applied, and when to retry.
 fn kind_of(answer: &str) -> String {
-    let told = ["code=", "applied=", "retry_ms="];
+    let kept_fields = ["code=", "applied=", "retry_ms="];
     let mut words = answer.split(' ');
     let result = words.next().unwrap_or_default().to_owned();
     words
-        .filter(|word| told.iter().any(|name| word.starts_with(name)))
+        .filter(|word| kept_fields.iter().any(|name| word.starts_with(name)))
         .fold(result, |kind, word| kind + " " + word)
 }
 
-/// Tries over HTTP, every so often whatever became of the tries before, until one is refused for want of room.
+/// Sends tries over HTTP at a fixed interval, without waiting for responses, until one is refused because of overload.
 async fn refused_over_http(address: SocketAddr) -> (Duration, String) {
     let mut tries = JoinSet::new();
     let mut next = interval(Duration::from_millis(50));

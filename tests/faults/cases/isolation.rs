@@ -8,11 +8,11 @@ use kunci_harness::assert_latency;
 use kunci_oracle::{Operation, ParsedAnswer};
 use std::time::Duration;
 
-/// A refusal for want of a quorum comes at once: so long at most, from the node itself.
+/// How long a node without a quorum may take to refuse a request.
 const AT_ONCE_MS: u64 = 300;
 
-/// C20: a leader that lost its quorum acknowledges no renewal any more. The holder that only reaches it loses its
-/// lease by its own count before anybody else is granted, and from soon after the cut it is refused at once.
+/// A leader that lost its quorum acknowledges no more renewals. A holder that reaches only this node passes its own deadline
+/// before anybody else gets the lock, and soon after the partition its requests are refused at once.
 #[test]
 fn an_isolated_leader_acknowledges_nothing() {
     const TTL_MS: u64 = 2_000;
@@ -67,7 +67,7 @@ fn an_isolated_leader_acknowledges_nothing() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// S4: a minority refuses at once, whoever asks it for what; the majority goes on.
+/// S4: a minority refuses every request at once, and the majority continues.
 #[test]
 fn a_minority_refuses_at_once_and_the_majority_goes_on() {
     let mut scene = Scene::busy("a_minority_refuses_at_once_and_the_majority_goes_on", 3);
@@ -102,7 +102,7 @@ fn a_minority_refuses_at_once_and_the_majority_goes_on() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// C40b: a node that returns from isolation follows; it makes no election and the leader stays.
+/// A node that returns from isolation becomes a follower. It starts no election, and the leader stays.
 #[test]
 fn isolation_heals_without_a_leader_change() {
     let mut scene = Scene::busy("isolation_heals_without_a_leader_change", 3);
@@ -147,8 +147,8 @@ fn three_lonely_nodes_acknowledge_nothing() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// C45: two of three nodes see the leader, the third sees one of them, or loses a third of all packets. There is
-/// one stable leader after a bounded number of elections, and clients are served all the time.
+/// Two of three nodes see the leader. The third sees only one of them, or loses a third of all packets. There is one stable
+/// leader after a bounded number of elections, and clients are served all the time.
 #[test]
 fn a_partial_cut_leaves_a_stable_leader() {
     let mut scene = Scene::busy("a_partial_cut_leaves_a_stable_leader", 3);
@@ -188,7 +188,7 @@ fn a_partial_cut_leaves_a_stable_leader() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// C40c and C45: a node that can send and not receive deposes nobody.
+/// A node that can send but not receive doesn't depose the leader.
 #[test]
 fn a_node_that_only_sends_changes_no_leader() {
     let mut scene = Scene::busy("a_node_that_only_sends_changes_no_leader", 3);
@@ -210,7 +210,7 @@ fn a_node_that_only_sends_changes_no_leader() {
     scene.close();
 }
 
-/// C79 from the client's side: nodes that can't be reached by clients are left out, and everything goes on.
+/// Clients skip the nodes that they can't reach, and continue with the others.
 #[test]
 fn clients_that_lose_the_leader_are_served_through_the_others() {
     let mut scene = Scene::busy("clients_that_lose_the_leader_are_served_through_the_others", 3);

@@ -1,4 +1,4 @@
-//! What it is all for: a holder that was stopped for longer than its lease writes late, and is refused.
+//! Fencing under faults: a holder that was stopped for longer than its lease writes late, and the store refuses it.
 
 use super::asking::{Ask, acquire, client, release};
 use super::scene::Scene;
@@ -18,9 +18,9 @@ const TTL_MS: u64 = 1_000;
 /// Where the worker process finds everything: nodes, store, resource and its own name.
 const WORK: &str = "FAULTS_WORK";
 
-/// The design's critical sentence, C03, C31, S9: A holds token n and is stopped for longer than its lease, the leader is
-/// killed, B gets a larger token and writes, A wakes up and writes late: refused, in each of 20 rounds. A is a
-/// process of its own and really stopped; the store knows nothing but tokens.
+/// S9: A holds token n and is stopped for longer than its lease. The leader is killed, and B gets a larger token and writes. A
+/// wakes up and writes late, and is refused in each of 20 rounds. A is a separate process that is really stopped, and the store
+/// knows only tokens.
 #[test]
 fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
     let mut scene = Scene::quiet("a_stopped_holder_that_writes_late_is_refused_in_every_round", 3);
@@ -104,7 +104,7 @@ impl Worker {
         kill_process(Pid::from_child(&self.process), signal).unwrap();
     }
 
-    /// Its last words.
+    /// Its final output.
     fn end(&mut self) -> String {
         let ended = wait_in_time(Duration::from_secs(10), || self.process.try_wait().unwrap());
         assert!(ended.is_some(), "A goes on writing");

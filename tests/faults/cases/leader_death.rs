@@ -10,9 +10,8 @@ const ROUNDS: usize = 20;
 /// L4, with the default timing.
 const NEXT_GRANT_MS_MAX: u64 = 1_000;
 
-/// L4, C33 and C35: from kill -9 of the leader to the next grant takes at most a second, in each of 20 rounds under
-/// load; and the grant that was answered in the last milliseconds of the old leader is known to the new one from
-/// its first answer on.
+/// L4: from kill -9 of the leader to the next grant takes at most a second, in each of 20 rounds under load. The new leader
+/// knows, from its first response on, the grant that the old one answered in its last milliseconds.
 #[test]
 fn a_killed_leader_is_followed_within_a_second_and_nothing_is_lost() {
     let mut scene = Scene::on_small_disks("a_killed_leader_is_followed_within_a_second_and_nothing_is_lost");
@@ -34,14 +33,16 @@ fn a_killed_leader_is_followed_within_a_second_and_nothing_is_lost() {
         let survivors: Vec<_> =
             scene.testbed.others(leader).iter().map(|other| scene.testbed.addresses()[other - 1]).collect();
         let history = scene.run.history.clone();
-        let (held, told) = scene.testbed.inside(move || async move {
+        let (held, response) = scene.testbed.inside(move || async move {
             let mut b = client(2, &survivors, &history);
             let ask = Ask { resource: &resource, owner: "b", ttl_ms: 30_000, wait_ms: 0 };
-            let told = b.settle(&ask.op(), 200).await;
-            (status(&mut b, &resource).await, told)
+            let response = b.settle(&ask.op(), 200).await;
+            (status(&mut b, &resource).await, response)
         });
         assert_eq!(held.map(|held| held.token), Some(mine.token), "round {round}");
-        let Some((ParsedAnswer::Refused(refused), _)) = told else { panic!("b isn't refused: {told:?}") };
+        let Some((ParsedAnswer::Refused(refused), _)) = response else {
+            panic!("b isn't refused: {response:?}")
+        };
         assert_eq!((refused.code.as_str(), refused.token), ("held", Some(mine.token)), "round {round}");
         pause(300);
         gaps.push(scene.await_grant_ms(killed_us));

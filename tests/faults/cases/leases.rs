@@ -8,9 +8,9 @@ use kunci_oracle::ParsedAnswer;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// C18: ten holders that renew at a third of their TTL keep their leases through an outage that is shorter than that
-/// TTL. Through one of twice the TTL nobody else is granted before each holder's own deadline is over, and everybody is
-/// served afterwards.
+/// Ten holders that renew at a third of their TTL keep their leases through an outage that is shorter than that TTL. In an
+/// outage of twice the TTL, nobody else gets a lock before its holder's own deadline has passed, and everybody is served
+/// afterwards.
 #[test]
 fn an_election_ends_no_live_lease() {
     const TTL_MS: u64 = 5_000;
@@ -66,8 +66,8 @@ fn an_election_ends_no_live_lease() {
     scene.close();
 }
 
-/// C17 and L1: a holder dies; the leader dies again and again. Its lease ends after its TTL and at most one failover
-/// grace for all leader changes together, not a TTL for each.
+/// L1: a holder dies, and the leader dies repeatedly. The lease ends after its TTL and at most one failover grace for all leader
+/// changes together, not one TTL for each.
 #[test]
 fn many_leader_changes_give_a_dead_holder_one_grace() {
     const TTL_MS: u64 = 4_000;
@@ -107,8 +107,8 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
     scene.close();
 }
 
-/// C21: whoever asks for the remaining time, on any node through many leader changes, gets a number within the TTL or a
-/// retriable error.
+/// A request for the remaining time, at any node and through many leader changes, gets a number within the TTL or a retriable
+/// error.
 #[test]
 fn remaining_time_is_sane_through_every_leader_change() {
     const TTL_MS: u64 = 3_000;
@@ -126,7 +126,7 @@ fn remaining_time_is_sane_through_every_leader_change() {
                 let mut caller = client(10 + node as u64, &addresses, &history);
                 let status = kunci_oracle::Operation::Status { resource: "c21/r".to_owned() };
                 let begun_us = now_us();
-                let (mut told, mut refused) = (0, 0);
+                let (mut answered, mut refused) = (0, 0);
                 while since(begun_us) < Duration::from_secs(12) {
                     for op in [&status, &mine.renew()] {
                         match super::asking::answer(caller.at(node, op).await) {
@@ -136,7 +136,7 @@ fn remaining_time_is_sane_through_every_leader_change() {
                                     ParsedAnswer::read(op, &answer),
                                     Ok(ParsedAnswer::Status { .. } | ParsedAnswer::Renewed { .. })
                                 ));
-                                told += 1;
+                                answered += 1;
                             }
                             Some(answer) => {
                                 assert_eq!(answer.status, 503, "{answer:?}");
@@ -147,7 +147,7 @@ fn remaining_time_is_sane_through_every_leader_change() {
                         sleep(Duration::from_millis(10)).await;
                     }
                 }
-                (told, refused)
+                (answered, refused)
             })
         })
         .collect();
@@ -161,7 +161,7 @@ fn remaining_time_is_sane_through_every_leader_change() {
     }
     let seen: Vec<(u64, u64)> = polls.into_iter().map(|poll| poll.join().unwrap()).collect();
     println!("{changes} hand-overs; answers and refusals at each node: {seen:?}");
-    assert!(seen.iter().all(|(told, _)| *told > 0), "{seen:?}");
-    assert_latency!(seen.iter().all(|(told, _)| *told > 100), "{seen:?}");
+    assert!(seen.iter().all(|(answered, _)| *answered > 0), "{seen:?}");
+    assert_latency!(seen.iter().all(|(answered, _)| *answered > 100), "{seen:?}");
     scene.close();
 }

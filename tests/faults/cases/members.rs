@@ -10,8 +10,8 @@ use kunci_oracle::History;
 use serde_json::json;
 use std::time::Duration;
 
-/// C131 and C47: a member loses its disk under load. It comes back only under a new id, as a learner that is caught
-/// up before it votes; and from then on the cluster can lose another one.
+/// A member loses its disk under load. It can return only under a new id, as a learner that catches up before it votes. After
+/// that the cluster survives the loss of another member.
 #[test]
 fn a_member_that_lost_its_disk_is_replaced_under_load() {
     let mut scene = Scene::busy("a_member_that_lost_its_disk_is_replaced_under_load", 3);
@@ -36,7 +36,7 @@ fn a_member_that_lost_its_disk_is_replaced_under_load() {
     assert_latency!(gap < 1_000, "{gap} ms without a grant");
     scene.expect_service();
 
-    // It counts: without the old leader it and the third one are the quorum.
+    // The new member counts: without the old leader, it and the third node are the quorum.
     scene.testbed.node(leader).kill();
     scene.testbed.leader();
     pause(1_500);
@@ -45,11 +45,11 @@ fn a_member_that_lost_its_disk_is_replaced_under_load() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// C47 and C15: the log that a newcomer would need is gone; it is caught up by a snapshot, under load, and then
-/// knows what the others know.
+/// The log entries that a new member needs are purged. It catches up by a snapshot, under load, and then has the same state as
+/// the others.
 #[test]
 fn a_newcomer_is_caught_up_by_a_snapshot_once_the_log_is_gone() {
-    /// More than are kept behind a snapshot (1,000), and then more than one purge takes at once (1,024).
+    /// More entries than are kept behind a snapshot (1,000), plus more than one purge removes at once (1,024).
     const ENTRIES: u64 = 2_300;
     let mut scene = Scene::on_small_disks("a_newcomer_is_caught_up_by_a_snapshot_once_the_log_is_gone");
     scene.load();
@@ -67,8 +67,8 @@ fn a_newcomer_is_caught_up_by_a_snapshot_once_the_log_is_gone() {
     for _ in 0..30 {
         scene.testbed.ask(leader, "POST", "/leases/renew", Some(many.clone()));
     }
-    // A disk that is getting low makes snapshots early, which is the only way to them with so little in the log. It also
-    // refuses acquires, so it is low only now: on a slow machine the renewals outlast the clients' retries.
+    // A node whose disk is low takes snapshots early, which is the only way to get one with so short a log. It also refuses
+    // acquires, so the disk is made low only now: on a slow machine the renewals outlast the clients' retries.
     (1..=3).for_each(|number| scene.testbed.disk(number).fill_to(60));
     // On each node, since any of them may lead when the newcomer comes.
     for number in 1..=3 {
@@ -114,8 +114,8 @@ fn has_snapshot(scene: &mut Scene, number: usize) -> bool {
     files.any(|file| file.path().extension().is_some_and(|end| end != "tmp"))
 }
 
-/// C86: a cluster is built anew under the same addresses. It is another one, and says so; leases of the old one are
-/// unknown, tokens go on above the floor that its operator stated, and a node with data of the old one isn't taken.
+/// A new cluster is formed at the same addresses, and reports that it is a different one. Leases of the old one are unknown,
+/// tokens continue above the floor that the operator gave, and a node with the old cluster's data is refused.
 #[test]
 fn a_cluster_that_is_built_anew_is_another_one() {
     const FLOOR: u64 = 1_000_000;
@@ -154,7 +154,7 @@ fn a_cluster_that_is_built_anew_is_another_one() {
         (&json!("not_holder"), &json!("unknown_lease")),
         "{renewed}"
     );
-    // A history of its own: the old one's order is another cluster's.
+    // A separate history, since the old cluster's log order doesn't apply here.
     let theirs = scene.testbed.inside(move || async move {
         acquire(&mut client(2, &addresses[..2], &History::default()), Ask { owner: "b", ..ask }).await
     });
@@ -162,7 +162,7 @@ fn a_cluster_that_is_built_anew_is_another_one() {
     scene.close();
 }
 
-/// A member whose disk was emptied is nobody: it doesn't vote under its old name, and the cluster goes on without it.
+/// A member whose disk was emptied doesn't vote under its old id, and the cluster continues without it.
 #[test]
 fn an_emptied_member_is_nobody_until_it_is_replaced() {
     let mut scene = Scene::quiet("an_emptied_member_is_nobody_until_it_is_replaced", 3);
@@ -185,8 +185,7 @@ fn an_emptied_member_is_nobody_until_it_is_replaced() {
     scene.close();
 }
 
-/// C131: a member with a wrong address is refused before it can cost the quorum anything, and locks are served all the
-/// time.
+/// A member with a wrong address is refused before it can affect the quorum, and locks are served all the time.
 #[test]
 fn adding_a_wrong_address_interrupts_nothing() {
     let mut scene = Scene::busy("adding_a_wrong_address_interrupts_nothing", 3);
@@ -206,7 +205,7 @@ fn adding_a_wrong_address_interrupts_nothing() {
     scene.close();
 }
 
-/// C40a: a removed node that is left running deposes nobody; the three go on as if it weren't there.
+/// A removed node that is left running doesn't depose the leader or disturb the three members.
 #[test]
 fn a_removed_node_left_running_disturbs_nobody() {
     let mut scene = Scene::busy("a_removed_node_left_running_disturbs_nobody", 4);
@@ -226,7 +225,7 @@ fn a_removed_node_left_running_disturbs_nobody() {
     scene.close();
 }
 
-/// C40d and C50: a node that is killed and started again and again disturbs nobody.
+/// A node that is killed and restarted repeatedly disturbs nobody.
 #[test]
 fn a_node_that_restarts_in_a_loop_disturbs_nobody() {
     let mut scene = Scene::busy("a_node_that_restarts_in_a_loop_disturbs_nobody", 3);
@@ -247,7 +246,7 @@ fn a_node_that_restarts_in_a_loop_disturbs_nobody() {
     scene.close();
 }
 
-/// C38 and C131: a node whose link is slow joins while load goes on, and a second change meanwhile is refused.
+/// A node with a slow link joins under load, and a second membership change in that time is refused.
 #[test]
 fn a_slow_newcomer_joins_without_holding_anybody_up() {
     let run = Run::begin("a_slow_newcomer_joins_without_holding_anybody_up");

@@ -7,7 +7,7 @@ use crate::testbed::Testbed;
 use kunci_harness::assert_latency;
 use std::time::Duration;
 
-/// The lead moves to the healthy voter with the highest priority, also when it was away; under load nobody notices.
+/// Leadership moves to the healthy voter with the highest priority, also after it was away. Clients don't notice.
 #[test]
 fn the_lead_goes_to_the_preferred_node_and_returns_to_it() {
     let run = Run::begin("the_lead_goes_to_the_preferred_node_and_returns_to_it");

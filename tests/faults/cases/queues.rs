@@ -16,7 +16,7 @@ fn ask(owner: &str) -> Ask<'_> {
     Ask { resource: RESOURCE, owner, ttl_ms: 20_000, wait_ms: 30_000 }
 }
 
-/// Waits at one node with one call, and says what it was answered.
+/// Waits at one node with one call, and returns the outcome.
 fn wait_at(scene: &Scene, number: u64, owner: &'static str, node: usize) -> JoinHandle<RecordedOutcome> {
     let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     scene.testbed.begin_inside(move || async move {
@@ -24,13 +24,13 @@ fn wait_at(scene: &Scene, number: u64, owner: &'static str, node: usize) -> Join
     })
 }
 
-fn told(owner: &str, outcome: RecordedOutcome) -> ParsedAnswer {
+fn parse_response(owner: &str, outcome: RecordedOutcome) -> ParsedAnswer {
     let RecordedOutcome::Answer(answer) = outcome else { panic!("{owner} has no answer: {outcome:?}") };
     ParsedAnswer::read(&ask(owner).op(), &answer).unwrap()
 }
 
 fn token(owner: &str, outcome: RecordedOutcome) -> u64 {
-    match told(owner, outcome) {
+    match parse_response(owner, outcome) {
         ParsedAnswer::Granted { token, .. } => token,
         other => panic!("{owner} isn't granted: {other:?}"),
     }
@@ -86,8 +86,8 @@ fn let_go(scene: &Scene, addresses: Vec<SocketAddr>, mine: super::asking::Mine) 
     scene.testbed.inside(move || async move { release(&mut client(1, &addresses, &history), &mine).await });
 }
 
-/// C62: a waiter whose connection breaks keeps its place, and takes it up again through another node; whoever is behind
-/// it isn't delayed.
+/// A waiter whose connection breaks keeps its place, and resumes waiting through another node. The waiters behind it aren't
+/// delayed.
 #[test]
 fn a_waiter_keeps_its_place_when_it_moves_to_another_node() {
     let mut scene = Scene::quiet("a_waiter_keeps_its_place_when_it_moves_to_another_node", 3);
@@ -111,7 +111,7 @@ fn a_waiter_keeps_its_place_when_it_moves_to_another_node() {
 
     let_go(&scene, scene.testbed.addresses(), mine);
     let first = b.join().unwrap();
-    let ParsedAnswer::Granted { token: first_token, lease, .. } = told("b", first) else {
+    let ParsedAnswer::Granted { token: first_token, lease, .. } = parse_response("b", first) else {
         panic!("b isn't granted")
     };
     let mine = super::asking::Mine { resource: RESOURCE.to_owned(), token: first_token, lease };
@@ -120,8 +120,8 @@ fn a_waiter_keeps_its_place_when_it_moves_to_another_node() {
     scene.close();
 }
 
-/// C59: the same request waits through two nodes at once: one place; the older call is told so, the newer one gets the
-/// grant.
+/// The same request waits through two nodes at once and has one place. The older call gets an error that says so, and the newer
+/// one gets the grant.
 #[test]
 fn the_newer_of_two_calls_of_one_request_gets_the_answer() {
     let mut scene = Scene::quiet("the_newer_of_two_calls_of_one_request_gets_the_answer", 3);
@@ -129,7 +129,7 @@ fn the_newer_of_two_calls_of_one_request_gets_the_answer() {
     let older = wait_at(&scene, 2, "b", 1);
     wait_queue(&scene, &["b"]);
     let newer = wait_at(&scene, 3, "b", 2);
-    let ParsedAnswer::Refused(refused) = told("b", older.join().unwrap()) else {
+    let ParsedAnswer::Refused(refused) = parse_response("b", older.join().unwrap()) else {
         panic!("the older call is granted")
     };
     assert_eq!(refused.code, "superseded");
@@ -141,8 +141,7 @@ fn the_newer_of_two_calls_of_one_request_gets_the_answer() {
     scene.close();
 }
 
-/// C62, S6 and section 3: the leader dies with two waiters. Both come back to any node with their places, and the
-/// first is served first.
+/// S6: the leader dies while two requests wait. Both reconnect to any node and keep their places, and the first is served first.
 #[test]
 fn waiters_keep_their_places_when_the_leader_dies() {
     let mut scene = Scene::quiet("waiters_keep_their_places_when_the_leader_dies", 3);
@@ -171,7 +170,7 @@ fn waiters_keep_their_places_when_the_leader_dies() {
     scene.close();
 }
 
-/// C54 and L3 through a follower: a waiter whose client is gone is passed over at once and dropped after the grace.
+/// L3 through a follower: a waiter whose client is gone is skipped at once, and dropped after the grace period.
 #[test]
 fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
     let mut scene = Scene::quiet("a_waiter_that_hangs_up_at_a_follower_holds_nobody_up", 3);
@@ -197,7 +196,7 @@ fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
     scene.close();
 }
 
-/// Waits on a connection for the native protocol. What comes back stays open and unread.
+/// Waits on a native connection. Returns the connection, which stays open and unread.
 fn wait_natively(scene: &mut Scene, node: usize, owner: &str, ttl_s: u64) -> TcpStream {
     let address = scene.testbed.node(node).address().to_string();
     let line = format!("A {RESOURCE} {ttl_s} 60 req={owner}-{RESOURCE} owner={owner}\n");
@@ -208,8 +207,8 @@ fn wait_natively(scene: &mut Scene, node: usize, owner: &str, ttl_s: u64) -> Tcp
     })
 }
 
-/// C54 (b), L1 and L3 over the native protocol: a waiter's host vanishes without a packet. Whoever is behind it is held
-/// up for the vanished one's lease at most; and not at all once its connection was found to be dead, within 20 s.
+/// L1 and L3 over the native protocol: a waiter's host vanishes without sending a packet. The next waiter is delayed by at most
+/// the vanished one's lease, and not at all once the dead connection is detected, which takes at most 20 s.
 #[test]
 fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     let mut scene = Scene::quiet("a_waiter_whose_host_vanishes_holds_nobody_up_for_long", 3);

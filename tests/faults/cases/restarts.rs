@@ -7,14 +7,13 @@ use kunci_harness::assert_latency;
 use kunci_oracle::{Operation, ParsedAnswer};
 use std::time::Duration;
 
-/// How long nobody is served at most while a leader that is asked to stop hands over.
+/// The longest gap in service while a stopping leader hands over.
 const GAP_MS_MAX: u64 = 50;
-/// What the prober needs to try again at another node.
+/// The time that the prober needs to retry at another node.
 const RETRY_MS: u64 = 20;
 
-/// C50a and C134: all three nodes are stopped by TERM and started again, one after another, under load, the leader of
-/// the moment more often than not. Nothing is lost or refused that a client with retries would notice, and a stopping
-/// leader hands over with a gap of at most 50 ms.
+/// A rolling restart by TERM under load, which mostly hits the current leader. A client with retries notices no loss and no
+/// error, and a stopping leader hands over with a gap of at most 50 ms.
 ///
 /// The gap is the median of five: what else this machine does can only make one longer.
 #[test]
@@ -35,7 +34,7 @@ fn a_rolling_restart_is_noticed_by_nobody() {
     assert_latency!(gaps[4] <= 500, "{gaps:?}");
 }
 
-/// Stops a node, or else the leader, and starts it again: how much longer than usual nobody was granted anything.
+/// Restarts a node, by default the leader. Returns how much longer than usual the gap between grants was.
 fn restart(scene: &mut Scene, number: Option<usize>) -> u64 {
     let number = number.unwrap_or_else(|| scene.testbed.leader());
     let stopped_us = now_us();
@@ -48,8 +47,7 @@ fn restart(scene: &mut Scene, number: Option<usize>) -> u64 {
     gap.saturating_sub(usual)
 }
 
-/// C50b: all three are killed at once and started in another order, again and again. Holders, queue, outcomes and
-/// tokens are all there.
+/// All three nodes are killed at once and started in another order, repeatedly. Holders, queue, outcomes and tokens all survive.
 #[test]
 fn a_power_cut_for_all_loses_nothing() {
     let mut scene = Scene::busy("a_power_cut_for_all_loses_nothing", 3);
@@ -96,8 +94,7 @@ fn a_power_cut_for_all_loses_nothing() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// C48: the lead is handed over again and again under load. No acknowledged operation is lost, and no request fails for
-/// good.
+/// Leadership is transferred repeatedly under load. No acknowledged operation is lost, and no request fails permanently.
 #[test]
 fn a_hundred_hand_overs_lose_nothing() {
     let mut scene = Scene::busy("a_hundred_hand_overs_lose_nothing", 3);
@@ -132,7 +129,7 @@ fn a_hundred_hand_overs_lose_nothing() {
     tally.expect_nothing_noticed();
 }
 
-/// C134: whoever waits while the leader is stopped keeps its place and is served by the next.
+/// A request that waits while the leader is stopped keeps its place, and the next leader serves it.
 #[test]
 fn waiters_of_a_stopping_leader_keep_their_places() {
     let mut scene = Scene::quiet("waiters_of_a_stopping_leader_keep_their_places", 3);
@@ -167,7 +164,7 @@ fn waiters_of_a_stopping_leader_keep_their_places() {
     scene.close();
 }
 
-/// Waits until so many are in the queue of `c134/r`.
+/// Waits until this many requests are in the queue of the test's resource.
 fn wait_queued(scene: &Scene, count: u64) {
     let (addresses, history) = (scene.testbed.addresses(), scene.run.history.clone());
     scene.testbed.inside(move || async move {

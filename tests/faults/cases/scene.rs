@@ -1,4 +1,4 @@
-//! A cluster at work: what most cases begin with and end with.
+//! The fixture of most fault tests: a cluster, its load, and the checks at the end.
 
 use crate::checks;
 use crate::clock::{HANGS_AFTER, now_us, pause, since, wait_for};
@@ -8,14 +8,14 @@ use crate::workload::{Happened, Kinds, Plan, Prober, Tally, Workload};
 use kunci_oracle::{Operation, ParsedAnswer, RecordedCall, Summary};
 use std::time::Duration;
 
-/// A history of all kinds of locks has each at least so often.
+/// The minimum number of times that each kind of lock occurs in a history of all kinds.
 const EACH_KIND_MIN: u64 = 5;
-/// A kind that is still rarer after so much more work isn't missing by chance.
+/// If a kind is still too rare after this much extra load, that isn't chance.
 const EACH_KIND_WITHIN: Duration = Duration::from_secs(60);
 /// A history of a priority cluster has at least so many answers with a grant after its last fault.
 const GRANTS_MIN: usize = 20;
 
-/// Nodes, clients and the record, in the order in which they must go.
+/// The nodes, the clients and the history. The fields are in the order in which they must be dropped.
 pub(super) struct Scene {
     load: Option<Workload>,
     prober: Option<Prober>,
@@ -47,8 +47,8 @@ impl Scene {
         Self { load: None, prober: None, kinds: Kinds::Exclusive, testbed, run }
     }
 
-    /// Three nodes, each with a disk of 192 MiB in memory: for what a full disk does, and where times are measured that
-    /// whoever else uses this machine's disk would spoil.
+    /// Three nodes, each with a disk of 192 MiB in memory. For tests of a full disk, and for measurements that other users of
+    /// this machine's disk would disturb.
     pub(super) fn on_small_disks(name: &'static str) -> Self {
         let run = Run::begin(name);
         let mut testbed = Testbed::prepare(&run, 3);
@@ -74,12 +74,12 @@ impl Scene {
         scene
     }
 
-    /// Lets the clients begin.
+    /// Starts the clients.
     pub(super) fn load(&mut self) {
         self.load_with(&Plan::usual(self.run.seed()));
     }
 
-    /// Lets few clients begin, where times are measured.
+    /// Starts only a few clients, for tests that measure times.
     pub(super) fn load_lightly(&mut self) {
         self.load_with(&Plan::light(self.run.seed()));
     }
@@ -90,7 +90,7 @@ impl Scene {
         self.prober = Some(Prober::start(&self.testbed, &self.run.history));
     }
 
-    /// Lets the clients end.
+    /// Stops the clients.
     pub(super) fn rest(&mut self) -> Tally {
         self.prober = None;
         self.load.take().map(Workload::finish).unwrap_or_default()
@@ -109,7 +109,7 @@ impl Scene {
         (tally, summary)
     }
 
-    /// Ends the load, and checks what a priority cluster keeps through every fault.
+    /// Ends the load, and checks the guarantees that a priority cluster keeps through every fault.
     pub(super) fn close_best_effort(&mut self) {
         // The faults may be over in a moment, and the tokens after them count too.
         let healed_us = now_us();

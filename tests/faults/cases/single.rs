@@ -1,4 +1,4 @@
-//! One node: the harness, the workload, the checks and each fault by themselves.
+//! Tests on one node, which check the harness, the workload, the checks and each fault separately.
 
 use super::scene::Scene;
 use crate::checks;
@@ -6,8 +6,8 @@ use crate::clock::pause;
 use kunci_harness::assert_latency;
 use std::time::Duration;
 
-/// S1 to S8 with no fault at all: what the checks find here is theirs, or the product's at its simplest. L1: a
-/// resource whose holder lets its lease lapse reaches the next waiter in time.
+/// S1 to S8 without any fault: a failure here is a bug in the checks, or a basic one in the product. L1: a resource whose holder
+/// lets its lease expire reaches the next waiter in time.
 #[test]
 fn a_node_without_faults_keeps_its_promises() {
     let mut scene = Scene::busy("a_node_without_faults_keeps_its_promises", 1);
@@ -36,8 +36,8 @@ fn a_node_that_is_killed_again_and_again_keeps_its_promises() {
     scene.close();
 }
 
-/// A wall clock that jumps by a day, a machine that stalls and a disk that is slow, all on one node: section 4's
-/// times hold.
+/// The time guarantees of docs/guarantees.md hold on one node whose wall clock jumps by a day, whose machine stalls and whose
+/// disk is slow.
 #[test]
 fn a_node_forgives_a_jumping_clock_a_stall_and_a_slow_disk() {
     use crate::testbed::{DiskFault, FalseTime, Testbed};

@@ -1,8 +1,7 @@
 //! A thousand clients of `kunci-client` on three nodes, of which one after another is killed and started again.
 //!
-//! It runs for a minute; `KUNCI_SOAK_SECONDS` makes it last for hours, in which it needs no more memory than in one.
-//! Owns: the nodes' deaths, the progress lines and the closing table. Never: looks into a client; what is checked is
-//! what a user of the library sees, what goes over the wire, and what the nodes and the kernel say.
+//! It runs for a minute; `KUNCI_SOAK_SECONDS` makes it last for hours, with no more memory. It checks only what is visible from
+//! outside a client: the library's results, the bytes on the wire, and what the nodes and the kernel report.
 
 mod beliefs;
 mod member;
@@ -34,16 +33,16 @@ const CLIENTS: u64 = 1_000;
 const CROWDS: u64 = 4;
 /// One connection of each client to each node, and room for the rest.
 const FILES: u64 = 8_192;
-/// When nobody has got a lock for so long, the cluster is down. How soon a dead leader is followed is measured elsewhere:
-/// here the nodes share two cores with a thousand clients.
+/// If nobody gets a lock for this long, the cluster is down. Failover time is measured elsewhere, since here the nodes share two
+/// cores with a thousand clients.
 const GAP_MAX: Duration = Duration::from_secs(20);
-/// A thousand clients that get fewer locks in a second have met with something else than a node's death.
+/// If a thousand clients get fewer locks per second than this, the deaths of nodes don't explain it.
 const LOCKS_PER_SECOND_MIN: u64 = 5;
-/// More memory than this, in MiB, isn't what a few hundred leases and a thousand connections need.
+/// The memory limit in MiB. A few hundred leases and a thousand connections need less.
 const MEMORY_MAX_MIB: u64 = 512;
 
-/// K11, C64, C122, S1, S2: however often nodes die, no two clients believe in one lock at one time, tokens grow, renewals
-/// keep to their schedule, and at the end nothing is left: no waiter, lease, task, connection or file.
+/// S1, S2: however often nodes die, no two clients believe at once that they hold the same lock, tokens grow, and renewals keep
+/// their schedule. At the end no waiter, lease, task, connection or file is left.
 #[test]
 fn a_thousand_clients_outlive_every_node_and_leave_nothing_behind() {
     more_files();
@@ -98,7 +97,7 @@ fn a_thousand_clients_outlive_every_node_and_leave_nothing_behind() {
     scene.close();
 }
 
-/// The check itself: two clusters that know nothing of each other grant one lock twice, and both holders are found.
+/// Tests the check itself: two unrelated clusters grant the same lock, and the check finds both holders.
 #[test]
 fn two_who_believe_in_one_lock_are_found() {
     let run = Run::begin("two_who_believe_in_one_lock_are_found");
@@ -145,7 +144,7 @@ fn gather(testbed: &Testbed, crowd: u64, shared: &Shared) -> JoinHandle<()> {
         for member in members {
             member.await.unwrap();
         }
-        // The last handle to a client has gone; its tasks notice it in their own time.
+        // The last handle to each client is dropped, but its tasks take a moment to notice.
         for _ in 0..150 {
             if tasks() == before {
                 return;

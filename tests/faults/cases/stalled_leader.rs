@@ -4,8 +4,7 @@ use super::scene::Scene;
 use crate::clock::{now_us, pause};
 use kunci_harness::assert_latency;
 
-/// S3, S4, S7, S8: a paused leader is replaced; when it wakes up it neither acknowledges nor shows anything of the
-/// time when it was the only one that believed in itself.
+/// S3, S4, S7, S8: a paused leader is replaced. When it wakes up, it acknowledges nothing as leader and serves no stale state.
 #[test]
 fn a_leader_that_was_stopped_for_longer_than_a_lease_comes_back_as_a_follower() {
     let name = "a_leader_that_was_stopped_for_longer_than_a_lease_comes_back_as_a_follower";

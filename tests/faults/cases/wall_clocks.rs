@@ -9,15 +9,15 @@ use kunci_harness::assert_latency;
 
 const DAY_S: i64 = 86_400;
 
-/// What a node shows of the lease, with the time for people.
+/// The lease as a node shows it, with its wall-clock time.
 fn shown(scene: &Scene, node: usize) -> serde_json::Value {
     let (status, shown) = scene.testbed.ask(node, "GET", "/locks/c22%2Fr", None).unwrap();
     assert_eq!(status, 200, "{shown}");
     shown
 }
 
-/// C22: steps of a day, forwards on one node and back on another, end no lease early and keep none alive; not when a
-/// node with another wall clock takes the lead either. Monotonic clocks are left alone: they are what counts.
+/// Wall clock steps of a day, forwards on one node and back on another, neither shorten nor extend a lease, even when a node
+/// with another wall clock becomes leader. Leases use the monotonic clocks, which the test leaves alone.
 #[test]
 fn a_wall_clock_step_moves_no_lease() {
     const TTL_MS: u64 = 3_000;

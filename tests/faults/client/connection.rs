@@ -1,4 +1,4 @@
-//! One kept HTTP connection.
+//! One persistent HTTP connection.
 //!
 //! Dropping it closes the socket at once, so an answer that is still to come is lost.
 
@@ -31,7 +31,7 @@ impl Connection {
         let stream = timeout(CONNECT_WITHIN, TcpStream::connect(address)).await??;
         stream.set_nodelay(true)?;
         let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(std::io::Error::other)?;
-        // How it ends shows in the calls.
+        // The calls report the connection's errors.
         let driver = tokio::spawn(async move { drop(connection.await) });
         Ok(Self { sender, driver, host: address.to_string() })
     }
@@ -41,7 +41,7 @@ impl Connection {
         !self.sender.is_closed()
     }
 
-    /// One call. An error leaves it unknown whether the call was taken.
+    /// One call. After an error it is unknown whether the node applied it.
     pub(super) async fn ask(
         &mut self,
         method: &str,

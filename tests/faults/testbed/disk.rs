@@ -19,20 +19,20 @@ impl SmallDisk {
         Self { path: path.to_owned() }
     }
 
-    /// Takes room until only so many MiB are left.
+    /// Fills the disk until only this many MiB are free.
     pub(crate) fn fill_to(&self, mebibytes_left: u64) {
         let state = rustix::fs::statvfs(&self.path).unwrap();
         let free = state.f_bavail * state.f_frsize;
         let mut take = vec![1; usize::try_from(free.saturating_sub(mebibytes_left << 20)).unwrap()];
         if mebibytes_left == 0 {
-            // More than there is: whatever the node frees or takes meanwhile, the last block goes.
+            // Write more than fits, so that the last block is used whatever the node frees or takes meanwhile.
             take.resize(take.len() + (16 << 20), 1);
         }
         let written = std::fs::write(self.ballast(), &take);
         assert!(written.is_ok() || mebibytes_left == 0, "the disk isn't as large as it says: {written:?}");
     }
 
-    /// Gives the room back.
+    /// Frees the space again.
     pub(crate) fn empty(&self) {
         std::fs::remove_file(self.ballast()).unwrap();
     }

@@ -1,32 +1,32 @@
 //! A wall clock that jumps, for one process: `libfaketime`, with monotonic clocks left alone.
 //!
-//! Owns: the file that says by how much the process's wall clock is wrong; it is read again at every look.
+//! A file holds the offset of the process's wall clock, and is read again each time the process reads the clock.
 
 use super::programs::false_time_library;
 use std::path::{Path, PathBuf};
 
-/// A clock's fault.
+/// The false wall clock of one process.
 #[derive(Clone)]
 pub(crate) struct FalseTime {
     file: PathBuf,
 }
 
 impl FalseTime {
-    /// One that is right for now.
+    /// A clock that has no offset yet.
     pub(crate) fn new(folder: &Path, name: &str) -> Self {
         let clock = Self { file: folder.join(format!("{name}.time")) };
         clock.jump(0);
         clock
     }
 
-    /// Sets it so many seconds off.
+    /// Sets the offset in seconds.
     pub(crate) fn jump(&self, seconds: i64) {
         let next = self.file.with_extension("next");
         std::fs::write(&next, format!("{seconds:+}\n")).unwrap();
         std::fs::rename(next, &self.file).unwrap();
     }
 
-    /// What makes a process see it.
+    /// The environment variables that make a process use this clock.
     pub(super) fn variables(&self) -> Vec<(&'static str, std::ffi::OsString)> {
         vec![
             ("LD_PRELOAD", false_time_library().unwrap().into()),

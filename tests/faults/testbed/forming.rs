@@ -106,7 +106,7 @@ impl Testbed {
         cluster["nodeId"].as_u64().unwrap_or_else(|| panic!("node {number} has no id: {cluster}"))
     }
 
-    /// A change of the cluster, asked for until it is taken: another one may be under way.
+    /// Requests a membership change, and retries until it is accepted, since another one may be under way.
     pub(crate) fn change(&mut self, member: usize, path: &'static str, body: &Value) -> Value {
         let mut last = None;
         for _ in 0..100 {

@@ -1,7 +1,6 @@
-//! Being on another network.
+//! Runs threads and processes in a network namespace.
 //!
-//! Owns: threads and processes that live in a network namespace. A namespace belongs to a thread, so a client gets a
-//! thread and a runtime of its own, whose sockets are all made there.
+//! A namespace belongs to a thread, so a client gets its own thread and runtime, and creates all its sockets there.
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::fs::File;

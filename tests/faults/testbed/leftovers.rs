@@ -1,13 +1,13 @@
-//! What an earlier run left behind that was killed before it could tidy up.
+//! Removes what a killed run left behind.
 //!
-//! Owns: finding it by the name of a process that is gone, and removing it. Never: touches what a living one made.
+//! Leftovers are recognised by the id of a dead process in their names. Nothing of a living process is touched.
 
 use super::inside::NAMESPACES;
 use super::network::PREFIX;
 use std::path::Path;
 use std::process::Command;
 
-/// Removes namespaces, the processes in them, mounts and folders of dead runs.
+/// Removes namespaces, the processes in them, mounts and directories of dead runs.
 pub(crate) fn clean(runs: &Path) {
     for name in names_in(Path::new(NAMESPACES)) {
         if is_of_a_dead_run(&name, PREFIX) {

@@ -1,9 +1,8 @@
-//! The network of one world, and its faults.
+//! The network of one test, and its faults.
 //!
-//! Owns: a namespace for each node, one for the clients, and a hub with a bridge that joins them; all addresses and
-//! interfaces are inside these, none is the host's. Cuts are DROP rules in the namespace of the receiver. Delay
-//! is a token bucket: the kernels that this runs on have no netem, and NFQUEUE would need a program that holds
-//! packets back.
+//! There is a namespace for each node, one for the clients, and a hub with a bridge that joins them. No address or interface
+//! belongs to the host. Partitions are DROP rules in the receiver's namespace. Delay is a token bucket: the kernels that this
+//! runs on have no netem, and NFQUEUE would need a program that holds packets back.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -11,10 +10,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 static WORLDS: AtomicU64 = AtomicU64::new(0);
 
-/// Every namespace's name begins so; then comes the process that made it.
+/// The prefix of every namespace's name. The id of the process that created it follows.
 pub(super) const PREFIX: &str = "kunci-faults-";
 
-/// The clients' last byte.
+/// The last byte of the clients' address.
 const CLIENTS: u8 = 200;
 
 /// Which packets are meant.
@@ -89,7 +88,7 @@ impl Network {
         drop_from(&self.clients, self.address(number));
     }
 
-    /// Loses so many of a hundred packets between two nodes.
+    /// Drops this percentage of the packets between two nodes.
     pub(crate) fn lose(&self, one: usize, other: usize, of_hundred: u32) {
         let chance = format!("0.{of_hundred:02}");
         for (at, from) in [(one, other), (other, one)] {
@@ -123,11 +122,11 @@ impl Network {
         assert!(status.unwrap().success(), "tc can't slow down node {number}");
     }
 
-    /// Mends everything.
+    /// Removes all network faults.
     pub(crate) fn heal(&self) {
         for namespace in self.nodes.iter().chain([&self.clients]) {
             iptables(namespace, &["-F"]);
-            // There is none, as a rule.
+            // Usually there is none to remove.
             let mut tc = Command::new("tc");
             tc.args(["-n", namespace, "qdisc", "del", "dev", "eth0", "root"]);
             drop(tc.output());

@@ -1,6 +1,6 @@
-//! One node: a real `kunci server` process in a namespace.
+//! One node: a real `kunci server` process in a namespace, with its data directory and its log.
 //!
-//! Owns: its life, its folder and its words. Never: signals a process that it didn't start.
+//! It signals only the process that it started.
 
 use super::{DiskFault, FalseTime, SlowDisk, inside, programs};
 use crate::clock::wait_for;
@@ -54,7 +54,7 @@ impl Node {
         (self.address, LISTEN).into()
     }
 
-    /// The process that it is, while it runs.
+    /// Its process id, while it runs.
     pub(crate) fn process_id(&self) -> Option<u32> {
         self.process.as_ref().map(Child::id)
     }
@@ -64,12 +64,12 @@ impl Node {
         format!("{}:{PEER}", self.address)
     }
 
-    /// Its data folder.
+    /// Its data directory.
     pub(crate) fn data(&self) -> &Path {
         &self.data
     }
 
-    /// Everything that it has said.
+    /// Its whole log.
     pub(crate) fn words(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }
@@ -107,7 +107,7 @@ impl Node {
         for (setting, port) in [("--listen", LISTEN), ("--peer", PEER)] {
             command.arg(setting).arg(format!("{}:{port}", self.address));
         }
-        // Whatever the person who runs the tests has set isn't this node's business.
+        // The user's own settings must not reach this node.
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("KUNCI_"))
         {
             command.env_remove(name);
@@ -134,7 +134,7 @@ impl Node {
         self.is_paused = true;
     }
 
-    /// Lets it go on.
+    /// Resumes it.
     pub(crate) fn go_on(&mut self) {
         self.signal(Signal::CONT);
         self.is_paused = false;
@@ -146,7 +146,7 @@ impl Node {
         assert!(ended.is_none(), "node {} ended by itself: {ended:?}\n{}", self.number, self.words());
     }
 
-    /// Mends whatever was done to it.
+    /// Undoes the faults of this node.
     pub(crate) fn go_on_or_start(&mut self) {
         self.must_not_have_ended();
         match (&self.process, self.is_paused) {
@@ -178,7 +178,7 @@ impl Node {
         Some(ended)
     }
 
-    /// Loses all that it had.
+    /// Deletes all its data.
     pub(crate) fn wipe(&mut self) {
         assert!(self.process.is_none(), "node {} runs: its data is in use", self.number);
         for entry in std::fs::read_dir(&self.data).into_iter().flatten().flatten() {
@@ -187,7 +187,7 @@ impl Node {
         }
     }
 
-    /// Makes its log's disk bad, for as long as the answer lives.
+    /// Makes its log's disk slow or failing, until the returned value is dropped.
     pub(crate) fn spoil_disk(&self, fault: DiskFault) -> SlowDisk {
         let process = self.process.as_ref().expect("a node's disk is spoilt while it runs");
         SlowDisk::of(process.id(), fault, &self.log.with_extension("strace.log"))

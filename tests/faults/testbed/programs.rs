@@ -1,6 +1,6 @@
 //! The programs that this needs, and the Debian packages that have them.
 //!
-//! Owns: that a missing one fails the test in plain words. Never: skips.
+//! A missing program fails the test with a clear message. No test is skipped.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;

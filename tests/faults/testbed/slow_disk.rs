@@ -1,7 +1,6 @@
 //! A disk that is slow, or fails: the node's own syncs are held back or refused by `strace`.
 //!
-//! Owns: one tracer of one thread. The log's thread alone is traced, so the rest of the node, its heartbeats too, goes
-//! on at full speed.
+//! Only the log's thread is traced, so the rest of the node, including its heartbeats, runs at full speed.
 
 use std::fs::File;
 use std::path::Path;
@@ -40,7 +39,7 @@ impl SlowDisk {
         let traced = Path::new("/proc").join(process.to_string()).join("task").join(thread.to_string());
         let is_traced = || match std::fs::read_to_string(traced.join("status")) {
             Ok(status) => (!status.contains("TracerPid:\t0\n")).then_some(()),
-            // It is traced, and its first failed sync was its end.
+            // The node was traced, and exited at its first failed sync.
             Err(_) => Some(()),
         };
         crate::clock::wait_for(Duration::from_secs(5), is_traced).expect("strace doesn't attach to the node");
@@ -50,7 +49,7 @@ impl SlowDisk {
 
 impl Drop for SlowDisk {
     fn drop(&mut self) {
-        // TERM, so that it lets go of the node in good order.
+        // TERM, so that `strace` detaches from the node cleanly.
         let process = rustix::process::Pid::from_child(&self.tracer);
         rustix::process::kill_process(process, rustix::process::Signal::TERM).ok();
         drop(self.tracer.wait());

@@ -17,7 +17,7 @@ pub(super) const TRIES: u32 = 90;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) jobs: u64,
-    /// Calls that came to nothing although they were repeated again and again.
+    /// Calls that stayed undecided after all retries.
     pub(crate) unsettled: u64,
     /// Leases that were lost although they were renewed in time.
     pub(crate) lost: u64,
@@ -38,7 +38,7 @@ impl Tally {
     }
 }
 
-/// One client and its chance.
+/// One client and its random number generator.
 pub(super) struct Worker {
     name: u64,
     caller: Caller,
@@ -48,7 +48,7 @@ pub(super) struct Worker {
     tally: Tally,
 }
 
-/// A lease that this client was told of.
+/// A lease that this client was granted.
 struct Mine {
     resource: String,
     lease: String,
@@ -78,15 +78,15 @@ impl Worker {
         if settled.is_none() && tries >= TRIES {
             self.tally.unsettled += 1;
         }
-        settled.map(|(told, _)| told)
+        settled.map(|(parsed, _)| parsed)
     }
 
-    /// Whether to do something now that only a workload of all kinds does, in so many of a hundred cases.
+    /// Decides, with this probability in percent, whether to do something that only a workload of all kinds does.
     fn mixes_in(&mut self, percent: u64) -> bool {
         self.kinds == Kinds::All && self.random.percent(percent)
     }
 
-    /// Sometimes sends a call and hangs up: it was perhaps taken, and the retry finds that out.
+    /// Sometimes sends a call and disconnects. The call may have been applied, and the retry finds that out.
     async fn lose_answer(&mut self, op: &Operation, within_us_max: u64) {
         if self.random.percent(self.lost_answers) {
             let within = Duration::from_micros(self.random.between(50, within_us_max));
@@ -169,7 +169,7 @@ impl Worker {
         }
     }
 
-    /// Passes the lease to another owner, and goes on as that one. After a refusal it goes on with the old lease.
+    /// Transfers the lease to another owner, and continues as that owner. If that is refused, it keeps the old lease.
     async fn transfer(&mut self, mine: Mine) -> Mine {
         let op = Operation::Transfer {
             resource: mine.resource.clone(),

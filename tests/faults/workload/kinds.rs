@@ -1,6 +1,4 @@
-//! Kinds of locks in a workload.
-//!
-//! Owns: which kind a job asks for, and how often each has really happened. Never: whether it was right; the oracle judges that.
+//! Chooses the kind of lock for each job of a workload, and counts how often each kind really occurred.
 
 use super::Names;
 use kunci_oracle::{AskedMode, Operation, ParsedAnswer, Random, RecordedCall};
@@ -14,7 +12,7 @@ const PERMITS: u64 = 4;
 pub(crate) enum Kinds {
     /// Single exclusive locks.
     Exclusive,
-    /// Also shared locks, permits, several at once, transfers, closures, and releases that keep closed.
+    /// Also shared locks, permits, several locks at once, transfers, maintenance blocks, and releases that keep a lock blocked.
     All,
 }
 
@@ -64,10 +62,10 @@ impl Happened {
     pub(crate) fn count(calls: &[RecordedCall]) -> Self {
         let (mut all, mut tokens) = (Self::default(), BTreeSet::new());
         for call in calls {
-            let Some(Ok(told)) = call.answer().map(|answer| ParsedAnswer::read(&call.op, answer)) else {
+            let Some(Ok(parsed)) = call.answer().map(|answer| ParsedAnswer::read(&call.op, answer)) else {
                 continue;
             };
-            match (&call.op, told) {
+            match (&call.op, parsed) {
                 (_, ParsedAnswer::Granted { token, .. }) if !tokens.insert(token) => {}
                 (Operation::Acquire { mode, also, .. }, ParsedAnswer::Granted { token, epoch, .. }) => {
                     match mode {

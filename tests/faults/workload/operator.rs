@@ -1,4 +1,4 @@
-//! An operator who keeps closing resources that the clients are at work on, one closure at a time.
+//! An operator who repeatedly blocks resources that the clients use, one maintenance block (closure) at a time.
 
 use super::Names;
 use super::jobs::TRIES;
@@ -12,7 +12,7 @@ use tokio::time::sleep;
 /// Its name in histories.
 pub(super) const NAME: u64 = 902;
 
-/// Closes one resource or all that are in use. Half of the closures end by themselves, and the others are opened.
+/// Blocks one resource or all that are in use. Half of the blocks expire, and the operator ends the others.
 pub(super) async fn close_and_open(mut caller: Caller, names: Names, seed: u64, stop: Arc<AtomicBool>) {
     let mut random = Random::new(seed, NAME);
     while !stop.load(Ordering::Relaxed) {
@@ -25,7 +25,7 @@ pub(super) async fn close_and_open(mut caller: Caller, names: Names, seed: u64, 
         let (id, ms) = (random.request_id(), random.between(100, 300));
         let for_ms = random.percent(50).then_some(ms);
         drop(caller.settle(&Operation::Close { id: id.clone(), scope, for_ms }, TRIES).await);
-        // It is closed at the next node too.
+        // The next node must see the block too.
         caller.turn();
         caller.once(&try_of(resource, random.request_id())).await;
         sleep(Duration::from_millis(ms)).await;
@@ -36,7 +36,7 @@ pub(super) async fn close_and_open(mut caller: Caller, names: Names, seed: u64, 
     }
 }
 
-/// Should the closure be over already, its lease is left to lapse.
+/// If the block has already ended, the granted lease is left to expire.
 fn try_of(resource: String, request: String) -> Operation {
     Operation::Acquire {
         resource,

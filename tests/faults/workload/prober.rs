@@ -13,7 +13,7 @@ const NAME: u64 = 900;
 /// A node that is silent for so long is left for the next.
 const PATIENCE: Duration = Duration::from_millis(250);
 
-/// At work until it is dropped.
+/// Runs until it is dropped.
 pub(crate) struct Prober {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,

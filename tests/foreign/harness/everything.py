@@ -82,7 +82,7 @@ def kunci() -> Path:
     program = Path(os.environ.get("KUNCI_BIN", ""))
     if not program.is_file():
         raise Wrong(f"KUNCI_BIN is {os.environ.get('KUNCI_BIN')!r}, expected the path of a kunci")
-    # The suites of `moving` start it too, from other folders.
+    # The suites of `moving` start it too, from other directories.
     os.environ["KUNCI_BIN"] = str(program.resolve())
     return program.resolve()
 

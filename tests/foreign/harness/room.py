@@ -1,7 +1,7 @@
-"""Where the clients are installed: one folder, everything pinned.
+"""Where the clients are installed: one directory, everything pinned.
 
 An installation is named after what it is made of, so that a changed pin makes a new one and an
-unchanged one is taken as it is. Several runs may share the folder at the same time.
+unchanged one is taken as it is. Several runs may share the directory at the same time.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class Room:
         (self.folder / "runs").mkdir(parents=True, exist_ok=True)
 
     def new_run(self) -> Path:
-        """A folder for the logs of one run; those of earlier days are removed."""
+        """A directory for the logs of one run; those of earlier days are removed."""
         runs = self.folder / "runs"
         for old in runs.iterdir():
             if old.stat().st_mtime < time.time() - RUNS_KEPT_SECONDS:
@@ -46,7 +46,7 @@ class Room:
         return Path(tempfile.mkdtemp(prefix=time.strftime("%H%M%S-"), dir=runs))
 
     def once(self, name: str, make: Callable[[Path], None]) -> Path:
-        """The folder `name`, filled by `make` unless it is complete. Who comes second waits for the first."""
+        """The directory `name`, filled by `make` unless it is complete. Who comes second waits for the first."""
         folder = self.folder / name
         folder.parent.mkdir(exist_ok=True)
         with open(f"{folder}.lock", "w") as lock:
@@ -80,7 +80,7 @@ class Room:
         return source
 
     def npm(self, project: Path) -> Path:
-        """A folder with the project's packages installed and its tests beside them."""
+        """A directory with the project's packages installed and its tests beside them."""
 
         def make(folder: Path) -> None:
             shutil.copytree(project, folder, dirs_exist_ok=True)
@@ -194,7 +194,7 @@ def pip(python: Path) -> list[str]:
 
 
 def digest(*made_of: Path, also: str = "") -> str:
-    """A short name for the contents of these files and folders."""
+    """A short name for the contents of these files and directories."""
     files = [file for path in made_of for file in sorted([path, *path.rglob("*")]) if file.is_file()]
     return hashlib.sha256(b"".join(file.read_bytes() for file in files) + also.encode()).hexdigest()[:12]
 

@@ -58,7 +58,7 @@ def http(port: int, path: str, body: dict | None = None, method: str | None = No
 
 
 class Server:
-    """One process with a data folder; leaving `with` ends the one and removes the other. Its log stays in `logs`."""
+    """One process with a data directory; leaving `with` ends the one and removes the other. Its log stays in `logs`."""
 
     # Where clients connect to.
     target: Target
@@ -135,7 +135,7 @@ class Etcd(Server):
 
 
 class Kunci(Server):
-    """Three nodes with all doors. Clients connect to a follower, which has to pass their requests on."""
+    """Three nodes with all protocols. Clients connect to a follower, which has to forward their requests."""
 
     def __init__(self, logs: Path, program: Path, policy: dict | None = None) -> None:
         super().__init__(logs)

@@ -1,4 +1,4 @@
-//! Clusters for tests: single nodes that wait to be told, and whole ones by `kunci dev-cluster`.
+//! Clusters for tests: single nodes that wait to join a cluster, and whole clusters by `kunci dev-cluster`.
 
 pub use crate::node::free_base_port;
 pub use crate::processes::{is_alive, signal};
@@ -15,7 +15,7 @@ use std::time::Duration;
 const STEPS_MAX: usize = 1_200;
 const STEP: Duration = Duration::from_millis(50);
 
-/// Waits until something is so, for at most a minute.
+/// Polls until `look` returns a value, for at most a minute.
 pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     for _ in 0..STEPS_MAX {
         if let Some(seen) = look() {
@@ -117,7 +117,7 @@ impl Single {
         until("the node answers", || cluster(self.http()))
     }
 
-    /// Kills it, and starts it at the same addresses with this data folder and these flags.
+    /// Kills it, and starts it at the same addresses with this data directory and these flags.
     pub fn with_folder(self, data: &Path, flags: &[&str]) -> Self {
         let (http, Self { node, peer }) = (self.http(), self);
         node.kill();
@@ -141,7 +141,7 @@ pub struct Dev {
 }
 
 impl Dev {
-    /// Starts it in a folder, without waiting for it.
+    /// Starts it in a directory, without waiting for it.
     pub fn spawn(folder: &Path, base_port: u16, nodes: u16) -> Self {
         Self::spawn_with(folder, base_port, nodes, &[])
     }
@@ -194,7 +194,7 @@ impl Dev {
         SocketAddr::from(([127, 0, 0, 1], self.base_port + 10 * index))
     }
 
-    /// A file or folder of a node.
+    /// A file or directory of a node.
     pub fn of_node(&self, index: u16, name: &str) -> PathBuf {
         self.folder.join(format!("dev/node-{index}")).join(name)
     }

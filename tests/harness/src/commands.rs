@@ -1,4 +1,4 @@
-//! What a test says to a cluster: take a lock of its own, and count what is held.
+//! Commands that a test submits to a cluster: acquire a lock, and count the held locks.
 
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, RequestIdFrom};

@@ -1,8 +1,7 @@
 //! The commands of a page, and the output that the page shows.
 //!
-//! Owns: what a `console` block means. A prompt (`$ `, or a machine's name and `$ `) begins a command, what follows
-//! until the next one is its output, and `…` stands for anything; output that isn't shown isn't compared. Never:
-//! runs one.
+//! In a `console` block a prompt (`$ `, or a machine's name and `$ `) begins a command, and the lines up to the next prompt are
+//! its output. `…` stands for anything, and output that isn't shown isn't compared.
 
 /// A command of a page.
 #[derive(Debug, PartialEq, Eq)]
@@ -47,8 +46,8 @@ fn prompt(text: &str) -> Option<(&str, &str)> {
     machine.bytes().all(|byte| byte.is_ascii_alphanumeric()).then_some((machine, command))
 }
 
-/// Whether `found` matches the shown output. `…` stands for any text, and the width of gaps between columns doesn't
-/// count. Nor does the line with which a command tells of a wait, since a slow disk is enough to bring it.
+/// Whether `found` matches the shown output. `…` stands for any text, and the width of gaps between columns doesn't count. A
+/// line that reports a wait is ignored too, since a slow disk is enough to cause it.
 pub fn is_as_shown(shown: &str, found: &str) -> bool {
     let at_once: Vec<_> = found.lines().filter(|line| !line.starts_with("kunci: waiting for ")).collect();
     fits(shown, found) || fits(shown, &at_once.join("\n"))

@@ -1,4 +1,4 @@
-//! A scripted server with a single lock for all resource names. A test chooses how its requests fare: the weather.
+//! A scripted server with a single lock for all resource names. A test sets the "weather": how the server treats requests.
 
 pub mod commands;
 
@@ -18,10 +18,10 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
 
-/// How requests fare.
+/// How the server treats requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeCondition {
-    /// As they should.
+    /// Answered normally.
     Fine,
     /// Refused, not applied.
     NoQuorum,
@@ -31,7 +31,7 @@ pub enum NodeCondition {
     Broken,
     /// Applied; then the connection breaks.
     AnswerLost,
-    /// An error that is no word of ours.
+    /// An error response that isn't in kunci's format.
     Teapot,
 }
 
@@ -55,7 +55,7 @@ pub struct State {
     pub showers: usize,
     pub log: Vec<(String, Value)>,
     pub released: HashSet<String>,
-    /// Streams that `GET /events` plays, one for each connection.
+    /// The streams that `GET /events` sends, one for each connection.
     pub streams: VecDeque<(StatusCode, String)>,
     ended: HashMap<String, &'static str>,
     cancelled: HashSet<String>,
@@ -127,7 +127,7 @@ impl Fake {
         }
     }
 
-    /// The requests to a verb, in order.
+    /// The requests of one operation, in order.
     pub fn requests(&self, verb: &str) -> Vec<Value> {
         let state = self.state();
         state.log.iter().filter(|(logged, _)| logged == verb).map(|(_, body)| body.clone()).collect()

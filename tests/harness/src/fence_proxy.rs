@@ -1,6 +1,4 @@
-//! A real `kunci fence proxy`.
-//!
-//! Owns: starting and ending it, and its log. Never: sends a request.
+//! Starts and stops a real `kunci fence proxy`, and reads its log.
 
 use std::fs::File;
 use std::net::SocketAddr;

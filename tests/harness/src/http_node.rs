@@ -92,7 +92,7 @@ impl Node {
         Self::start_in(tempfile::tempdir().unwrap(), limits).await
     }
 
-    /// The node that lives in the folder, or the only one of a new cluster.
+    /// Starts the node whose data is in the directory, or the only node of a new cluster.
     async fn start_in(data: TempDir, limits: HttpLimits) -> Self {
         let opening = Opening::new(data, limits).await;
         let config = ReplicaConfig::new(opening.data.path(), opening.me.clone());
@@ -144,7 +144,7 @@ impl Node {
         .await;
     }
 
-    /// Stops behind a snapshot and starts again, so that no event from before is kept.
+    /// Takes a snapshot and restarts, so that no earlier event is kept.
     pub async fn restart_from_snapshot(self) -> Self {
         self.replica.trigger_snapshot().await;
         let snapshots = self.data.path().join("snapshots");

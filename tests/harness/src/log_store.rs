@@ -1,4 +1,4 @@
-//! What the tests of the log share: entries, a log to break, copies of it.
+//! Shared helpers of the log's tests: entries, a sample log, and copies of it to damage.
 
 use bytes::Bytes;
 use futures::FutureExt;
@@ -15,7 +15,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// What is done with files of the system is done when it is asked for.
+/// Takes the result of a future that is ready at once, as operations on real files are.
 pub fn at_once<T>(work: impl Future<Output = T>) -> T {
     work.now_or_never().unwrap()
 }

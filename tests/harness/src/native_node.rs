@@ -181,7 +181,7 @@ impl Client {
         Self { stream: TcpStream::connect(address).await.unwrap(), unread: Vec::new() }
     }
 
-    /// Says the lines, each with its end.
+    /// Sends the lines, each with a line ending.
     pub async fn say(&mut self, lines: &str) {
         let text: String = lines.lines().map(|line| format!("{line}\n")).collect();
         self.send(text.as_bytes()).await;
@@ -220,7 +220,7 @@ impl Client {
         }
     }
 
-    /// Nothing is answered for a while.
+    /// Checks that no response arrives for a while.
     pub async fn hears_nothing(&mut self) {
         let heard = timeout(Duration::from_millis(300), self.hear_or_end()).await;
         assert!(heard.is_err(), "{heard:?}");

@@ -1,6 +1,6 @@
-//! A real node for tests: the binary, a data folder, and plain HTTP to it.
+//! Starts a real `kunci server` process for a test, and makes plain HTTP calls to it.
 //!
-//! Owns: starting and ending one `kunci server` process. Never: ends a process that it didn't start.
+//! It kills only the process that it started.
 
 use serde_json::Value;
 use std::io::{Read, Write};
@@ -33,7 +33,6 @@ impl Node {
             .arg(data)
             .args(["--listen", &http.to_string()])
             .args(flags)
-            // No peer connects to it, and tests run in parallel, so any free port will do.
             .stdin(Stdio::null())
             .stdout(words.try_clone().unwrap())
             .stderr(words)

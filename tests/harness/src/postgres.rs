@@ -1,7 +1,6 @@
-//! A real PostgreSQL server for tests: a folder of its own, a socket in it, and nothing that is left behind.
+//! A real PostgreSQL server for tests, in a temporary directory that is removed when the server ends.
 //!
-//! Owns: starting and ending the server, and the files below its folder. Never: a TCP port, or a server that it
-//! didn't start.
+//! It listens only on a Unix socket in that directory, never on a TCP port.
 
 mod session;
 
@@ -78,7 +77,7 @@ impl Server {
         panic!("PostgreSQL doesn't serve: {}", self.log());
     }
 
-    /// The folder of its socket: what libpq takes as `PGHOST`.
+    /// The directory of its socket: what libpq takes as `PGHOST`.
     pub fn socket(&self) -> &Path {
         self.folder.path()
     }
@@ -101,7 +100,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // The keeper reads the end of this, and ends the server.
+        // The supervising script sees the end of its input, and stops the server.
         drop(self.keeper.stdin.take());
         drop(self.keeper.wait());
     }
@@ -132,7 +131,7 @@ impl Database {
         command
     }
 
-    /// What libpq reads in order to come here.
+    /// The environment variables that make libpq connect to this database.
     pub fn environment(&self) -> [(&'static str, String); 4] {
         [
             ("PGHOST", self.socket.to_str().unwrap().to_owned()),
@@ -197,7 +196,7 @@ impl Identity {
             std::os::unix::process::CommandExt::uid(&mut command, user);
             std::os::unix::process::CommandExt::gid(&mut command, group);
         }
-        // Not the caller's folder, which that user may not enter, nor its locale, which changes the messages.
+        // Not the caller's directory, which that user may not enter, nor its locale, which changes the messages.
         command.current_dir("/").env("LC_ALL", "C");
         command
     }

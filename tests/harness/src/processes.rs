@@ -36,7 +36,7 @@ pub fn finish(child: Child) -> Ran {
     Ran { code: status.code(), stdout: text(stdout), stderr: text(stderr) }
 }
 
-/// Waits until something is so.
+/// Polls until the condition holds.
 pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let began_at = Instant::now();
     while !is_so() {
@@ -116,7 +116,7 @@ impl Supervised {
     }
 }
 
-/// Runs a client program in a folder with the files of `kunci cert`.
+/// Runs a client program in a directory with the files of `kunci cert`.
 pub fn in_folder(folder: &Path, program: &str, arguments: &str, input: &str) -> (Option<i32>, String) {
     let mut command = Command::new(program);
     command.args(arguments.split_whitespace()).current_dir(folder).stdin(Stdio::piped());

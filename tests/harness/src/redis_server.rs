@@ -1,7 +1,5 @@
 //! A real Redis for tests: `redis-server` from the Debian package, on a free port of this machine, with its files in a
-//! folder that the test gives.
-//!
-//! Owns: starting and ending one. Never: ends a process that it didn't start.
+//! directory that the test gives.
 
 use redis::{Client, Connection};
 use std::net::TcpListener;

@@ -1,13 +1,13 @@
-//! Replicas for tests: on loopback, in folders that the test made.
+//! Replicas for tests: on loopback, in directories that the test made.
 
 use kunci_replica::{Member, OpenError, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use std::path::Path;
 use std::time::Duration;
 
-/// What the replicas say, in the output of a failing test: RUST_LOG chooses.
+/// Sends the replicas' log to the output of a failing test. `RUST_LOG` sets the level.
 pub fn log() {
     let filter = tracing_subscriber::EnvFilter::from_default_env();
-    // One of the tests in this process comes first.
+    // Fails harmlessly if another test in this process has already done it.
     drop(tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init());
 }
 
@@ -20,7 +20,7 @@ pub async fn endpoint() -> (PeerEndpoint, Member) {
     (endpoint, member)
 }
 
-/// The node that lives in `config.data`, or the only one of a new cluster.
+/// Starts the node whose data is in `config.data`, or the only node of a new cluster.
 pub async fn alone(config: ReplicaConfig) -> Result<Replica, OpenError> {
     let (endpoint, _) = endpoint().await;
     if Replica::has_identity(&config.data) {

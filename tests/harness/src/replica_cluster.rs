@@ -17,14 +17,14 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Which ways are cut: from the node that listens at the first address to the one at the second.
+/// The links that are cut: from the node that listens at the first address to the one at the second.
 #[derive(Clone, Debug, Default)]
 pub struct Cuts(Arc<Mutex<Ways>>);
 
 #[derive(Debug, Default)]
 struct Ways {
     cut: BTreeSet<(String, String)>,
-    /// Ways whose answers come late, cut or not: with those who wait for them, until they are let through.
+    /// The links whose responses are held back, cut or not, with the tasks that wait for them.
     delayed: BTreeMap<(String, String), Option<Vec<Waker>>>,
 }
 
@@ -54,7 +54,7 @@ impl Cuts {
     }
 }
 
-/// The way out of the node that listens at `from`.
+/// The outgoing connections of the node that listens at `from`.
 struct CutLinks {
     from: String,
     cuts: Cuts,
@@ -78,7 +78,7 @@ impl SimulatedNetwork for CutLinks {
     }
 }
 
-/// Lets nothing through while its way is cut; what was written then is lost, so it never comes back to life.
+/// Passes nothing while its link is cut. Bytes written in that time are lost, so the stream never recovers.
 struct CutStream {
     inner: Stream,
     from: String,
@@ -197,7 +197,7 @@ impl Cluster {
             let (endpoint, member) = self.endpoint(Some(at)).await;
             let member = Member { version: version.clone(), ..member };
             match Replica::open(self.config(&node.data, &member), endpoint).await {
-                // Tasks of the stopped replica may still be on their way out, with the log open.
+                // Tasks of the stopped replica may still be running, with the log open.
                 Err(OpenError::Folder(_)) if tries < 100 => tries += 1,
                 opened => return opened.map(|replica| Node { replica, member, data: node.data.clone() }),
             }

@@ -56,7 +56,7 @@ impl Server {
         ["--endpoints".to_owned(), value.clone()]
     }
 
-    /// Its data folder.
+    /// Its data directory.
     pub fn data(&self) -> PathBuf {
         self.data.path().join("data")
     }

@@ -87,7 +87,7 @@ fn a_waiter_hears_of_its_unlimited_wait_with_or_without_the_right_to_read() {
         let log = tempfile::NamedTempFile::new().unwrap();
         let mut acquire = command(&format!("acquire {caller}"));
         let mut waiter = acquire.arg("a b").stderr(log.reopen().unwrap()).spawn().unwrap();
-        let said = until("it is told", || {
+        let said = until("it is reported", || {
             fs::read_to_string(&log).ok().filter(|said| said.contains("has no limit"))
         });
         waiter.kill().unwrap();

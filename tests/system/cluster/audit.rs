@@ -64,10 +64,10 @@ impl Pair {
         story.join(" ")
     }
 
-    /// A node may have followed while the cluster was formed, so a story may begin with a gap.
+    /// A node may have been a follower while the cluster was formed, so its records may begin with a gap.
     fn has_story(&self, index: usize, story: &str) {
-        let is_told = || self.story(index).trim_start_matches("gap ") == story;
-        until(&format!("node {index} has recorded `{story}`"), || is_told().then_some(()));
+        let is_recorded = || self.story(index).trim_start_matches("gap ") == story;
+        until(&format!("node {index} has recorded `{story}`"), || is_recorded().then_some(()));
     }
 }
 

@@ -25,7 +25,7 @@ fn names_in(folder: &Path) -> Vec<String> {
     names
 }
 
-/// C129, S2.
+/// S2.
 #[test]
 fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     let (old_folder, new_folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -45,12 +45,16 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     assert_eq!((&saved["leases"], &saved["closures"]), (&json!(1), &json!(1)), "{saved}");
     assert_eq!(restored["backup"], saved);
     assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
-    let told = cluster(new.http(1)).unwrap();
-    assert_eq!((voters(&told), &told["clusterId"]), (vec![1, 2, 3], &restored["clusterId"]), "{told}");
+    let reported = cluster(new.http(1)).unwrap();
+    assert_eq!(
+        (voters(&reported), &reported["clusterId"]),
+        (vec![1, 2, 3], &restored["clusterId"]),
+        "{reported}"
+    );
     assert_ne!(restored["clusterId"], saved["clusterId"]);
     // The nodes that joined have the state too, and know where the first one is.
     done(&format!("cluster transfer 2 --endpoints {}", new.http(0)));
-    assert_eq!(told["nodes"][0]["address"], new.http(0).to_string());
+    assert_eq!(reported["nodes"][0]["address"], new.http(0).to_string());
     let at = new.http(0);
     let tried = |resource: &str| refused(1, &format!("acquire {resource} --try --endpoints {at}"));
     assert!(tried("later").contains("restored from a backup"));
@@ -64,7 +68,7 @@ fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     assert_eq!(call(at, "GET", "/events?after=1", None).unwrap().1["code"], "compacted");
 }
 
-/// C129: the second restore doesn't repeat the tokens of the first.
+/// A second restore doesn't repeat the tokens of the first.
 #[test]
 fn a_restored_node_survives_a_kill_and_a_second_restore_is_ahead_of_it() {
     let folder = tempfile::tempdir().unwrap();

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::path::Path;
 
-/// Each finding's kind and text, but for those that this machine may deserve.
+/// Each finding's kind and text, except for findings that may really be true of this machine.
 fn findings(at: SocketAddr) -> Vec<String> {
     let ran = kunci(&format!("doctor --json --endpoints {at}"));
     let report: Value = serde_json::from_slice(&ran.stdout).unwrap();
@@ -69,7 +69,7 @@ fn zones_long_ttls_and_long_queues_are_found() {
     has(&found, "hot_resource null: 16 requests wait for hot");
 }
 
-/// A metric that is renamed would end a check in silence.
+/// Renaming a metric would silently disable a check.
 #[test]
 fn a_node_has_every_metric_that_is_looked_at_and_tells_when_it_sent_a_backup() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! `kunci cluster form` and `mend`, and the probes: what a supervisor or a job runs without a person.
+//! `kunci cluster form`, `kunci cluster repair` and the probes: what a supervisor or a job runs unattended.
 
 use kunci_harness::cluster::{
     Single, acquire, done, endpoints, holder, kunci, refused, until, voters, words,

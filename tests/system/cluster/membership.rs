@@ -15,7 +15,7 @@ fn three(folder: &std::path::Path) -> [Single; 3] {
     all
 }
 
-/// Cases C131 and C140: each verb works, and every node lists the addresses that the members announce.
+/// Each command works, and every node lists the addresses that the members announce.
 #[test]
 fn a_cluster_is_formed_grown_moved_and_shrunk_by_its_verbs() {
     let folder = tempfile::tempdir().unwrap();
@@ -29,7 +29,7 @@ fn a_cluster_is_formed_grown_moved_and_shrunk_by_its_verbs() {
     assert_eq!(formed["clusterId"], a.cluster()["clusterId"]);
     assert_eq!(done(&format!("cluster add {} --endpoints {}", b.peer, a.url())), "node 2 is a voter\n");
     assert_eq!(done(&format!("cluster join {} --endpoints {}", a.url(), c.url())), "node 3 is a voter\n");
-    // Each verb succeeds when it is repeated.
+    // Each command succeeds when it is repeated.
     assert_eq!(done(&format!("cluster join {} --endpoints {}", a.http(), c.url())), "node 3 is a voter\n");
     assert_eq!(done(&format!("cluster add {} --endpoints {}", b.peer, c.url())), "node 2 is a voter\n");
 
@@ -49,8 +49,7 @@ fn a_cluster_is_formed_grown_moved_and_shrunk_by_its_verbs() {
     );
 }
 
-/// Cases C40 and C86: a removed node says that it was removed, refuses requests, and can't be added again with its old
-/// data.
+/// A removed node says that it was removed, refuses requests, and can't be added again with its old data.
 #[test]
 fn a_removed_node_stays_up_refuses_and_says_what_to_do() {
     let folder = tempfile::tempdir().unwrap();
@@ -109,7 +108,7 @@ fn the_member_that_leads_is_removed_too() {
     assert_eq!(until("it is known who holds r", || holder(c.http(), "r")).0, "w");
 }
 
-/// Case C131: adding an address where no node listens changes nothing, and the right address can be added afterwards.
+/// Adding an address where no node listens changes nothing, and the right address can be added afterwards.
 #[test]
 fn adding_a_wrong_address_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
@@ -129,7 +128,7 @@ fn adding_a_wrong_address_changes_nothing() {
     assert_eq!(done(&format!("cluster add {} --endpoints {}", b.peer, a.url())), "node 2 is a voter\n");
 }
 
-/// Case C86: neither `add` nor `join` takes a node with the data of another cluster.
+/// Neither `add` nor `join` takes a node with the data of another cluster.
 #[test]
 fn a_node_of_another_cluster_is_refused() {
     let folder = tempfile::tempdir().unwrap();
@@ -145,7 +144,7 @@ fn a_node_of_another_cluster_is_refused() {
     assert_eq!(voters(&a.cluster()), [1]);
 }
 
-/// Cases C38 and C131: a learner that never catches up blocks other changes but no locks, and it can be removed.
+/// A learner that never catches up blocks other changes but no locks, and it can be removed.
 #[test]
 fn while_one_change_is_under_way_a_second_is_refused() {
     let folder = tempfile::tempdir().unwrap();

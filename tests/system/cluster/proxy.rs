@@ -40,7 +40,7 @@ impl Proxy {
     }
 }
 
-/// Passes on a connection if its first message names the purpose `identify`.
+/// Forwards a connection if its first message names the purpose `identify`.
 fn pass(mut from: TcpStream, target: &str) -> std::io::Result<()> {
     let mut head = [0; HEAD_BYTES];
     from.read_exact(&mut head)?;

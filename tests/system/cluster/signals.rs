@@ -15,7 +15,7 @@ fn says(node: &Node, words: &str) {
     until(words, || node.words().contains(words).then_some(()));
 }
 
-/// Case C151: none of these signals ends a node without a message, and HUP makes it read its settings again.
+/// None of these signals ends a node without a message, and HUP makes it read its settings again.
 #[test]
 fn signals_have_a_meaning_or_are_told_and_ignored() {
     let folder = tempfile::tempdir().unwrap();
@@ -75,7 +75,7 @@ fn a_smaller_limit_of_the_audit_log_holds_after_hup() {
     until("the file is put aside", || is_put_aside().then_some(()));
 }
 
-/// Case C151: closing the terminal of a node stops it, unless it runs under `nohup`.
+/// Closing the terminal of a node stops it, unless it runs under `nohup`.
 #[test]
 fn a_closed_terminal_stops_a_node_in_good_order_and_nohup_keeps_it() {
     for (nohup, code) in [(None, Some(0)), (Some("nohup"), None)] {
@@ -110,15 +110,15 @@ fn a_closed_terminal_stops_a_node_in_good_order_and_nohup_keeps_it() {
     }
 }
 
-/// Case C151, for a cluster on one machine.
+/// The handling of signals by `kunci dev-cluster`.
 #[test]
 fn a_dev_cluster_tells_signals_that_change_nothing_and_stops_by_others() {
     let folder = tempfile::tempdir().unwrap();
     let mut dev = Dev::start(folder.path(), free_base_port(), 1);
     for name in ["HUP", "USR1", "USR2", "ALRM"] {
         dev.signal(name);
-        let told = format!("{name} received: it changes nothing here");
-        until(&told, || dev.words().contains(&told).then_some(()));
+        let message = format!("{name} received: it changes nothing here");
+        until(&message, || dev.words().contains(&message).then_some(()));
     }
     dev.signal("QUIT");
     assert_eq!(dev.wait().code(), Some(0), "{}", dev.words());

@@ -18,13 +18,13 @@ enum Failed {
     Otherwise(String),
 }
 
-/// Renews a lease repeatedly until told to stop, or until the node accepts no connection any more.
+/// Renews a lease repeatedly until the test stops it, or until the node accepts no more connections.
 fn keep_renewing(http: SocketAddr, lease: &Value, stop: &AtomicBool) -> Vec<Failed> {
     let mut failed = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         match call(http, "POST", "/locks/r/renew", Some(lease)) {
             Ok((200, _)) => {}
-            Ok((503, told)) if told["applied"] == "no" => failed.push(Failed::Refused),
+            Ok((503, response)) if response["applied"] == "no" => failed.push(Failed::Refused),
             // No request was sent; a client would try another node.
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => break,
             other => failed.push(Failed::Otherwise(format!("{http}: {other:?}"))),
@@ -61,15 +61,14 @@ fn failed_while_the_leader_stops() -> Vec<Failed> {
     });
     assert_eq!(lost, None, "{}", dev.log(leader));
     assert!(dev.log(leader).contains("handed leadership over"), "{}", dev.log(leader));
-    until("its end is told", || {
+    until("its end is reported", || {
         dev.words().contains(&format!("node-{leader} ended (exit code 0)")).then_some(())
     });
     assert_eq!(until("it is known who holds r", || holder(dev.http(other), "r")).0, "w");
     failed
 }
 
-/// Cases C48 and C134: leadership moves before the leader ends, and no request fails, neither at the leader nor at
-/// another node.
+/// Leadership moves before the leader exits, and no request fails, at the leader or at any other node.
 #[test]
 fn a_leader_that_is_asked_to_stop_hands_over_and_fails_no_request() {
     // No answer may ever be lost. On a machine that is overloaded by other tests a request may be refused, so this gets
@@ -79,8 +78,7 @@ fn a_leader_that_is_asked_to_stop_hands_over_and_fails_no_request() {
     assert!(failed.len() < 4, "in each round requests were refused");
 }
 
-/// Case C134: a waiter is told to ask again and keeps its place at another node, and a stuck client doesn't delay the
-/// stop.
+/// A waiter gets a response that asks it to retry, and keeps its place at another node. A stuck client doesn't delay the stop.
 #[test]
 fn a_waiter_of_a_node_that_stops_keeps_its_place_on_another() {
     let folder = tempfile::tempdir().unwrap();
@@ -110,8 +108,8 @@ fn a_waiter_of_a_node_that_stops_keeps_its_place_on_another() {
         queue(dev.http(other), 2);
         let pid = dev.pid(leader).unwrap();
         signal(pid, "TERM");
-        let (status, told) = waiting.join().unwrap().unwrap();
-        assert_eq!((status, &told["applied"]), (503, &json!("unknown")), "{told}");
+        let (status, response) = waiting.join().unwrap().unwrap();
+        assert_eq!((status, &response["applied"]), (503, &json!("unknown")), "{response}");
         until("the node ends", || (!is_alive(pid)).then_some(()));
 
         let body = wait("first", 60_000);

@@ -76,7 +76,7 @@ fn ask(node: SocketAddr, method: &str, body: &str) -> (u16, Value) {
     ask_with(node, &format!("{method} {PATH}"), JSON, body)
 }
 
-/// Status and code of a refusal.
+/// Status and code of an error.
 fn code((status, body): (u16, Value)) -> String {
     format!("{status} {}", body["code"].as_str().unwrap_or_default())
 }
@@ -146,8 +146,8 @@ fn a_refusal_describes_the_holder_without_its_id_and_can_not_control_a_terminal(
     let shown = ["Who", "Operation", "Version", "Path"].map(|field| refusal[field].as_str().unwrap());
     assert_eq!(shown, ["ann@host", "⟨U+001B⟩[2J", "1.11.5", "tf/prod"]);
     assert!(refusal["Created"].as_str().unwrap().parse::<jiff::Timestamp>().is_ok(), "{refusal}");
-    for told in [refusal, get(node, "/locks/tf%2Fprod"), get(node, "/locks/tf%2Fprod/history")] {
-        assert!(!told.to_string().contains("9337b370"), "{told}");
+    for response in [refusal, get(node, "/locks/tf%2Fprod"), get(node, "/locks/tf%2Fprod/history")] {
+        assert!(!response.to_string().contains("9337b370"), "{response}");
     }
 }
 

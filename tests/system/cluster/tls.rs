@@ -33,7 +33,7 @@ impl Authority {
         Single::start(&self.folder, name, &self.flags(node_id).each_ref().map(String::as_str))
     }
 
-    /// Starts a node again, with the data folder `name` and a certificate for this id.
+    /// Starts a node again, with the data directory `name` and a certificate for this id.
     fn restart(&self, node: Single, name: &str, node_id: u64) -> Single {
         node.with_folder(&self.folder.join(name), &self.flags(node_id).each_ref().map(String::as_str))
     }

@@ -74,17 +74,17 @@ fn the_death_of_a_leader_is_seen_within_five_seconds() {
 
     let once = done(&format!("top --once --endpoints http://{}", dev.http(other)));
     assert!(once.contains("UNREACHABLE") && once.contains("worker-7") && !once.contains('\u{1b}'), "{once}");
-    let told: Value =
+    let report: Value =
         serde_json::from_str(&done(&format!("top --json --endpoints http://{}", dev.http(other)))).unwrap();
-    let nodes = told["nodes"].as_array().unwrap();
+    let nodes = report["nodes"].as_array().unwrap();
     let answering: Vec<_> = nodes.iter().map(|node| node["answers"].as_bool() == Some(true)).collect();
     let expected: Vec<_> = (0..3).map(|index| index != leader).collect();
-    assert_eq!(answering, expected, "{told}");
-    assert!(told["leader"].as_u64().is_some_and(|id| id != u64::from(leader) + 1), "{told}");
+    assert_eq!(answering, expected, "{report}");
+    assert!(report["leader"].as_u64().is_some_and(|id| id != u64::from(leader) + 1), "{report}");
     assert_eq!(
-        (&told["locks"][0]["holder"], &told["hot"][0]["queueLength"]),
+        (&report["locks"][0]["holder"], &report["hot"][0]["queueLength"]),
         (&json!("worker-7"), &json!(1)),
-        "{told}"
+        "{report}"
     );
 }
 
@@ -149,6 +149,6 @@ fn where_nobody_answers_a_pipe_gets_a_screen_and_the_exit_code_says_so() {
     assert_eq!(output.status.code(), Some(69), "{}", words(&output));
     assert!(words(&output).contains("NO NODE ANSWERS"), "{}", words(&output));
     let output = kunci("top --json --endpoints http://127.0.0.1:1");
-    let told: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!((output.status.code(), &told["leader"]), (Some(69), &Value::Null), "{told}");
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!((output.status.code(), &report["leader"]), (Some(69), &Value::Null), "{report}");
 }

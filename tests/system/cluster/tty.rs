@@ -1,6 +1,6 @@
 //! A program on a terminal of its own, and the contents of its screen.
 //!
-//! Owns: the few escape sequences that `kunci top` uses. Never: emulates a whole terminal.
+//! It understands only the few escape sequences that `kunci top` uses.
 
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};

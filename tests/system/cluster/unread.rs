@@ -90,7 +90,7 @@ impl Drop for Node {
     }
 }
 
-/// Case C141: locks, probes and TERM work even if nobody reads the log.
+/// Locks, probes and TERM work even if nobody reads the log.
 #[test]
 fn a_node_whose_log_nobody_reads_serves_and_stops() {
     let (folder, unread) = (tempfile::tempdir().unwrap(), Unread::new());
@@ -110,7 +110,7 @@ fn a_node_whose_log_nobody_reads_serves_and_stops() {
     assert_eq!(node.stop().code(), Some(0));
 }
 
-/// Case C141: if the log collector of three nodes is stuck, they lose log lines but no leader.
+/// If the log collector of three nodes is stuck, they lose log lines but no leader.
 #[test]
 fn a_cluster_whose_log_nobody_reads_keeps_its_leader_and_hands_over() {
     let (folder, unread) = (tempfile::tempdir().unwrap(), Unread::new());

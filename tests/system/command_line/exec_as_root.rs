@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// C143: orphans of others come to the first process of a container, while it waits for the lock too.
+/// Orphans of others come to the first process of a container, while it waits for the lock too.
 #[test]
 fn as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_commands_end() {
     let fake = Fake::start();
@@ -31,7 +31,7 @@ fn as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_command
     assert_eq!(finish(wrapper).code, Some(9));
 }
 
-/// C149: an ordinary account runs a program that becomes root.
+/// An ordinary account runs a program that becomes root.
 #[test]
 fn a_command_that_takes_other_rights_is_said_to_be_out_of_reach() {
     let fake = Fake::start();
@@ -40,7 +40,7 @@ fn a_command_that_takes_other_rights_is_said_to_be_out_of_reach() {
     let (root, file) = (folder.path().join("root"), folder.path().join("pids"));
     std::fs::copy("/usr/bin/setpriv", &root).unwrap();
     std::fs::set_permissions(&root, std::fs::Permissions::from_mode(0o4755)).unwrap();
-    // The account may have no access to the binary's folder, so it gets the binary as its standard input.
+    // The account may have no access to the binary's directory, so it gets the binary as its standard input.
     let script = format!(
         "exec setpriv --reuid 65534 --regid 65534 --clear-groups /proc/self/fd/0 exec --ttl 2s r -- \
          {} --reuid 0 --regid 0 --clear-groups sh -c 'echo $$ >{}; exec sleep 1000 >/dev/null 2>&1'",

@@ -4,7 +4,6 @@ use kunci_harness::fake::Fake;
 use kunci_harness::fake::commands::{exec, finish, signal, until};
 use std::time::Duration;
 
-/// C93
 #[test]
 fn an_interrupt_in_the_queue_cancels_the_wait_and_starts_nothing() {
     for (name, code) in [("INT", 130), ("TERM", 143), ("HUP", 129), ("QUIT", 131)] {
@@ -20,7 +19,7 @@ fn an_interrupt_in_the_queue_cancels_the_wait_and_starts_nothing() {
     }
 }
 
-/// C93: whether the signal or the grant comes first, nothing is left behind that would keep the next run waiting.
+/// Whether the signal or the grant comes first, nothing is left behind that would keep the next run waiting.
 #[test]
 fn an_interrupt_around_the_grant_leaves_no_lease_behind() {
     let fake = Fake::start();

@@ -17,7 +17,6 @@ fn sleeper(file: &Path) -> String {
     format!("sh -c 'echo $$ >> {}; exec sleep 1000'", file.display())
 }
 
-/// C87
 #[test]
 fn when_the_lease_is_forced_to_end_the_whole_group_is_ended_and_the_code_is_76() {
     for (number, pair) in PAIRS.into_iter().enumerate() {
@@ -31,7 +30,7 @@ fn when_the_lease_is_forced_to_end_the_whole_group_is_ended_and_the_code_is_76()
     }
 }
 
-/// C87: the server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
+/// The server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
 #[test]
 fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() {
     for (number, pair) in PAIRS.into_iter().enumerate() {
@@ -60,7 +59,6 @@ fn when_the_server_falls_silent_the_whole_group_is_dead_before_the_lease_ends() 
     }
 }
 
-/// C83
 #[test]
 fn failed_renewals_stop_nothing_when_one_gets_through_in_time() {
     for weather in [
@@ -81,7 +79,6 @@ fn failed_renewals_stop_nothing_when_one_gets_through_in_time() {
     }
 }
 
-/// C92
 #[test]
 fn a_command_that_takes_five_ttls_keeps_the_lock() {
     let fake = Fake::start();
@@ -91,7 +88,6 @@ fn a_command_that_takes_five_ttls_keeps_the_lock() {
     assert!((12..=17).contains(&renewals), "{renewals} renewals");
 }
 
-/// C92
 #[test]
 fn a_wrapper_that_was_stopped_past_the_deadline_kills_at_once_when_it_goes_on() {
     let fake = Fake::start();
@@ -116,7 +112,7 @@ fn a_wrapper_that_was_stopped_past_the_deadline_kills_at_once_when_it_goes_on() 
     }
 }
 
-/// C68: after the server has ended the lease there is nothing to release and nothing to wait for.
+/// After the server has ended the lease there is nothing to release and nothing to wait for.
 #[test]
 fn after_the_server_has_ended_the_lease_nothing_is_released() {
     let fake = Fake::start();

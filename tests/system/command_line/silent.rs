@@ -1,4 +1,4 @@
-//! Every verb at a node that accepts connections and doesn't answer: the verb ends soon after its patience is over.
+//! Runs every command against a node that accepts connections but doesn't answer. Each ends soon after its retry timeout.
 
 use kunci_harness::fake::commands::{Ran, run};
 use std::io::{Read as _, Write as _};
@@ -50,7 +50,7 @@ fn help(verb: &[String]) -> String {
     kunci(&[verb, &["--help".to_owned()]].concat()).stdout
 }
 
-/// All verbs below this one that have no verbs of their own. They come from `--help`, so new verbs are tested too.
+/// All commands below this one that have no subcommands. They come from `--help`, so new commands are tested too.
 fn verbs(above: &[String]) -> Vec<Vec<String>> {
     let help = help(above);
     let listed = help.split_once("\nCommands:\n").map_or("", |(_, listed)| listed);
@@ -62,7 +62,7 @@ fn verbs(above: &[String]) -> Vec<Vec<String>> {
     if below.is_empty() { vec![above.to_vec()] } else { below.iter().flat_map(|verb| verbs(verb)).collect() }
 }
 
-/// The arguments that a verb requires, with an example for each value.
+/// The arguments that a command requires, with an example for each value.
 fn required(help: &str) -> Vec<String> {
     let usage = help.lines().find_map(|line| line.strip_prefix("Usage: kunci ")).unwrap();
     let words = usage.split_whitespace().filter(|word| !word.starts_with('['));
@@ -76,7 +76,7 @@ fn required(help: &str) -> Vec<String> {
     words.map(|word| if word.starts_with('<') { value(word) } else { word.to_owned() }).collect()
 }
 
-/// C148: every verb ends, over both protocols.
+/// Every command ends, over both protocols.
 #[test]
 fn no_verb_waits_for_ever_at_a_node_that_says_nothing() {
     let nodes = [Node::Stopped, Node::HalfALine].map(|node| (node, node.start()));
@@ -100,16 +100,16 @@ fn no_verb_waits_for_ever_at_a_node_that_says_nothing() {
         }
     }
     let ended: Vec<_> = running.into_iter().map(|running| running.join().unwrap()).collect();
-    let mut told = 0;
+    let mut attempted = 0;
     for (line, ran, took) in &ended {
         assert!(*took < Duration::from_secs(20), "{line} took {took:?}: {ran:?}");
-        // Code 2 is right for verbs that need better arguments than this test has; the count makes sure that these are
+        // Code 2 is right for commands that need better arguments than this test has; the count makes sure that these are
         // few.
         assert!(matches!(ran.code, Some(2 | 3 | 69)), "{line}: {ran:?}");
         assert!(!ran.stderr.is_empty(), "{line} says nothing");
-        told += usize::from(ran.code != Some(2));
+        attempted += usize::from(ran.code != Some(2));
     }
     let lines: Vec<_> =
         ended.iter().map(|(line, ran, took)| format!("{:?} {took:.1?} {line}", ran.code)).collect();
-    assert!(told >= 40, "only {told} were asked:\n{}", lines.join("\n"));
+    assert!(attempted >= 40, "only {attempted} were asked:\n{}", lines.join("\n"));
 }

@@ -1,4 +1,4 @@
-//! Access tokens and rights at the door.
+//! Access tokens and rights over the etcd protocol.
 
 use crate::callers::Callers;
 use crate::etcd_door::client::Client;

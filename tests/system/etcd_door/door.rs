@@ -1,4 +1,4 @@
-//! Nodes with the door open, and the calls that most tests make.
+//! Nodes that serve the etcd protocol, and the calls that most tests make.
 
 use crate::etcd_door::client::Client;
 use kunci_compat::etcd::wire::{

@@ -1,4 +1,4 @@
-//! Locks and elections through the door.
+//! Locks and elections over the etcd protocol.
 
 use crate::etcd_door::client::Client;
 use crate::etcd_door::door::{DOORS, lone_node, soon};
@@ -121,7 +121,7 @@ async fn a_waiter_of_the_gateway_that_hangs_up_leaves_the_queue() {
     let lease = client.queue("q", 2).await[1].lease;
     drop(stream);
     client.queue("q", 1).await;
-    // It was the door, and not the end of the session.
+    // The node removed the waiter; its session hasn't ended.
     client.put("other", lease).await.unwrap();
 }
 

@@ -1,6 +1,6 @@
-//! The etcd door of real nodes, by gRPC and by JSON.
+//! Tests the etcd protocol of real nodes, by gRPC and by JSON, and compares it with a real etcd.
 //!
-//! Owns: the door together with the node, and beside a real etcd. Never: other people's clients; see tests/foreign.
+//! Third-party clients are tested in tests/foreign.
 
 mod access;
 #[path = "../../../crates/compat/src/etcd/tests/client.rs"]

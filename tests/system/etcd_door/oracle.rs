@@ -1,4 +1,4 @@
-//! The same random program gets the same answers from the door and from a real etcd.
+//! The same random program gets the same responses from kunci and from a real etcd.
 //!
 //! Revisions are compared by the step that made them. A branch has one write, because etcd gives all writes of a transaction
 //! one revision. What docs/etcd.md lists as different is not generated, or is blanked in both answers.
@@ -252,7 +252,7 @@ impl Run<'_> {
         })
     }
 
-    /// What a watch of all keys of the program is told, from its start.
+    /// The events that a watch of all the program's keys receives, from its start.
     async fn events(&mut self) -> Vec<String> {
         let last = format!("{}/last", self.case);
         self.step(Step::Grant(LEASES + 1)).await.unwrap();

@@ -17,13 +17,13 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    /// The body of a refusal.
+    /// The body of an error.
     pub(crate) fn problem(&self) -> Value {
         assert!(self.head.contains("content-type: application/problem+json"), "{self:?}");
         serde_json::from_str(&self.body).unwrap()
     }
 
-    /// Status and code of a refusal.
+    /// Status and code of an error.
     pub(crate) fn refusal(&self) -> (u16, String) {
         (self.status, self.problem()["code"].as_str().unwrap().to_owned())
     }

@@ -1,4 +1,4 @@
-//! The form of requests and refusals.
+//! The form of requests and errors.
 
 use crate::fence_proxy::ask::{Answer, get, put, raw, text};
 use crate::fence_proxy::upstream::Upstream;
@@ -13,7 +13,7 @@ fn start(more: &str) -> (tempfile::TempDir, Upstream, Proxy) {
     (folder, upstream, proxy)
 }
 
-/// S9, C03.
+/// S9.
 #[test]
 fn equal_and_newer_tokens_pass_and_an_older_one_gets_both_numbers_and_a_line_in_the_log() {
     let (_folder, upstream, proxy) = start("");

@@ -1,6 +1,6 @@
 //! The service behind the proxy, in the test itself.
 //!
-//! Owns: how it handles a request, by its path, and the list of writes. Never: compares a token.
+//! The path of a request decides how the service handles it. The service records all writes, and never compares a token.
 
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode};

@@ -1,6 +1,4 @@
 //! `kunci fence` and `kunci exec` with real databases, and docs/fencing.md.
-//!
-//! Owns: a node and a shell beside a database. Never: a database; those are `postgres`.
 
 mod page;
 mod postgres_verbs;

@@ -1,7 +1,7 @@
 //! Every command and statement in docs/fencing.md and docs/how-to/migrations.md runs, in order, and says what the page shows.
 //!
-//! Owns: what an `sql` block means. A statement ends with a line that ends in `;`, and `--> ` below it shows what it
-//! gives: rows, what it did, or `ERROR <SQLSTATE>: <message>`. Never: a statement of its own.
+//! In an `sql` block a statement ends with a line that ends in `;`. A line `--> ` below it shows the result: rows, the command
+//! tag, or `ERROR <SQLSTATE>: <message>`.
 
 use crate::fencing::{empty, in_shell, started};
 use kunci_harness::console::{Step, blocks, is_as_shown, steps};

@@ -134,7 +134,7 @@ fn psql_on_a_terminal_works_under_a_lock_as_without() {
 }
 
 /// The settings that the command of `exec` gets, read back from the server.
-fn told(node: &Node, database: &Database, resource: &str, options: &str) -> String {
+fn settings_under_exec(node: &Node, database: &Database, resource: &str, options: &str) -> String {
     let ask = "SELECT current_setting('kunci.resource'), current_setting('kunci.token'), current_setting('work_mem')";
     let script = format!("exec kunci exec \"$RESOURCE\" --fence-postgres -- psql -XAtqc \"{ask}\"");
     let mut shell = in_shell(&script, node, database);
@@ -150,7 +150,7 @@ fn exec_tells_postgres_the_resource_as_it_is_called_and_the_token_and_keeps_othe
     let database = empty("told");
     let mut last = 0;
     for resource in ["orders/42", "a  b c", r"back\slash \", "it's \"so\" = -c x", "é 日本 🔑"] {
-        let said = told(&node, &database, resource, r"-c work_mem=7MB -c kunci.token=1 \");
+        let said = settings_under_exec(&node, &database, resource, r"-c work_mem=7MB -c kunci.token=1 \");
         let fields: Vec<_> = said.split('|').collect();
         assert_eq!((fields[0], fields[2]), (resource, "7MB"), "{said}");
         let token = fields[1].parse::<u64>().unwrap();

@@ -37,7 +37,7 @@ async fn value(object: &FencedObject) -> Option<Bytes> {
     object.get().await.unwrap().unwrap().value
 }
 
-/// S9: larger moves it up, equal passes, smaller is rejected with both numbers; a deletion forgets no token.
+/// S9: a larger token is stored, an equal one passes, a smaller one is rejected with both numbers. A deletion keeps the token.
 async fn tokens_are_compared(store: Arc<dyn ObjectStore>) {
     let object = object(&store);
     assert_eq!(object.get().await.unwrap(), None);
@@ -135,7 +135,7 @@ async fn a_value_that_comes_back_opens_no_way_for_a_late_writer() {
     assert_eq!(numbers(object.put(token(5), "same").await), (5, 6));
 }
 
-/// Like C44: a write whose answer was lost is recognised by its name, and isn't made again.
+/// A write whose response was lost is recognised by its name, and isn't made again.
 #[tokio::test]
 async fn a_change_whose_answer_was_lost_is_made_once() {
     let server = S3Server::start(Faults { loses_answers_of_puts: 2, ..Faults::default() }).await;

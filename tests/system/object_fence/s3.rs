@@ -1,6 +1,4 @@
-//! An S3 server in this process: `s3s-fs` over a temporary folder, behind a front that makes faults on purpose.
-//!
-//! Owns: the server, and a client of it over our own HTTP. Never: checks a condition; the server does.
+//! An S3 server in this process, and a client for it: `s3s-fs` over a temporary directory, behind a front that injects faults.
 //!
 //! The server checks a condition and writes in two steps, which a store has to do in one. So the front passes it one
 //! request at a time.

@@ -1,6 +1,4 @@
 //! Eight writers with interleaved tokens, in each isolation level.
-//!
-//! Owns: the load and what an inversion is. Never: a clock; every writer has its number of tokens.
 
 use super::{LEVELS, fenced};
 use kunci_harness::postgres::{Database, Refused, Session};

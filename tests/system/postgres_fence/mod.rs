@@ -1,6 +1,4 @@
 //! The fence in a real PostgreSQL: each test has a database of its own in one server.
-//!
-//! Owns: the server, and what tests of waiting need. Never: another server than the one it starts.
 
 mod admit;
 mod load;

@@ -37,7 +37,7 @@ fn a_newer_token_waits_for_the_writes_of_an_older_one() {
     }
 }
 
-/// S9, C31: the late writer, at the worst moment.
+/// S9: the late writer, at the worst moment.
 #[test]
 fn an_older_token_that_waits_behind_a_newer_one_is_rejected() {
     let database = fenced("older_waits");
@@ -113,7 +113,7 @@ fn a_newer_token_that_is_rolled_back_lets_the_older_one_go_on() {
     }
 }
 
-/// Once it is kept: before, the second can't know whether the first one's token stays.
+/// Equal tokens don't wait once the token is committed. Before that, the second can't know whether the first one's stays.
 #[test]
 fn transactions_of_one_token_go_side_by_side_after_its_first_commit() {
     let database = fenced("side_by_side");
@@ -131,7 +131,7 @@ fn transactions_of_one_token_go_side_by_side_after_its_first_commit() {
     second.run("SELECT kunci.admit('r', 6)");
 }
 
-/// C31: a holder that goes on and on under its old token can't keep the newer one waiting.
+/// A holder that goes on and on under its old token can't keep the newer one waiting.
 #[test]
 fn transactions_of_an_older_token_that_overlap_without_end_let_a_newer_one_have_its_turn() {
     let database = fenced("overlap");
@@ -181,7 +181,7 @@ fn a_prepared_transaction_holds_off_a_newer_token_until_it_is_decided() {
     assert_eq!(pending.end().1.unwrap(), [["5"]]);
 }
 
-/// C31: stopped in the middle of a transaction, which would hold the resource for ever.
+/// Stopped in the middle of a transaction, which would hold the resource for ever.
 #[test]
 fn the_transaction_of_a_stopped_writer_is_ended_by_the_server_after_its_time() {
     let database = fenced("stopped");
@@ -198,7 +198,7 @@ fn the_transaction_of_a_stopped_writer_is_ended_by_the_server_after_its_time() {
     assert_eq!(observer.run("SELECT token FROM word"), [["6"]]);
 }
 
-/// Two resources in opposite order: one of both is told to retry.
+/// Two transactions take two resources in opposite order, and one of them gets an error that asks for a retry.
 #[test]
 fn a_deadlock_is_retriable() {
     let database = fenced("deadlock");

@@ -1,4 +1,4 @@
-//! Least privilege: who may what, and that nobody gets past the fence by a right that writers have.
+//! Least privilege: which role may do what, and that no right of a writer bypasses the fence.
 
 use super::{empty, fenced};
 

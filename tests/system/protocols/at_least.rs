@@ -2,7 +2,7 @@
 
 use kunci_harness::server::{Server, exec, run};
 
-/// C154: cron starts the job on every machine, at slightly different moments, and the job is shorter than these
+/// Cron starts the job on every machine, at slightly different moments, and the job is shorter than these
 /// differences.
 #[test]
 fn a_short_job_that_every_machine_starts_runs_once() {

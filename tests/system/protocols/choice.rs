@@ -33,7 +33,7 @@ fn an_option_beats_the_environment() {
     }
 }
 
-/// One address is enough for all verbs: calls that the native protocol doesn't have go over HTTP.
+/// One address is enough for all commands: calls that the native protocol doesn't have go over HTTP.
 #[test]
 fn every_verb_takes_either_form_of_an_address() {
     let server = Server::start();
@@ -61,7 +61,6 @@ fn every_verb_takes_either_form_of_an_address() {
     }
 }
 
-/// C90
 #[test]
 fn an_address_that_cannot_be_meant_is_a_mistake_in_the_arguments() {
     for (words, says) in [
@@ -84,7 +83,6 @@ fn an_address_that_cannot_be_meant_is_a_mistake_in_the_arguments() {
     assert!(ran.code == Some(2) && ran.stderr.contains("KUNCI_ENDPOINTS: `nonsense`"), "{ran:?}");
 }
 
-/// C90
 #[test]
 fn no_node_is_69_and_one_of_several_is_enough() {
     let server = Server::start();

@@ -1,4 +1,4 @@
-//! `kunci elect`: what a sidecar tells, and when.
+//! `kunci elect`: what the sidecar reports, and when.
 
 use kunci_harness::node::{call, free_port};
 use kunci_harness::processes::{is_alive, pids};
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-/// A running `kunci elect r`, in a folder of its own; killed when dropped.
+/// A running `kunci elect r`, in a directory of its own; killed when dropped.
 struct Elector {
     process: Child,
     address: SocketAddr,

@@ -4,7 +4,6 @@
 use kunci_harness::server::{Server, exec, finish, kunci, run, signal, until};
 use std::time::Duration;
 
-/// C90
 #[test]
 fn the_commands_own_end_is_the_end_of_exec_and_the_lock_is_given_back() {
     let server = Server::start();
@@ -34,7 +33,7 @@ fn the_command_finds_its_lock_and_its_cluster_in_its_environment_and_no_other_cl
     assert!(ran.code == Some(0) && ran.stdout.contains("r renewed"), "{ran:?}");
 }
 
-/// C73, C90: the command never starts without the lock.
+/// The command never starts without the lock.
 #[test]
 fn without_the_lock_the_command_is_not_started() {
     let server = Server::start();
@@ -61,7 +60,7 @@ fn without_the_lock_the_command_is_not_started() {
     }
 }
 
-/// Contract, section 4: after a wait the lease has its full time when the command starts.
+/// After a wait, the lease has its full time when the command starts.
 #[test]
 fn a_wait_is_talked_about_and_ends_with_the_whole_lease() {
     let server = Server::start();
@@ -74,7 +73,7 @@ fn a_wait_is_talked_about_and_ends_with_the_whole_lease() {
     assert!((15_000..=20_000).contains(&remaining), "{remaining}");
 }
 
-/// C93: nothing is left behind that would keep the next run waiting.
+/// Nothing is left behind that would keep the next run waiting.
 #[test]
 fn an_interrupt_in_the_queue_cancels_the_wait_and_starts_nothing() {
     let server = Server::start();
@@ -89,7 +88,7 @@ fn an_interrupt_in_the_queue_cancels_the_wait_and_starts_nothing() {
     }
 }
 
-/// C93: whichever comes first, the interrupt or the grant.
+/// Whichever comes first, the interrupt or the grant.
 #[test]
 fn an_interrupt_around_the_grant_leaves_no_lease_behind() {
     let server = Server::start();
@@ -114,7 +113,7 @@ fn an_interrupt_around_the_grant_leaves_no_lease_behind() {
     }
 }
 
-/// C93: a wait over the native protocol survives a restart of the only node, and keeps its place in the queue.
+/// A wait over the native protocol survives a restart of the only node, and keeps its place in the queue.
 #[test]
 fn a_wait_outlives_a_node_that_starts_again() {
     let mut server = Server::start();

@@ -5,7 +5,6 @@ use kunci_harness::server::{Server, Supervised, deaf_pair, exec, finish, kunci, 
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// C87
 #[test]
 fn when_the_lease_is_forced_to_end_the_whole_group_is_ended_and_the_code_is_76() {
     let server = Server::start();
@@ -17,7 +16,7 @@ fn when_the_lease_is_forced_to_end_the_whole_group_is_ended_and_the_code_is_76()
     assert!(ran.stderr.contains("the lock on r is lost, the server says: an operator ended it"), "{ran:?}");
 }
 
-/// The first renewal would tell it only after 20 s.
+/// The first renewal would detect the loss only after 20 s.
 #[test]
 fn a_forced_release_is_heard_long_before_the_next_renewal() {
     let server = Server::start();
@@ -39,7 +38,7 @@ fn a_forced_release_is_heard_long_before_the_next_renewal() {
     }
 }
 
-/// C87: the server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
+/// The server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
 #[test]
 fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_ends() {
     for ending in ["STOP", "KILL"] {
@@ -60,7 +59,7 @@ fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_e
     }
 }
 
-/// C92: a wrapper that wakes up after its deadline kills at once, and harms no successor.
+/// A wrapper that wakes up after its deadline kills at once, and harms no successor.
 #[test]
 fn after_a_pause_past_the_lease_the_command_is_dead_at_once_and_the_successor_keeps_the_lock() {
     let server = Server::start();
@@ -78,7 +77,7 @@ fn after_a_pause_past_the_lease_the_command_is_dead_at_once_and_the_successor_ke
     assert_eq!(server.status("r")["holder"], "other");
 }
 
-/// C83: the lock survives a restart of the node that is fast enough.
+/// The lock survives a restart of the node that is fast enough.
 #[test]
 fn a_command_outlives_a_node_that_starts_again_and_ends_with_its_own_code() {
     let mut server = Server::start();
@@ -90,7 +89,7 @@ fn a_command_outlives_a_node_that_starts_again_and_ends_with_its_own_code() {
     assert!(server.is_free("r"));
 }
 
-/// C68, C90: an unanswered release takes 5 s at most, and doesn't change the exit code.
+/// An unanswered release takes 5 s at most, and doesn't change the exit code.
 #[test]
 fn a_release_that_nobody_hears_does_not_hide_the_commands_code() {
     let server = Server::start();

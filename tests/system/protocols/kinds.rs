@@ -1,4 +1,4 @@
-//! Modes, several locks, transfers and closures on the command line, and docs/kinds.md.
+//! Modes, several locks, transfers and maintenance blocks (closures) on the command line, and docs/kinds.md.
 
 use kunci_harness::console::{is_as_shown, steps};
 use kunci_harness::node::free_port;
@@ -32,7 +32,7 @@ fn every_command_of_the_page_does_what_it_shows() {
 
     assert!(steps.len() >= 30 && said.matches('\u{1e}').count() == steps.len(), "{said}");
     for (step, found) in steps.iter().zip(said.split('\u{1e}')) {
-        // On a busy machine an answer may take long enough for a word about the wait.
+        // On a busy machine a response may take long enough to cause a message about the wait.
         let found: Vec<_> = found.lines().filter(|line| !line.starts_with("kunci: waiting for")).collect();
         let (shown, found) = (step.shown.join("\n"), found.join("\n"));
         assert!(is_as_shown(&shown, &found), "docs/kinds.md:{} shows\n{shown}\nbut says\n{found}", step.line);

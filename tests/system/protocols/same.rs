@@ -33,7 +33,7 @@ const STEPS: [(&str, i32); 21] = [
     ("acquire {} --try --owner e\u{301}", 2),
 ];
 
-/// Plays all steps over one protocol, at a fresh node.
+/// Runs all steps over one protocol, at a fresh node.
 fn play(protocol: &str, form: &str) -> Vec<Ran> {
     let server = Server::start();
     let resource = format!("same/{protocol}");
@@ -77,7 +77,7 @@ fn shape(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// C90: the exit code, and the fields of the answer.
+/// The exit code, and the fields of the answer.
 #[test]
 fn under_json_every_verb_has_the_same_fields_over_either_protocol() {
     let (native, http) = (play("native", "--json"), play("http", "--json"));

@@ -52,7 +52,7 @@ fn serve(stream: TcpStream, answer: &str, log: &Mutex<Vec<String>>) -> std::io::
     Ok(())
 }
 
-/// C90: the code is 3 if the request may have been applied, and the message names the request id for a repetition.
+/// The code is 3 if the request may have been applied, and the message names the request id for a repetition.
 #[test]
 fn an_outcome_that_stays_unknown_is_3() {
     for answer in ["", "E A r code=outcome_unknown applied=unknown req=abc detail=cut"] {
@@ -72,7 +72,7 @@ fn an_outcome_that_stays_unknown_is_3() {
     assert_eq!((ran.code, ran.json()["applied"].as_str()), (Some(3), Some("unknown")), "{ran:?}");
 }
 
-/// C90: the code is 69 if the request certainly wasn't applied.
+/// The code is 69 if the request certainly wasn't applied.
 #[test]
 fn no_quorum_no_leader_and_a_redirect_in_a_circle_are_69() {
     for (answer, says) in [
@@ -86,7 +86,7 @@ fn no_quorum_no_leader_and_a_redirect_in_a_circle_are_69() {
     }
 }
 
-/// A refusal with a code and fields of a later version is still understood as a refusal.
+/// An error with a code and fields from a later version is still understood as a refused request.
 #[test]
 fn a_refusal_in_words_of_a_later_version_is_shown() {
     let ran =

@@ -1,5 +1,4 @@
-//! A user who waits for a lock, or is refused, is told who holds it, with the same text from each verb over both
-//! protocols.
+//! A user who waits for a lock, or is refused, sees who holds it. The text is the same for each command and both protocols.
 
 use kunci_harness::server::{Server, exec, finish, kunci, run, until};
 use std::time::Duration;
@@ -10,7 +9,6 @@ fn without_times(words: &str) -> String {
     words.split(' ').filter(|word| !is_time(word)).collect::<Vec<_>>().join(" ")
 }
 
-/// C152
 #[test]
 fn who_waits_and_who_is_refused_is_told_who_has_the_lock_in_the_same_words() {
     let server = Server::start();
@@ -42,7 +40,7 @@ fn who_waits_and_who_is_refused_is_told_who_has_the_lock_in_the_same_words() {
     }
 }
 
-/// C152: the message isn't repeated while nothing changes.
+/// The message isn't repeated while nothing changes.
 #[test]
 fn a_new_holder_is_told_of_and_an_old_one_once() {
     let server = Server::start();
@@ -69,8 +67,8 @@ fn a_new_holder_is_told_of_and_an_old_one_once() {
     assert!(said[1].starts_with("kunci: waiting for r (first in the queue): held by w-2"), "{said:?}");
 }
 
-/// C152: a command that waits for a lock of its own `kunci exec` is told so, also through a shell, with another lock in
-/// between, and by another verb.
+/// A command that waits for a lock held by its own `kunci exec` reports that, also through a shell, with another lock in
+/// between, and from another command.
 #[test]
 fn a_command_that_waits_for_its_own_lock_is_told_so() {
     let server = Server::start();

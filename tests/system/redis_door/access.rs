@@ -1,4 +1,4 @@
-//! Access tokens and rights at the door.
+//! Access tokens and rights over the Redis protocol.
 
 use crate::callers::Callers;
 use crate::redis_door::client::{Client, DOORS};

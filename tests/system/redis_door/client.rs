@@ -1,4 +1,4 @@
-//! A node with the door open, and a client that shows answers as they are on the wire.
+//! A node that serves the Redis protocol, and a client that shows responses as they are on the wire.
 
 use kunci_harness::cluster::until;
 use kunci_harness::node::{Node, free_port};

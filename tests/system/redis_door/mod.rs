@@ -1,6 +1,6 @@
-//! The Redis door of real nodes.
+//! Tests the Redis protocol of real nodes, and compares it with a real Redis.
 //!
-//! Owns: the door together with the node, and beside a real Redis. Never: other people's clients; see tests/foreign.
+//! Third-party clients are tested in tests/foreign.
 #![expect(
     clippy::unwrap_used,
     clippy::panic,

@@ -1,4 +1,4 @@
-//! The same random commands and scripts get the same answers from the door and from a real Redis.
+//! The same random commands and scripts get the same responses from kunci and from a real Redis.
 
 use crate::redis_door::client::{Client, lone_node};
 use kunci_harness::redis_server::RedisServer;
@@ -18,7 +18,7 @@ const COMMANDS: &str = "SET K V|SET K V NX PX M|set K V ex S nx|SET K V XX|SET K
     PING|ECHO V";
 const OF_THE_CONNECTION: &str = "SELECT N|SELECT 0|BLPOP K K 0.01|EXEC|DISCARD|KEYS a|FLUSHDB|CLIENT GETNAME";
 
-/// The holes of a command get these, in turn.
+/// The values for a command's placeholders, in turn.
 type Picks = Vec<usize>;
 
 fn command(among: &'static str) -> impl Strategy<Value = (&'static str, Picks)> {
@@ -86,7 +86,7 @@ fn answers(client: &mut Client, program: &[Vec<String>], together: usize) -> Vec
     batches.collect()
 }
 
-/// Runs `check` on clients of the door and of Redis, for so many random cases.
+/// Runs `check` on clients of kunci and of Redis, for this many random cases.
 fn beside_redis<S: Strategy>(
     cases: u32,
     strategy: &S,

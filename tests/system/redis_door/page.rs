@@ -1,4 +1,4 @@
-//! `docs/redis.md` says what the door does.
+//! Checks `docs/redis.md` against a real node.
 
 use crate::redis_door::client::{Client, lone_node};
 use kunci_harness::console::{is_as_shown, steps};

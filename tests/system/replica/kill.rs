@@ -46,7 +46,7 @@ async fn token_of(replica: &Replica, number: u64) -> Result<(u64, Repeated), Str
     }
 }
 
-/// Not a test of its own: the process that the test below kills. Says each acknowledged grant in a line.
+/// Not a test itself: the process that the test below kills. It prints a line for each acknowledged grant.
 #[tokio::test]
 #[ignore = "run by `nothing_acknowledged_is_lost_at_any_kill` in a process of its own"]
 async fn process_to_kill() {
@@ -98,7 +98,7 @@ fn work_and_kill(data: &Path, from: u64, after: Duration) -> Vec<(String, u64, u
     reader.join().unwrap()
 }
 
-/// Defends S2, S4, S5, cases C103, C104, C106 and C110.
+/// Defends S2, S4 and S5 against kills during appends, snapshots and purges.
 #[tokio::test]
 async fn nothing_acknowledged_is_lost_at_any_kill() {
     let folder = tempfile::tempdir().unwrap();

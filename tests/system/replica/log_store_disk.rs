@@ -41,8 +41,8 @@ async fn traced_child() {
     acknowledge();
 }
 
-/// C106: each file operation is recorded; at each acknowledgement no written byte may be unsynced in its
-/// file, and no new name unsynced in its folder. The folder itself was made by somebody who didn't sync its name.
+/// Traces each file operation. At each acknowledgement, every written byte and every new file name must be synced. The directory
+/// itself was created by somebody who didn't sync its name.
 #[test]
 fn nothing_is_acknowledged_before_its_content_and_its_name_are_on_disk() {
     let folder = tempfile::tempdir().unwrap();
@@ -185,7 +185,7 @@ impl Disk {
     }
 }
 
-/// Neither the locks, nor the mark of what was synced: it is right however old it is.
+/// Excludes the lock files, and the mark of what was synced, which is correct however old it is.
 fn is_data(path: &str) -> bool {
     path.contains("/DATA/") && !["/lock", "/synced"].iter().any(|name| path.ends_with(name))
 }
@@ -213,7 +213,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// C108: a full disk fails writes cleanly; with room again, the node starts with all it acknowledged.
+/// A full disk fails writes cleanly; with room again, the node starts with all it acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on() {
     let disk = SmallDisk::mount();
@@ -249,7 +249,7 @@ async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on(
     assert_eq!((texts(&mut log).await.len() as u64, cut.len()), (found + 1, 0));
 }
 
-/// C108: a snapshot that found no room leaves the old one, and takes none.
+/// A snapshot that found no room leaves the old one, and takes none.
 #[test]
 fn a_snapshot_that_finds_no_room_leaves_the_old_one_and_no_file() {
     use kunci_replica::ClusterId;

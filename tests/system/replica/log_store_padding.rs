@@ -1,4 +1,4 @@
-//! The zeros behind the last record of an open log, and what a start makes of them (decision 46).
+//! The zeros that pad an open log behind its last record, and how recovery treats them.
 
 use kunci_harness::log_store::{append, copy_of, entry, log_files, small_files, texts, vote};
 use kunci_replica::data_folder::FolderError;

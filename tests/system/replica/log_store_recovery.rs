@@ -43,7 +43,7 @@ async fn expect_recovery(original: &Path, content: &[u8], whole: usize, what: &s
     assert_eq!(cut, [], "{what}: the cut was made once");
 }
 
-/// C103, C104: every whole record stays, and what is written afterwards isn't hidden behind the torn one.
+/// Every whole record stays, and what is written afterwards isn't hidden behind the torn one.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_cut_at_any_byte_of_its_last_three_records_starts_with_all_whole_ones_and_goes_on() {
     let folder = tempfile::tempdir().unwrap();
@@ -55,7 +55,7 @@ async fn a_log_cut_at_any_byte_of_its_last_three_records_starts_with_all_whole_o
     }
 }
 
-/// C103: the length reached the disk before the bytes.
+/// The length reached the disk before the bytes.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_goes_on_in_zeros_from_any_byte_of_its_last_three_records_starts_with_all_whole_ones() {
     let folder = tempfile::tempdir().unwrap();
@@ -151,7 +151,7 @@ async fn a_log_that_lacks_any_piece_of_an_unsynced_write_starts_with_all_that_co
     }
 }
 
-/// Defends S4: the same of a write that was synced is damage, since it may have been acknowledged.
+/// Defends S4: the same loss in a write that was synced is damage, since the write may have been acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_lacks_a_piece_of_a_synced_write_refuses_to_open() {
     let (folder, before, content) = with_a_long_write(true).await;
@@ -169,7 +169,7 @@ async fn a_log_that_lacks_a_piece_of_a_synced_write_refuses_to_open() {
     }
 }
 
-/// C103: a crash right after a new file was begun.
+/// A crash right after a new file was begun.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_newly_begun_file_without_its_whole_first_record_is_taken_away() {
     let folder = tempfile::tempdir().unwrap();
@@ -261,7 +261,7 @@ async fn a_flipped_bit_in_a_last_record_of_any_kind_refuses_to_open() {
     }
 }
 
-/// C103: only the end of a log can be unfinished. The last file is cut at each byte, too: it keeps what is whole.
+/// Only the end of a log can be unfinished. The last file is cut at each byte, too: it keeps what is whole.
 #[tokio::test]
 async fn a_log_cut_at_any_byte_of_any_file_keeps_all_whole_records_or_refuses_to_open() {
     let folder = tempfile::tempdir().unwrap();

@@ -8,7 +8,7 @@ use kunci_replica::{Member, Refusal, ReplicaConfig};
 use kunci_types::{LeaseId, ResourceName};
 use std::time::Duration;
 
-/// Case C114 and its kind: beyond its bound the queue refuses at once, and renewals keep their own place.
+/// A full queue refuses commands at once, and renewals have separate room in it.
 #[tokio::test]
 async fn an_overloaded_node_refuses_at_once_and_still_takes_renewals() {
     let data = tempfile::tempdir().unwrap();

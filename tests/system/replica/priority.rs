@@ -11,7 +11,7 @@ use kunci_replica::{
 use kunci_types::{Metadata, NodeId, Revision};
 use std::time::Duration;
 
-/// The addresses and folders of some nodes.
+/// The addresses and directories of some nodes.
 struct Machines {
     peers: Vec<String>,
     folder: tempfile::TempDir,

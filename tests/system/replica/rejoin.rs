@@ -33,7 +33,7 @@ async fn write(replica: &Replica, first: u64, count: u64) {
     }
 }
 
-/// Makes the log grow by so many bytes, or a little more, and the state not at all: nothing is released by a proof of nothing.
+/// Grows the log by at least this many bytes without changing the state, by releases that match no lease.
 async fn grow_log(replica: &Replica, bytes: u64) {
     let resource = ResourceName::parse(&"x".repeat(256)).unwrap();
     let proof = Proof::LeaseId(LeaseId::from_bytes([9; 16]));
@@ -60,8 +60,8 @@ fn follower(cluster: &Cluster) -> &Node {
     cluster.nodes.iter().find(|node| node.replica.lead() != Lead::Here).unwrap()
 }
 
-/// Case C37: a member that missed a change and catches up by snapshot has the new voters. With the old ones it could
-/// be elected by a quorum that is none any more.
+/// A member that missed a membership change and catches up by snapshot has the new voters. With the old ones it could be elected
+/// by a set of nodes that is no longer a quorum.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_brings_the_membership_along() {
     let mut cluster = Cluster::with_snapshots(3, OFTEN).await;
@@ -106,7 +106,7 @@ async fn a_snapshot_brings_the_membership_along() {
     assert_eq!(held(&cluster.led().await.replica).await, Ok(200));
 }
 
-/// Case C42: a member whose log was cut behind a snapshot restarts, follows, and then leads, with everything.
+/// A member whose log was cut behind a snapshot restarts, follows, and then leads, with everything.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_with_a_purged_log_restarts_and_leads_with_everything() {
     let mut cluster = Cluster::with_snapshots(3, OFTEN).await;
@@ -163,8 +163,8 @@ fn return_and_die(node: &Node, data: &Path, after: Duration) {
     process.wait().unwrap();
 }
 
-/// Case C44: the log of a leader that was cut off ends in entries that nobody else took. While it takes in the
-/// snapshot that stands in their place it is killed, at a different moment each time.
+/// The log of an isolated leader ends in entries that no other node accepted. The node is killed while it installs the snapshot
+/// that replaces them, at a different moment each time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_at_any_moment_of_its_return_a_member_takes_nothing_that_was_not_agreed() {
     let mut cluster = Cluster::with_snapshots(3, OFTEN).await;
@@ -224,7 +224,7 @@ async fn killed_at_any_moment_of_its_return_a_member_takes_nothing_that_was_not_
     assert_eq!(held(&cluster.node(node_id).replica).await, Ok(written), "exactly what was agreed");
 }
 
-/// Case C12: limits are replicated, so whoever leads decides the same.
+/// Limits are replicated, so whoever leads decides the same.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_limit_holds_whoever_leads() {
     let cluster = Cluster::of(3).await;
@@ -248,8 +248,8 @@ async fn a_limit_holds_whoever_leads() {
     }
 }
 
-/// Case C111 and its kind: a new member that was cut off before it heard of anything has no vote and no entry. It makes no
-/// snapshot of that, and so starts again. Found by the simulated world.
+/// A new member that was isolated before it received anything has no vote and no entry. It takes no snapshot of that empty
+/// state, and so can restart.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_never_heard_of_anything_starts_again_whatever_is_asked_of_it() {
     let cluster = Cluster::of(1).await;

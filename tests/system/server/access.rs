@@ -133,7 +133,7 @@ async fn put(node: &Node, by: &str, path: &str, body: Value) {
     assert_eq!(reply.status, 200, "{path}: {}", reply.text);
 }
 
-/// An administrator `root`, and from then on nobody without proof.
+/// Creates the administrator `root`, and then requires access tokens.
 async fn close(node: &Node) {
     make(node, "", "root", json!([{"rights": RIGHTS, "prefix": ""}])).await;
     put(node, "root", "mode", json!({"mode": "required"})).await;
@@ -190,7 +190,7 @@ async fn walk_calls(node: &Node) {
         if needed == PUBLIC {
             continue;
         }
-        // These come first, while there is a closure to delete.
+        // These come first, while there is a maintenance block to delete.
         for right in OF_RESOURCES.iter().filter(|_| needed != ANY) {
             let reply = asked(&format!("other-{right}")).await;
             let of_one = &reply.body["results"][0]["problem"]["code"];
@@ -232,11 +232,14 @@ async fn a_reader_of_one_prefix_is_told_nothing_of_another() {
         );
     }
 
-    let mut told = vec![stream.read_until("visible").await];
+    let mut responses = vec![stream.read_until("visible").await];
     for path in ["/locks?prefix=a%2F", "/locks?prefix=a%2F&after=0", "/locks/a%2F1/history"] {
-        told.push(read(path).await.text);
+        responses.push(read(path).await.text);
     }
-    assert!(told.iter().all(|text| text.contains("visible") && !text.contains("hidden")), "{told:?}");
+    assert!(
+        responses.iter().all(|text| text.contains("visible") && !text.contains("hidden")),
+        "{responses:?}"
+    );
     let mut while_held = read("/locks/hidden").await;
     while_held.body["revision"] = while_free.body["revision"].clone();
     assert_eq!((while_held.status, while_held.body), (403, while_free.body));

@@ -21,7 +21,7 @@ use tokio::time::{sleep, timeout};
 
 const CONNECTIONS: usize = 10_000;
 const BYTES_MAX: u64 = 200 << 20;
-/// Says to the process of the clients where the node is.
+/// Gives the node's address to the clients' process.
 const ADDRESS: &str = "KUNCI_TEST_NATIVE_ADDRESS";
 const ALL_OPEN: &str = "all are open";
 
@@ -35,7 +35,7 @@ fn resident_bytes() -> u64 {
     statm.split(' ').nth(1).unwrap().parse::<u64>().unwrap() * 4_096
 }
 
-/// Case C117: without descriptors the server neither spins nor hangs, open connections go on, and it takes new ones as
+/// Without descriptors the server neither spins nor hangs, open connections go on, and it takes new ones as
 /// soon as it can. And 10,000 idle ones take less than 200 MB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_connections_are_cheap_and_without_descriptors_the_server_waits() {

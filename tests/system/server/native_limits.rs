@@ -110,7 +110,7 @@ async fn lines_that_come_in_pieces_have_each_a_time_of_their_own() {
     node.stop().await;
 }
 
-/// Case C63: an active wait is never taken for idle.
+/// An active wait is never taken for idle.
 #[tokio::test]
 async fn an_idle_connection_is_closed_and_one_that_waits_is_not() {
     let node = Node::start_with(short()).await;
@@ -160,7 +160,7 @@ async fn a_connection_is_read_again_after_many_answers_at_once() {
     node.stop().await;
 }
 
-/// Case C119: a client that never reads its answers is cut off, and nobody else is held up by it.
+/// A client that never reads its answers is cut off, and nobody else is held up by it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_never_reads_is_cut_off() {
     let limits = NativeLimits { write_within: Duration::from_millis(500), ..NativeLimits::default() };
@@ -181,7 +181,7 @@ async fn a_client_that_never_reads_is_cut_off() {
     node.stop().await;
 }
 
-/// A connection too many is told so, and there is room again when one ends.
+/// A connection over the limit gets an error, and there is room again when another one ends.
 #[tokio::test]
 async fn a_connection_too_many_is_refused_politely() {
     let node = Node::start_with(NativeLimits { connections_max: 2, ..NativeLimits::default() }).await;

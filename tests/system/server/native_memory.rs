@@ -14,7 +14,7 @@ fn resident_bytes() -> u64 {
     statm.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok()).unwrap_or_default() * 4_096
 }
 
-/// Case C119: a slow request at the head with many behind it, a million statuses and tries, and nobody who reads. What they
+/// A slow request at the head with many behind it, a million statuses and tries, and nobody who reads. What they
 /// can take is bounded, and a holder goes on as before.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_that_never_read_take_a_bounded_part_of_the_nodes_memory() {

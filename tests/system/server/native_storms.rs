@@ -1,6 +1,6 @@
-//! What comes all at once: leases that end together, clients that renew in step, more acquires than are decided.
+//! Bursts: leases that expire together, clients that renew in step, and more acquires than the cluster can decide.
 //!
-//! Owns: that live holders feel nothing of it. Three nodes in this process, on real sockets.
+//! Live holders must not be affected. The three nodes run in this process, on real sockets.
 
 use kunci_core::LockTable;
 use kunci_harness::assert_latency;
@@ -29,7 +29,7 @@ const ENDED_WITHIN: Duration = Duration::from_secs(5);
 /// A connection takes so many requests at a time.
 const AT_A_TIME: usize = 2_000;
 
-/// Says all lines, in parts as large as a connection takes, and hears as many answers.
+/// Sends all lines, in batches as large as a connection accepts, and reads as many responses.
 async fn ask_all(client: &mut Client, lines: &[String]) -> Vec<String> {
     let mut answers = Vec::with_capacity(lines.len());
     for part in lines.chunks(AT_A_TIME) {
@@ -123,7 +123,7 @@ async fn leases_end_together(leader: &Node, round: &str) {
     assert_latency!(new < ANSWERED_WITHIN, "an acquire took {new:?} while leases ended");
 }
 
-/// Case C114, and again under another leader: there, every lease was given time anew at once.
+/// Mass expiry, first under the original leader and then under a new one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn live_holders_feel_nothing_of_leases_that_end_together() {
     let [first, second, third] = three().await;

@@ -1,8 +1,6 @@
-//! Who believes to hold what, at this moment.
+//! Tracks which clients believe that they hold which lock, and checks that no two overlap and that tokens grow.
 //!
-//! Owns: the check that no two believe in one lock at one time, and that tokens grow; it is made whenever a belief
-//! begins, so that a soak of hours needs no more memory than one of a minute. Never: samples: an overlap of a
-//! microsecond is found.
+//! The check runs whenever a belief begins. So it finds an overlap of a microsecond, and its memory doesn't grow with time.
 
 use crate::clock::now_us;
 use kunci_client::{FencingToken, HeldLock};
@@ -20,7 +18,7 @@ pub(super) struct Beliefs {
 #[derive(Default)]
 struct Resource {
     newest: Option<FencingToken>,
-    /// Those who haven't given up the lock yet; who has lost it may still be among them.
+    /// The clients that haven't released the lock yet, including any that have lost it.
     open: Vec<Arc<HeldLock>>,
 }
 
@@ -57,7 +55,7 @@ impl Beliefs {
         Some(Belief { lock, began_us: now_us() })
     }
 
-    /// The belief ends, before the lock is given back. Returns for how long it was had.
+    /// Ends the belief, before the lock is released. Returns how long the lock was held.
     pub(super) fn end(&self, belief: Belief) -> (HeldLock, Duration) {
         let Belief { lock, began_us } = belief;
         let mut resources = self.resources.lock().unwrap();
@@ -70,24 +68,24 @@ impl Beliefs {
         (Arc::into_inner(lock).expect("nobody else keeps a lock"), had)
     }
 
-    /// How many there are now.
+    /// The number of current beliefs.
     pub(super) fn count(&self) -> usize {
         self.resources.lock().unwrap().values().map(|resource| resource.open.len()).sum()
     }
 
-    /// Something that must never be.
+    /// Records a violation.
     pub(super) fn report(&self, what: String) {
         self.violations.lock().unwrap().push(what);
     }
 
-    /// All that must never be, and was.
+    /// All violations so far.
     pub(super) fn violations(&self) -> Vec<String> {
         self.violations.lock().unwrap().clone()
     }
 }
 
 impl Belief {
-    /// The lock that is believed in.
+    /// The lock that the client believes it holds.
     pub(super) fn lock(&self) -> &HeldLock {
         &self.lock
     }

@@ -27,7 +27,7 @@ pub(super) struct Shared {
     pub(super) tally: Arc<Tally>,
 }
 
-/// A client and its chance.
+/// A client and its random number generator.
 pub(super) struct Member {
     shared: Shared,
     number: u64,
@@ -45,7 +45,7 @@ impl Shared {
         loop {
             let name = format!("member-{number}");
             let counted = kunci_process::Host::default().with_network(self.renewals.clone()).start(&name);
-            // Only the network is the test's: this clock is made outside, so it runs on the machine's boot clock.
+            // Only the network belongs to the test. This clock is created outside it, so it runs on the machine's boot clock.
             let clock = kunci_client::unstable::MovableClock::default();
             match counted
                 .enter(Client::builder)
@@ -119,7 +119,7 @@ impl Member {
         let name = self.hot_name();
         let request = self.client.lock(name).ttl(secs(2));
         match timeout(patience, request.acquire()).await {
-            // Whatever became of it on the server is the client's to take back.
+            // The client has to cancel or release the request, whatever became of it on the server.
             Err(_) => self.shared.tally.add("waits given up"),
             Ok(acquired) => self.use_it(Ok(acquired), "in time", secs(2), Duration::ZERO).await,
         }
@@ -135,7 +135,7 @@ impl Member {
         self.use_it(acquired.map_err(|_| "an acquire of several locks"), "several", secs(3), hold).await;
     }
 
-    /// A look whether a lock can be had.
+    /// A try, which doesn't wait for the lock.
     async fn tried(&mut self) {
         let name = self.hot_name();
         let request = self.client.lock(name).ttl(secs(2));
@@ -143,7 +143,7 @@ impl Member {
         self.use_it(acquired.map_err(|_| "a try"), "tried", secs(2), Duration::ZERO).await;
     }
 
-    /// Believes in a lock for some time, or until it is lost.
+    /// Holds a lock for some time, or until it is lost.
     async fn use_it(
         &mut self,
         acquired: Result<Result<HeldLock, Error>, &'static str>,

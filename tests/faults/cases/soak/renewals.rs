@@ -1,6 +1,4 @@
-//! How many renewals go over the wire, and how many there should be.
-//!
-//! Owns: counting, in each second, on the bytes that clients send. Never: changes a byte.
+//! Counts the renewals per second in the bytes that clients send, without changing them, and checks their schedule.
 
 use crate::clock::now_us;
 use kunci_harness::assert_latency;
@@ -20,7 +18,7 @@ pub(super) struct Count {
     pub(super) sent: u64,
     /// The most in one second.
     pub(super) peak: u64,
-    /// Renewals that the time for which locks were held comes to, at a third of their TTL.
+    /// The renewals expected for the time that locks were held, at one per third of the TTL.
     pub(super) due: f64,
     second: u64,
     in_second: u64,
@@ -89,7 +87,7 @@ impl SimulatedNetwork for Renewals {
     }
 }
 
-/// A connection whose lines are looked at.
+/// A connection whose outgoing lines are inspected.
 struct Counted {
     stream: Stream,
     renewals: Renewals,

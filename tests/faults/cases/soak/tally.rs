@@ -13,7 +13,7 @@ pub(super) struct Tally(Mutex<Numbers>);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Numbers {
-    /// How often something came to pass, by its name.
+    /// How often each event happened, by its name.
     counts: BTreeMap<String, u64>,
     last_grant_us: u64,
     /// The longest time in which nobody got a lock.
@@ -21,7 +21,7 @@ pub(super) struct Numbers {
 }
 
 impl Numbers {
-    /// How often that came to pass.
+    /// How often this event happened.
     pub(super) fn of(&self, what: &str) -> u64 {
         self.counts.get(what).copied().unwrap_or_default()
     }
@@ -64,7 +64,7 @@ impl Tally {
         self.add(&format!("error {name}"));
     }
 
-    /// All of it.
+    /// All the counts.
     pub(super) fn numbers(&self) -> Numbers {
         self.0.lock().unwrap().clone()
     }

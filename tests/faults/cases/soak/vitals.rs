@@ -11,7 +11,7 @@ pub(super) struct Vitals {
     /// Open files and sockets.
     pub(super) files: usize,
     pub(super) threads: u64,
-    /// Time that it has had on a core since it started, in seconds.
+    /// CPU time since it started, in seconds.
     pub(super) cpu_s: u64,
 }
 
@@ -33,7 +33,7 @@ impl Vitals {
         };
         let files = std::fs::read_dir(folder.join("fd")).ok()?.count();
         let stat = std::fs::read_to_string(folder.join("stat")).ok()?;
-        // After the name, which may have spaces in it. The kernel counts a hundred a second.
+        // Parse after the name, which may contain spaces. The kernel counts 100 ticks per second.
         let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
         let cpu_s = times.filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() / 100;
         Some(Self { memory_mib: field("VmRSS")? / 1_024, files, threads: field("Threads")?, cpu_s })

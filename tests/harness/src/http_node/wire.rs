@@ -1,4 +1,4 @@
-//! A peer endpoint on loopback whose wire can be cut: then nothing comes through any more, and neither side is told.
+//! A peer endpoint on loopback whose connections can be cut: no more bytes pass, and neither side gets an error.
 
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;

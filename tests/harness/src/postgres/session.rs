@@ -1,6 +1,6 @@
 //! One session with PostgreSQL, by its simple query protocol.
 //!
-//! Owns: the few messages that a trusted client on a socket needs. Never: a type but text.
+//! It has only the messages that a trusted client on a Unix socket needs, and all values are text.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -44,10 +44,10 @@ pub struct Session {
 }
 
 impl Session {
-    /// Connects by the socket in this folder.
+    /// Connects by the socket in this directory.
     pub fn open(socket: &Path, database: &str, role: &str, options: &str) -> io::Result<Self> {
         let writer = UnixStream::connect(socket.join(".s.PGSQL.5432"))?;
-        // A test that hangs says where.
+        // With a timeout, a test that hangs fails at the place where it hangs.
         writer.set_read_timeout(Some(Duration::from_secs(60)))?;
         let mut session =
             Self { reader: BufReader::new(writer.try_clone()?), writer, process: 0, done: String::new() };

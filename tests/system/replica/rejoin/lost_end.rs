@@ -63,7 +63,7 @@ async fn one_missed_and_one_lost() -> (Cluster, Node, Node) {
     (cluster, leader, loser)
 }
 
-/// Case C103: a node whose disk lost the end of its log starts with all complete records, and the leader sends the
+/// A node whose disk lost the end of its log starts with all complete records, and the leader sends the
 /// others again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_whose_disk_lost_the_end_of_its_log_gets_it_again() {
@@ -81,8 +81,8 @@ async fn a_member_whose_disk_lost_the_end_of_its_log_gets_it_again() {
     assert_eq!(held(&leader).await, Ok(31));
 }
 
-/// Defends S4, case C103: of three nodes one missed the last entries, and one lost them. They elect no leader, also after
-/// another restart, and when the third node is back, everything is there.
+/// Defends S4: of three nodes, one missed the last entries and one lost them. These two elect no leader, even after another
+/// restart. When the third node is back, everything is there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_whose_disk_lost_the_end_of_its_log_elects_nobody_without_it() {
     let (mut cluster, leader, loser) = one_missed_and_one_lost().await;
@@ -123,7 +123,7 @@ async fn a_member_gives_its_lost_end_up_when_its_mark_is_removed() {
     assert!(held(&cluster.led().await.replica).await.is_ok_and(|held| held < 30));
 }
 
-/// Case C103 on every node: nobody can bring the end back, so they go on, and lose as little as they can.
+/// Every node has lost the end of its log. None can restore it, so they continue and lose as little as they can.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_that_all_lost_their_ends_elect_the_one_with_the_longest_log() {
     let mut cluster = Cluster::of(3).await;

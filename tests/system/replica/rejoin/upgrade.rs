@@ -1,4 +1,4 @@
-//! A member comes back with another release: the way to the next one, the way back, and its end.
+//! A member restarts with another release: the upgrade, the downgrade, and the point after which a downgrade is refused.
 
 use kunci_core::FEATURE_LEVEL;
 use kunci_core::reply::Repeated;

@@ -1,4 +1,4 @@
-//! Access where a call touches more than one resource or caller: several locks, transfers, closures and shared locks.
+//! Access for calls that touch more than one resource or caller: several locks, transfers, maintenance blocks and shared locks.
 
 use super::*;
 
@@ -57,8 +57,8 @@ async fn a_caller_learns_only_of_closures_that_touch_what_it_may_read() {
     };
     let mut stream = node.connect().await;
     say_as(&mut stream, "read", "GET", "/events?prefix=a%2F&after=0", &Value::Null).await;
-    for told in [stream.read_until("a/inner").await, call("read", "GET", "/closures").await.text] {
-        assert!(told.matches(r#""prefix""#).count() == 2 && !told.contains("hidden"), "{told}");
+    for response in [stream.read_until("a/inner").await, call("read", "GET", "/closures").await.text] {
+        assert!(response.matches(r#""prefix""#).count() == 2 && !response.contains("hidden"), "{response}");
     }
     assert_eq!(call("force", "GET", "/closures").await.body["closures"], json!([]));
     for (id, status) in [(0, 403), (1, 403), (2, 200), (2, 200)] {
