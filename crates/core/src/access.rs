@@ -1,7 +1,7 @@
-//! Who may do what: callers, their roles and access tokens, as every replica knows them.
+//! The replicated access-control state: callers, their roles and access tokens.
 //!
-//! Owns: what credentials prove, and whether the rules allow a call. Never: a certificate's or a token's check that needs
-//! a secret; a hash is all that is kept.
+//! It decides which caller some credentials identify, and whether the rules allow a call. Only hashes of secrets are stored,
+//! so checks that need a secret happen elsewhere.
 
 mod changes;
 
@@ -25,12 +25,12 @@ pub const RULES_MAX: usize = 64;
 pub const PER_CALLER_MAX: usize = 64;
 /// Access tokens, sessions included, at most.
 pub const TOKENS_MAX: usize = 40_000;
-/// Access tokens of one caller, at most: several are good at once while they are replaced.
+/// The maximum number of access tokens of one caller. Several are valid at once during a rotation.
 pub const TOKENS_PER_CALLER_MAX: u32 = 16;
 /// Sessions of one caller, at most; the one that ends first makes room for another.
 pub const SESSIONS_PER_CALLER_MAX: u32 = 100;
 
-/// The roles that every cluster has, and their rights for everything.
+/// The built-in roles, and the rights that they have on all resources.
 const BUILT_IN: [(&str, &[AccessRight]); 3] = [
     ("admin", AccessRight::ALL),
     (
@@ -47,7 +47,7 @@ const BUILT_IN: [(&str, &[AccessRight]); 3] = [
     ("viewer", &[AccessRight::Read, AccessRight::Monitor]),
 ];
 
-/// The state of access. A clone shares all parts that aren't changed later.
+/// The access-control state. A clone shares all parts that aren't changed later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessState {
     pub(crate) mode: AccessMode,
@@ -56,9 +56,9 @@ pub struct AccessState {
     pub(crate) callers: MapM<CallerName, Arc<CallerRecord>>,
     pub(crate) roles: MapM<RoleName, Arc<Vec<AccessRule>>>,
     pub(crate) tokens: MapM<AccessTokenId, Arc<AccessTokenRecord>>,
-    /// Derived: whose identity it is.
+    /// Derived: the caller of each identity.
     identities: MapM<Identity, CallerName>,
-    /// Derived: when each access token ends that does.
+    /// Derived: the expiry times of the access tokens that expire.
     ends: MapM<(ClusterTime, AccessTokenId), ()>,
     /// Derived: how many access tokens and sessions a caller has.
     counts: MapM<CallerName, TokenCounts>,
@@ -79,23 +79,23 @@ impl TokenCounts {
     }
 }
 
-/// What a call needs.
+/// The permission that a call needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AccessNeed {
-    /// A caller, whichever it is.
+    /// Any authenticated caller.
     AnyCaller,
     /// A rule that allows this.
     Rule(AccessRight, ResourceScope),
 }
 
-/// Whether a call may go on.
+/// Whether a call is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessVerdict {
-    /// It may.
+    /// The call is allowed.
     Allowed,
-    /// It may, and couldn't if access were required.
+    /// The call is allowed, but would be refused if access control were enforced.
     AllowedInTrial(AccessRefusal),
-    /// It may not.
+    /// The call is refused.
     Refused(AccessRefusal),
 }
 
@@ -108,7 +108,7 @@ pub enum AccessRefusal {
     Forbidden,
 }
 
-/// A caller, and what proves it.
+/// An authenticated caller, and the credential that identified it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProvenCaller {
     /// The caller.
@@ -117,7 +117,7 @@ pub struct ProvenCaller {
     pub by: CallerProof,
 }
 
-/// What proves a caller.
+/// The credential that identifies a caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallerProof {
     /// An access token.
@@ -126,7 +126,7 @@ pub enum CallerProof {
     Session(AccessTokenId),
     /// A certificate.
     Certificate,
-    /// The node token of the node that the client came to.
+    /// The node token of the node that the client connected to.
     NodeToken,
 }
 
@@ -146,7 +146,7 @@ impl Default for AccessState {
 }
 
 impl AccessState {
-    /// The beginning of a state that is read from a snapshot.
+    /// An empty state with this mode and revision, to be filled from a snapshot.
     pub(crate) fn begin(mode: AccessMode, revision: Revision) -> Self {
         Self { mode, revision, ..Self::default() }
     }
@@ -176,7 +176,7 @@ impl AccessState {
         self.callers.get(name).map(|record| &**record)
     }
 
-    /// The roles that were made, in order of name.
+    /// The custom roles, in order of name.
     pub fn roles(&self) -> impl Iterator<Item = (&RoleName, &[AccessRule])> {
         self.roles.into_iter().map(|(name, rules)| (name, rules.as_slice()))
     }
@@ -224,7 +224,7 @@ impl AccessState {
         rules.filter(|rule| rule.rights.contains(right)).map(|rule| rule.scope).collect()
     }
 
-    /// The caller that these credentials prove. An access token decides before a certificate.
+    /// The caller that these credentials identify. An access token takes precedence over a certificate.
     pub fn prove(&self, shown: &Credentials) -> Option<ProvenCaller> {
         match &shown.token {
             Some(ShownToken::Cluster { id, hash }) => {
@@ -243,14 +243,14 @@ impl AccessState {
                 let callers = shown.identities.iter().filter_map(|identity| self.identities.get(identity));
                 let callers: BTreeSet<&CallerName> = callers.collect();
                 let mut callers = callers.into_iter();
-                // A certificate that proves two callers proves none.
+                // A certificate that matches two callers identifies neither.
                 let (name, other) = (callers.next()?, callers.next());
                 other.is_none().then(|| ProvenCaller { name: name.clone(), by: CallerProof::Certificate })
             }
         }
     }
 
-    /// Whether a call may go on, which `caller` makes with these credentials.
+    /// Whether `caller` may make a call with these credentials.
     pub fn verdict(
         &self,
         caller: Option<&ProvenCaller>,
@@ -280,7 +280,7 @@ impl AccessState {
     }
 }
 
-/// The rights of a role that every cluster has.
+/// The rights of a built-in role.
 pub(crate) fn built_in(role: &RoleName) -> Option<AccessRights> {
     let (_, rights) = BUILT_IN.iter().find(|(name, _)| *name == role.as_str())?;
     Some(rights.iter().copied().collect())

@@ -1,6 +1,4 @@
-//! The one function that changes the lock table.
-//!
-//! Owns: the order in which an entry takes effect. Never: what a command does; each has a file of its own.
+//! Applies a log entry to the lock table, and defines the order in which its commands take effect.
 
 mod abandon;
 mod acquire;

@@ -1,7 +1,6 @@
-//! The table with which a new cluster begins, when it is restored from the backup of a lost one.
+//! Builds the initial table of a cluster that is restored from a backup.
 //!
-//! Owns: what is kept of a backup, and what is closed because holders of the lost cluster may still be at work. Never: a
-//! file, or the choice of the revision.
+//! Holders of the lost cluster may still be working, so resources start closed.
 
 use crate::access::AccessState;
 use crate::closure::ClosureRecord;
@@ -53,7 +52,7 @@ impl LockTable {
         let mut table = Self::of(head, without_logins(&self.access), RecordStore::default());
         let records = self.store.records();
         let of_leases = records.all_holdings().map(|holding| self.delay_of_holding(holding));
-        // A signal wakes waiters, and nobody works under it.
+        // A signal key only wakes waiters. It protects no work.
         let keys = records.all_keys().filter(|key| !key.value.form().is_signal());
         for delay in of_leases.chain(keys.map(|key| self.delay_of_key(key))) {
             table.put_holding(&delay);
@@ -61,8 +60,9 @@ impl LockTable {
         table
     }
 
-    /// How long a restore closes all resources unless it is told otherwise: the TTL that a lease gets by default, or the longest
-    /// TTL of a session. The keys of a session stand in queues under other names than their lock's, so closing these isn't enough.
+    /// How long a restore closes all resources by default: the default TTL of a lease or the longest TTL of a session,
+    /// whichever is longer. The keys of a session queue for a lock under other names than the lock's, so closing only their
+    /// names isn't enough.
     pub fn close_after_restore(&self) -> CloseFor {
         let sessions = self.store.records().sessions.into_iter();
         let ttls = sessions.map(|(_, session)| session.countdown.ttl.as_ms());

@@ -1,4 +1,4 @@
-//! The one way in which the lock table gives up.
+//! Panics when the lock table finds its own state inconsistent.
 
 /// Stops the replica: its state can't be trusted.
 #[expect(clippy::panic, reason = "a replica with a broken invariant must stop before it answers")]

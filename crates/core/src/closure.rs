@@ -1,4 +1,4 @@
-//! Closures: resources that an operator has closed to new grants.
+//! Closures: maintenance blocks with which an operator stops new grants of some resources.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -7,7 +7,7 @@ use kunci_types::{ClosureId, ClusterTime, Reason, ResourceName, ResourceScope};
 /// The most closures in force at one time. Every grant looks at all of them.
 pub const CLOSURES_MAX: usize = 64;
 
-/// A closure as shown to readers, and to those whom it refuses.
+/// A closure, as shown to readers and to refused clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClosureView {
     /// Its name.
@@ -50,7 +50,7 @@ impl ClosureMap {
         self.0.get(id)
     }
 
-    /// The first closure that `resource` is under.
+    /// The first closure that covers `resource`.
     pub(crate) fn over(&self, resource: &ResourceName) -> Option<&ClosureRecord> {
         if self.0.is_empty() {
             return None;
@@ -58,7 +58,7 @@ impl ClosureMap {
         self.iter().find(|closure| closure.scope.contains(resource))
     }
 
-    /// The closure that time ends first.
+    /// The closure that expires first.
     pub(crate) fn next_end(&self) -> Option<(ClusterTime, &ClosureId)> {
         self.iter().filter_map(|closure| Some((closure.until?, &closure.id))).min()
     }

@@ -1,7 +1,7 @@
-//! The bytes of entries and snapshots: fixed-width, big-endian, canonical.
+//! Encodes and decodes entries and snapshots in a fixed-width, big-endian, canonical format.
 //!
-//! Owns: how a value is written and read back. Never: judges a value again that was judged when it entered the
-//! log; a later release may judge otherwise, and every replica must read the same.
+//! Decoding doesn't validate a value again that was validated when it entered the log: a later release may have other rules,
+//! and every replica must read the same value.
 
 pub(crate) mod access;
 mod bytes;
@@ -50,7 +50,7 @@ impl Entry {
     /// Reads the bytes that [`Entry::encode`] made.
     ///
     /// # Errors
-    /// Says in plain words when another release wrote them, or when they are damaged.
+    /// Fails when another release wrote them, or when they are damaged.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = ByteReader { bytes };
         let found = reader.u8("entry format")?;

@@ -1,6 +1,4 @@
-//! The commands of the lock table, as they are in the log.
-//!
-//! Owns: the commands and the entry that carries them. Never: decides anything.
+//! The commands of the lock table, and the log entry that carries them.
 
 use crate::key::KeyRequest;
 pub use crate::merge::Merge;
@@ -97,9 +95,9 @@ pub enum Command {
     RaiseRevision(RaiseRevision),
     /// Allow commands that earlier releases don't know.
     RaiseFeatureLevel(RaiseFeatureLevel),
-    /// Change who may do what.
+    /// Change the access rules.
     ChangeAccess(ChangeAccess),
-    /// Take in a part of the state of another leader that served at the same time.
+    /// Merge in a part of the state of another leader that served at the same time.
     Merge(Merge),
 }
 
@@ -139,7 +137,7 @@ impl Command {
 pub struct Acquire {
     /// What to lock, and in which mode.
     pub locks: LockSet,
-    /// Whose request id it is.
+    /// The caller that the request id belongs to.
     pub caller: Caller,
     /// The owner that is shown as the holder.
     pub owner: Owner,
@@ -147,7 +145,7 @@ pub struct Acquire {
     pub request_id: RequestId,
     /// Who chose the request id.
     pub request_id_from: RequestIdFrom,
-    /// How long the lease lasts; the policy's default when nothing is said.
+    /// How long the lease lasts; the policy's default if not given.
     pub ttl: Option<Ttl>,
     /// What to do when the resource isn't free.
     pub wait: Wait,
@@ -200,7 +198,7 @@ pub struct Renewal {
     pub resource: ResourceName,
     /// The proof that the lease belongs to the caller.
     pub proof: Proof,
-    /// The lease's TTL from now on; as before when nothing is said.
+    /// The lease's TTL from now on; as before if not given.
     pub ttl: Option<Ttl>,
 }
 
@@ -211,7 +209,7 @@ pub struct Release {
     pub resource: ResourceName,
     /// The proof that the lease belongs to the caller.
     pub proof: Proof,
-    /// Keeps the lease's resources closed until so long after its grant.
+    /// Keeps the lease's resources closed until this long after its grant.
     pub close_for: Option<CloseFor>,
 }
 
@@ -229,7 +227,7 @@ pub struct Transfer {
     pub to_caller: Caller,
     /// The owner that is shown as the new holder.
     pub to_owner: Owner,
-    /// How long the new lease lasts; as the old one when nothing is said.
+    /// How long the new lease lasts; as the old one if not given.
     pub ttl: Option<Ttl>,
     /// The new lease's id; drawn by the proposer from the system's CSPRNG.
     pub new_lease_id: LeaseId,
@@ -242,9 +240,9 @@ pub struct CloseResources {
     pub id: ClosureId,
     /// What to close.
     pub scope: ResourceScope,
-    /// Why; told to those who are refused.
+    /// The reason, which is reported to refused clients.
     pub reason: Reason,
-    /// For how long; until it is opened when nothing is said.
+    /// For how long; until it is opened if not given.
     pub close_for: Option<CloseFor>,
 }
 
@@ -267,7 +265,7 @@ pub enum OpenResources {
 pub struct Cancel {
     /// A resource that the request is for.
     pub resource: ResourceName,
-    /// Whose request id it is.
+    /// The caller that the request id belongs to.
     pub caller: Caller,
     /// The request.
     pub request_id: RequestId,
@@ -347,25 +345,25 @@ pub struct RaiseFeatureLevel {
     pub level: u32,
 }
 
-/// Change who may do what: all of these changes, or none.
+/// Change the access rules. All changes are applied, or none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeAccess {
-    /// The revision of the state of access that these changes were made for; any when nothing is said.
+    /// The revision of the state of access that these changes were made for; any if not given.
     pub replaces: Option<Revision>,
     /// The changes, in the order in which they are made.
     pub changes: Vec<AccessChange>,
 }
 
-/// One change of who may do what.
+/// One change of the access rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AccessChange {
-    /// Say whether clients have to prove who they are.
+    /// Set whether clients must authenticate.
     SetMode(AccessMode),
-    /// Make a caller, or replace what is known of it.
+    /// Create a caller, or replace its record.
     PutCaller {
         /// Its name.
         caller: CallerName,
-        /// What is to be known of it.
+        /// The new record.
         record: CallerRecord,
     },
     /// Remove a caller and its access tokens. Its leases go on.
@@ -389,7 +387,7 @@ pub enum AccessChange {
     PutToken {
         /// Its number.
         id: AccessTokenId,
-        /// What is to be known of it.
+        /// The new record.
         record: AccessTokenRecord,
     },
     /// Remove an access token.

@@ -1,9 +1,11 @@
 //! Everything that the passing of cluster time changes.
 //!
-//! Owns: the order of these changes: expired waits first, then leases, delays and keys, then sessions, each by (deadline, order), so
-//! that a lease is never granted to a request whose wait ended at the same instant; and their number in one entry, so
-//! that a million leases that end together don't delay other requests. The next entries do the rest, and each command
-//! first ends the wait and the leases that it concerns: a command never sees a lease or a wait that is past its end.
+//! Expired waits end first, then leases, delays and keys, then sessions, each by (deadline, order). So a lease is never
+//! granted to a request whose wait ended at the same instant.
+//!
+//! One entry makes a limited number of these changes, so that a million leases that end together don't delay other requests.
+//! The next entries do the rest. Each command first ends the overdue wait and leases that it concerns, so it never sees one
+//! that is past its end.
 
 use crate::broken::broken;
 use crate::budget::DueBudget;
@@ -104,7 +106,7 @@ impl LockTable {
         let Some(period) = self.head.return_period.filter(|period| period.until <= self.now()) else {
             return;
         };
-        // A waiter that didn't reconnect has kept its place in the index, so none is left out.
+        // A waiter that didn't reconnect has kept its place in the index, so the scan misses none.
         let unseen = self.store.index().waits.range((Bound::Excluded(period.seen), Bound::Unbounded));
         let waits: Vec<_> = unseen.take(budget.count()).map(|(at, request)| (*at, request.clone())).collect();
         let rest = (waits.len() == budget.count()).then(|| waits.last().map_or(period.seen, |(at, _)| *at));
@@ -120,7 +122,7 @@ impl LockTable {
                 detached.push(waiter.terms);
             }
         }
-        // Only now, so that no waiter is granted that has stayed away too.
+        // Hand off only after all are detached, so that no absent waiter gets a grant.
         for terms in detached {
             budget.count_answers(self.hand_off(effects, &terms.locks));
         }
@@ -150,7 +152,7 @@ impl LockTable {
         self.hand_off(effects, &holding.terms.locks)
     }
 
-    /// Ends a closure, and serves those who waited for that.
+    /// Ends a closure, and serves the waiters that it held up.
     pub(crate) fn end_closure(&mut self, effects: &mut Effects, id: &ClosureId) {
         if let Some(closure) = self.head.closures.remove(id) {
             self.add_event(effects, EventKind::Opened { scope: closure.scope.clone(), id: Some(closure.id) });
@@ -174,7 +176,8 @@ impl LockTable {
             Command::Transfer(transfer) => (slice::from_ref(&transfer.resource), None),
             Command::Open(OpenResources::Resource(resource)) => (slice::from_ref(resource), None),
             Command::Keys(asked) => return self.catch_up_keys(effects, &asked.request),
-            // Renewals come before time: a lease that hasn't ended is extended. A merge catches up record by record.
+            // Renewals are applied before expiries: a lease that hasn't ended is extended. A merge catches up record by
+            // record.
             Command::Renew(_)
             | Command::Merge(_)
             | Command::Close(_)

@@ -32,7 +32,7 @@ impl Effects {
         self.steps = self.steps.saturating_add(1);
     }
 
-    /// Puts a value at the current step.
+    /// Tags a value with the current step.
     pub(crate) fn placed<T>(&self, value: T, revision: Revision) -> Placed<T> {
         Placed { value, place: self.place(), revision }
     }

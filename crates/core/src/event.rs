@@ -1,6 +1,6 @@
 //! Events of resources and their queues, for watchers, metrics and the audit log.
 //!
-//! An event carries all that they need of it. Its [`Requester`] has secrets, and never leaves the node.
+//! An event carries everything that these consumers need. Its [`Requester`] contains secrets, and never leaves the node.
 
 use crate::closure::ClosureView;
 use crate::key::record::KeyRecord;
@@ -54,7 +54,7 @@ pub enum EventKind {
     },
     /// The limits changed.
     PolicyChanged,
-    /// Who may do what changed.
+    /// The access rules changed.
     AccessChanged,
     /// Revisions were raised; this event has the floor's number.
     RevisionRaised,
@@ -114,7 +114,7 @@ pub enum ResourceChange {
         /// How long the resource stays closed from now, in ms.
         closed_ms: Option<u64>,
     },
-    /// Time ended the lease.
+    /// The lease expired.
     Expired {
         /// The lease's token.
         token: FencingToken,
@@ -131,7 +131,7 @@ pub enum ResourceChange {
         /// The lease's token.
         token: FencingToken,
     },
-    /// The holder passed the lease on; the grant of the new one follows.
+    /// The holder transferred the lease; the grant of the new one follows.
     Transferred {
         /// The old lease's token.
         token: FencingToken,

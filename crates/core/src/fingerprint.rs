@@ -17,7 +17,8 @@ impl RetryFingerprint {
     pub(crate) fn of_acquire(acquire: &Acquire) -> Self {
         let mode = acquire.locks.mode();
         let numbers = [
-            // A TTL that was left out is told apart from the same one spelt out: the default may change in between.
+            // An omitted TTL differs from an explicit one of the same length, because the default may change between the
+            // calls.
             acquire.ttl.is_some().into(),
             acquire.ttl.map_or(0, Ttl::as_ms),
             acquire.lock_delay.as_ms(),

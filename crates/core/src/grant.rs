@@ -1,6 +1,4 @@
-//! The beginning and the end of a lease.
-//!
-//! Owns: the only place where tokens are minted and leases made. Never: checks a proof, or decides who is next.
+//! Begins and ends leases. This is the only place where a lease gets a new token.
 
 use crate::broken::broken;
 use crate::effects::Effects;
@@ -15,12 +13,12 @@ use crate::table::LockTable;
 use kunci_types::{Attempt, CloseFor, ClusterTime, FencingToken, LockSet, Owner, Reason};
 use triomphe::Arc;
 
-/// How a lease comes about.
+/// How a lease begins.
 #[derive(Clone, Copy)]
 pub(crate) enum LeaseBeginning<'a> {
-    /// For this call, at once or after a wait that began then.
+    /// Acquired by this call, at once or after a wait that began at the given time.
     Acquired { attempt: Attempt, waited_since: Option<ClusterTime> },
-    /// In place of this lease.
+    /// Transferred: it replaces this lease.
     Transferred(&'a Holding),
 }
 
@@ -77,7 +75,7 @@ impl LockTable {
         holding.grant(now, Repeated::No)
     }
 
-    /// Enters a new lease in the books, with the record of its request.
+    /// Adds a new lease to the store, with the record of its request.
     pub(crate) fn enter_lease(&mut self, holding: &Holding) {
         self.put_holding(holding);
         let record = RequestRecord::Granted { terms: holding.terms.clone(), token: holding.token };

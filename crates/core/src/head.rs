@@ -1,4 +1,4 @@
-//! The state beside holdings, requests and access: single values, and work that takes more than one entry.
+//! The state other than holdings, requests and access rules: single values, and work that spans several entries.
 
 use crate::closure::ClosureMap;
 use kunci_types::{ClusterTime, FencingToken, Policy, ResourceName, Revision};

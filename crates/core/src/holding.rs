@@ -10,7 +10,7 @@ use core::mem;
 use kunci_types::{Attempt, ClusterTime, FencingToken, LockMode, Owner, Permits, Ttl};
 use triomphe::Arc;
 
-/// What has a name in the table. So no name can have a key and a lease (S1).
+/// What occupies a name: a key or holdings, never both (S1).
 #[derive(Clone, Debug)]
 pub(crate) enum Occupants {
     Leases(Holdings),
@@ -110,7 +110,7 @@ impl Holding {
 
     pub(crate) fn grant(&self, now: ClusterTime, repeated: Repeated) -> Grant {
         let lease = self.current();
-        // I4 (S7, L1): a lease that is past its end was ended before anybody is told of it.
+        // I4 (S7, L1): a lease that is past its end was ended before any reply shows it.
         assert!(self.until > now, "I4: the lease with token {} is held past its end", self.token);
         Grant {
             lease_id: self.terms.lease_id,
@@ -132,7 +132,7 @@ impl Holding {
 #[derive(Clone, Debug)]
 pub(crate) struct Holdings {
     oldest: Holding,
-    /// Those of `oldest`, so that a refused try doesn't have to read its terms.
+    /// A copy from `oldest`, so that a refused try doesn't have to read the lease's terms.
     owner: Owner,
     mode: LockMode,
     #[expect(clippy::box_collection, reason = "most resources have no others, and save 16 bytes")]
@@ -183,7 +183,7 @@ impl Holdings {
         self.permits_used
     }
 
-    /// The mode of the oldest; those of the others go with it.
+    /// The mode of the oldest; those of the others are compatible with it.
     pub(crate) fn mode(&self) -> LockMode {
         self.mode
     }
@@ -205,7 +205,7 @@ impl Holdings {
         self.others().values().fold(self.oldest.until, |last, holding| last.max(holding.until))
     }
 
-    /// Its oldest lease, as told to those who are refused.
+    /// Its oldest lease, as reported to refused clients.
     pub(crate) fn held_by(&self, now: ClusterTime, queue_length: u64) -> Option<HeldBy> {
         let oldest = self.oldest_lease()?;
         assert!(oldest.until > now, "I4: the lease with token {} is held past its end", oldest.token);

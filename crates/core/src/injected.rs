@@ -1,8 +1,6 @@
-//! Deliberate bugs of the lock table, by which the simulator tests its own checks. Only in its build (`--cfg
-//! kunci_inject`).
+//! Injected bugs of the lock table, with which the simulator tests its own checks.
 //!
-//! Owns: the effect of each bug on the table. Never: active by itself; without a chosen bug the table behaves as in the
-//! product.
+//! Compiled only with `--cfg kunci_inject`. Until a bug is selected, the table behaves as in the product.
 
 use crate::command::Command;
 use crate::effects::Effects;
@@ -62,19 +60,19 @@ pub enum Bug {
     SharedDelayForEver,
     /// A transaction takes its first branch, whatever its compares say.
     CompareIgnored,
-    /// A key that is due gets its life once more.
+    /// A key that is due gets its lifetime once more.
     KeyPastItsEnd,
     /// A request for a lease doesn't see a key.
     LeaseBesideKey,
     /// Time ends the keys of a session, and the session goes on.
     SessionOutlivesKeys,
-    /// A watch isn't told of the keys that time ends.
+    /// A watch isn't notified of keys that expire.
     WatchMissesDelete,
 }
 
 static BUG: AtomicU8 = AtomicU8::new(Bug::None as u8);
 
-/// Plants it in every table of this program.
+/// Injects the bug into every table of this process.
 pub fn inject(bug: Bug) {
     BUG.store(bug as u8, Ordering::Relaxed);
 }
@@ -88,7 +86,7 @@ pub(crate) fn name_in_requests(name: &str) -> &str {
     if is(Bug::CallersShareRequests) { "everybody" } else { name }
 }
 
-/// Whether the table's own invariants look away, so that the simulator has to find the bug.
+/// Whether the table's own invariants are skipped, so that the simulator has to find the bug.
 pub(crate) fn is_unseen() -> bool {
     is(Bug::WakeUpLostUnseen) || BUG.load(Ordering::Relaxed) >= Bug::ReaderBarges as u8
 }
@@ -121,7 +119,7 @@ impl LockTable {
         is(Bug::ClosedGrants) && self.store.waiter(request).is_some()
     }
 
-    /// Makes room for a request's lease without a word to the holder of a key.
+    /// Makes room for a request's lease without notifying the holder of a key.
     pub(crate) fn overlook_keys(&mut self, command: &Command) {
         let (true, Command::Acquire(acquire)) = (is(Bug::LeaseBesideKey), command) else { return };
         for name in acquire.locks.resources() {
@@ -190,7 +188,7 @@ impl LockTable {
         }
     }
 
-    /// The current leases of a resource, as their holders were told, the oldest first.
+    /// The current leases of a resource, as reported to their holders, the oldest first.
     pub fn leases(&self, resource: &ResourceName) -> impl Iterator<Item = Grant> {
         let holdings = self.store.holdings(resource).into_iter().flat_map(|holdings| holdings.iter());
         holdings.filter(|holding| holding.lease().is_some()).map(|holding| Grant {

@@ -1,7 +1,7 @@
 //! The invariants, numbered. After every command they are checked for the resources that it touched; the whole table is
-//! checked on demand. I4, I6, I7 and I8 hold by the construction of the books, and are checked all the same.
+//! checked on demand. I4, I6, I7 and I8 hold by the construction of the store, and are checked all the same.
 //!
-//! Never: input from outside. That is validated; a broken invariant is a bug, and the replica stops.
+//! Outside input is validated before it gets here. So a broken invariant is a bug, and the replica stops.
 
 use crate::holding::{Holding, Holdings, Occupants};
 use crate::key::record::{KeyEnd, KeyRecord};
@@ -80,7 +80,8 @@ impl LockTable {
 
     fn check_holding(&self, resource: &ResourceName, holdings: &Holdings, holding: &Holding) {
         let (Holding { terms, token, .. }, mode) = (holding, holding.terms.locks.mode());
-        // I1 (S1): an exclusive holding is alone, the others go with each other, and no more permits are used than exist.
+        // I1 (S1): an exclusive holding is alone, the others are compatible with each other, and no more permits are used than
+        // exist.
         assert!(
             holdings.newest_other().is_none() || mode.goes_with(holdings.mode()),
             "I1: {resource} is held {mode} beside others"
@@ -109,7 +110,7 @@ impl LockTable {
 
     fn check_key(&self, key: &KeyRecord) {
         let (KeyRecord { name, token, changed, .. }, index) = (key, self.store.index());
-        // I2 (S2): a key was created before it was changed, and neither is of the future.
+        // I2 (S2): a key was created before it was changed, and neither revision is in the future.
         let is_in_order = token.revision() <= *changed && *changed <= self.head.revision;
         assert!(is_in_order, "I2: the key {name} has token {token} and was changed at {changed}");
         match key.end {

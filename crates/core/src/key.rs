@@ -1,7 +1,7 @@
 //! Keys, sessions and transactions: the locks as clients of Redis and etcd know them.
 //!
-//! A key holds a name as a lease does, and has a fencing token. It has no lease id: a client proves it by its state, with
-//! the compares of a transaction. Owns: the requests and their replies. Never: a protocol.
+//! A key holds a name as a lease does, and has a fencing token. It has no lease id: a client shows ownership with the compares
+//! of a transaction. The requests and replies here are independent of the wire protocol.
 
 pub(crate) mod change;
 pub(crate) mod decide;

@@ -1,7 +1,7 @@
-//! The locks. Data in, data out: no IO, no clock, no randomness, no async.
+//! The lock table: a deterministic state machine without I/O, clock, randomness or async code.
 //!
-//! Owns: what every command does to every lock, and the bytes of entries and snapshots. Never: Raft, a wire
-//! format, a node's own setting; equal entries in equal order give equal states, answers and bytes everywhere.
+//! This crate defines what every command does, and the encoding of entries and snapshots. It knows nothing of Raft, client
+//! protocols or a node's settings. Equal entries in equal order give equal states, answers and bytes on every node.
 #![no_std]
 #![forbid(unsafe_code)]
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]

@@ -12,7 +12,7 @@ use crate::table::LockTable;
 use core::slice;
 use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, Origin, ResourceName};
 
-/// For each byte of remembered cancels of unknown requests the policy must allow this many of state. A cancel rarely overtakes
+/// Remembered cancels of unknown requests may use the policy's state limit divided by this number. A cancel rarely overtakes
 /// its own acquire, and cancels of requests that never come cost their sender nothing.
 const STATE_PER_CANCELS: u64 = 64;
 /// Below this feature level a transfer may fill the whole limit of its recipient.
@@ -73,7 +73,7 @@ impl LockTable {
         require(used <= max, OverLimit::LeasesOfCaller { max })
     }
 
-    /// A recipient isn't asked, so a transfer may fill only half of its limit, rounded up.
+    /// The recipient doesn't consent to a transfer, so transfers may fill only half of its limit, rounded up.
     pub(crate) fn check_room_for_transfer(
         &self,
         to: Option<&CallerName>,
@@ -113,7 +113,7 @@ impl LockTable {
         require(of_namespace <= max, OverLimit::WaitersOfNamespace { max })?;
         let max = policy.waiters_max;
         require(is_fair(usage, (resources, terms.source), of_namespace, max), OverLimit::Waiters { max })?;
-        // A hand-off asks no limit, since one exclusive lock takes the place of the lease before it. The others may add
+        // A hand-off checks no limit, since one exclusive lock takes the place of the lease before it. The others may add
         // leases, so they need room now; otherwise the queues would be a way around the limits of leases.
         if terms.locks.is_several() || !terms.locks.mode().is_exclusive() {
             self.check_room_to_hold(resources, caller.proven(), terms.source)?;
@@ -175,7 +175,8 @@ fn of_namespace_with(usage: &LockUsage, resources: &[ResourceName]) -> u64 {
     namespaces().map(with).max().unwrap_or(0)
 }
 
-/// Whether the request's namespaces and network would use no more than is left of `max` before its last resource.
+/// Whether the request's namespaces and network each stay within their fair share of `max`: no more than what is left before
+/// the request's last resource.
 fn is_fair(
     usage: &LockUsage,
     (resources, source): (&[ResourceName], Option<ClientNetwork>),

@@ -1,7 +1,6 @@
-//! The state of another leader, in parts that are commands. Only a priority cluster can have two leaders.
+//! Splits the state of a leader that steps down into merge commands for the leader that stays.
 //!
-//! Owns: what a leader that steps down passes on. Its queues and remembered requests are left behind. Never: which of two
-//! records stays; `apply/merge` decides that.
+//! Only a priority cluster can have two leaders. Queues and remembered requests aren't included.
 
 use crate::closure::ClosureRecord;
 use crate::codec::access::changes_of;

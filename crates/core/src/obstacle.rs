@@ -1,4 +1,4 @@
-//! What keeps a request from a grant: another holder, a closure or a limit. Leases and keys share these.
+//! The reasons why a lease or key can't be granted: another holder, a closure or a limit.
 
 use crate::closure::ClosureView;
 use kunci_types::{FencingToken, LockMode, Owner};
@@ -89,7 +89,7 @@ pub enum OverLimit {
     },
     /// Keys of one session.
     KeysOfSession {
-        /// The limit, which no policy changes.
+        /// The fixed limit, which isn't part of the policy.
         max: u64,
     },
     /// The bytes of leases, delays, waiters, keys and outcomes.

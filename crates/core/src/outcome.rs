@@ -1,7 +1,7 @@
 //! What is remembered of a request after its end: just enough to answer its retries, in 48 bytes.
 //!
-//! An outcome can only ever refuse, so hashes do for its texts. Outcomes never change, and are forgotten in the order in
-//! which they were made, so they are kept in a queue.
+//! An outcome is only used to refuse a request, so hashes of its texts are enough. Outcomes never change, and are forgotten in
+//! the order in which they were made, so they are kept in a queue.
 
 use crate::fingerprint::RetryFingerprint;
 use crate::reply::{AcquireRefusal, Repeated};
@@ -44,7 +44,7 @@ pub(crate) enum RequestEnd {
 }
 
 impl RequestEnd {
-    /// What a call of the request is told.
+    /// The error that a retry of the request gets.
     pub(crate) fn refusal(self, repeated: Repeated) -> AcquireRefusal {
         match self {
             Self::Lease { how, token, .. } => AcquireRefusal::LeaseEnded { how, token },

@@ -12,7 +12,7 @@ impl LockTable {
     /// The token of the current lease of `resource` that `proof` is of.
     ///
     /// # Errors
-    /// The fate of the lease that the proof is of.
+    /// How the proof's lease ended, or why the proof isn't accepted.
     pub fn proven(&self, resource: &ResourceName, proof: &Proof) -> Result<FencingToken, NotHolder> {
         self.prove(resource, proof).map(|lease| lease.token)
     }

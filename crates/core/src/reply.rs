@@ -1,6 +1,6 @@
 //! Replies of the lock table.
 //!
-//! A refusal is a reply, not an error: it was decided by the log, and every replica decided it alike.
+//! A refused command gets an ordinary reply, not a Rust error: the log decided it, and every replica decided alike.
 
 mod access;
 mod acquire;
@@ -252,7 +252,7 @@ pub enum SetPolicyReply {
         /// The revision of the policy in force.
         current: Revision,
     },
-    /// It can't work.
+    /// The policy is invalid.
     Invalid(InvalidPolicy),
 }
 
@@ -273,7 +273,7 @@ pub enum RaiseRevisionReply {
 /// The answer to a merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MergeReply {
-    /// The part is taken in.
+    /// The part was merged.
     Merged,
     /// The other leader's revision is larger than this table's, which must be raised first.
     Behind,

@@ -34,7 +34,7 @@ impl RequestRecord {
     }
 }
 
-/// What a request asked for, and who asked. Its record and its lease share one copy.
+/// What a request asked for, and who asked. The request's record and its lease share one copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct LeaseTerms {
     pub(crate) request: RequestKey,
@@ -69,7 +69,7 @@ pub(crate) struct Waiter {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Returnable {
     Yes,
-    /// The server made the request id and hasn't told it.
+    /// The server generated the request id, and the client hasn't received it.
     No,
 }
 

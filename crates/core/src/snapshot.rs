@@ -1,6 +1,6 @@
-//! A frozen state and its bytes, in chunks, and the way back.
+//! Takes snapshots of the table, encodes them in chunks, and restores a table from the chunks.
 //!
-//! Owns: which bytes equal states have. Never: a file, a checksum (see the replica).
+//! Equal states have equal bytes. Files and checksums are the replica's job.
 
 use crate::access::AccessState;
 use crate::codec::access::{changes_of, read_change, write_change};
@@ -46,8 +46,8 @@ pub struct Snapshot {
     counts: RecordCounts,
 }
 
-/// How many records of access, deadlines, waiters, outcomes, sessions and keys there are. A restore tells by them that
-/// no chunk is missing.
+/// How many records of access, deadlines, waiters, outcomes, sessions and keys there are. A restore uses them to check that no
+/// chunk is missing.
 type RecordCounts = [u64; 6];
 
 impl LockTable {
@@ -83,7 +83,7 @@ impl Snapshot {
         head.mode(self.access.mode);
         head.u64(self.access.revision.get());
         self.counts.into_iter().for_each(|count| head.u64(count));
-        // This iterator has tens of kilobytes, which tasks would carry with them.
+        // This iterator is tens of kilobytes large, so it is boxed: otherwise every task that holds it would grow by as much.
         let mut access = Box::new(changes_of(&self.access));
         let mut holdings = self.records.all_holdings();
         // The record of a granted request follows from its lease.
@@ -179,7 +179,7 @@ impl Restore {
     /// Reads the next chunk.
     ///
     /// # Errors
-    /// Says in plain words when another release wrote it, or when it is damaged or out of place.
+    /// Fails when another release wrote it, or when it is damaged or out of place.
     pub fn chunk(&mut self, bytes: &[u8]) -> Result<(), DecodeError> {
         let mut reader = ByteReader { bytes };
         let kind = reader.u8("snapshot chunk")?;
@@ -223,7 +223,8 @@ impl Restore {
     }
 }
 
-/// The books take a second record of one token or request for a change of the first, so a snapshot mustn't have one.
+/// The store treats a second record with the same token or request as an update of the first, so a snapshot must not contain
+/// duplicates.
 impl LockTable {
     fn restore_holding(&mut self, holding: &Holding) -> Result<(), DecodeError> {
         let others =

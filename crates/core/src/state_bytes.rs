@@ -1,10 +1,10 @@
 //! How many bytes each record counts for the policy's `state_bytes_max`.
 //!
 //! The figures follow from the lengths of texts alone, so they are equal on every replica. They are a little above what the
-//! record and its indexes take in memory when it shares nothing with others; `tests/snapshot_cost.rs` measures that.
+//! record and its indexes take in memory when it shares nothing with others; `tests/model/snapshot_cost.rs` measures that.
 //!
-//! A record counts from its beginning for all that it can become: a waiter for its lease, a lease for its delay and its
-//! outcome, and a key for the longest value. So no renewal, release, hand-off, expiry or change of a key needs room.
+//! From its creation, a record counts for the largest form that it can take: a waiter for its lease, a lease for its delay and
+//! its outcome, and a key for the longest value. So no renewal, release, hand-off, expiry or change of a key needs room.
 
 use crate::request::LeaseTerms;
 use kunci_types::{CallerName, KeyValue, Owner, ResourceName};

@@ -1,8 +1,8 @@
-//! The books: all holdings, keys, sessions and requests, and the indexes over them.
+//! The store of all holdings, keys, sessions and requests, with their indexes.
 //!
-//! Owns: the only code that changes them. Each kind of record has one `set_…`, which takes the old record out of
-//! the indexes and puts the new one in, so the indexes follow from the records by construction (I4, I6, I7, I8). Outcomes
-//! leave by age alone. Never: decides anything.
+//! Only this module changes them. Each kind of record has one `set_…` function, which removes the old record from the indexes
+//! and adds the new one. So the indexes always match the records (invariants I4, I6, I7 and I8 in `invariants`). Outcomes are
+//! removed only by age.
 
 mod index;
 mod key_index;
@@ -30,7 +30,7 @@ use usage::Delta;
 pub(crate) use index::Queue;
 pub(crate) use outcome_index::OutcomeKey;
 
-/// The index of so many outcomes stays in the caches.
+/// Up to this number of outcomes, their index fits in the CPU caches.
 const OUTCOMES_CACHED_MAX: usize = 8_192;
 
 /// Records and indexes. Other modules can only read them.
@@ -42,7 +42,7 @@ pub(crate) struct RecordStore {
     outcome_index: OutcomeIndex,
 }
 
-/// The part of the books that is in a snapshot. A clone shares all parts that aren't changed later.
+/// The part of the store that is in a snapshot. A clone shares all parts that aren't changed later.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BookRecords {
     resources: SharedVec<(NearName, Occupants)>,
@@ -57,7 +57,7 @@ pub(crate) struct BookRecords {
 pub(crate) enum RequestState {
     /// It waits or holds.
     Current(RequestRecord),
-    /// It has ended, and is answered alike for the retry window.
+    /// It has ended, and its retries get the same answer during the retry window.
     Ended(OutcomeRecord),
     /// It has ended, and nobody can ask for it again.
     Forgotten,
@@ -170,7 +170,7 @@ impl RecordStore {
 }
 
 impl RecordStore {
-    /// The books of frozen records, without their outcomes.
+    /// Builds a store from a snapshot's records, without their outcomes.
     pub(crate) fn without_outcomes(records: &BookRecords) -> Self {
         let records = BookRecords { outcomes: OutcomeQueue::default(), ..records.clone() };
         let (slots, index) = (Slots::of(&records), records.derive_index());

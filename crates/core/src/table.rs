@@ -23,9 +23,9 @@ pub struct LockTable {
     pub(crate) head: Head,
     pub(crate) access: AccessState,
     pub(crate) store: RecordStore,
-    /// [`DUE_PER_ENTRY_MAX`], but for tests.
+    /// [`DUE_PER_ENTRY_MAX`], except in tests.
     pub(crate) due_max: usize,
-    /// `None`, but for tests: see [`LockTable::set_forced_end`].
+    /// `None`, except in tests: see [`LockTable::set_forced_end`].
     pub(crate) forced_end: Option<(FencingToken, LeaseEnd)>,
 }
 

@@ -1,4 +1,4 @@
-//! Whose turn it is: the one rule for every grant.
+//! The rule that decides, for every grant, whose turn it is.
 //!
 //! A request is granted when each of its resources is open, has room for its mode, and has no attached waiter before it.
 //! All queues have their waiters in one order, that of their places. So the earliest attached waiter is first in all its
@@ -53,7 +53,8 @@ impl LockTable {
         is_free && self.head.closures.over(name).is_none()
     }
 
-    /// The mode that others use for the resource, if `locks` contradicts it. Exclusive contradicts nothing: it waits.
+    /// The mode that others use for the resource, if the mode of `locks` conflicts with it. An exclusive request never gets
+    /// this error: it waits.
     pub(crate) fn other_mode(&self, locks: &LockSet) -> Option<LockMode> {
         if locks.mode().is_exclusive() {
             return None;
@@ -65,7 +66,7 @@ impl LockTable {
 }
 
 impl View<'_> {
-    /// What a try is told of a resource that is blocked.
+    /// The obstacle that is reported to a try on a blocked resource.
     pub(crate) fn obstacle(&self, resource: &ResourceName) -> Obstacle {
         let (now, queue_length) = (self.now(), self.store.queue_length(resource));
         if let Some(closure) = self.head.closures.over(resource) {
@@ -82,7 +83,7 @@ impl View<'_> {
         )
     }
 
-    /// The key or the oldest lease, as told to those who are refused.
+    /// The key or the oldest lease, as reported to refused clients.
     pub(crate) fn holder_of(&self, occupants: &Occupants, queue_length: u64) -> Option<HeldBy> {
         match occupants {
             Occupants::Leases(holdings) => holdings.held_by(self.now(), queue_length),

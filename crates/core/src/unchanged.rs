@@ -1,6 +1,6 @@
-//! Answers to commands that would change nothing. They need no log entry: a linearizable read gives them.
+//! Answers commands that would change nothing. They need only a linearizable read, and no log entry.
 //!
-//! Owns: which commands these are. Never: an answer that differs from that of an entry at the same instant.
+//! Each answer equals the one that a log entry at the same instant would give.
 
 use crate::command::{Acquire, Command};
 use crate::key::decide::KeyDecision;
@@ -13,8 +13,8 @@ use kunci_types::{Origin, Wait};
 impl View<'_> {
     /// The reply to a try that is blocked, or to a request about keys that changes nothing. `None` for every other command.
     ///
-    /// Also `None` while anything is due. Only the log ends a lease or a key: after a takeover cluster time may be behind
-    /// this view's, and what a reader was told is gone would be there again.
+    /// Also `None` while anything is due. Only the log ends a lease or a key: after a takeover cluster time may be behind this
+    /// view's, and a lease that was reported as ended would exist again.
     pub fn answer(&self, command: &Command, origin: &Origin) -> Option<Reply> {
         if let Command::Keys(asked) = command {
             let origin = Origin { caller: asked.caller.clone(), address: origin.address };

@@ -1,4 +1,4 @@
-//! Every read of the locks. Never: shows a lease id or a request id.
+//! Read-only views of the lock table. No view shows a lease id or a request id.
 
 use crate::access::AccessState;
 use crate::holding::{Holding, Holdings, Occupants};
@@ -18,7 +18,7 @@ use kunci_types::{
 
 pub use crate::closure::ClosureView;
 
-/// What readers of locks are told as the TTL and the remaining time of a key without end, in ms: 366 days.
+/// The TTL and remaining time that are reported for a key that never expires, in ms: 366 days.
 pub const WITHOUT_END_MS: u64 = 366 * 24 * 3_600_000;
 
 /// The state of a resource; the default is a free one.
@@ -32,7 +32,7 @@ pub struct ResourceStatus {
     pub permits_used: u64,
     /// While nobody holds it: how long the last delay lasts that an ended lease left, in ms.
     pub lock_delay_ms: Option<u64>,
-    /// The first closure that it is under.
+    /// The first closure that covers it.
     pub closure: Option<ClosureView>,
     /// How many requests wait.
     pub queue_length: u64,
@@ -283,7 +283,7 @@ impl LockTable {
         self.store.request(request).is_some() || self.store.outcome(request).is_some()
     }
 
-    /// Who may do what.
+    /// The access rules.
     pub fn access(&self) -> &AccessState {
         &self.access
     }

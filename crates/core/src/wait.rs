@@ -31,7 +31,7 @@ impl LockTable {
         self.store.set_request(&request, RequestState::Current(RequestRecord::Waiting(Box::new(waiter))));
     }
 
-    /// Takes a waiter out of its queues without a grant, remembers that, and tells its open call.
+    /// Takes a waiter out of its queues without a grant, remembers that, and answers its open call.
     pub(crate) fn end_wait(&mut self, effects: &mut Effects, waiter: &Waiter, failure: WaitFailure) {
         let (now, terms) = (self.now(), &waiter.terms);
         let (change, how, end) = match failure {

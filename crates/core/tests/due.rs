@@ -1,4 +1,4 @@
-//! What time does in one entry, and what is answered while it isn't done.
+//! Tests how much overdue work one entry does, and the answers while some of it is still pending.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use kunci_core::command::{
@@ -27,7 +27,7 @@ fn lease_id(number: usize) -> LeaseId {
     LeaseId::from_bytes((number as u128).to_be_bytes())
 }
 
-/// By a client of its own for each number.
+/// An acquire, by a different client for each number.
 fn acquire(number: usize, locks: impl Into<LockSet>, wait: Wait) -> Command {
     let owner = Owner::from_log(&format!("w{number}"));
     Command::Acquire(Acquire {
@@ -185,7 +185,7 @@ fn no_command_meets_a_lease_past_its_end() {
     assert_eq!(replies[2], Reply::ForceRelease(ForceReleaseReply::NotHeld));
     let ended = AcquireRefusal::LeaseEnded { how: LeaseEnd::Expired, token: retried };
     assert_eq!(replies[3], Reply::Acquire(AcquireReply::Refused(ended)));
-    // Whose lease has ended isn't the holder any more, though the next one's is there.
+    // The client whose lease has ended is no longer the holder, although the next client's lease exists.
     assert_eq!(reply(&mut table, TTL_MS, renew), Reply::Renew(vec![RenewReply::NotHolder(not_holder)]));
 }
 

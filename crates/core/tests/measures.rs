@@ -1,4 +1,4 @@
-//! What an entry says for whoever measures, and the list of what is waited for most.
+//! Tests the figures that an entry reports for metrics, and the list of the most contended resources.
 
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, Command, Entry, Proof, Release, Renew, Renewal, RequestIdFrom};
@@ -22,7 +22,7 @@ impl Locks {
         self.table.apply(&Entry::new(ClusterTime::from_ms(ms), vec![command]))
     }
 
-    /// By another owner each time, for 9 s, and waiting for 5 s.
+    /// An acquire by a new owner each time, for 9 s, with a wait of 5 s.
     fn acquire(&mut self, ms: u64, resource: &str) -> AppliedEntry {
         self.acquired += 1;
         let owner = Owner::from_log(&format!("w{}", self.acquired));

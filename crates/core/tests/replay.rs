@@ -1,8 +1,8 @@
-//! The locks' behaviour as transcripts: intent in English, entry, full output.
+//! Replays the transcripts in `transcripts/`, which list entries with their full expected output.
 //!
-//! Owns: what is run on each line. After every entry all invariants are checked, the entry's bytes read back the
-//! same, time doesn't stand still before a deadline, and a table restored from a snapshot that was taken before
-//! the entry does exactly the same. `KUNCI_BLESS=1` writes what is found instead of comparing it.
+//! After every entry all invariants are checked, the entry's bytes read back the same, time doesn't stand still before a
+//! deadline, and a table restored from a snapshot that was taken before the entry does exactly the same. `KUNCI_BLESS=1`
+//! writes what is found instead of comparing it.
 #![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod harness;
@@ -75,11 +75,11 @@ fn gathered(script: &str) -> Entry {
     gathered
 }
 
-/// Case C11: fifty leases of one owner end in one entry, each with a waiter. Every replica, one that was restarted
-/// from a snapshot too, gives the same token for the same resource.
+/// Fifty leases of one owner end in one entry, each with a waiter. Every replica, one that was restarted from a snapshot too,
+/// gives the same token for the same resource.
 #[test]
 fn tokens_are_equal_everywhere_when_fifty_leases_end_together() {
-    let mut script = String::from("# C11\n");
+    let mut script = String::from("# Fifty leases end together.\n");
     // Asked for out of order, so that the order of names, queues and arrivals differ.
     let scattered = |number: u32| format!("r{}", number * 37 % 53);
     for number in 1..=50 {
@@ -205,8 +205,8 @@ fn first_difference(wanted: &str, found: &str) -> String {
     }
 }
 
-/// Runs a transcript and gives it back with the output that was found. Each entry is applied to a table restored from
-/// a snapshot too, and both must answer alike (case C15: a snapshot leaves nothing out).
+/// Runs a transcript and gives it back with the output that was found. Each entry is applied to a table restored from a
+/// snapshot too, and both must answer alike, which shows that a snapshot leaves nothing out.
 ///
 /// `! split` copies the table, as a partition of a priority cluster does. `! other side` changes to the other of the two,
 /// and `! merge` takes the other into this one.
@@ -299,7 +299,7 @@ fn restored(table: &LockTable) -> LockTable {
     restored
 }
 
-/// Time at its type's limits saturates (case C30): nothing wraps, nothing panics.
+/// Time at its type's limits saturates: nothing wraps, nothing panics.
 #[test]
 fn times_at_the_type_limit_saturate() {
     let mut names = Names::default();

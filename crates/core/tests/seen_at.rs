@@ -23,7 +23,7 @@ fn acquire(owner: &str, number: u8) -> Command {
     })
 }
 
-/// Case C21: between two entries the time left falls, and never below nothing.
+/// Between two entries the time left falls, and never below nothing.
 #[test]
 fn time_goes_on_between_two_entries() {
     let resource = ResourceName::from_log("r");

@@ -1,4 +1,4 @@
-//! What one client can take of what all share, whatever names it invents.
+//! Tests that one client can't use up the shared limits, whatever names it chooses.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use kunci_core::LockTable;

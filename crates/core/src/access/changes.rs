@@ -1,7 +1,4 @@
-//! Changes of the state of access.
-//!
-//! Owns: that the derived maps stay in step with callers and access tokens. Never: whether a change is allowed; see
-//! `apply/change_access.rs`.
+//! Modifies the access-control state, and keeps its derived maps consistent with the callers and access tokens.
 
 use super::{AccessState, TokenCounts};
 use crate::command::AccessChange;
@@ -13,7 +10,7 @@ use kunci_types::{
 };
 
 impl AccessState {
-    /// Makes a change that was made before, as a snapshot says.
+    /// Applies a change that was read from a snapshot.
     pub(crate) fn restore(&mut self, change: AccessChange) {
         match change {
             AccessChange::SetMode(mode) => self.mode = mode,
@@ -85,7 +82,7 @@ impl AccessState {
         Some(record)
     }
 
-    /// Whose identity it is.
+    /// The caller that has this identity.
     pub(crate) fn owner_of(&self, identity: &Identity) -> Option<&CallerName> {
         self.identities.get(identity)
     }
@@ -108,7 +105,7 @@ impl AccessState {
         })
     }
 
-    /// Whether some caller may change access, and can prove itself for as long as nobody changes that.
+    /// Whether some caller may change the access rules and has a credential that doesn't expire.
     pub(crate) fn has_admin(&self) -> bool {
         self.callers.into_iter().any(|(name, record)| {
             let everything = ResourceScope::everything();
@@ -118,7 +115,7 @@ impl AccessState {
         })
     }
 
-    /// The same state, with everything derived anew.
+    /// The same state, with the derived maps rebuilt.
     pub(crate) fn derived_again(&self) -> Self {
         let mut derived = Self::begin(self.mode, self.revision);
         derived.roles = self.roles.clone();

@@ -1,7 +1,7 @@
 //! Abandon: end a grant that provably was never delivered. No lock-delay: no client can be working under it.
 //!
-//! A status shows the owner and the token of such a grant, and is no grant itself. A client that goes by it must renew first,
-//! and a lease that was renewed is never abandoned (decision 6).
+//! A status read shows the owner and the token of such a grant, but doesn't deliver it. A client that relies on the status
+//! must renew first, and a lease that was renewed is never abandoned.
 
 use crate::command::Abandon;
 use crate::effects::Effects;

@@ -56,7 +56,7 @@ impl LockTable {
         waiter.attachment = Attachment::Attached { attempt, term: self.head.term };
         let (locks, earlier) = (waiter.terms.locks.clone(), effects.answers.len());
         self.put_waiter(waiter);
-        // Its turn may have come while it was detached. Then the grant is its reply, instead of a later answer.
+        // Its turn may have come while it was detached. Then the grant is the reply to this call, instead of a later answer.
         self.hand_off(effects, &locks);
         let granted = effects.answers.extract_if(earlier.., |answer| answer.attempt == attempt).next();
         granted.map_or(AcquireReply::Queued, |answer| answer.reply.value)

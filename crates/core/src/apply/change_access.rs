@@ -22,7 +22,7 @@ impl LockTable {
         change: &ChangeAccess,
     ) -> ChangeAccessReply {
         let current = self.access.revision;
-        // Whatever it was to replace: the answer to the first try may have been lost.
+        // Succeed whichever revision the command names: it may be a retry whose first response was lost.
         if change.changes.iter().all(|change| self.access.is_made(change)) {
             return ChangeAccessReply::Changed { access_revision: current };
         }
@@ -43,10 +43,10 @@ impl LockTable {
     }
 }
 
-/// Whether nobody may be able to change access after it.
+/// Whether the change could leave no caller that may change the access rules.
 fn can_lock_out(change: &AccessChange) -> bool {
     match change {
-        // The last access token without an end may be put again with one.
+        // The last access token without an expiry could be replaced by one that expires.
         AccessChange::PutToken { record, .. } => {
             record.kind == AccessTokenKind::Issued && record.ends_at.is_some()
         }
@@ -149,7 +149,7 @@ impl AccessState {
         {
             return Err(ChangeAccessRefusal::SessionWithoutToken);
         }
-        // Whoever draws an id again by chance mustn't take away another caller's token.
+        // A random id that collides must not replace another caller's token.
         if before.is_some_and(|before| before.hash != record.hash || before.caller != record.caller) {
             return Err(ChangeAccessRefusal::TokenIdTaken { id });
         }

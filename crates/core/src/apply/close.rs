@@ -15,7 +15,7 @@ impl LockTable {
             return CloseReply::OutOfPolicy(out_of_policy);
         }
         match self.head.closures.get(&id) {
-            // The caller's right was checked for its own scope, and says nothing of the other.
+            // The caller's right was checked only for the scope in this command, not for the existing closure's scope.
             Some(other) if other.scope != scope => return CloseReply::IdTaken,
             None if self.head.closures.iter().len() >= CLOSURES_MAX => {
                 return CloseReply::TooMany { max: CLOSURES_MAX as u64 };

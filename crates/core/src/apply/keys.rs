@@ -60,7 +60,8 @@ impl LockTable {
                 }
             });
         }
-        // Only now, so that no operation meets a lease that wasn't there when it was decided.
+        // Hand off only after the whole request, so that no operation meets a lease that didn't exist when the request was
+        // decided.
         for name in written {
             self.hand_off(effects, &name.into());
         }

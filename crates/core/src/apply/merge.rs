@@ -1,7 +1,7 @@
-//! Merge: take in a part of the state of another leader that served at the same time.
+//! Merge: apply a part of the state of another leader that served at the same time.
 //!
-//! Where both sides have a holder, the one with the larger token stays, since a fence turns the other away. What only the
-//! other side has is kept. Of two policies, and of two states of access, the one with the larger revision stays.
+//! Where both sides have a holder, the one with the larger token stays, since a fence rejects the other. What only the other
+//! side has is kept. Of two policies, and of two states of access, the one with the larger revision stays.
 
 mod holders;
 
@@ -29,7 +29,7 @@ impl TimeShift {
         ClusterTime::from_ms(self.now.plus_ms(ahead_ms).as_ms().saturating_sub(ago_ms))
     }
 
-    /// `None` for an end that has come.
+    /// `None` if the deadline has already passed.
     fn end(self, theirs: ClusterTime) -> Option<ClusterTime> {
         Some(self.time(theirs)).filter(|end| *end > self.now)
     }

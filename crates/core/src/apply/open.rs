@@ -27,7 +27,7 @@ impl LockTable {
         let holdings = self.store.holdings(resource).into_iter().flat_map(Holdings::iter);
         let delays: Vec<_> =
             holdings.filter(|holding| holding.kind == HoldingKind::StaysClosed).cloned().collect();
-        // All have the same resources: a holding of several is alone.
+        // All these holdings cover the same resources, because a holding of several resources is exclusive.
         let Some(locks) = delays.first().map(|delay| &delay.terms.locks) else { return OpenReply::NotClosed };
         for delay in &delays {
             self.store.set_holding(locks, delay.token, None);

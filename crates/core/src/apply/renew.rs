@@ -46,7 +46,7 @@ impl LockTable {
             HoldingKind::Lease(Lease { ttl, delivery: GrantDelivery::Confirmed, grace, ..lease }),
         );
         self.put_holding(&renewed);
-        // The end of the lease is all that a renewal changes of what the invariants are about.
+        // Of all that the invariants check, a renewal changes only the end of the lease.
         if until != before {
             self.check_deadline(&renewed);
         }

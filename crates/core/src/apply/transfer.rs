@@ -92,8 +92,8 @@ impl LockTable {
                 }));
             }
         }
-        // Only the table knows all resources of the lease, so it asks the rules itself.
-        // A node may require access whatever the mode is, so another proven caller always needs its right.
+        // Only the table knows all resources of the lease, so it checks the access rules itself. A node may require
+        // authentication in any access mode, so a recipient other than the authenticated sender always needs the right.
         let is_to_other = !old.terms.request.is_of(to);
         let needs_right =
             self.access.mode() == AccessMode::Required || (is_to_other && to.proven().is_some());

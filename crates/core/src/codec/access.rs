@@ -179,8 +179,8 @@ impl ByteReader<'_> {
     }
 }
 
-/// The changes that make the state of access out of nothing, in a fixed order: a role before the callers that have it, a
-/// caller before its tokens.
+/// The changes that rebuild the access-control state from an empty one, in a fixed order: a role before the callers that have
+/// it, a caller before its tokens.
 pub(crate) fn changes_of(access: &AccessState) -> impl Iterator<Item = AccessChange> {
     let roles = access
         .roles()

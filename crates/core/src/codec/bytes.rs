@@ -31,7 +31,7 @@ pub enum DecodeError {
         /// The value that was being read.
         what: &'static str,
     },
-    /// The bytes make no sense.
+    /// The bytes aren't a valid value.
     #[error("{what} is {found}, which has no meaning")]
     Meaningless {
         /// The value that was being read.
@@ -49,7 +49,7 @@ pub enum DecodeError {
     },
 }
 
-/// Gathers bytes.
+/// A buffer that values are encoded into.
 pub(crate) struct ByteWriter {
     pub(crate) bytes: Vec<u8>,
 }
@@ -71,7 +71,7 @@ impl ByteWriter {
         self.bytes.extend_from_slice(&number.to_be_bytes());
     }
 
-    /// The number of a variant, and the one number that it has.
+    /// Writes a variant's tag and its one numeric field.
     pub(crate) fn tagged(&mut self, tag: u8, number: u64) {
         self.u8(tag);
         self.u64(number);

@@ -1,4 +1,4 @@
-//! The bytes of the vocabulary's types.
+//! Encodes and decodes the basic types, such as names, owners and modes.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use kunci_types::{

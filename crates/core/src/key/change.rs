@@ -1,6 +1,4 @@
-//! The beginning, the changes and the end of keys and sessions.
-//!
-//! Owns: the only place where a key gets its token. Never: decides whether it may.
+//! Creates, changes and ends keys and sessions. This is the only place where a key gets a new token.
 
 use super::record::{KeyEnd, KeyRecord, SessionRecord};
 use super::{KeyRequest, KeySelection, Put, RANGE_NAMES_MAX};
@@ -46,7 +44,7 @@ impl LockTable {
         self.enter_key(effects, before, key);
     }
 
-    /// Enters a key in the books, in place of its earlier state.
+    /// Adds a key to the store, replacing its earlier state.
     pub(crate) fn enter_key(
         &mut self,
         effects: &mut Effects,

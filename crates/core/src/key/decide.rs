@@ -1,7 +1,6 @@
-//! What a request about keys comes to, decided before anything changes.
+//! Decides the result of a request about keys, without changing the table.
 //!
-//! Owns: every refusal, and every answer that changes nothing. Reads and log entries both ask here, so they can't differ.
-//! Never: changes the table.
+//! Reads and log entries both use this code, so their errors and read-only answers can't differ.
 
 use super::record::{Countdown, KeyEnd, KeyRecord, SessionRecord, is_of_other};
 use super::{
@@ -75,7 +74,7 @@ impl View<'_> {
 
     fn keep_alive<'r>(&self, session: &SessionRecord) -> KeyDecision<'r> {
         let (now, ttl) = (self.now(), session.countdown.ttl);
-        // A client of etcd can't be told of less time than its TTL, so it is told that the session is over.
+        // etcd's protocol can't report less time than the session's TTL, so the reply says that the session is over.
         if self.policy().check_key_hold(now.ms_since(session.began_at), ttl).is_err() {
             return KeyDecision::Unchanged(KeyReply::UnknownSession);
         }
@@ -151,7 +150,7 @@ impl View<'_> {
     fn check_write(&self, name: &ResourceName, caller: Option<&CallerName>) -> Result<(), KeyRefusal> {
         let Some(key) = self.store.key(name) else { return Err(self.blocked(name)) };
         let is_own = !is_of_other(&key.origin, caller) || key.value.form().is_signal();
-        // Only the table knows whose key it is, so it asks the rules itself.
+        // Only the table knows who owns the key, so it checks the access rules itself.
         let may_force = |caller| {
             self.access.rule_for(caller, AccessRight::Force, &ResourceScope::Resource(name.clone())).is_some()
         };

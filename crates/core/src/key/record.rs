@@ -57,8 +57,8 @@ impl Countdown {
 
     /// The countdown with the grace of the last takeover, if that extends it.
     ///
-    /// The grace is given when the time is over, not at the takeover, which so costs nothing for keys and sessions. One that
-    /// started after the takeover ends later than its grace anyway.
+    /// The grace is given when the time is over, not at the takeover, so that a takeover costs nothing for keys and sessions.
+    /// One that started after the takeover ends later than its grace anyway.
     pub(crate) fn graced(self, head: &Head) -> Option<Self> {
         let until = head.taken_over_at.plus_ms(head.policy.failover_grace_ms.min(self.ttl.as_ms()));
         (self.grace == Grace::Unused && until > self.until).then_some(Self {

@@ -1,4 +1,4 @@
-//! What clients are told of keys and sessions.
+//! Replies about keys and sessions.
 
 use crate::obstacle::{Obstacle, OverLimit};
 use alloc::vec::Vec;
@@ -99,7 +99,7 @@ pub enum KeyRefusal {
     Blocked {
         /// The name.
         resource: ResourceName,
-        /// What stands in the way.
+        /// What blocks the request.
         by: Obstacle,
     },
     /// The key is another caller's, and this one has no right to force it.
@@ -112,7 +112,7 @@ pub enum KeyRefusal {
     RangeTooLarge,
     /// The policy allows no key without end.
     Endless,
-    /// A life breaks the policy.
+    /// A key's lifetime violates the policy.
     OutOfPolicy(OutOfPolicy),
     /// A limit is reached.
     OverLimit(OverLimit),

@@ -16,7 +16,7 @@ pub enum KeyRequest {
     BeginSession {
         /// Its name.
         id: SessionId,
-        /// How long it lasts after each keep-alive; moved into the policy's bounds.
+        /// How long it lasts after each keep-alive; clamped to the policy's bounds.
         ttl: Ttl,
     },
     /// Extend a session to its full TTL from now.
@@ -122,7 +122,7 @@ pub enum Relation {
     Greater,
 }
 
-/// A part of a key's state. Each number of an absent key is 0, and no comparison of its value holds.
+/// A part of a key's state. For an absent key each number is 0, and every comparison of the value is false.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Compared {
     /// The revision of its creation.
@@ -189,7 +189,7 @@ pub struct KeyRange {
     pub created: RangeInclusive<u64>,
     /// In which order.
     pub order: KeyOrder,
-    /// The first so many; all when nothing is said.
+    /// The maximum number of keys; all if not given.
     pub limit: Option<u64>,
 }
 
@@ -227,13 +227,13 @@ pub struct Put {
 /// How long a key lives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyLife {
-    /// For this long from the entry's instant; at least 1 ms, and at most the policy's longest life.
+    /// For this long from the entry's instant; at least 1 ms, and at most the policy's longest lifetime.
     For(Ttl),
     /// As long as this session.
     Session(SessionId),
     /// As before; a new key as with [`KeyLife::Longest`].
     Kept,
-    /// Without end where the policy allows that, and otherwise for the policy's longest life.
+    /// Without end where the policy allows that, and otherwise for the policy's longest lifetime.
     Longest,
     /// Without end; refused unless the policy allows that.
     Endless,

@@ -143,7 +143,7 @@ impl<K: Borrow<str> + Clone, V: Clone> NameNode<K, V> {
         }
     }
 
-    /// Adds a leaf whose name parts at `at` from the others, which have `other_bit` there.
+    /// Adds a leaf whose name differs at `at` from the others, which have `other_bit` there.
     fn insert(&mut self, leaf: (K, V), at: usize, other_bit: u32) {
         let name: &str = leaf.0.borrow();
         let bit = bit_of(name, at);

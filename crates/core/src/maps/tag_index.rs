@@ -4,7 +4,7 @@
 //! The low bits of a tag choose a segment, by linear hashing, and the high bits a cell in it. So the index grows and shrinks one
 //! segment at a time. Keys that were chosen to collide are kept whole in a tree, where they cost memory and little time.
 //!
-//! Never: an order of keys.
+//! The index doesn't keep its keys in order.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -16,7 +16,8 @@ const EMPTY: u64 = u64::MAX;
 /// The cells of one cache line.
 const LINE: usize = 8;
 
-/// How many searches are prepared together by [`TagIndex::touch`]. A processor has about as many reads under way.
+/// How many searches are prepared together by [`TagIndex::touch`]. A processor can have about this many memory reads in
+/// flight.
 pub(crate) const READ_AHEAD: usize = 16;
 
 /// A key of a [`TagIndex`].
@@ -158,7 +159,7 @@ impl<K: Tagged, const SEGMENT_MEAN: usize, const FILL: usize> TagIndex<K, SEGMEN
         self.segments.push(Segment::of(&go));
     }
 
-    /// Takes back the last split, if one segment has room for both.
+    /// Undoes the last split, if one segment has room for both.
     #[cold]
     fn join(&mut self) {
         let last = self.segments.len() - 1;
@@ -197,7 +198,7 @@ impl<const FILL: usize> Segment<FILL> {
     }
 
     fn entries(&self) -> Vec<u64> {
-        // Without a branch for each cell, which the processor would often guess wrong.
+        // Without a branch for each cell, which the processor would often mispredict.
         let (mut entries, mut count) = (alloc::vec![EMPTY; self.length as usize + 1], 0);
         for cell in &self.cells {
             entries[count] = *cell;

@@ -17,12 +17,12 @@ pub enum ChangeAccessReply {
 /// Why a change of access isn't made.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ChangeAccessRefusal {
-    /// It was made for a state that isn't in force any more.
+    /// The change names a revision that is no longer current.
     OtherRevision {
         /// The revision of the state in force.
         current: Revision,
     },
-    /// Nobody could change access after it.
+    /// No caller could change the access rules afterwards.
     LastAdmin,
     /// A caller is to have a role that doesn't exist.
     UnknownRole {
@@ -34,7 +34,7 @@ pub enum ChangeAccessRefusal {
         /// The caller.
         caller: CallerName,
     },
-    /// Every cluster has the role, with the same rules.
+    /// The role is built in, and can't be changed.
     BuiltInRole {
         /// The role.
         role: RoleName,

@@ -53,7 +53,7 @@ pub enum AcquireRefusal {
         /// Why not.
         by: Obstacle,
     },
-    /// Others hold the resource or wait for it in a mode that doesn't go with the request's.
+    /// Others hold the resource or wait for it in a mode that is incompatible with the request's.
     OtherMode {
         /// The mode of the oldest lease or delay, or else of the first such waiter.
         in_force: LockMode,

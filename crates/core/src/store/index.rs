@@ -33,7 +33,7 @@ pub(crate) struct Queue {
     pub(crate) all: BTreeMap<Revision, RequestKey>,
     /// Waiters with an open call. Only these are granted the resource.
     pub(crate) attached: BTreeMap<Revision, RequestKey>,
-    /// The modes of the waiters that aren't exclusive. They all go with each other.
+    /// The modes of the waiters that aren't exclusive. They all are compatible with each other.
     pub(crate) joint_modes: BTreeMap<Revision, LockMode>,
 }
 

@@ -23,7 +23,7 @@ pub(super) struct OutcomeIndex([KindIndex; 3]);
 
 #[derive(Clone, Debug, Default)]
 struct KindIndex {
-    /// The segments stay below 16 KiB, from where the allocator adds a page to each.
+    /// The segments stay below 16 KiB, because above that size the allocator adds a page to each.
     older: TagIndex<u128, 640, 6>,
     /// The keys and numbers of the next batch, the oldest first.
     newest: Vec<(u128, u32)>,

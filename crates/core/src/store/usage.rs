@@ -1,4 +1,4 @@
-//! How much is in use of each limit of the policy, and by whom. Who uses nothing isn't kept.
+//! Counts the usage of each policy limit, in total and per user of it. Counts of zero are removed.
 
 use crate::holding::{Holding, HoldingKind};
 use crate::key::record::KeyRecord;
@@ -10,7 +10,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use core::borrow::Borrow;
 use kunci_types::{CallerName, ClientNetwork, ModeName, Namespace, Origin, ResourceName};
 
-/// Whether a record enters the books or leaves them.
+/// Whether a record is added to the store or removed from it.
 #[derive(Clone, Copy)]
 pub(super) enum Delta {
     In,

@@ -20,7 +20,7 @@ use triomphe::Arc;
 /// The reason with which the holder with the smaller token is forced.
 const REASON: &str = "another node was active too";
 
-/// What stands in the way of a holder from the other side, by token.
+/// The holdings that conflict with a holder from the other side, by token.
 type Rivals = BTreeMap<FencingToken, Rival>;
 
 enum Rival {
@@ -68,13 +68,13 @@ impl LockTable {
         }
     }
 
-    /// Takes in a lease that isn't current here, or ends it.
+    /// Adds a lease that isn't current here, or ends it.
     fn merge_lease(&mut self, effects: &mut Effects, theirs: &Holding) {
         let (Holding { terms, token, .. }, fence_epoch) = (theirs, theirs.current().fence_epoch);
         let end = self.store.outcomes(OutcomeKey::Token(*token)).max_by_key(OutcomeRecord::recency);
         let end = end.map(|outcome| outcome.end);
-        // Only an expiry here can be a mistake: the holder has gone on renewing at the other side. And a client that waits here
-        // has never heard of its grant there.
+        // Only a lease that expired here can be brought back, because its holder may have kept renewing it at the other side.
+        // A client that still waits here never learned of its grant there.
         if end.is_some_and(|end| !matches!(end, RequestEnd::Lease { how: LeaseEnd::Expired, .. }))
             || self.store.waiter(&terms.request).is_some()
         {
@@ -125,7 +125,7 @@ impl LockTable {
             return;
         }
         let freed = self.force_rivals(effects, rivals);
-        // A watch goes on from the revision of a key's last change, so that is the revision of its event.
+        // A watch resumes from the revision of a key's last change, so the key gets the revision of its event.
         let (changed, created_at) = (self.next_revision(), shift.time(theirs.created_at));
         self.enter_key(effects, before, Arc::new(KeyRecord { end, changed, created_at, ..theirs.clone() }));
         for locks in freed.iter().chain([&locks]) {
@@ -173,7 +173,7 @@ impl LockTable {
         rivals.into_iter().map(force).collect()
     }
 
-    /// Records the end of a lease that was never current here, so that its holder is told why.
+    /// Records the end of a lease that was never current here, so that its holder can learn the reason.
     fn note_forced(&mut self, effects: &mut Effects, theirs: &Holding) {
         let Holding { terms, token, .. } = theirs;
         let change = ResourceChange::Forced { token: *token, reason: Reason::from_log(REASON) };
@@ -183,7 +183,8 @@ impl LockTable {
         self.store.push_outcome(OutcomeRecord::of(terms, self.now(), end));
     }
 
-    /// Adds a holding that may be older than all that it joins. The books take the holdings of a resource oldest first.
+    /// Adds a holding that may be older than all that it joins. The store requires the holdings of a resource to be added
+    /// oldest first.
     fn insert_holding(&mut self, holding: &Holding) {
         let newer = self.holdings_after(holding.terms.locks.first(), holding.token);
         newer.iter().for_each(|own| self.store.set_holding(&own.terms.locks, own.token, None));

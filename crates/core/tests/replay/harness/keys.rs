@@ -1,4 +1,4 @@
-//! Requests about keys and their replies, in the words of a transcript.
+//! Requests about keys and their replies, in the syntax of a transcript.
 //!
 //! `txn <who> [if <compare>…] [then <operation>…] [else <operation>…]`; a compare is `<name>:<part><relation><given>`, an
 //! operation `put:<name>:<value>:<life>`, `del:<keys>` or `get:<keys>[:<order>][:limit=n][:created=a..b]`. `p/*` are the keys

@@ -1,4 +1,4 @@
-//! The words of a transcript: commands in, answers and events out.
+//! The syntax of transcripts: parses commands, and prints answers and events.
 
 pub(crate) mod access;
 pub(crate) mod keys;

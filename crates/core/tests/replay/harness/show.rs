@@ -166,7 +166,7 @@ fn cancel(reply: &CancelReply, names: &Names) -> String {
 }
 
 fn show_grant(grant: &Grant, names: &Names) -> String {
-    assert!(grant.remaining_ms > 0, "no grant is over when it is answered (C01)");
+    assert!(grant.remaining_ms > 0, "no grant is over when it is answered");
     format!(
         "granted token={} lease={} left={} ttl={}{}{}{}",
         grant.token,
