@@ -1,6 +1,4 @@
-//! Dispatches the connections that other members open.
-//!
-//! Owns: which task serves a connection, by its purpose, and the number of connections. Never: the messages on it.
+//! Dispatches each connection that another member opens to a task, by the connection's purpose.
 
 use crate::endpoint::Incoming;
 use crate::handshake::Purpose;
@@ -11,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-/// A connection that another member made to pass on its clients' calls. It is HTTP/2 from the first byte.
+/// A connection that another member made to forward its clients' calls. It is HTTP/2 from the first byte.
 pub struct CallsFrom {
     /// The member.
     pub node_id: NodeId,
@@ -36,7 +34,8 @@ pub struct IncomingConnections {
 }
 
 impl IncomingConnections {
-    /// Passes the connections for calls on, and starts a task with `serve` for each of the others, until the stop.
+    /// Sends the connections for forwarded calls to `calls`, and starts a task with `serve` for each of the others, until the
+    /// stop.
     pub async fn dispatch<F>(mut self, serve: impl Fn(Incoming) -> F)
     where
         F: Future<Output = ()> + Send + 'static,

@@ -1,6 +1,4 @@
-//! Connecting to another node.
-//!
-//! Owns: the way from an address to a connection whose handshake is over, in bounded time. Never: tries again.
+//! Connects to another node and performs the handshake, within a time limit and without retries.
 
 use crate::cluster_id::ClusterId;
 use crate::frame::PeerConnection;
@@ -22,10 +20,10 @@ use tokio::time::Instant;
 /// The time limit from the first packet to the welcome: several round trips between far zones, and much less than a
 /// caller waits.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
-/// A new node creates its data folder before it accepts an invitation.
+/// A new node creates its data directory before it accepts an invitation.
 const ACCEPT_WITHIN: Duration = Duration::from_secs(10);
 
-/// Connects to other nodes. A clone is another handle to the same.
+/// Connects to other nodes. Clones share the same state.
 #[derive(Clone)]
 pub struct Dialer {
     network: Network,
@@ -80,7 +78,7 @@ pub enum DialError {
         /// The step that failed.
         doing: DialStep,
     },
-    /// Certificates that don't fit, or only one side has TLS.
+    /// The certificates don't match, or only one side uses TLS.
     #[error("{address}: {text}")]
     Tls {
         /// The address that was called.
@@ -148,7 +146,7 @@ impl Dialer {
         &self.roster
     }
 
-    /// Connects to member `to` at `address`, a `host:port`, and shakes hands, within 1 s in all.
+    /// Connects to member `to` at `address`, a `host:port`, and performs the handshake, within 1 s in all.
     ///
     /// # Errors
     /// Nothing was sent for the purpose then. When the other node says that this one was removed, the roster knows
@@ -180,7 +178,8 @@ impl Dialer {
         matches!(self.security, PeerSecurity::Tls(_))
     }
 
-    /// Whether the system at `address` is there and says that no process listens. Not so while nothing is heard.
+    /// Whether the host at `address` refuses the connection, so that no process listens there. False if the host doesn't
+    /// respond.
     pub async fn is_refused(&self, address: &str) -> bool {
         let until = kunci_process::now() + CONNECT_WITHIN;
         match timeout_at(until, self.network.connect(address)).await {
@@ -192,7 +191,7 @@ impl Dialer {
     /// Who is at `address`? With TLS, its certificate must name the id `named`. Within 1 s.
     ///
     /// # Errors
-    /// When that can't be told.
+    /// When the node can't be identified.
     pub async fn who(&self, address: &str, named: NodeId) -> Result<NodeAtAddress, DialError> {
         let mut call = DialAttempt { dialer: self, address, until: kunci_process::now() + CONNECT_WITHIN };
         let (_, welcome) = call.shake(named, &self.hello(None, Purpose::Identify)).await?;
@@ -205,11 +204,11 @@ impl Dialer {
         }
     }
 
-    /// Gives a new node its place in this cluster; returns once it has written that down, within 11 s. With TLS it shows
-    /// the certificate of `certificate_of`, or else that of its new id.
+    /// Gives a new node its place in this cluster; returns once the node has stored it, within 11 s. With TLS it shows the
+    /// certificate of `certificate_of`, or else that of its new id.
     ///
     /// # Errors
-    /// Unless it refused, it may have taken the place up: only asking again who it is tells.
+    /// Unless the node refused, it may have accepted the invitation. Only asking it again who it is shows that.
     pub async fn invite(
         &self,
         address: &str,
@@ -273,13 +272,14 @@ impl DialAttempt<'_> {
         stream: &mut BoxedStream,
         message: &T,
     ) -> Result<HandshakeWelcome, DialError> {
-        // The other side may have said why it closes before it took a word: its answer counts, not this.
+        // The other side may have sent its reason and closed before reading anything. Its answer matters more than this write
+        // error.
         let written = self.in_time(doing, handshake::write(stream, message)).await?;
         match self.in_time(doing, handshake::read(stream)).await? {
             Ok(HandshakeAnswer::Welcome(welcome)) => Ok(welcome),
             Ok(HandshakeAnswer::Refused(refusal)) => Err(self.refused(refusal.code(), refusal.text())),
             Err(Unreadable::Ended(error)) => {
-                // What TLS says when it reads is more than that a write found nobody.
+                // A TLS error from the read explains more than a failed write does.
                 let error = if error.get_ref().is_some() { error } else { written.err().unwrap_or(error) };
                 Err(self.broken(doing, error))
             }

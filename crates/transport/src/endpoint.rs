@@ -1,7 +1,4 @@
-//! The peer endpoint: accepts connections of other nodes.
-//!
-//! Owns: the listening socket, the connections of members, and invitations for a node without a cluster. Never: reads a
-//! frame.
+//! The peer endpoint: accepts connections of other members, and invitations for a node without a cluster.
 
 mod called_node;
 mod connection_limit;
@@ -63,9 +60,9 @@ pub struct Invited {
 }
 
 impl Invited {
-    /// Tells the inviter that the place is written down.
+    /// Notifies the inviter that the new identity is stored.
     pub fn accept(self) {
-        // It may have waited long enough.
+        // The inviter may have timed out already.
         self.accepted.send(()).ok();
     }
 }
@@ -109,8 +106,8 @@ impl PeerEndpoint {
         self.security.check_is_for(node_id)
     }
 
-    /// For a node of no cluster: answers who it is, refuses everything else, and waits for an invitation. `me` is how
-    /// it is reached, and `peers` its setting if it is to be in a priority cluster. Safe to drop; then nobody was invited.
+    /// For a node without a cluster: answers who it is, refuses everything else, and waits for an invitation. `me` is how it
+    /// is reached, and `peers` its setting if it is to be in a priority cluster. Safe to drop; then nobody was invited.
     pub async fn invitation(&mut self, me: &Member, peers: Option<&Peers>) -> Invited {
         let (invitations, mut invited) = mpsc::channel(1);
         let host = CalledNode::New { member: me.clone(), peers: peers.cloned(), invitations };

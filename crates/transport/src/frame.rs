@@ -1,6 +1,4 @@
-//! The unit that peers exchange: a length-checked, checksummed frame.
-//!
-//! Owns: the bytes of a frame and the bound of its size. Never: what is in it.
+//! The unit that peers exchange: a frame with a bounded length and a checksum.
 //!
 //! ```text
 //! length of body u32   crc32 of kind and body u32   kind u8   body
@@ -86,7 +84,7 @@ impl PeerConnection {
     }
 }
 
-/// The queue of commands to propose.
+/// Reads the frames of a connection.
 pub struct FrameReader {
     from: BufReader<ReadHalf<BoxedStream>>,
 }
@@ -101,7 +99,7 @@ impl FrameReader {
     }
 }
 
-/// The way out.
+/// Writes the frames of a connection.
 pub struct FrameWriter {
     to: BufWriter<WriteHalf<BoxedStream>>,
 }
@@ -153,7 +151,7 @@ async fn read(from: &mut (impl AsyncRead + Unpin), body_bytes_max: usize) -> io:
 
 async fn write(to: &mut (impl AsyncWrite + Unpin), frame: &Frame) -> io::Result<()> {
     let length = frame.body.len();
-    // The other side would end the connection over it, each time anew.
+    // The other side would close the connection because of this frame, on every retry.
     let bytes = u32::try_from(length).ok().filter(|_| length <= BODY_BYTES_MAX).ok_or_else(|| {
         malformed(format!("a frame of {length} bytes can't be sent: expected at most {BODY_BYTES_MAX}"))
     })?;

@@ -1,6 +1,4 @@
-//! The part of the fuzz target `peer_frame` that reads handshakes.
-//!
-//! Owns: that no byte makes their reader panic. Never: ships; it is built with `--cfg fuzzing` only.
+//! The handshake part of the fuzz target `peer_frame`, built only with `--cfg fuzzing`. No input may make the reader panic.
 
 use crate::handshake::{self, HandshakeAnswer, Hello, Invitation};
 use futures::FutureExt as _;
@@ -11,7 +9,7 @@ pub fn hello(bytes: &[u8]) {
     drop(read::<Hello>(bytes));
 }
 
-/// A message of the handshake, with the checksum that a guess never has.
+/// A message of the handshake, with the checksum that random input would never get right.
 pub fn sealed_handshake(body: &[u8]) {
     let mut message = b"kunci-p\n".to_vec();
     message.extend((body.len() as u32).to_be_bytes());

@@ -1,14 +1,12 @@
-//! The first words on every connection between nodes.
-//!
-//! Owns: who says what, and the bytes of it. Never: decides who is let in.
+//! The messages and encoding of the handshake that begins every connection between nodes.
 //!
 //! ```text
 //! "kunci-p\n"   length of body u32   crc32 of body u32   body: JSON
 //! ```
 //!
-//! Integers are big-endian. The caller says [`Hello`], and nothing more before it has its [`HandshakeAnswer`]. These few
-//! bytes are all that any two releases must understand of each other: a reader passes over fields it doesn't know,
-//! and a field that comes later has a default.
+//! Integers are big-endian. The caller says [`Hello`], and nothing more before it has its [`HandshakeAnswer`]. These few bytes
+//! are all that any two releases must understand of each other: a reader skips fields it doesn't know, and a field that comes
+//! later has a default.
 
 use crate::cluster_id::ClusterId;
 use crate::member::Member;
@@ -42,7 +40,7 @@ pub enum Purpose {
     Ask,
     /// Raft: a snapshot.
     Snapshot,
-    /// Priority: the node called says again and again how it stands.
+    /// Priority: the node called reports its state repeatedly.
     Standing,
     /// Priority: the node called sends its entries.
     Follow,
@@ -106,7 +104,7 @@ pub enum RefusalCode {
     NoCluster,
     /// The node called belongs to a cluster already, and was invited all the same.
     HasCluster,
-    /// Too many connections, or just taking up an invitation.
+    /// Too many connections, or the node is just accepting an invitation.
     Busy,
     /// The caller's certificate isn't that of the node it says it is, or only one side has TLS.
     Certificate,
@@ -171,7 +169,7 @@ impl fmt::Display for NodeIdentity {
 pub(crate) struct Hello {
     pub(crate) version_min: u16,
     pub(crate) version_max: u16,
-    /// A word, so that the purpose of a newer release can be read, and refused.
+    /// A string, so that the purpose of a newer release can be read, and refused.
     pub(crate) purpose: String,
     pub(crate) caller: NodeIdentity,
     /// The node that it wants; `None` when it asks who is there.
@@ -241,7 +239,7 @@ impl HandshakeRefusal {
         RefusalCode::from_word(&self.code)
     }
 
-    /// What to tell people. It comes from outside: never more than a bounded line of it.
+    /// The message for people. It is untrusted input, so only a bounded line of it is shown.
     pub(crate) fn text(&self) -> String {
         let printable = |c: char| if c.is_control() { ' ' } else { c };
         self.text.chars().take(TEXT_CHARS_MAX).map(printable).collect()

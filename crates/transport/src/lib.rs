@@ -1,8 +1,8 @@
-//! Connections between members, and their purposes.
+//! The peer protocol: connections between the members of a cluster.
 //!
-//! Owns: the peer protocol. A connection begins with a handshake (`handshake.rs`) that says who calls whom, in which
-//! cluster, and for which purpose; then come frames (`frame.rs`), except for calls, which are HTTP/2. Never: decides
-//! who is a member (the roster says that), or knows what a frame means.
+//! A connection begins with a handshake (`handshake.rs`) that says who calls whom, in which cluster, and for which purpose.
+//! Frames (`frame.rs`) follow, except on connections for forwarded calls, which use HTTP/2. This crate doesn't interpret the
+//! frames.
 
 #![cfg_attr(
     test,

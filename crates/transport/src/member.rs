@@ -10,7 +10,7 @@ use std::fmt;
 pub struct Member {
     /// `host:port` where the other members reach it.
     pub peer: String,
-    /// `host:port` where clients reach it, whatever they speak.
+    /// `host:port` where clients reach it, with any protocol.
     pub address: String,
     /// Failure zone, when the operator named one.
     #[serde(default)]
@@ -27,7 +27,7 @@ pub struct Member {
     /// Whether it speaks TLS with clients.
     #[serde(default)]
     pub tls: bool,
-    /// Whether clients have to prove to it who they are while the cluster is open.
+    /// Whether it requires clients to authenticate even while the cluster's access mode is open.
     #[serde(default)]
     pub must_prove: bool,
     /// The release that it runs.

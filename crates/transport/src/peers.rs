@@ -1,6 +1,5 @@
-//! The nodes of a priority cluster, in the order of their priority.
-//!
-//! Owns: the text of the setting `peers`, and which lists may run side by side. Never: a connection.
+//! Parses the setting `peers`, the nodes of a priority cluster in order of priority, and checks whether two lists are
+//! compatible.
 
 use kunci_types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -8,9 +7,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// The most nodes of a priority cluster: each owns one of so many blocks of tokens.
+/// The most nodes of a priority cluster: each owns one in every `PEERS_MAX` blocks of tokens.
 pub const PEERS_MAX: usize = 8;
-/// Stands for a node that has left, so that those after it keep their ids.
+/// The placeholder for a node that has left, so that the nodes after it keep their ids.
 const LEFT: &str = "-";
 
 /// The peer addresses of 2 to 8 nodes. A node's id is its place in the list, from 1, and a smaller id leads first.

@@ -1,7 +1,4 @@
-//! The members known to this node, and when each was last heard.
-//!
-//! Owns: the answer to "may this node call me?", from the newest membership that is known here. Never: changes the
-//! membership.
+//! The members that this node knows, and when each was last heard. The roster decides whether a node may connect.
 
 use crate::cluster_id::ClusterId;
 use crate::member::Member;
@@ -12,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A member counts as having clients for this long after it passed on a call.
+/// A member counts as having clients for this long after it forwarded a call.
 const CLIENTS_STAY: Duration = Duration::from_secs(1);
 
 /// Which node of which cluster this is.
@@ -35,7 +32,7 @@ pub enum RosterStatus {
     Newer,
 }
 
-/// The members as this node knows them. A clone is another handle to the same.
+/// The members as this node knows them. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub struct Roster {
     inner: Arc<Mutex<KnownMembers>>,
@@ -46,11 +43,11 @@ pub struct Roster {
 #[derive(Debug, Default)]
 struct KnownMembers {
     members: BTreeMap<NodeId, Member>,
-    /// The largest node id that was ever given out, as far as it is applied here: an addition that is taken back
-    /// gives its id back too.
+    /// The largest node id that was ever given out, as far as it is applied here: an addition that is rolled back frees its id
+    /// again.
     ids_used: NodeId,
     heard: BTreeMap<NodeId, Instant>,
-    /// When each last passed on a client's call.
+    /// When each member last forwarded a client's call.
     called: BTreeMap<NodeId, Instant>,
     /// Another member said that this node was removed.
     is_removed: bool,
@@ -70,7 +67,7 @@ impl Roster {
         self.peers.as_deref()
     }
 
-    /// Takes over what a member says of itself, but for the peer address, which `peers` has.
+    /// Stores what a member reports about itself, except the peer address, which comes from `peers`.
     pub fn describe(&self, node_id: NodeId, said: Member) {
         if let Some(member) = self.known().members.get_mut(&node_id) {
             *member = Member { peer: std::mem::take(&mut member.peer), ..said };
@@ -82,7 +79,7 @@ impl Roster {
         self.known().members.clone()
     }
 
-    /// Takes over a newer membership.
+    /// Stores a newer membership.
     pub fn update(&self, members: BTreeMap<NodeId, Member>) {
         let mut known = self.known();
         known.heard.retain(|id, _| members.contains_key(id));
@@ -90,12 +87,12 @@ impl Roster {
         known.members = members;
     }
 
-    /// Takes over the largest node id that was ever given out.
+    /// Stores the largest node id that was ever given out.
     pub fn note_ids_used(&self, ids_used: NodeId) {
         self.known().ids_used = ids_used;
     }
 
-    /// How `node_id` stands.
+    /// The membership status of `node_id`.
     pub fn standing(&self, node_id: NodeId) -> RosterStatus {
         let known = self.known();
         if known.members.contains_key(&node_id) {
@@ -149,7 +146,7 @@ impl Roster {
         Some(kunci_process::now().saturating_duration_since(heard))
     }
 
-    /// Notes that a member has passed on the call of a client.
+    /// Notes that a member has forwarded the call of a client.
     pub fn note_call_from(&self, node_id: NodeId) {
         let mut known = self.known();
         if known.members.contains_key(&node_id) {
@@ -157,7 +154,7 @@ impl Roster {
         }
     }
 
-    /// Whether a member has passed on a call lately. Its clients may be waiting for what it applies.
+    /// Whether a member has forwarded a call lately. Its clients may be waiting for what it applies.
     pub fn has_clients(&self, node_id: NodeId) -> bool {
         self.known().called.get(&node_id).is_some_and(|at| kunci_process::since(*at) < CLIENTS_STAY)
     }
@@ -186,7 +183,7 @@ impl Roster {
 mod tests {
     use super::*;
 
-    /// Cases C40 and C86: a removed node is told from one that this node doesn't know yet.
+    /// A removed node is distinguished from one that this node doesn't know yet.
     #[test]
     fn an_id_that_was_used_before_is_no_member_and_a_larger_one_may_be() {
         let roster = Roster::default();

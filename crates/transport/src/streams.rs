@@ -1,12 +1,10 @@
-//! The byte streams between nodes.
-//!
-//! Owns: when a peer that has vanished counts as gone. Never: looks at a byte.
+//! Opens and accepts byte streams between nodes, with a keepalive that detects a vanished peer.
 
 use kunci_process::{BoxedStream, Keepalive, Listener, Network};
 use std::io;
 use std::time::Duration;
 
-/// Every purpose has deadlines of its own; this ends the streams that none of them watches.
+/// Every purpose has its own deadlines. The keepalive ends the dead streams that none of them covers.
 const KEEPALIVE: Keepalive =
     Keepalive { after: Duration::from_secs(2), every: Duration::from_secs(1), unacknowledged_ms: 5_000 };
 
@@ -27,7 +25,7 @@ pub(crate) async fn connect(network: &Network, address: &str) -> io::Result<Boxe
 /// Waits for the next stream of another node. Safe to drop while it waits.
 pub(crate) async fn accept(listener: &mut Listener) -> io::Result<AcceptedStream> {
     let stream = listener.accept().await?;
-    // It is gone already. That is no fault of the listener.
+    // The connection is already gone, which isn't an error of the listener.
     stream
         .set_keepalive(KEEPALIVE)
         .map_err(|error| io::Error::new(io::ErrorKind::ConnectionAborted, error))?;

@@ -1,4 +1,4 @@
-//! Streams in memory and certificates of the moment, for tests.
+//! In-memory streams and temporary certificates, for tests.
 
 use crate::tls::{PeerTls, TlsError};
 use futures::future::BoxFuture;
@@ -74,7 +74,7 @@ impl SimulatedNetwork for Wire {
     }
 }
 
-/// A CA, and the folder with all files that it made.
+/// A CA, and the directory with all files that it made.
 pub(crate) struct Ca {
     folder: tempfile::TempDir,
     issuer: Issuer<'static, KeyPair>,
@@ -129,12 +129,12 @@ impl Ca {
         files
     }
 
-    /// What a node is started with that has this certificate and believes this CA.
+    /// What a node is started with that has this certificate and trusts this CA.
     pub(crate) fn load(&self, made: Made) -> Result<PeerTls, TlsError> {
         self.load_believing(&self.file(), made)
     }
 
-    /// The same, believing the CA in another file.
+    /// The same, trusting the CA in another file.
     pub(crate) fn load_believing(&self, ca: &Path, made: Made) -> Result<PeerTls, TlsError> {
         let (cert, key) = self.make(made);
         PeerTls::load(ca, &cert, &key)

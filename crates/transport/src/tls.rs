@@ -1,7 +1,5 @@
-//! TLS between nodes: mutual, with a CA of one's own.
-//!
-//! Owns: the certificate of this node, whom it believes, and which name a node's certificate must have. Never:
-//! reads a word of the handshake that goes over it.
+//! Mutual TLS between nodes with a private CA: this node's certificate, the authorities that it trusts, and the name that a
+//! node's certificate must have.
 
 mod files;
 #[cfg(test)]
@@ -85,8 +83,7 @@ impl PeerSecurity {
     }
 }
 
-/// The certificate of this node, its key, and the CA that makes the certificates of all. A clone is another handle
-/// to the same.
+/// The certificate of this node, its key, and the CA that makes the certificates of all. Clones share the same state.
 #[derive(Clone)]
 pub struct PeerTls {
     shared: Arc<PeerTlsState>,
@@ -169,8 +166,7 @@ impl PeerTls {
         Ok(Box::new(Trusted { stream, trust }))
     }
 
-    /// The side that is called. Gives the stream back when there is no agreement, so that the other side can read
-    /// why.
+    /// The side that is called. Gives the stream back when the TLS handshake fails, so that the other side can read why.
     pub(crate) async fn accept(
         &self,
         stream: BoxedStream,
@@ -206,7 +202,8 @@ impl LoadedTls {
         secret: PrivateKeyDer<'static>,
         provider: Arc<CryptoProvider>,
     ) -> Result<Self, TlsError> {
-        // No session is ever resumed: each connection shows a certificate of now, and there is no cache to fill.
+        // TLS sessions are never resumed: each connection shows a current certificate, and there is no cache that could be
+        // flooded.
         let versions = &[&rustls::version::TLS13];
         let mut client = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(versions)
@@ -232,7 +229,7 @@ impl LoadedTls {
     }
 }
 
-/// What a calling node has shown, and its CA has vouched for.
+/// The certificate that a calling node has shown, verified against the CA.
 pub(crate) struct ShownCertificate {
     certificate: Option<CertificateDer<'static>>,
 }
@@ -258,7 +255,7 @@ fn name_of(node_id: NodeId) -> String {
     format!("node-{node_id}.kunci")
 }
 
-/// Checks a name; otherwise tells those that are there.
+/// Checks that the certificate has a name; the error lists the names that it does have.
 fn check_name(certificate: &CertificateDer<'_>, name: &str) -> Result<(), String> {
     let server_name = ServerName::try_from(name).map_err(|error| error.to_string())?;
     let parsed = ParsedCertificate::try_from(certificate).map_err(|error| error.to_string())?;

@@ -1,7 +1,4 @@
-//! The version of kunci that a node runs.
-//!
-//! Owns: what a node says of its version, and the rule that it works with no state of a feature level that it doesn't know.
-//! Next: `feature_level` raises the level.
+//! The version of kunci that a node runs. A node refuses a state whose feature level it doesn't know.
 
 use kunci_core::FEATURE_LEVEL;
 use serde::{Deserialize, Serialize};
@@ -23,7 +20,7 @@ impl Default for NodeVersion {
 }
 
 impl NodeVersion {
-    /// Fails above its level: this release would decide otherwise than the other members there.
+    /// Fails for a level above its own: this release would then decide differently from the other members.
     pub fn check_knows(&self, level: u32) -> io::Result<()> {
         let Self { number, feature_level } = self;
         if level <= *feature_level {

@@ -1,6 +1,4 @@
-//! The node that another node has called.
-//!
-//! Owns: whether a caller is let in, and for which purpose. Never: decides who is a member; the roster does.
+//! Decides whether the called node admits a caller, and for which purpose. The roster says who is a member.
 
 use super::connection_limit::{ConnectionLimit, ConnectionPermit, LimitedStream};
 use super::handshake_error::end;
@@ -29,9 +27,9 @@ const ACCEPT_WITHIN: Duration = Duration::from_secs(11);
 
 /// The node that another node has called.
 pub(super) enum CalledNode {
-    /// Of no cluster yet.
+    /// A node without a cluster.
     New { member: Member, peers: Option<Peers>, invitations: mpsc::Sender<Invited> },
-    /// Of a cluster.
+    /// A member of a cluster.
     Node(MemberNode),
 }
 
@@ -53,7 +51,7 @@ pub(super) enum Destination<'a> {
 }
 
 impl CalledNode {
-    /// Where the caller may go, and in which version of the protocol. `shown` is its certificate, with TLS.
+    /// Decides where the caller's connection goes, and the protocol version. With TLS, `shown` is the caller's certificate.
     pub(super) fn way(
         &self,
         hello: &Hello,
@@ -93,7 +91,7 @@ impl CalledNode {
         }
     }
 
-    /// Whether the caller has this node's agreement, and gives no node another place in `peers`.
+    /// Whether the caller has this node's replication mode, and gives no node another place in `peers`.
     fn check_peers(&self, hello: &Hello) -> Result<(), HandshakeRefusal> {
         let own = match self {
             Self::New { peers, .. } => peers.as_ref(),
@@ -112,7 +110,7 @@ impl CalledNode {
         Err(HandshakeRefusal::new(RefusalCode::OtherCluster, text))
     }
 
-    /// Who is here.
+    /// This node's description of itself.
     pub(super) fn card(&self) -> (Option<NodeIdentity>, Member) {
         match self {
             Self::New { member, .. } => (None, member.clone()),
@@ -230,7 +228,7 @@ fn understand(hello: &Hello) -> Result<(u16, Purpose), HandshakeRefusal> {
     Ok((version, purpose))
 }
 
-/// One that gets what it wants once its welcome is out.
+/// An admitted caller, which is served once its welcome has been sent.
 pub(super) enum Admitted<'a> {
     Node {
         node: &'a MemberNode,
@@ -254,7 +252,7 @@ impl Admitted<'_> {
                 parts,
             ) => {
                 let (accepted, is_accepted) = oneshot::channel();
-                // It outlives the lobby, which is over with the invitation.
+                // This must outlive the handshake tasks, which end with the invitation.
                 kunci_process::spawn(timeout(ACCEPT_WITHIN, tell_inviter(stream, is_accepted)));
                 parts.send(Invited { cluster_id, node_id, certificate_of, accepted });
             }
@@ -263,7 +261,7 @@ impl Admitted<'_> {
 }
 
 async fn tell_inviter(mut stream: BoxedStream, is_accepted: oneshot::Receiver<()>) -> io::Result<()> {
-    // Dropped without a word: closing tells that.
+    // Dropped without a message: closing the connection is the answer.
     if is_accepted.await.is_ok() {
         let welcome = HandshakeWelcome { version: *VERSIONS.end(), place: None, member: None };
         handshake::write(&mut stream, &HandshakeAnswer::Welcome(welcome)).await?;

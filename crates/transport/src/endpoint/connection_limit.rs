@@ -1,6 +1,4 @@
-//! Limits the number of connections.
-//!
-//! Owns: the count of connections after their handshake, and closing them with the endpoint. Never: their purpose.
+//! Limits the number of established connections, and closes them together with the endpoint.
 
 use kunci_process::BoxedStream;
 use kunci_types::NodeId;
@@ -17,14 +15,14 @@ pub(super) const PLACES_MAX: usize = 256;
 /// The most connections of one node, so that a node that leaks connections can't use up those of all others.
 pub(super) const PLACES_OF_ONE_MAX: usize = 64;
 
-/// The places. A clone is another handle to the same.
+/// The connection counts. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConnectionLimit {
     taken: Arc<Mutex<BTreeMap<NodeId, usize>>>,
 }
 
 impl ConnectionLimit {
-    /// Takes a place for a connection of node `from`.
+    /// Takes a permit for a connection of node `from`.
     ///
     /// # Errors
     /// Says which limit is reached.

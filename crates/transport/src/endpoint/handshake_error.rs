@@ -1,6 +1,4 @@
-//! Why a handshake failed.
-//!
-//! Owns: the words, for the log here and for the peer. Never: more of them than fit into one message.
+//! The reasons why a handshake failed, with their texts for the log and for the peer. A text always fits in one message.
 
 use crate::handshake::{self, HandshakeAnswer, HandshakeRefusal, RefusalCode, Unreadable};
 use kunci_process::BoxedStream;
@@ -27,17 +25,17 @@ impl HandshakeError {
         }
     }
 
-    /// Whether it belongs to the way a node joins: the leader calls it from the moment that it is a member, which is
-    /// a little before the node itself knows.
+    /// Whether this failure is normal while a node joins: the leader calls the node as soon as it is a member, which is
+    /// shortly before the node itself knows that.
     pub(super) fn is_of_joining(&self) -> bool {
         matches!(self, Self::Refused(refusal) if refusal.code() == RefusalCode::NoCluster)
     }
 
-    /// Tells the peer, if it can read that.
+    /// Sends the reason to the peer, if the peer can read it.
     pub(super) async fn tell(&self, mut stream: BoxedStream) -> io::Result<()> {
         let refusal = match self {
             Self::Refused(refusal) => refusal.clone(),
-            // To TLS these are bytes of something else, which is what it needs to know.
+            // The peer's TLS library sees that these bytes aren't TLS, which is all that it needs to know.
             Self::Unreadable(Unreadable::Tls) => {
                 HandshakeRefusal::new(RefusalCode::Certificate, self.to_string())
             }
@@ -47,7 +45,7 @@ impl HandshakeError {
             Self::Unreadable(Unreadable::Ended(_) | Unreadable::Foreign(_)) | Self::Broken(_) => {
                 return Ok(());
             }
-            // TLS has said it itself.
+            // The TLS library has already sent an alert.
             Self::Tls(_) => return end(stream).await,
         };
         handshake::write(&mut stream, &HandshakeAnswer::Refused(refusal)).await?;
@@ -70,8 +68,8 @@ impl fmt::Display for HandshakeError {
     }
 }
 
-/// Says that nothing follows, and reads what the peer sends until it has read that: closing over unread bytes may
-/// take the last words away from it. The caller bounds the time.
+/// Shuts down the writing half, and reads until the peer closes. Closing with unread bytes could discard the last message
+/// before the peer reads it. The caller bounds the time.
 pub(super) async fn end(mut stream: BoxedStream) -> io::Result<()> {
     stream.shutdown().await?;
     let mut unread = [0; 4096];

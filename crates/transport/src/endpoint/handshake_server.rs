@@ -1,6 +1,4 @@
-//! The handshake on the called side.
-//!
-//! Owns: its steps and their time limits.
+//! The steps and time limits of the handshake on the called side.
 
 use super::called_node::{Admitted, CalledNode, Destination};
 use super::handshake_error::HandshakeError;
@@ -30,7 +28,7 @@ pub(super) struct HandshakeServer {
     pub(super) log: ThrottledLog,
 }
 
-/// A failed handshake, with its stream if the peer can still be told.
+/// A failed handshake, with its stream if the peer can still receive the reason.
 struct FailedHandshake {
     failure: HandshakeError,
     stream: Option<BoxedStream>,
@@ -43,7 +41,7 @@ impl From<io::Error> for FailedHandshake {
 }
 
 impl HandshakeServer {
-    /// Receives one connection, to the end of its handshake. Notes when the peer says something.
+    /// Runs the handshake of one connection, and records when the peer sends something.
     pub(super) async fn receive(self: Arc<Self>, arrival: AcceptedStream, has_spoken: Arc<AtomicBool>) {
         let AcceptedStream { stream, from } = arrival;
         match timeout(HANDSHAKE_WITHIN, self.shake(stream, &has_spoken)).await {
@@ -113,7 +111,7 @@ impl HandshakeServer {
         }
     }
 
-    /// Says welcome to whom it may; gives those who want more than that what they need for it.
+    /// Welcomes a caller that is allowed in, and returns what is needed to serve it further.
     async fn welcome(
         &self,
         stream: &mut BoxedStream,

@@ -1,7 +1,7 @@
-//! The handshakes in progress.
+//! Accepts connections and limits the number of concurrent handshakes.
 //!
-//! Owns: accepting connections, the number of concurrent handshakes and which one is dropped for a new one, and a pause
-//! after a failed accept, as when descriptors run out. Never: reads a byte.
+//! At the limit a slow handshake is dropped for a new one. After a failed accept, as when file descriptors run out, the loop
+//! pauses.
 
 use super::handshake_server::HandshakeServer;
 use super::throttled_log::ThrottledLog;
@@ -25,7 +25,7 @@ const SLOW_MAX: Duration = Duration::from_millis(250);
 /// From one failed accept to the next try: descriptors come back as connections end.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// Takes connections for good. Dropping this ends those whose handshake isn't over.
+/// Accepts connections for ever. Dropping this ends those whose handshake isn't over.
 pub(super) async fn run(listener: &mut Listener, handshake_server: Arc<HandshakeServer>) -> Infallible {
     let mut handshakes = Handshakes { handshake_server, tasks: JoinSet::new(), slots: Vec::new() };
     let mut again_at = kunci_process::now();
@@ -108,7 +108,7 @@ impl Handshakes {
         self.slots.len() < SHAKING_MAX
     }
 
-    /// When the next one gives way, if one must.
+    /// When the next handshake can be dropped to make room.
     fn gives_way_at(&self) -> Option<Instant> {
         if self.has_room() || self.slots.iter().any(|slot| slot.is_leaving) {
             return None;
@@ -116,12 +116,12 @@ impl Handshakes {
         self.slots.iter().map(OngoingHandshake::gives_way_at).min()
     }
 
-    /// Ends the handshake that has used its time up the longest ago.
+    /// Ends the handshake that is furthest past its time limit.
     fn make_room(&mut self) {
         let Some(slot) = self.slots.iter_mut().min_by_key(|slot| slot.gives_way_at()) else {
             return;
         };
-        // It may have spoken since the time was set.
+        // It may have sent something since the limit was set.
         if slot.gives_way_at() <= kunci_process::now() {
             slot.abort.abort();
             slot.is_leaving = true;
@@ -131,7 +131,7 @@ impl Handshakes {
     }
 }
 
-/// Whether only the connection that was about to be taken is lost.
+/// Whether an accept error affects only the connection that was being accepted.
 fn is_of_one_peer(error: &io::Error) -> bool {
     matches!(
         error.kind(),

@@ -1,6 +1,4 @@
 //! Reads the first byte of a connection without consuming it.
-//!
-//! Owns: the first byte, until it is read again. Never: interprets it.
 
 use kunci_process::BoxedStream;
 use std::io;

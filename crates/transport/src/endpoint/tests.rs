@@ -105,7 +105,7 @@ async fn a_member_is_let_in_for_each_purpose_and_no_byte_is_lost() {
     }
 }
 
-/// Case C86: data of another cluster is refused, with both names.
+/// Data of another cluster is refused, with both names.
 #[tokio::test(start_paused = true)]
 async fn a_node_of_another_cluster_is_refused_with_both_ids() {
     let other = LocalNode { cluster_id: OTHERS.parse().unwrap(), node_id: NodeId::new(2) };
@@ -131,7 +131,7 @@ async fn a_copy_of_this_node_is_refused() {
     assert!(text.starts_with("two nodes say that they are node 1"), "{text}");
 }
 
-/// Case C40: a removed node is refused, and told, so that it stops trying.
+/// A removed node is refused, and notified, so that it stops trying.
 #[tokio::test(start_paused = true)]
 async fn a_removed_node_is_refused_and_knows_it_then() {
     let open = Open::plain();
@@ -398,7 +398,7 @@ async fn a_flood_of_silent_connections_does_not_keep_a_member_out() {
     connected.unwrap();
 }
 
-/// Nor do those that say half a word: the member gets in at one of its tries.
+/// Nor do strangers that send half a message: one of the member's tries succeeds.
 #[tokio::test(start_paused = true)]
 async fn a_full_lobby_of_slow_handshakes_makes_room() {
     let open = Open::plain();
@@ -561,7 +561,7 @@ async fn nodes_of_two_cas_refuse_each_other_and_say_why() {
         )
     );
 
-    // It believes the right CA and shows a certificate of the other: its certificate is refused at the other end.
+    // It trusts the right CA and shows a certificate of the other: its certificate is refused at the other end.
     let both = other.file().with_file_name("both.pem");
     let text = [std::fs::read(ca.file()).unwrap(), std::fs::read(other.file()).unwrap()].concat();
     std::fs::write(&both, text).unwrap();

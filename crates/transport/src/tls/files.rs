@@ -1,7 +1,7 @@
-//! The three files that a node's TLS comes from.
+//! Reads and checks the three TLS files of a node.
 //!
-//! Owns: reading them, and finding at the start what would otherwise show as refused connections on all sides.
-//! Never: keeps the key in a form that can be printed.
+//! The checks find at the start what would otherwise show as refused connections on all nodes. The key is never kept in a
+//! printable form.
 
 use super::{check_name, words};
 use kunci_tls::{PemFile, TlsError};
@@ -18,7 +18,7 @@ const CA: &str = "CA of the peers";
 const CERT: &str = "peer certificate";
 const KEY: &str = "peer key";
 
-/// What the files hold, but for the key.
+/// The contents of the files, except the key.
 pub(super) struct TlsFiles {
     pub(super) ca: PathBuf,
     pub(super) cert: PathBuf,
@@ -93,7 +93,7 @@ impl TlsFiles {
         })
     }
 
-    /// What the library says against the certificate or its key.
+    /// Describes the library's objection to the certificate or its key.
     pub(super) fn unfit(&self, error: Error) -> TlsError {
         match error {
             Error::InconsistentKeys(_) => {

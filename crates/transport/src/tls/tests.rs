@@ -1,4 +1,4 @@
-//! What is found at the start in the files of a node.
+//! Tests the checks of a node's TLS files at the start.
 
 use super::*;
 use crate::testing::{Ca, Made};

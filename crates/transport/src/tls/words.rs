@@ -1,14 +1,12 @@
-//! What goes wrong in TLS, in words for people.
-//!
-//! Owns: from an error of the library to what it means here and what to do. Never: decides anything.
+//! Turns errors of the TLS library into messages that say what is wrong and what to do.
 
 use super::files::TlsFiles;
 use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 
-/// The most names of a certificate that are told; a certificate may have thousands.
+/// The most names of a certificate that a message lists; a certificate may have thousands.
 const NAMES_MAX: usize = 4;
 
-/// To the side that called.
+/// The message for the side that called.
 pub(super) fn to_caller(error: &Error, files: &TlsFiles) -> Option<String> {
     Some(match error {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
@@ -22,7 +20,7 @@ pub(super) fn to_caller(error: &Error, files: &TlsFiles) -> Option<String> {
     })
 }
 
-/// To the side that was called.
+/// The message for the side that was called.
 pub(super) fn to_called(error: &Error, files: &TlsFiles) -> Option<String> {
     Some(match error {
         Error::InvalidMessage(_) => format!("what it sends isn't TLS: {error}"),
@@ -37,16 +35,16 @@ pub(super) fn to_called(error: &Error, files: &TlsFiles) -> Option<String> {
 
 /// The names of a certificate, as the library gives them.
 pub(super) fn names(presented: &[String]) -> String {
-    // `DnsName("node-1.kunci")`: the name alone says it.
+    // The library prints `DnsName("node-1.kunci")`; show only the name.
     let bare = |name: &String| name.split('"').nth(1).unwrap_or(name).to_owned();
-    let mut told: Vec<String> = presented.iter().take(NAMES_MAX).map(bare).collect();
+    let mut listed: Vec<String> = presented.iter().take(NAMES_MAX).map(bare).collect();
     if presented.len() > NAMES_MAX {
-        told.push(format!("{} more", presented.len() - NAMES_MAX));
+        listed.push(format!("{} more", presented.len() - NAMES_MAX));
     }
-    if told.is_empty() { "no name".to_owned() } else { told.join(", ") }
+    if listed.is_empty() { "no name".to_owned() } else { listed.join(", ") }
 }
 
-/// Whether it isn't of this CA. A CA of the same name shows in the signature only.
+/// Whether another CA signed the certificate. If that CA has the same name, only the signature shows it.
 pub(super) fn is_of_other_ca(error: &CertificateError) -> bool {
     matches!(error, CertificateError::UnknownIssuer | CertificateError::BadSignature)
 }
