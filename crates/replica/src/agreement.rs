@@ -1,6 +1,5 @@
-//! The seam between a replica and the way in which its cluster agrees: by a quorum, or by priority.
-//!
-//! Owns: everything that the rest of the replica may ask of either. Never: a decision; each call goes to one side.
+//! The interface between a replica and its replication mode. Each call is dispatched to the quorum or the priority
+//! implementation.
 
 use crate::config::{AgreementSettings, ReplicaConfig};
 use crate::leadership::term::InFlight;
@@ -21,14 +20,14 @@ use kunci_types::{LogIndex, NodeId, NodeRole, RaftTerm};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A running agreement. A clone is another handle to the same.
+/// The running replication mode. Clones share the same state.
 #[derive(Clone)]
 pub(crate) enum Agreement {
     Quorum(Arc<Quorum>),
     Priority(Arc<Priority>),
 }
 
-/// What an agreement starts with.
+/// What a replication mode needs to start.
 pub(crate) struct AgreementInputs<'a> {
     pub(crate) parts: Arc<ReplicaParts>,
     pub(crate) config: &'a ReplicaConfig,
@@ -38,35 +37,35 @@ pub(crate) struct AgreementInputs<'a> {
     pub(crate) founded: Founded,
 }
 
-/// When the cluster was formed.
+/// Whether this start formed the cluster, or an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Founded {
-    /// By this start.
+    /// This start formed it.
     Now,
     Earlier,
 }
 
-/// What an agreement knows at one moment, without asking another node.
+/// What the replication mode knows at one moment, without asking another node.
 pub(crate) struct AgreementStatus {
     pub(crate) role: NodeRole,
     pub(crate) term: RaftTerm,
     pub(crate) membership: Membership,
-    /// Of the members that were heard of lately.
+    /// The reports of the members that were heard from recently.
     pub(crate) reports: BTreeMap<NodeId, MemberReport>,
     pub(crate) ids_used: NodeId,
-    /// These two may be older than the state, and are `None` where the state says it all.
+    /// This field and the next may be older than the state. They are `None` where the state alone has the information.
     pub(crate) last_index: Option<LogIndex>,
     pub(crate) committed_index: Option<LogIndex>,
     pub(crate) blocks_today: usize,
 }
 
-/// An entry that has its place behind all earlier ones.
+/// An entry that is ordered after all earlier ones.
 pub(crate) enum AppendedEntry {
     Proposed(ProposedEntry),
     Decided(Result<WrittenEntry, Refusal>),
 }
 
-/// An entry that is agreed on, and applied here.
+/// An entry that is committed, and applied on this node.
 pub(crate) struct WrittenEntry {
     pub(crate) index: LogIndex,
     pub(crate) replies: EntryReplies,
@@ -92,7 +91,7 @@ impl Agreement {
         }
     }
 
-    /// Returns when the entry has its place behind all earlier ones, or is refused.
+    /// Returns when the entry is ordered after all earlier ones, or is refused.
     pub(crate) async fn append(&self, entry: EntryBytes, in_flight: &InFlight) -> AppendedEntry {
         match self {
             Self::Quorum(quorum) => quorum.append(entry, in_flight).await,

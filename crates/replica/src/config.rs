@@ -12,11 +12,11 @@ use std::time::Duration;
 /// The configuration of a replica.
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
-    /// The data folder.
+    /// The data directory.
     pub data: PathBuf,
     /// The addresses of this node, for the membership.
     pub member: Member,
-    /// How it agrees with the other nodes. A data folder keeps its agreement for life.
+    /// The replication mode. A data directory keeps its mode for life.
     pub agreement: AgreementSettings,
     /// The interval of a leader's heartbeats.
     pub heartbeat: Duration,
@@ -28,8 +28,8 @@ pub struct ReplicaConfig {
     pub entries_kept: u64,
     /// The fewest entries that one purge removes, at least one. Each purge writes a record to the log.
     pub entries_purged_min: u64,
-    /// The most commands that wait to be proposed, without renewals. Usually some ten seconds at the design's rate of 6,000 a
-    /// second.
+    /// The most commands that wait to be proposed, without renewals. The default is about ten seconds of work at 6,000
+    /// commands a second.
     pub queued_commands_max: usize,
     /// How commands are gathered into entries.
     pub batch: BatchLimits,
@@ -43,7 +43,7 @@ pub struct ReplicaConfig {
 }
 
 impl ReplicaConfig {
-    /// The usual settings for a node with this data folder.
+    /// The usual settings for a node with this data directory.
     pub fn new(data: impl Into<PathBuf>, member: Member) -> Self {
         Self {
             data: data.into(),
@@ -88,12 +88,12 @@ impl Default for BatchLimits {
     }
 }
 
-/// How a replica agrees with the other nodes.
+/// The replication mode, with its settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AgreementSettings {
-    /// By a majority.
+    /// A majority of the nodes commits each entry.
     Quorum,
-    /// By the order of the nodes.
+    /// The first live node in `peers` leads.
     Priority(PrioritySettings),
 }
 
@@ -109,7 +109,7 @@ pub struct PrioritySettings {
 }
 
 impl AgreementSettings {
-    /// Its word.
+    /// The name of the mode.
     pub fn name(&self) -> AgreementName {
         match self {
             Self::Quorum => AgreementName::Quorum,
@@ -136,33 +136,33 @@ impl PrioritySettings {
 /// Why a replica doesn't open.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The data folder can't be used.
+    /// The data directory can't be used.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The data folder belongs to a node already, so a new one can't use it.
+    /// The data directory belongs to a node already, so a new one can't use it.
     #[error(
         "data folder {} holds node {node_id} of cluster {cluster_id} already; start it as it is, or give the new node \
          an empty folder", folder.display()
     )]
     Occupied {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// The node there.
         node_id: NodeId,
         /// Its cluster.
         cluster_id: ClusterId,
     },
-    /// The data folder is of a cluster with the other agreement.
+    /// The data directory belongs to a cluster with the other replication mode.
     #[error(
         "data folder {} belongs to a cluster with agreement {}, and this node is started with {}; a cluster keeps its agreement: \
          correct --agreement, or restore a backup into a new cluster", folder.display(), found.as_str(), expected.as_str()
     )]
     OtherAgreement {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
-        /// Its agreement.
+        /// The directory's replication mode.
         found: AgreementName,
-        /// That of the settings.
+        /// The replication mode in the settings.
         expected: AgreementName,
     },
     /// The node has another place in `peers` than when it joined.
@@ -171,7 +171,7 @@ pub enum OpenError {
          with - for a node that has left", folder.display()
     )]
     OtherPlace {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// The node there.
         found: NodeId,
@@ -194,7 +194,7 @@ pub enum OpenError {
     /// The certificate of this node isn't for its id.
     #[error(transparent)]
     Certificate(#[from] TlsError),
-    /// The agreement doesn't start.
+    /// Replication failed to start.
     #[error("start the replica: {0}")]
     Start(String),
 }

@@ -1,7 +1,6 @@
-//! Deliberate bugs of a replica, and a view into one, for the simulator. Only in its build (`--cfg kunci_inject`).
+//! Injected bugs of a replica, and hooks through which the simulator observes it.
 //!
-//! Owns: the few places where a bug can replace the product's behaviour, and what the simulator sees there. Never: a
-//! bug without being asked for; then a replica behaves as in the product.
+//! Compiled only with `--cfg kunci_inject`. Until a bug is selected, a replica behaves as in the product.
 
 use kunci_core::LockTable;
 use kunci_core::access::AccessState;
@@ -70,7 +69,7 @@ pub enum Bug {
     ClockSlewed,
     /// A wait or a stream goes on after its caller has lost the right.
     RightsOutlived,
-    /// A node passes on to the leader what a client wrote into the header that is for members alone.
+    /// A node forwards to the leader what a client wrote into the header that is for members alone.
     ClientHeaderBelieved,
     /// A node of a priority cluster serves from its block of tokens before that is on its disk.
     BlockNotOnDisk,
@@ -117,12 +116,12 @@ thread_local! {
     static WATCHING: RefCell<Option<Rc<dyn Watching>>> = const { RefCell::new(None) };
 }
 
-/// Plants a bug of the parts around the table in every replica of this thread.
+/// Injects a bug of the parts around the table in every replica of this thread.
 pub fn inject_bug(bug: Bug) {
     BUG.set(bug);
 }
 
-/// Whether this bug is planted in the replicas of this thread.
+/// Whether this bug is injected in the replicas of this thread.
 pub fn is(bug: Bug) -> bool {
     BUG.get() == bug
 }
@@ -159,7 +158,7 @@ pub(crate) fn show(look: impl FnOnce(&dyn Watching)) {
     }
 }
 
-/// Plants a bug in every replica of this thread.
+/// Injects a bug in every replica of this thread.
 pub fn inject(injected: Rc<dyn Injected>) {
     INJECTED.set(Some(injected));
 }
@@ -169,7 +168,7 @@ pub fn known_access(access: &AccessState) -> AccessState {
     with(|injected| injected.knows_access(access)).unwrap_or_else(|| access.clone())
 }
 
-/// Does something with the planted bug, if there is one.
+/// Does something with the injected bug, if there is one.
 pub(crate) fn with<R>(work: impl FnOnce(&dyn Injected) -> R) -> Option<R> {
     let injected = INJECTED.with_borrow(Clone::clone)?;
     Some(work(&*injected))

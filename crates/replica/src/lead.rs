@@ -1,6 +1,4 @@
-//! The current leader, as far as this node knows.
-//!
-//! Owns: the answer that both client protocols act on.
+//! Which node leads, as far as this node knows. The client protocols route requests by it.
 
 use kunci_types::NodeId;
 use tokio::time::Instant;
@@ -40,7 +38,7 @@ pub enum NoLead {
 }
 
 impl Lead {
-    /// Nobody, for this reason. The time without a leader goes on, if there was none before.
+    /// No leader, for this reason. If there was already no leader, the start time is kept.
     pub(crate) fn then_nobody(&self, why: NoLead) -> Self {
         match self {
             Self::Nobody { since, .. } => Self::Nobody { why, since: *since },

@@ -1,6 +1,5 @@
-//! What is the same about leading under both agreements: the term, the entries that carry the time, and who leads.
-//!
-//! Owns: publishing who leads, and asking for entries without commands. Never: decides who leads.
+//! The leader's work that both replication modes share: it tracks the term, publishes who leads, and requests the empty
+//! entries that advance cluster time.
 
 pub(crate) mod clock;
 pub(crate) mod clock_check;
@@ -59,7 +58,7 @@ impl Leadership {
         self.lead.subscribe()
     }
 
-    /// Publishes who leads. Unless that is this node, `otherwise` tells, from the previous answer.
+    /// Publishes who leads. Unless that is this node, `otherwise` computes the answer from the previous one.
     pub(crate) fn publish_lead(&self, otherwise: impl FnOnce(&Lead) -> Lead) {
         self.lead.send_if_modified(|lead| {
             let seen = match self.term.phase() {
@@ -87,7 +86,7 @@ impl Leadership {
         #[cfg(kunci_inject)]
         let deadline = crate::injected::looked_after(deadline);
         if deadline.is_some_and(|deadline| deadline <= now || behind) {
-            // If one is asked for already, it serves both.
+            // If an entry is already requested, that one serves both purposes.
             self.time_is_due.notify_one();
         }
     }

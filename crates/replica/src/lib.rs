@@ -1,7 +1,7 @@
-//! Agreement: the lock table behind a replicated, durable log.
+//! Runs the lock table on a replicated, durable log.
 //!
-//! Owns: everything that names the consensus library; the order and time of commands, and the calls that wait for
-//! answers. Never: a client protocol, or a rule of the locks.
+//! This crate orders commands, gives them their time, and delivers the answers to waiting calls. It is the only shipped crate
+//! that uses the consensus library, openraft. Client protocols and the rules of the locks are in other crates.
 
 #![cfg_attr(
     test,

@@ -1,4 +1,4 @@
-//! Answers of a replica and its refusals.
+//! The answers and errors that a replica returns.
 
 use kunci_core::reply::Placed;
 use kunci_types::{ClusterTime, LogIndex, Revision};

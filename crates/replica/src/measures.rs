@@ -1,7 +1,7 @@
-//! The measurements of a replica: counters and histograms.
+//! The counters and histograms of a replica.
 //!
-//! Owns: storing numbers at a negligible cost, without a lock, an allocation or a look-up. Never: the name, label or
-//! format of a shown number; a number that decides anything.
+//! Recording a value needs no lock, allocation or look-up. No decision depends on these values, and the server gives them
+//! their metric names.
 
 use crate::lead::Lead;
 use kunci_core::event::{Event, EventKind, ResourceChange, Span, SpanOf};
@@ -55,11 +55,11 @@ impl Counter {
     }
 }
 
-/// How values spread: how many are up to each of a few bounds.
+/// A histogram with a few fixed bucket bounds.
 #[derive(Debug)]
 pub struct Histogram {
     bounds: &'static [u64; BOUNDS_MAX],
-    /// How many are up to each bound and not up to the one before; the last beyond all of them.
+    /// The count of each bucket, not cumulative. The last counts the values above all bounds.
     counts: [AtomicU64; BOUNDS_MAX + 1],
     sum: AtomicU64,
 }
@@ -70,7 +70,7 @@ impl Histogram {
         Self { bounds, counts: Default::default(), sum: AtomicU64::new(0) }
     }
 
-    /// Takes up a value.
+    /// Records a value.
     pub fn record(&self, value: u64) {
         let at = self.bounds.partition_point(|bound| *bound < value);
         if let Some(count) = self.counts.get(at) {
@@ -79,12 +79,12 @@ impl Histogram {
         self.sum.fetch_add(value, Ordering::Relaxed);
     }
 
-    /// Takes up a time; the bounds are in µs.
+    /// Records a duration; the bounds are in µs.
     pub fn record_time(&self, time: Duration) {
         self.record(u64::try_from(time.as_micros()).unwrap_or(u64::MAX));
     }
 
-    /// Each bound with how many values are up to it.
+    /// Each bound with the number of values up to it.
     pub fn up_to(&self) -> impl Iterator<Item = (u64, u64)> {
         let mut total = 0;
         self.bounds.iter().zip(&self.counts).map(move |(bound, count)| {
@@ -121,7 +121,7 @@ pub struct Measures {
     pub batch_commands: Histogram,
     /// Commands that weren't taken since too many waited.
     pub batcher_full: Counter,
-    /// Entries that the consensus library put off at their first try.
+    /// Entries that the consensus library deferred at their first try.
     pub entries_put_off: Counter,
     /// Entries that were read from the log's files, since they had left the memory.
     pub entries_read: Arc<Counter>,
@@ -166,7 +166,7 @@ pub struct Measures {
     pub snapshot: Histogram,
     /// Snapshots that came from the leader.
     pub snapshots_received: Counter,
-    /// Times that this node took in the holders of another leader.
+    /// How often this node merged the holders of another leader.
     pub merges: Counter,
 }
 

@@ -11,12 +11,12 @@ use kunci_core::reply::Repeated;
 use kunci_transport::{ClusterId, NodeVersion};
 use kunci_types::NodeId;
 
-/// A node was taken in.
+/// A node was added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Added {
     /// Its id.
     pub node_id: NodeId,
-    /// Whether it had been taken in before.
+    /// Whether it had been added before.
     pub repeated: Repeated,
 }
 
@@ -36,7 +36,7 @@ pub enum Removal {
     Forced,
 }
 
-/// Why the members stay as they are.
+/// Why a membership change is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeRefused {
     /// This node can't change anything now, or can't know whether it did.
@@ -92,7 +92,7 @@ pub enum ChangeRefused {
         /// The member.
         node_id: NodeId,
     },
-    /// The node there can't take a member's place: it has one of its own.
+    /// The node there can't replace a member, because it already is one.
     #[error(
         "the node at {address} is node {node_id}, a member already, so it can't take the place of node {replaces}; start a \
          new node with an empty data folder, and name its address"
@@ -111,7 +111,7 @@ pub enum ChangeRefused {
         /// The id.
         node_id: NodeId,
     },
-    /// The change would leave no quorum that lives.
+    /// The change would leave too few live voters for a quorum.
     #[error(
         "without node {node_id} only {healthy} of {voters} voters are known to be up, which is no quorum; bring one back \
          first, or say --force if the others are up all the same"
@@ -162,7 +162,7 @@ pub enum ChangeRefused {
         /// What happened.
         why: String,
     },
-    /// No member can lead instead of this one.
+    /// No member is ready to take over from this one.
     #[error("no other voter can take over now")]
     NobodyReady,
 }

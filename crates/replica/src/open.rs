@@ -1,6 +1,4 @@
-//! Opening a replica: of an existing node, of the first node of a new cluster, or of an invited node.
-//!
-//! Owns: the order of it. Never: starts a node as new beside data of an old one (see `data_folder`).
+//! Opens the replica of an existing node, of the first node of a new cluster, or of an invited node.
 
 use crate::agreement::{Agreement, AgreementInputs, Founded};
 use crate::config::{OpenError, ReplicaConfig};
@@ -23,19 +21,20 @@ use tokio::sync::mpsc;
 
 /// The node that founds a quorum. Those that join get larger ids.
 pub(crate) const FOUNDER: NodeId = NodeId::new(1);
-/// Connections of other members that wait to be served, and those for calls that wait to be taken.
+/// The most incoming connections of other members that wait to be served. The same limit applies to connections for forwarded
+/// calls.
 const INCOMING_MAX: usize = 64;
 
 impl Replica {
-    /// Whether a node lives in the folder already.
+    /// Whether the directory already holds a node's identity.
     pub fn has_identity(data: &Path) -> bool {
         files::current().exists(&identity_file(data))
     }
 
-    /// Starts the node that lives in the data folder.
+    /// Starts the node that lives in the data directory.
     ///
     /// # Errors
-    /// In plain words, when there is none, or the folder can't be used as it is.
+    /// When there is none, or the directory can't be used as it is.
     pub async fn open(config: ReplicaConfig, endpoint: PeerEndpoint) -> Result<Self, OpenError> {
         let folder = DataFolder::open_existing(&config.data)?;
         check_fits(&config, folder.identity())?;
@@ -46,7 +45,7 @@ impl Replica {
     /// Forms a new cluster, whose tokens are all larger than `token_floor`, with this node as its first member.
     ///
     /// # Errors
-    /// When a node lives in the folder already, or the folder can't be used as it is.
+    /// When a node lives in the directory already, or the directory can't be used as it is.
     pub async fn form(
         config: ReplicaConfig,
         endpoint: PeerEndpoint,
@@ -60,10 +59,10 @@ impl Replica {
         start(config, endpoint, folder, Founded::Now).await
     }
 
-    /// Takes up an invitation into a cluster, with an empty log.
+    /// Accepts an invitation into a cluster, with an empty log.
     ///
     /// # Errors
-    /// When a node lives in the folder already, or the folder can't be used as it is.
+    /// When a node lives in the directory already, or the directory can't be used as it is.
     pub async fn join(
         config: ReplicaConfig,
         endpoint: PeerEndpoint,
@@ -97,8 +96,8 @@ async fn new_folder(data: &Path, expected: Expected) -> Result<DataFolder, OpenE
     Ok(DataFolder::open(data, expected).await?)
 }
 
-/// A folder keeps its agreement and its id for life. A member of a quorum that served alone would break every guarantee, and a
-/// node in another place of `peers` would use the blocks of tokens of another.
+/// A directory keeps its replication mode and its id for life. A member of a quorum that served alone would break every
+/// guarantee, and a node in another place of `peers` would use the blocks of tokens of another.
 fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenError> {
     let (folder, expected) = (config.data.clone(), config.agreement.name());
     if identity.agreement != expected {
@@ -112,7 +111,10 @@ fn check_fits(config: &ReplicaConfig, identity: &Identity) -> Result<(), OpenErr
     }
 }
 
-/// In a box, so that the agreements are compiled in this crate alone (decision 47).
+/// Returns a boxed future, and has no type parameter, to keep builds short. The compiler treats an `async fn` like a generic
+/// function: it is compiled again in each crate that awaits it, with all that it awaits or spawns. With the box, both
+/// replication modes and the consensus library are compiled once, in this crate and at this crate's optimisation level.
+/// `cargo llvm-lines` shows when a crate compiles another crate's futures.
 fn start(
     config: ReplicaConfig,
     endpoint: PeerEndpoint,

@@ -1,8 +1,7 @@
-//! Agreement by priority: the first node that lives leads, and answers without waiting for the others or for its disk.
+//! Priority replication: the first live node in `peers` leads, and answers without waiting for the others or for its disk.
 //!
-//! Owns: what the tasks of such a node share, and starting them. Never: a promise that only one node leads; blocks of tokens
-//! and the fence make up for that (docs/availability.md). Next: `priority/promotion` has the rules, `priority/block` the
-//! tokens, `priority/history` the entries.
+//! This file starts the node's tasks and holds their shared state. Two nodes can lead at once; blocks of tokens and the fence
+//! make up for that (docs/availability.md).
 
 mod block;
 mod hand_over;
@@ -44,9 +43,9 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// The time from an exchange that has failed to the next try.
+/// The pause between a failed exchange and the next try.
 const AGAIN_AFTER: Duration = Duration::from_millis(25);
-/// How often a node looks whether another should lead, at its disk and clocks, and whether a snapshot is due.
+/// How often a node checks its disk and clocks, whether another node should lead, and whether a snapshot is due.
 const TEND_EVERY: Duration = Duration::from_millis(250);
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// The index of the state with which a cluster is formed; 0 would say that there is none.
@@ -63,7 +62,7 @@ pub(crate) struct Priority {
     facts_changed: Notify,
     /// Whether that task must be woken for each entry that comes in.
     awaits_entries: AtomicBool,
-    /// These three are what it has decided.
+    /// This field and the next two are that task's decisions.
     standing: watch::Sender<NodeStanding>,
     heard: watch::Sender<Block>,
     exchange: watch::Sender<Option<Exchange>>,
@@ -74,7 +73,7 @@ pub(crate) struct Priority {
     recorders: Mutex<Vec<JoinHandle<()>>>,
 }
 
-/// What other tasks tell the one that decides. Most are explained at `NodeFacts`.
+/// The inputs that other tasks give to the deciding task. `NodeFacts` explains most of them.
 #[derive(Clone, Copy)]
 struct NodeSignals {
     on_disk: Block,
@@ -83,12 +82,12 @@ struct NodeSignals {
     successor: Option<NodeId>,
     is_leaving: bool,
     has_merged: bool,
-    /// Another node waits for a standing.
+    /// Another node waits for this node's state report.
     is_asked: bool,
 }
 
 impl Priority {
-    /// Reads the log and starts the duties. A founder's first state is on disk when this returns.
+    /// Reads the log and starts the background tasks. A founder's first state is on disk when this returns.
     pub(crate) async fn start(
         inputs: AgreementInputs<'_>,
         settings: PrioritySettings,
@@ -165,7 +164,7 @@ impl Priority {
         self.record("writing snapshots", |node| async move { node.record_snapshots().await });
     }
 
-    /// Starts a duty that is dropped when the replica stops.
+    /// Starts a background task that is dropped when the replica stops.
     fn take_up<F>(self: &Arc<Self>, task: &'static str, work: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
@@ -174,7 +173,8 @@ impl Priority {
         self.parts.tasks.take_up(task, async move { node.until_stopped(work).await.unwrap_or_default() });
     }
 
-    /// Starts a duty that uses the disk. It ends by itself when the replica stops, and its failure is the replica's.
+    /// Starts a background task that uses the disk. It ends by itself when the replica stops, and its failure is the
+    /// replica's.
     fn record<F>(self: &Arc<Self>, task: &'static str, work: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = io::Result<()>> + Send + 'static,
@@ -214,7 +214,7 @@ impl Priority {
         }
     }
 
-    /// Carries out the exchange that is asked for, again and again, until another one is.
+    /// Runs the requested exchange repeatedly, until another one is requested.
     async fn keep_exchanging(&self) {
         let mut asked = self.exchange.subscribe();
         loop {
@@ -245,7 +245,7 @@ impl Priority {
         );
     }
 
-    /// Only a merge ends well.
+    /// Only a merge can end without an error.
     async fn exchange_once(&self, exchange: Option<Exchange>) -> io::Result<()> {
         match exchange {
             None => std::future::pending().await,
@@ -314,7 +314,7 @@ impl Priority {
         }
     }
 
-    /// From now on this node takes no lead.
+    /// From now on this node doesn't take the lead.
     pub(crate) fn leave(&self) {
         self.signals().is_leaving = true;
         self.facts_changed.notify_one();
@@ -331,7 +331,7 @@ impl Priority {
     }
 }
 
-/// Each value behind these locks is whole between any two statements.
+/// The values behind these mutexes are consistent between any two statements, so poisoning is ignored.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,7 +1,4 @@
-//! Agreement by a quorum: the consensus library, and the duties around it.
-//!
-//! Owns: the running library. Never: a part that a priority cluster has too; those are in `replica_parts`. Next: `quorum/leader`
-//! (the term), `quorum/proposing` (entries and reads), `quorum/members` (who belongs).
+//! Quorum replication: starts the consensus library and the background tasks around it.
 
 mod abstention;
 mod digests;
@@ -56,7 +53,7 @@ pub(crate) struct Quorum {
 }
 
 impl Quorum {
-    /// Starts the library and the duties.
+    /// Starts the library and the background tasks.
     pub(crate) async fn start(inputs: AgreementInputs<'_>) -> Result<Arc<Self>, String> {
         let AgreementInputs { parts, config, log, state_machine, incoming, .. } = inputs;
         let node_id = parts.me.node_id;
@@ -66,7 +63,8 @@ impl Quorum {
         let peer_requests = PeerRequests::new(parts.dialer.clone());
         let networks = PeerNetworks::new(parts.dialer.clone(), peer_requests.clone());
         let confirmations = networks.confirmations.clone();
-        // Many kilobytes, once: on the heap, so that they aren't part of every future that opens a replica.
+        // This future is many kilobytes large and runs once. It is boxed, so that it doesn't enlarge every future that opens a
+        // replica.
         let raft = Box::pin(Raft::new(node_id, settings, networks, log, state_machine)).await;
         let raft = raft.map_err(|error| error.to_string())?;
         begin(&raft, &parts).await?;
@@ -136,7 +134,7 @@ impl Quorum {
             reports: if self.parts.leadership.lead() == Lead::Here {
                 health.all_lately()
             } else {
-                health.told()
+                health.reported_by_leader()
             },
             ids_used: self.ids_used(),
             last_index: metrics.last_log_index.map(LogIndex::new),

@@ -1,7 +1,6 @@
-//! The consensus library's types, filled in with ours.
+//! The consensus library's type configuration, and short names for its types.
 //!
-//! Owns: the type configuration and its short names. Never: behaviour. Only `quorum` names the library; the rest of
-//! this crate uses these names or our own types.
+//! Outside `quorum`, this crate uses these names or its own types instead of the library's.
 
 mod runtime;
 

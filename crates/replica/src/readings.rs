@@ -1,6 +1,4 @@
-//! Figures of a replica, for its metrics.
-//!
-//! Owns: reading the figures where they are stored. Never: counts anything for it, so reading metrics delays no call.
+//! Reads a replica's figures for its metrics. It only reads stored values, so it delays no call.
 
 use crate::lead::Lead;
 use crate::measures::{Histogram, Measures};

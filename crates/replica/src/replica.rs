@@ -33,7 +33,7 @@ use tokio::time::Instant;
 /// How long a hand-over may take before a stop goes on without it.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(2);
 
-/// One node's replica. A clone is another handle to the same.
+/// One node's replica. Clones share the same state.
 #[derive(Clone)]
 pub struct Replica {
     pub(crate) parts: Arc<ReplicaParts>,
@@ -42,13 +42,13 @@ pub struct Replica {
     pub(crate) resources: Arc<ReplicaResources>,
 }
 
-/// What a replica holds for its callers, and no duty may touch.
+/// Resources that a replica holds for its callers. Background tasks must not use them.
 pub(crate) struct ReplicaResources {
     pub(crate) log: LogWatch,
     pub(crate) calls: Mutex<Option<mpsc::Receiver<CallsFrom>>>,
     /// Held until the replica stops: other nodes are let in meanwhile.
     pub(crate) endpoint: Mutex<Option<EndpointGuard>>,
-    /// Held until the replica has stopped, so that no other process takes the folder.
+    /// Held until the replica has stopped, so that no other process opens the directory.
     pub(crate) folder: Mutex<Option<DataFolder>>,
 }
 
@@ -110,7 +110,7 @@ impl Replica {
         Ok(())
     }
 
-    /// What a planted bug answers without a quorum.
+    /// What a injected bug answers without a quorum.
     #[cfg(kunci_inject)]
     fn answered_alone(
         &self,
@@ -156,7 +156,7 @@ impl Replica {
     /// When this node can't prove that it leads.
     pub async fn read<T>(&self, view: impl FnOnce(&View<'_>) -> T) -> Result<LogAnswer<T>, Refusal> {
         self.agreement.prove_lead().await?;
-        // Between two entries only the leader's clock says how much of a lease is left.
+        // Between two entries, only the leader's clock shows how much of a lease is left.
         let now = self.parts.leadership.term.now().ok_or(Refusal::NoLeader)?;
         #[cfg(kunci_inject)]
         if let Some(Some(other)) =
@@ -175,7 +175,7 @@ impl Replica {
         self.parts.leadership.term.check_served()
     }
 
-    /// Who may do what, as this node knows, and each change of it. Looking at it waits for nothing.
+    /// The access rules as this node knows them, and their changes. Reading them never waits.
     pub fn access(&self) -> watch::Receiver<AccessInForce> {
         self.parts.machine.access.subscribe()
     }
@@ -193,8 +193,8 @@ impl Replica {
         self.parts.machine.events.watch(after)
     }
 
-    /// Sends an event to `to` when the lease that `proof` names ends without a release, and drops `to` after any
-    /// end. Only the last two listeners of a lease are told.
+    /// Sends an event to `to` when the lease that `proof` names ends without a release, and drops `to` after any end. Only the
+    /// last two listeners of a lease are notified.
     ///
     /// # Errors
     /// When `proof` isn't of a current lease; tells how the proof's lease ended.
@@ -227,7 +227,7 @@ impl Replica {
         self.parts.me.cluster_id
     }
 
-    /// How its nodes agree.
+    /// The cluster's replication mode.
     pub fn agreement(&self) -> AgreementName {
         self.parts.machine.agreement
     }
@@ -247,7 +247,7 @@ impl Replica {
         self.parts.leadership.lead_changes()
     }
 
-    /// Opens a connection to another member, over which clients' calls are passed on: HTTP/2 from the first byte.
+    /// Opens a connection to another member, over which clients' calls are forwarded: HTTP/2 from the first byte.
     ///
     /// # Errors
     /// When the member isn't known, can't be reached, or refuses.
@@ -255,18 +255,19 @@ impl Replica {
         self.parts.connect(node_id, Purpose::Calls).await.map(PeerConnection::into_stream)
     }
 
-    /// The connections that other members open to pass calls on. `None` when they were taken already.
+    /// The connections that other members open to forward calls. `None` when they were taken already.
     pub fn take_calls(&self) -> Option<mpsc::Receiver<CallsFrom>> {
         self.resources.calls.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Notes that a member has passed on a call. It is then told of each commit at once, since its clients may wait for that.
+    /// Notes that a member has forwarded a call. It is then notified of each commit at once, since its clients may wait for
+    /// that.
     pub fn note_call_from(&self, node_id: NodeId) {
         self.parts.roster.note_call_from(node_id);
     }
 
-    /// Takes in the new node whose peer address is `peer`, a `host:port`. It is a learner until it has caught up, and
-    /// becomes a voter by itself then.
+    /// Adds the new node whose peer address is `peer`, a `host:port`. It is a learner until it has caught up, and becomes a
+    /// voter by itself then.
     ///
     /// # Errors
     /// When there is no new node there, another change is under way, or this node doesn't lead.
@@ -274,7 +275,7 @@ impl Replica {
         Box::pin(async move { self.agreement.quorum()?.add(peer, None).await })
     }
 
-    /// Takes in the new node at `peer`; once it has caught up, it takes the place of voter `node_id` in one step.
+    /// Adds the new node at `peer`; once it has caught up, it takes the place of voter `node_id` in one step.
     ///
     /// # Errors
     /// As [`Replica::add_member`], and when there is no such voter.

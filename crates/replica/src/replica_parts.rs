@@ -1,6 +1,4 @@
-//! The parts of one replica that both agreements work with.
-//!
-//! Owns: the list of the parts, each of which keeps its own state. Never: who leads, or the order of entries; see `agreement`.
+//! The parts of a replica that both replication modes use.
 
 use crate::leadership::Leadership;
 use crate::leadership::clock_check::ClockCheck;
@@ -16,7 +14,7 @@ use kunci_types::NodeId;
 use std::io;
 use std::sync::Arc;
 
-/// What an agreement and the callers of one replica share.
+/// What the replication mode and the callers of one replica share.
 pub(crate) struct ReplicaParts {
     pub(crate) me: LocalNode,
     /// How this node is reached, as its settings say.
@@ -39,7 +37,7 @@ impl ReplicaParts {
         self.disk.is_low() || self.member_health.are_low()
     }
 
-    /// How this node is.
+    /// This node's health report.
     pub(crate) fn report(&self) -> MemberReport {
         MemberReport {
             member: self.member.clone(),

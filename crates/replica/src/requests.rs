@@ -1,4 +1,4 @@
-//! The way of a request through the leader, from its queue to a log entry or a read.
+//! The path of a request through the leader, from the queue to a log entry or a read.
 
 pub(crate) mod batcher;
 pub(crate) mod call;

@@ -1,6 +1,4 @@
-//! The lock table as an agreement drives it.
-//!
-//! Owns: applying committed entries, and the way to and from snapshot files. Never: a decision; that is core's.
+//! Applies committed entries to the lock table, and moves its state to and from snapshot files.
 
 pub(crate) mod access_in_force;
 pub(crate) mod events;
@@ -45,7 +43,7 @@ pub(crate) struct Machine {
     pub(crate) holders: Holders,
     pub(crate) observer: Option<Arc<dyn Observer>>,
     pub(crate) measures: Arc<Measures>,
-    /// Who may do what. It is changed before the replies of the entry that changes it are given.
+    /// The access rules. They are updated before the replies of the entry that changes them are given.
     pub(crate) access: watch::Sender<AccessInForce>,
     /// Entries up to this one were in the log when this process started. They aren't measured, and this node may have made them.
     log_end_at_start: AtomicU64,
@@ -54,7 +52,7 @@ pub(crate) struct Machine {
     frozen_states: OnceLock<FrozenStates>,
 }
 
-/// The table and how far the log is in it.
+/// The table, and the last log entry that was applied to it.
 pub(crate) struct MachineState {
     pub(crate) table: LockTable,
     last: Option<LogId>,
@@ -127,7 +125,7 @@ fn index_of(id: LogId, agreement: AgreementName) -> LogIndex {
 }
 
 impl Machine {
-    /// Looks at the state. Apply waits meanwhile, so the view must be short.
+    /// Reads the state. No entry is applied meanwhile, so the read must be short.
     pub(crate) fn view<T>(&self, view: impl FnOnce(&MachineState) -> T) -> T {
         view(&self.state())
     }
@@ -160,7 +158,7 @@ impl Machine {
         index_of(id, self.agreement)
     }
 
-    /// Applies the next entry, and tells everybody who waits for it. After an error the replica must stop.
+    /// Applies the next entry, and notifies the calls that wait for it. After an error the replica must stop.
     pub(crate) fn apply_entry(&self, id: LogId, bytes: &EntryBytes) -> io::Result<EntryReplies> {
         let index = self.index_of(id);
         let entry = Entry::decode(&bytes.0)
@@ -229,7 +227,7 @@ impl Machine {
         self.log_end_at_start.store(log_end.get(), Ordering::Relaxed);
     }
 
-    /// This node makes the entries whose ids have this term. To be said before it appends the first.
+    /// This node makes the entries whose ids have this term. Call this before it appends the first.
     pub(crate) fn leads_in(&self, term: RaftTerm) {
         self.own_term.store(term.get(), Ordering::Relaxed);
     }
@@ -252,7 +250,7 @@ impl Machine {
         }
     }
 
-    /// Takes over another node's table, which has the entries up to `last` in it.
+    /// Replaces the state with another node's table, which has the entries up to `last` in it.
     pub(crate) fn replace(&self, table: LockTable, last: LogId) -> io::Result<()> {
         self.install(MachineState::of(table, Some(last), self.agreement))
     }
@@ -289,7 +287,7 @@ impl StateMachine {
         Self::observed(snapshots, AgreementName::Quorum, NodeVersion::default(), None)
     }
 
-    /// As [`StateMachine::open`], under any agreement, as any release, and with an observer.
+    /// As [`StateMachine::open`], for any replication mode and release, and with an observer.
     pub(crate) fn observed(
         snapshots: SnapshotStore,
         agreement: AgreementName,

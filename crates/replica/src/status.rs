@@ -1,4 +1,4 @@
-//! The status of a node, as it knows by itself.
+//! The status of a node, from its own knowledge.
 
 use crate::agreement::AgreementStatus;
 use crate::lead::Lead;
@@ -15,7 +15,7 @@ pub struct NodeStatus {
     pub node_id: NodeId,
     /// Its cluster.
     pub cluster_id: ClusterId,
-    /// How the nodes of that agree.
+    /// The cluster's replication mode.
     pub agreement: AgreementName,
     /// What it does.
     pub role: NodeRole,
@@ -109,7 +109,7 @@ pub struct MemberStatus {
     pub pending: Option<PendingChange>,
     /// `host:port` of its peer address.
     pub peer: String,
-    /// `host:port` where clients reach it, whatever they speak.
+    /// `host:port` where clients reach it, with any protocol.
     pub address: String,
     /// The failure zone that its operator named.
     pub zone: Option<String>,
@@ -117,7 +117,7 @@ pub struct MemberStatus {
     pub priority: u8,
     /// Whether it speaks TLS with clients.
     pub tls: bool,
-    /// Whether clients have to prove to it who they are while the cluster is open.
+    /// Whether it requires clients to authenticate even while the cluster's access mode is open.
     pub must_prove: bool,
     /// The release that it ran when it was last heard; `None` for a node of a priority cluster that never was.
     pub version: Option<NodeVersion>,
@@ -133,11 +133,11 @@ pub struct MemberStatus {
 /// may fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PendingChange {
-    /// It is being taken in, and is no member yet.
+    /// It is being added, and is no member yet.
     Joins,
     /// It is a learner that is getting a vote.
     BecomesVoter,
-    /// It is being taken out, and its vote still counts.
+    /// It is being removed, and its vote still counts.
     Leaves,
 }
 

@@ -1,23 +1,21 @@
-//! The tasks that last as long as a replica, and the two ways in which it ends: it stops, or it fails.
-//!
-//! Owns: that a replica never runs only in part. Never: what a duty does.
+//! Starts a replica's background tasks, and fails the whole replica when one of them ends early.
 
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// The duties of one replica.
+/// The background tasks of one replica.
 #[derive(Default)]
 pub(crate) struct BackgroundTasks {
-    /// Told once, when the replica can't go on.
+    /// Set once, when the replica fails.
     failed: watch::Sender<Option<String>>,
     /// Cancelled when the replica stops.
     pub(crate) stopped: CancellationToken,
 }
 
 impl BackgroundTasks {
-    /// Starts a duty. If it ends before the replica stops, the replica fails.
+    /// Starts a background task. If it ends before the replica stops, the replica fails.
     pub(crate) fn take_up(
         self: &Arc<Self>,
         task: &'static str,

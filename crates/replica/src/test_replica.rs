@@ -1,7 +1,7 @@
-//! The replica of `kunci test-server`: a cluster of one, in memory, that a test controls.
+//! The replica of `kunci test-server`: an in-memory cluster of one node that a test controls.
 //!
-//! Owns: the only way to move or stop cluster time, to choose how a lease ends, and to do without a leader on demand.
-//! Never: a disk or another member. A [`TestReplica`] can't be made from a [`Replica`], so no other replica has these.
+//! A test can move or stop cluster time, choose how a lease ends, and remove the leader. A [`TestReplica`] can't be made from
+//! a [`Replica`], so no production replica has these controls.
 
 mod memory_files;
 
@@ -107,7 +107,7 @@ impl TestReplica {
         self.replica.propose(Command::ForceRelease(force)).await
     }
 
-    /// Stops serving as a leader that has lost its term does, until [`TestReplica::take_over`].
+    /// Stops serving, as a leader does that has lost its term, until [`TestReplica::take_over`].
     pub fn step_down(&mut self) {
         self.quorum.step_down(LeaderPhase::NotLeading, &self.quorum.metrics());
     }

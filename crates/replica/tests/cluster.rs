@@ -1,4 +1,4 @@
-//! Several replicas: who belongs, who leads, and that both change without losing anything.
+//! Tests that the membership and the leader of several replicas change without losing anything.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
@@ -19,7 +19,7 @@ use kunci_types::{NodeId, Origin, Wait};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Cases C131, C47: a new node copies everything before it counts.
+/// A new node copies everything before it counts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_node_is_a_learner_until_it_has_caught_up_and_then_a_voter() {
     let mut cluster = Cluster::of(1).await;
@@ -44,7 +44,6 @@ async fn a_new_node_is_a_learner_until_it_has_caught_up_and_then_a_voter() {
     }
 }
 
-/// Case C38.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_second_change_of_the_members_is_refused_while_one_is_under_way() {
     let cluster = Cluster::of(1).await;
@@ -60,7 +59,7 @@ async fn a_second_change_of_the_members_is_refused_while_one_is_under_way() {
     drop((joining.await, waiting.abort()));
 }
 
-/// Cases C131, C86, C40: an add that can't work changes nothing, and says why.
+/// An add that can't work changes nothing, and says why.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_address_without_a_new_node_of_this_cluster_is_refused() {
     let cluster = Cluster::of(1).await;
@@ -80,7 +79,7 @@ async fn an_address_without_a_new_node_of_this_cluster_is_refused() {
     assert_eq!(leader.status().members.len(), 1);
 }
 
-/// Cases C40, C140: a node that was removed can't come back under its id, and knows it.
+/// A node that was removed can't come back under its id, and knows it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_node_is_refused_and_its_id_is_never_used_again() {
     let mut cluster = Cluster::of(3).await;
@@ -160,7 +159,7 @@ async fn a_removal_that_would_cost_the_quorum_is_refused() {
     );
 }
 
-/// Cases C48, C134: leadership moves under load; nothing is lost, and the gap is short.
+/// Leadership moves under load; nothing is lost, and the gap is short.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_hand_over_loses_nothing_that_was_acknowledged() {
     let cluster = Cluster::of(3).await;
@@ -196,8 +195,7 @@ async fn a_hand_over_loses_nothing_that_was_acknowledged() {
     assert_eq!(held(leader).await, Ok(number));
 }
 
-/// Case C20, guarantee S4: a leader without its quorum acknowledges nothing and says so at once; when it is back, so is
-/// the service.
+/// Guarantee S4: a leader without its quorum acknowledges nothing and says so at once; when it is back, so is the service.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_lost_its_quorum_refuses_at_once() {
     let cluster = Cluster::of(3).await;
@@ -243,7 +241,7 @@ async fn a_leader_that_is_cut_off_answers_nothing_from_its_own_state() {
     assert!(tried.is_err() && listed.is_err(), "{tried:?} {listed:?}");
 }
 
-/// Case C50(c): a member that starts at another address is found there.
+/// A member that starts at another address is found there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_moved_is_found_at_its_new_address() {
     let mut cluster = Cluster::of(3).await;
@@ -281,7 +279,7 @@ async fn leadership_moves_to_the_preferred_member() {
     until("the preferred member leads", || cluster.nodes[1].replica.lead() == Lead::Here).await;
 }
 
-/// All at once, and in another order: what was acknowledged is there (case C50(b)).
+/// All at once, and in another order: what was acknowledged is there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_that_was_down_altogether_comes_back_with_everything() {
     let mut cluster = Cluster::of(3).await;

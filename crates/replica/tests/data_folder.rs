@@ -1,4 +1,4 @@
-//! A node starts as new only in a folder where nothing ever happened.
+//! A node starts as new only in a directory where nothing ever happened.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real files")]
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
@@ -77,7 +77,7 @@ async fn a_used_folder_opens_again() {
     assert_eq!(stores.snapshots.newest().unwrap().meta().last_log_id, Some(LogId::new_term_index(1, 2)));
 }
 
-/// C111: the log, and with it the vote, is gone.
+/// The log, and with it the vote, is gone.
 #[tokio::test]
 async fn a_node_that_voted_refuses_to_start_without_its_vote() {
     type Loss = fn(&Path);
@@ -102,7 +102,7 @@ async fn a_node_that_voted_refuses_to_start_without_its_vote() {
     }
 }
 
-/// C111: entries without a vote can't be.
+/// Entries without a vote can't be.
 #[tokio::test]
 async fn a_log_with_entries_and_no_vote_is_refused() {
     let folder = tempfile::tempdir().unwrap();
@@ -113,7 +113,7 @@ async fn a_log_with_entries_and_no_vote_is_refused() {
     assert!(matches!(open(folder.path()).map(drop), Err(FolderError::VoteMissing { .. })));
 }
 
-/// C111: the identity is gone, the data isn't.
+/// The identity is gone, the data isn't.
 #[tokio::test]
 async fn a_folder_with_data_and_no_identity_is_refused() {
     let folder = a_used_folder().await;

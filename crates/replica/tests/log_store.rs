@@ -1,4 +1,4 @@
-//! The log keeps openraft's storage contract, together with a state machine over our snapshot files.
+//! Runs openraft's storage test suite on the log and a state machine over our snapshot files.
 
 #![expect(clippy::unwrap_used, reason = "a test that can't set up its files should fail on the spot")]
 

@@ -1,4 +1,4 @@
-//! One replica with real files: what it acknowledges it keeps, and who waits is answered.
+//! Tests one replica with real files: it keeps what it acknowledges, and answers every waiting call.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
@@ -81,7 +81,7 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     panic!("15 s passed, and still not: {what}");
 }
 
-/// Defends S2, S5: leases, outcomes and the token source outlive the process.
+/// Checks guarantees S2, S5: leases, outcomes and the token source outlive the process.
 #[tokio::test]
 async fn what_was_acknowledged_is_there_after_a_restart() {
     let data = tempfile::tempdir().unwrap();
@@ -102,7 +102,7 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
     replica.stop().await;
 }
 
-/// Defends S2, S5 across a snapshot and the purge of the log behind it.
+/// Checks guarantees S2, S5 across a snapshot and the purge of the log behind it.
 #[tokio::test]
 async fn a_snapshot_carries_on_what_the_log_no_longer_has() {
     let data = tempfile::tempdir().unwrap();
@@ -125,7 +125,7 @@ async fn a_snapshot_carries_on_what_the_log_no_longer_has() {
     replica.stop().await;
 }
 
-/// Defends S6, case C51: a release hands over, and no answer comes before its waiter listens.
+/// Checks guarantee S6: a release hands over, and no answer comes before its waiter listens.
 #[tokio::test]
 async fn a_release_hands_over_to_the_waiting_call() {
     let data = tempfile::tempdir().unwrap();
@@ -142,7 +142,7 @@ async fn a_release_hands_over_to_the_waiting_call() {
     replica.stop().await;
 }
 
-/// Defends L3, case C54: a waiter whose call went away is passed over at once.
+/// Checks guarantee L3: a waiter whose call went away is passed over at once.
 #[tokio::test]
 async fn a_waiter_whose_call_went_away_is_passed_over() {
     let data = tempfile::tempdir().unwrap();
@@ -161,7 +161,7 @@ async fn a_waiter_whose_call_went_away_is_passed_over() {
     replica.stop().await;
 }
 
-/// Contract, section 3: a grant that nobody was told of ends after the waiter grace, as abandoned.
+/// A grant that was never delivered is abandoned after the waiter grace.
 #[tokio::test]
 async fn a_grant_that_nobody_saw_is_abandoned_after_the_grace() {
     let data = tempfile::tempdir().unwrap();
@@ -211,7 +211,7 @@ async fn a_call_that_was_held_long_enough_is_told_its_place_and_detached() {
     replica.stop().await;
 }
 
-/// Defends S2: the position of a first grant is that of the step that made it.
+/// Checks guarantee S2: the position of a first grant is that of the step that made it.
 #[tokio::test]
 async fn a_grant_that_comes_just_before_a_call_is_sent_away_keeps_its_position() {
     let data = tempfile::tempdir().unwrap();
@@ -247,7 +247,7 @@ async fn stopping_ends_waiting_calls_and_refuses_new_ones() {
     assert_eq!(replica.read(|_| ()).await.err(), Some(Refusal::NoLeader));
 }
 
-/// Defends L1: time alone ends a lease, and the next waiter gets the resource.
+/// Checks guarantee L1: time alone ends a lease, and the next waiter gets the resource.
 #[tokio::test]
 async fn a_lease_ends_by_time_and_the_next_waiter_is_granted() {
     let data = tempfile::tempdir().unwrap();
@@ -282,7 +282,7 @@ async fn events_are_watched_in_order_of_revision() {
     assert!(later.next().await.is_none());
 }
 
-/// Case C132: an entry of a later release stops the node in plain words, before it is skipped.
+/// An entry of a later release stops the node with a clear message, instead of being skipped.
 #[tokio::test]
 async fn an_unknown_entry_stops_the_replica_in_plain_words() {
     let data = tempfile::tempdir().unwrap();

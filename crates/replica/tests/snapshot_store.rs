@@ -39,7 +39,7 @@ fn names(folder: &Path) -> Vec<String> {
     names
 }
 
-/// A folder with one snapshot at index 10, and its path.
+/// A directory with one snapshot at index 10, and its path.
 fn one_snapshot() -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path(), None).unwrap();
@@ -126,7 +126,7 @@ fn a_purged_log_without_a_snapshot_is_refused() {
     );
 }
 
-/// C106: leftovers of a crash before the rename.
+/// Leftovers of a crash before the rename.
 #[test]
 fn half_written_files_of_a_crash_are_removed_at_open() {
     let (folder, _) = one_snapshot();

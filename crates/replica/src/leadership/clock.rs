@@ -1,7 +1,7 @@
-//! The leader's clock: cluster time that never jumps.
+//! The leader's clock, which produces cluster time and never jumps.
 //!
-//! Owns: the only reading of a local clock that gets into the log: the machine's raw monotonic clock. Time daemons slew
-//! all other clocks by up to a tenth, and leases would end early by as much. Never: a wall clock.
+//! It is the only local clock whose readings enter the log. It uses the machine's raw monotonic clock, because time daemons
+//! slew all other clocks by up to a tenth, and leases would end early by as much.
 
 use kunci_types::ClusterTime;
 use std::time::Duration;
@@ -89,7 +89,7 @@ mod tests {
         assert_eq!(clock.sample_at(start + Duration::from_secs(60)).as_ms(), 1_290);
     }
 
-    /// Case C30: a clock that steps back changes nothing.
+    /// A clock that steps back changes nothing.
     #[test]
     fn a_clock_that_steps_back_stands_still() {
         let (mut clock, start) = start(ClusterTime::START);
@@ -107,7 +107,7 @@ mod tests {
         assert_eq!(clock.sample_at(start + Duration::from_secs(1)).as_ms(), 1_000);
     }
 
-    /// A time daemon that catches up lets the clocks go by a tenth faster or slower.
+    /// A time daemon that catches up makes the clocks run a tenth faster or slower.
     #[tokio::test(start_paused = true)]
     async fn a_slewed_clock_ends_no_lease_early_and_keeps_none_alive() {
         for slew_ppm in [100_000, -100_000] {

@@ -1,8 +1,8 @@
-//! Whether the machine's clocks agree on how fast time goes.
+//! Checks whether the machine's clocks run at the same rate.
 //!
-//! Owns: comparing the raw monotonic clock, by which leases end, with the clocks that a time daemon corrects. Nothing
-//! corrects the raw clock, and in some virtual machines its rate is wrong. Never: decides anything; mostly the slewed
-//! clock is the wrong one, while it catches up.
+//! Leases end by the raw monotonic clock. Nothing corrects that clock, and in some virtual machines its rate is wrong, so it
+//! is compared with the clocks that a time daemon corrects. A difference is only reported: usually the corrected clock is the
+//! wrong one, while it catches up.
 
 use crate::measures::Counter;
 use kunci_types::WallTime;
@@ -112,7 +112,7 @@ fn micros(duration: Duration) -> i128 {
 mod tests {
     use super::*;
 
-    /// Clocks that go by the given ms while the raw one goes by 10 s, again and again.
+    /// Repeatedly advances the other clocks by the given ms and the raw clock by 10 s.
     fn disagreed_s(steps: &[(u64, u64)]) -> u64 {
         let check = ClockCheck::default();
         let mut shown = ClockReadings {

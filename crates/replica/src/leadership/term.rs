@@ -1,6 +1,4 @@
-//! This node's term as a leader: its clock, and whether requests are served.
-//!
-//! Owns: cluster time while this node leads, and the phase of its term. Never: decides who leads.
+//! This node's term as leader: its cluster clock, and whether it serves requests.
 
 use crate::leadership::clock::ClusterClock;
 use crate::log_answer::Refusal;
@@ -22,7 +20,7 @@ pub(crate) enum LeaderPhase {
     WithoutQuorum,
 }
 
-/// The phase, and which takeover it belongs to.
+/// The phase, and the takeover that it belongs to.
 #[derive(Clone, Copy, Debug)]
 struct TermState {
     phase: LeaderPhase,
@@ -54,7 +52,7 @@ pub(crate) struct LeaderTerm {
 #[derive(Debug)]
 pub(crate) struct InFlight {
     term: Arc<LeaderTerm>,
-    /// As it was when the entry got its time.
+    /// The term's state when the entry got its time.
     stamped: TermState,
 }
 

@@ -1,7 +1,7 @@
-//! Raising the cluster's feature level: the second step of an upgrade, after which there is no way back.
+//! Raises the cluster's feature level: the second step of an upgrade, which can't be undone.
 //!
-//! Owns: that every member knows a level before it is in force. Never: raises the level of a cluster that has served without being
-//! asked to.
+//! Every member must know a level before it takes effect. A cluster that has served requests raises its level only when asked
+//! to.
 
 use crate::members::ChangeRefused;
 use crate::replica::Replica;

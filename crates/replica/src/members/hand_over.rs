@@ -1,8 +1,8 @@
-//! Handing leadership over: before a graceful stop, when an operator asks for it, to a preferred member, and when this
-//! node's disk is stuck or nearly full.
+//! Hands leadership over: before a graceful stop, when an operator asks for it, to a preferred member, and when this node's
+//! disk is stuck or nearly full.
 //!
-//! Owns: when and to whom, and that nothing is proposed meanwhile. So no proposed command is lost, and calls hardly wait. If
-//! the target doesn't take over in time, this node goes on leading. Never: how the target takes over; each agreement has its way.
+//! Nothing is proposed during a hand-over, so no proposed command is lost, and calls wait only briefly. If the target doesn't
+//! take over in time, this node continues to lead. Each replication mode implements the transfer itself.
 
 use crate::leadership::term::LeaderPhase;
 use crate::log_answer::Refusal;
@@ -16,7 +16,7 @@ use tokio::time::Instant;
 /// The time from a failed hand-over to the next one that this node begins by itself.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
 
-/// An agreement's part in a hand-over.
+/// The part of a hand-over that depends on the replication mode.
 pub(crate) trait HandsOver {
     fn parts(&self) -> &ReplicaParts;
 
@@ -94,7 +94,7 @@ impl Preference {
     pub(crate) async fn follow(&mut self, agreement: &impl HandsOver) {
         if let Some(better) = self.due(agreement) {
             tracing::info!(to = better.get(), "another member should lead");
-            // What went wrong was said, and it is tried again later.
+            // The failure was logged, and the hand-over is tried again later.
             drop(agreement.hand_over(Some(better)).await);
         }
     }

@@ -1,7 +1,7 @@
-//! The health of the members: their latest reports.
+//! Keeps the latest health report of each member while it is fresh.
 //!
-//! Owns: keeping them while they are fresh. Never: decides who leads or votes; a
-//! report may be a second old. Only `quorum/abstention` reads them for an election, to learn that no voter has an entry.
+//! A report may be a second old, so reports don't decide who leads or votes. Only `quorum/abstention` reads them for an
+//! election, to learn that no voter has an entry.
 
 use crate::members::member_report::{MemberReport, MemberReports};
 use kunci_types::NodeId;
@@ -24,14 +24,14 @@ pub(crate) struct MemberHealth {
 
 #[derive(Debug, Default)]
 struct HealthReports {
-    /// What each told this node.
+    /// The reports that members sent to this node.
     reports: BTreeMap<NodeId, (MemberReport, Instant)>,
-    /// What the leader told this node.
+    /// The reports that the leader sent to this node.
     from_leader: Option<(MemberReports, Instant)>,
 }
 
 impl MemberHealth {
-    /// Takes what a member says of itself.
+    /// Stores a member's report about itself.
     pub(crate) fn note(&self, from: NodeId, report: MemberReport) {
         self.known().reports.insert(from, (report, kunci_process::now()));
     }
@@ -45,22 +45,22 @@ impl MemberHealth {
         }
     }
 
-    /// What a member told this node lately.
+    /// A member's latest report, if it is fresh.
     pub(crate) fn lately(&self, node_id: NodeId) -> Option<MemberReport> {
         let known = self.known();
         known.reports.get(&node_id).filter(|(_, at)| is_fresh(*at)).map(|(report, _)| report.clone())
     }
 
-    /// What every member told this node lately.
+    /// The fresh reports of all members.
     pub(crate) fn all_lately(&self) -> BTreeMap<NodeId, MemberReport> {
         let mut known = self.known();
-        // A member that was removed ages and goes.
+        // The report of a removed member expires and is dropped here.
         known.reports.retain(|_, (_, at)| is_fresh(*at));
         known.reports.iter().map(|(id, (report, _))| (*id, report.clone())).collect()
     }
 
-    /// What the leader told this node lately of each member.
-    pub(crate) fn told(&self) -> BTreeMap<NodeId, MemberReport> {
+    /// The members' reports that the leader recently sent to this node.
+    pub(crate) fn reported_by_leader(&self) -> BTreeMap<NodeId, MemberReport> {
         let known = self.known();
         known
             .from_leader

@@ -1,6 +1,5 @@
-//! The state of each member, reported once a second to the leader, and by the leader to each.
-//!
-//! Owns: the form of these reports. Never: a lock, or anything that a decision about a lock depends on.
+//! The health reports that each member sends to the leader once a second, and that the leader sends back. No decision about a
+//! lock depends on them.
 
 use crate::raft_types::LogId;
 use kunci_transport::Member;

@@ -71,8 +71,8 @@ impl Membership {
 mod tests {
     use super::*;
 
-    /// A replacement whose invitation was lost with the leader is invited again, and not taken for whom it replaces: the
-    /// simulator's seed 218 was left with a node that nobody could take in.
+    /// A replacement whose invitation was lost with the leader is invited again. If it were mistaken for the member that it
+    /// replaces, it could never be added.
     #[test]
     fn the_newest_member_at_an_address_is_the_one_that_is_meant() {
         let at = |peer: &str| Member { peer: peer.to_owned(), ..Member::default() };
@@ -92,8 +92,8 @@ mod tests {
         assert_eq!(membership.newest_at("c:1"), None);
     }
 
-    /// The simulator's seeds 7219 and 8888: a removal that wasn't committed was shown as done, so its node was switched off,
-    /// and the cluster had no quorum.
+    /// If an uncommitted removal were shown as done, an operator might switch the node off and leave the cluster without a
+    /// quorum.
     #[test]
     fn until_a_change_is_committed_everybody_counts_as_before() {
         let nodes = |ids: &[u64]| {

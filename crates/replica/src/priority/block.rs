@@ -14,9 +14,9 @@ use tokio::time::Instant;
 const BITS: u32 = 30;
 const NUMBERS: u64 = 1 << BITS;
 const OWNERS: u64 = PEERS_MAX as u64;
-/// A node that has lost its memory of blocks goes so many ahead: 16 of its own, which it may have used without being heard.
+/// A node that has lost its record of blocks skips this many: 16 of its own, which it may have used unnoticed.
 const FORGOTTEN_MAX: u64 = 16 * OWNERS;
-/// A node takes at most so many blocks at once, and one more for each `BLOCK_EVERY`: 15 a minute in the long run.
+/// A node takes at most this many blocks at once, and one more for each `BLOCK_EVERY`: 15 a minute in the long run.
 const BLOCKS_AT_ONCE: u32 = 15;
 const BLOCK_EVERY: Duration = Duration::from_secs(4);
 
@@ -28,14 +28,14 @@ pub(super) struct Block(pub(super) u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum BlockUse {
     Little,
-    /// It takes the next one.
+    /// Half is used: the leader takes its next block.
     Half,
-    /// It appends nothing more. No entry makes as many events as the quarter that is left.
+    /// The leader must append nothing more. A quarter is left, and no entry makes that many events.
     All,
 }
 
 impl Block {
-    /// The last block whose first revision is a floor that the lock table takes.
+    /// The last block whose first revision the lock table accepts as a floor.
     const LAST: Self = Self(Revision::FLOOR_MAX.get() >> BITS);
 
     pub(super) const fn of_index(index: LogIndex) -> Self {
@@ -52,7 +52,7 @@ impl Block {
         above.take(PEERS_MAX).find(|block| block % OWNERS == node_id.get() % OWNERS).map(Self)
     }
 
-    /// What a node that has lost its data takes for heard, once it has heard of this block.
+    /// The block that a node which has lost its data assumes to be in use, once it has heard of this block.
     pub(super) const fn after_loss(self) -> Self {
         Self(self.0.saturating_add(FORGOTTEN_MAX))
     }
@@ -69,7 +69,7 @@ impl Block {
 }
 
 impl BlockUse {
-    /// Of the block of `index`, by its entries or its revisions, whichever are more.
+    /// The use of the block of `index`, counted by its entries or its revisions, whichever are more.
     pub(super) fn at(index: LogIndex, revision: Revision) -> Self {
         let used = index.get().max(revision.get()) - Block::of_index(index).first_index().get();
         match used / (NUMBERS / 4) {
@@ -83,7 +83,7 @@ impl BlockUse {
 /// Limits how fast a node takes blocks, so that a network that comes and goes can't use them up.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BlockBudget {
-    /// When it is whole again.
+    /// When the budget is full again.
     whole_at: Instant,
 }
 
@@ -105,7 +105,7 @@ impl BlockBudget {
 mod tests {
     use super::*;
 
-    /// Defends P1 and P2.
+    /// Checks guarantees P1 and P2.
     #[test]
     fn each_node_takes_a_block_of_its_own_above_what_was_heard() {
         let next =

@@ -1,7 +1,6 @@
-//! The entries of one node of a priority cluster, in their order.
+//! Applies the entries of a priority node in order, keeps them for followers and queues them for the disk.
 //!
-//! Owns: the one place where an entry is applied, kept for followers and queued for the disk; and that a node takes either its
-//! own entries or another's. Never: waits for a follower or a disk.
+//! A node applies either its own entries or another node's, never both at once. Nothing here waits for a follower or a disk.
 //!
 //! Only one leader ever makes the entries of a block, so two nodes that have the same index have the same state.
 
@@ -20,9 +19,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, mpsc};
 
-/// A follower that is so many bytes behind gets the whole state instead.
+/// A follower that is this many bytes behind gets the whole state instead.
 const LAG_BYTES_MAX: i64 = 4 << 20;
-/// A node ends when so many bytes wait for its disk. By then it has long tried to hand over.
+/// A node ends when this many bytes wait for its disk. By then it has long tried to hand over.
 const UNWRITTEN_BYTES_MAX: i64 = 256 << 20;
 /// What an entry takes in memory beside its bytes.
 const ENTRY_OVERHEAD_BYTES: i64 = 64;
@@ -44,7 +43,7 @@ struct HistoryEnd {
     index: LogIndex,
     /// The log's own index for its next record.
     next_record: u64,
-    /// While this node leads: until when it may go on without having been seen to run.
+    /// While this node leads: until when it may go on before its decision task must run again.
     leads_until: Option<Moment>,
     /// The last entries, up to `LAG_BYTES_MAX`, and the index before them.
     recent: VecDeque<IndexedEntry>,
@@ -76,7 +75,7 @@ pub(super) struct EntryFeed {
 }
 
 impl EntryFeed {
-    /// Lets the follower lag by so many bytes more, or less if it is negative.
+    /// Lets the follower lag by this many bytes more, or less if it is negative.
     pub(super) fn allow(&self, bytes: i64) {
         self.lag_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }

@@ -1,10 +1,11 @@
-//! Carries out what `promotion` decides: gathers the facts, begins and ends this node's terms, and tells the others.
+//! Carries out what `promotion` decides: gathers the facts, begins and ends this node's terms, and notifies the other nodes.
 //!
-//! Owns: noticing that this process has stood still. Never: waits for a disk or another node, so it goes on when they don't.
+//! It also detects that this process has stalled. It never waits for a disk or another node, so it keeps running when they
+//! hang.
 
 use super::Priority;
 use super::block::{Block, BlockUse};
-use super::links::TOLD_EVERY;
+use super::links::REPORT_EVERY;
 use super::promotion::{LeadChange, NodeFacts, Promotion};
 use super::standing::{NodeStanding, PriorityRole};
 use crate::lead::{Lead, NoLead};
@@ -19,7 +20,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A process that didn't run for this long may have been taken for gone: the others wait for 1 s, and it tells them every 200 ms.
+/// A process that didn't run for this long may have been considered dead: the others wait for 1 s, and it reports to them
+/// every 200 ms.
 const STALL_MAX: Duration = Duration::from_millis(750);
 
 /// The task that decides.
@@ -28,16 +30,16 @@ pub(super) struct PriorityLoop<'a> {
     promotion: Promotion,
     /// By `kunci_process::boot_now`, which counts a suspend too.
     stepped_at: Moment,
-    told_at: Instant,
-    /// The block of the state, and the leader, at the last look.
+    reported_at: Instant,
+    /// The state's block and the leader when the metrics were last updated.
     measured: (Block, Option<NodeId>),
 }
 
 impl<'a> PriorityLoop<'a> {
     pub(super) fn new(priority: &'a Priority, promotion: Promotion) -> Self {
         let block = Block::of_index(priority.standing.borrow().index);
-        let (stepped_at, told_at) = (kunci_process::boot_now(), kunci_process::now());
-        Self { priority, promotion, stepped_at, told_at, measured: (block, None) }
+        let (stepped_at, reported_at) = (kunci_process::boot_now(), kunci_process::now());
+        Self { priority, promotion, stepped_at, reported_at, measured: (block, None) }
     }
 
     /// Runs for ever.
@@ -93,7 +95,7 @@ impl<'a> PriorityLoop<'a> {
     fn facts(&self) -> NodeFacts {
         let (parts, others) = (&self.priority.parts, self.priority.links.sightings());
         let is_steady = others.leader().is_some_and(|(_, leader)| leader.role == PriorityRole::Leader);
-        // Both before the index is read: no entry may go unnoticed, and a successor is named only after the last one.
+        // Do both before the index is read: no entry may go unnoticed, and a successor is named only after the last entry.
         self.priority.awaits_entries.store(!is_steady, Ordering::SeqCst);
         let signals = *self.priority.signals();
         let state = parts.machine.answered(|_| ());
@@ -157,18 +159,18 @@ impl<'a> PriorityLoop<'a> {
 
     /// Under a leader the index changes all the time, and nobody waits for it.
     fn tell(&mut self, standing: NodeStanding, facts: &NodeFacts) {
-        let is_due =
-            std::mem::take(&mut self.priority.signals().is_asked) || facts.now >= self.told_at + TOLD_EVERY;
+        let is_due = std::mem::take(&mut self.priority.signals().is_asked)
+            || facts.now >= self.reported_at + REPORT_EVERY;
         let is_led = standing.role == PriorityRole::Leader || facts.others.leader().is_some();
-        let is_told = self.priority.standing.send_if_modified(|before| {
+        let is_reported = self.priority.standing.send_if_modified(|before| {
             let index =
                 if is_led && before.index > LogIndex::default() { standing.index } else { before.index };
             let changes = NodeStanding { index, ..*before } != standing;
             *before = standing;
             changes || is_due
         });
-        if is_told {
-            self.told_at = facts.now;
+        if is_reported {
+            self.reported_at = facts.now;
         }
     }
 

@@ -1,6 +1,6 @@
-//! The connections on which the nodes of a priority cluster hear how the others stand: each node calls each other one.
+//! The connections on which the nodes of a priority cluster report their state. Each node connects to every other one.
 //!
-//! Owns: when another node counts as heard, ended or silent, and inviting one whose data folder is empty. Never: a decision.
+//! This file decides when another node counts as heard, ended or silent, and invites a node whose data directory is empty.
 
 use super::Priority;
 use super::standing::{NodeStanding, PriorityRole, Sighting, Sightings};
@@ -15,11 +15,11 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-/// A node tells how it stands at each change, and at least this often.
-pub(super) const TOLD_EVERY: Duration = Duration::from_millis(200);
+/// A node reports its state at each change, and at least this often.
+pub(super) const REPORT_EVERY: Duration = Duration::from_millis(200);
 /// A node that was silent for this long counts as gone.
 const SILENT_MAX: Duration = Duration::from_secs(1);
-/// The first pause before a node is called again; it doubles up to `TOLD_EVERY`. An ending process may accept one more call.
+/// The first pause before a node is called again; it doubles up to `REPORT_EVERY`. An ending process may accept one more call.
 const AGAIN_AFTER: Duration = Duration::from_millis(1);
 /// The one kind of frame: a standing and a report.
 pub(super) const STANDING: u8 = 1;
@@ -54,7 +54,7 @@ impl PeerLinks {
         Sightings(self.seen().iter().map(|(id, seen)| (*id, aged(seen))).collect())
     }
 
-    /// Forgets what was heard, and what is still in the connections. For a node that has stood still.
+    /// Forgets what was heard, and what is still in the connections. For a node that has stalled.
     pub(super) fn listen_anew(&self) {
         self.anew.send_replace(());
         self.seen().values_mut().for_each(|seen| *seen = (Sighting::Unknown, kunci_process::now()));
@@ -106,7 +106,7 @@ impl Priority {
                 () = is_up.notified() => {}
                 () = sleep(pause) => {}
             }
-            pause = (pause * 2).min(TOLD_EVERY);
+            pause = (pause * 2).min(REPORT_EVERY);
         }
     }
 
@@ -120,7 +120,7 @@ impl Priority {
         Some(())
     }
 
-    /// Draws the conclusions from a failed call, and returns what to tell people.
+    /// Draws the conclusions from a failed call, and returns the message to log.
     async fn not_connected(&self, node_id: NodeId, address: &str, error: DialError) -> String {
         match &error {
             DialError::Broken { error, .. } if error.kind() == io::ErrorKind::ConnectionRefused => {
@@ -134,7 +134,7 @@ impl Priority {
                 }
                 return format!("{address} has an empty data folder, and the leader takes it in");
             }
-            // Whatever else is wrong, the node may run and lead. Only its silence tells.
+            // After any other error the node may still run and lead. Only a long silence marks it as gone.
             _ => {}
         }
         error.to_string()
@@ -145,7 +145,7 @@ impl Priority {
         self.facts_changed.notify_one();
     }
 
-    /// Tells another node how this one stands, until the connection ends.
+    /// Reports this node's state to another node, until the connection ends.
     pub(super) async fn tell_standing(&self, to: NodeId, mut frames: Frames) -> io::Result<()> {
         if let Some(is_up) = self.links.is_up.get(&to) {
             is_up.notify_one();

@@ -1,6 +1,4 @@
-//! Passing the holders of a leader that has stepped down to the one that stays.
-//!
-//! Owns: the frames of a merge. Never: which holder stays; the lock table decides that.
+//! Sends the holders of a leader that has stepped down to the leader that stays. The lock table decides which holders survive.
 //!
 //! ```text
 //! stepped down  PART entry    leader  MERGED      … for each part

@@ -1,6 +1,6 @@
-//! Who leads a priority cluster, as one node decides it from what it hears.
+//! The rules by which a node of a priority cluster takes the lead and steps down.
 //!
-//! Owns: every rule of promotion and of stepping down. Never: a clock, a disk or a connection; all comes in as `NodeFacts`.
+//! This code uses no clock, disk or connection. All input arrives as `NodeFacts`.
 //!
 //! ```text
 //! Following ──► Promoting ──► Leading ──► Merging ──► Following
@@ -17,17 +17,17 @@ use kunci_types::{LogIndex, NodeId};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// After a start a node waits so long for the others, one of which may have a newer state.
+/// After a start a node waits this long for the others, one of which may have a newer state.
 pub(super) const LISTENS_FOR: Duration = Duration::from_secs(2);
-/// A node waits so long for each silent one before it, which may be taking the lead unheard.
+/// A node waits this long for each silent one before it, which may be taking the lead unheard.
 const TURN: Duration = Duration::from_millis(250);
 /// How long a node waits for the others to have its block on their disks.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_millis(100);
-/// A leader steps down when others have heard an earlier one for so long. That is longer than they take to notice a death.
+/// A leader steps down when others have heard an earlier one for this long. That is longer than they take to notice a death.
 const HEARD_BY_OTHERS_FOR: Duration = Duration::from_millis(1_500);
 /// The least time from one block that a leader takes while it leads to the next.
 const RAISES_APART: Duration = Duration::from_millis(500);
-/// A node that has stepped down gives its holders up after this time: their deadlines stand still meanwhile.
+/// A node that has stepped down discards its holders after this time, because their deadlines don't advance meanwhile.
 const MERGED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Everything that a decision depends on.
@@ -42,11 +42,11 @@ pub(super) struct NodeFacts {
     pub(super) on_disk: Block,
     /// Whether its disk answers and it isn't about to stop.
     pub(super) is_fit: bool,
-    /// Whose entries it is receiving.
+    /// The node whose entries it is receiving.
     pub(super) source: Option<NodeId>,
     /// Whether it has caught up with them.
     pub(super) is_in_sync: bool,
-    /// Whom it hands over to.
+    /// The node that it hands over to.
     pub(super) successor: Option<NodeId>,
 }
 
@@ -76,7 +76,7 @@ pub(super) struct Promotion {
     stage: PromotionStage,
     /// The largest block that it has heard of or taken. It isn't on disk before `NodeFacts::on_disk` says so.
     heard: Block,
-    /// The block that a node without a state has gone ahead to.
+    /// The block that a node without a state has skipped ahead to.
     gone_ahead_to: Option<Block>,
     listens_until: Instant,
     budget: BlockBudget,
@@ -84,11 +84,11 @@ pub(super) struct Promotion {
 
 #[derive(Clone, Copy, Debug)]
 enum PromotionStage {
-    /// With the time since which nobody has kept it from the lead.
+    /// Has the time since which no other node has kept it from taking the lead.
     Following(Option<Instant>),
     Promoting(BlockClaim),
     Leading(LeadingStage),
-    /// Until then at most.
+    /// Merges until this time at the latest.
     Merging(Instant),
 }
 
@@ -166,7 +166,7 @@ impl Promotion {
         }
     }
 
-    /// What this node tells the others.
+    /// The state that this node reports to the others.
     pub(super) fn standing(&self, facts: &NodeFacts) -> NodeStanding {
         let role = match self.stage {
             PromotionStage::Following(_) => {
@@ -190,7 +190,7 @@ impl Promotion {
                     (None, Some(ended)) => return Some(Exchange::Follow(ended)),
                     _ => leader.or_else(|| newer_state(facts))?,
                 };
-                // Once a node has a state it may lead, so by then another disk must know how far it has gone ahead.
+                // Once a node has a state it may lead, so by then another disk must know how far it has skipped ahead.
                 let is_known =
                     self.gone_ahead_to.is_some_and(|block| standing.heard.min(facts.on_disk) >= block);
                 (has_state(facts.index) || is_known).then_some(Exchange::Follow(source))
@@ -234,7 +234,8 @@ impl Promotion {
         None
     }
 
-    /// Whether nobody leads as far as anybody hears, nobody before this node can, and nobody has entries that it lacks.
+    /// Whether it is this node's turn: no node hears a leader, no earlier node can lead, and no node has entries that this one
+    /// lacks.
     fn is_next(&self, facts: &NodeFacts) -> bool {
         let others = &facts.others;
         others.first_claimant().or(others.claimant_of_others(self.me)).or(ended_source(facts)).is_none()

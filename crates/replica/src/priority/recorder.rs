@@ -1,7 +1,7 @@
-//! The disk of a node of a priority cluster.
+//! Reads a priority node's log at the start, and writes its blocks, entries and snapshots.
 //!
-//! Owns: reading the log at the start, and writing blocks, entries and snapshots, each by a task of its own so that none waits
-//! for another. Only a block is ever waited for. Never: delays an answer.
+//! Each of the three has its own task, so that none waits for another. Only the write of a block is ever awaited; no answer
+//! waits for the disk.
 
 use super::Priority;
 use super::block::Block;

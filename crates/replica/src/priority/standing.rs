@@ -1,11 +1,11 @@
-//! What the nodes of a priority cluster tell each other of themselves, and what this node knows of each.
+//! The state that each node of a priority cluster reports to the others, and what this node knows of each.
 
 use super::block::Block;
 use kunci_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How a node stands.
+/// The state that a node reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct NodeStanding {
     pub(super) role: PriorityRole,
@@ -31,7 +31,7 @@ pub(super) enum PriorityRole {
     Leader,
     /// It leads, appends nothing more, and waits for this successor.
     HandingOver(NodeId),
-    /// It has stepped down, and passes its holders on.
+    /// It has stepped down, and sends its holders to the leader.
     Merging,
 }
 
@@ -41,7 +41,7 @@ pub(super) enum Sighting {
     /// This node has only just begun to listen.
     Unknown,
     Heard(NodeStanding),
-    /// Its machine says that no node of this cluster runs there.
+    /// Its machine responds, but no node of this cluster runs there.
     Ended,
     /// Nothing was heard for long. It may still run.
     Silent,
@@ -69,7 +69,8 @@ impl Sightings {
         self.heard().find(|(id, _)| *id == node_id).map(|(_, standing)| standing)
     }
 
-    /// The leader to follow: of several the first in priority, and a successor rather than who hands over to it.
+    /// The leader to follow. Among several it is the first in priority, and a successor is preferred to the leader that hands
+    /// over to it.
     pub(super) fn leader(&self) -> Option<(NodeId, &NodeStanding)> {
         let leaders = self.heard().filter(|(_, standing)| standing.role.leads());
         leaders.min_by_key(|(id, standing)| (standing.role != PriorityRole::Leader, *id))

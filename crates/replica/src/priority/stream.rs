@@ -27,9 +27,9 @@ pub(super) const IN_SYNC: u8 = 5;
 
 /// An idle source shows this often that the connection works.
 const IN_SYNC_EVERY: Duration = Duration::from_millis(500);
-/// How long a frame may take to come.
+/// The time limit for receiving a frame.
 const COMES_WITHIN: Duration = Duration::from_secs(2);
-/// How long a frame may take to leave. A follower reads nothing while it checks a large state.
+/// The time limit for sending a frame. A follower reads nothing while it checks a large state.
 const LEAVES_WITHIN: Duration = Duration::from_secs(30);
 
 impl Priority {

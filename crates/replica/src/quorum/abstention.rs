@@ -1,8 +1,8 @@
-//! A member whose disk lost the end of its log elects no leader that lacks this end.
+//! Stops a member that lost the end of its log from electing a leader that lacks those entries.
 //!
-//! Owns: which candidates such a member refuses, itself among them, and until when. The lost entries may have been
-//! acknowledged, so the member votes as if it still had them: the log remembers the id of the last one, over any number of
-//! restarts. Never: ends by time (decision 42).
+//! The lost entries may have been acknowledged, so the member votes as if it still had them. It refuses every candidate with a
+//! shorter log, itself included. The log remembers the id of the last lost entry across restarts, and the restriction never
+//! times out.
 
 use super::Quorum;
 use crate::members::member_report::MemberReport;
@@ -12,10 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// From one look at the logs to the next.
+/// The interval between two checks of the logs.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// The entry that a candidate's log must reach, while this node's own log doesn't. A clone is another handle to the same.
+/// The entry that a candidate's log must reach, while this node's own log doesn't. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Abstention(Arc<Mutex<Option<LogId>>>);
 

@@ -1,8 +1,7 @@
-//! The comparison of the members' states.
+//! Compares the digests of the members' states, and stops a node that a majority contradicts.
 //!
-//! Owns: this node's latest digest, and what follows when another member's differs. Replicas that apply the same entries must be
-//! equal, but a bug, a bad memory chip or a release that decides otherwise can part them, and then no checksum notices. Never:
-//! decides alone that this node is wrong.
+//! Replicas that apply the same entries must be equal. A bug, faulty memory or a release that decides differently can make
+//! them diverge, and no checksum would notice. A node never concludes alone that it is wrong.
 
 use super::Quorum;
 use crate::members::member_report::{MemberReport, StateDigest};

@@ -1,8 +1,8 @@
-//! A hand-over in a quorum.
+//! Hands leadership over in a quorum.
 //!
-//! Owns: the steps: wait until the entries in flight are applied, make sure that the target has them all, and ask it to stand
-//! for election. Never: uses the library's own transfer, after which a leader takes no writes in that term, even if the target
-//! isn't elected (trap 6 of the design).
+//! The leader waits until the entries in flight are applied and the target has them all, then asks the target to stand for
+//! election. The library's own transfer isn't used: after it, a leader accepts no writes in that term, even if the target
+//! isn't elected.
 
 use super::Quorum;
 use super::metrics::{is_heard, matched};

@@ -1,8 +1,6 @@
-//! The term of a leader, from its election to the loss of leadership.
+//! Follows this node's term as a quorum leader: takes over, starts the clock, publishes who leads, and steps down.
 //!
-//! Owns: the beginning and end of this node's term: the takeover, the term's clock, and whether the node serves;
-//! and publishing who leads. Never: changes the state except
-//! through the log.
+//! It changes the lock table only through the log.
 
 use super::{QUORUM_SILENT_MAX, Quorum};
 use crate::lead::{Lead, NoLead};
@@ -151,7 +149,7 @@ impl Quorum {
         let leads =
             metrics.state == ServerState::Leader && metrics.current_leader == Some(self.parts.me.node_id);
         let is_alone = metrics.membership_config.membership().voter_ids().eq([self.parts.me.node_id]);
-        // Before the first answers of a term, none can be late.
+        // At the beginning of a term no answer can be overdue yet.
         let is_late = metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() > QUORUM_SILENT_MAX);
         let term = RaftTerm::new(metrics.current_term);
         RaftView {
@@ -201,8 +199,8 @@ impl Quorum {
         }
     }
 
-    /// Waits until an entry of this term is applied, and so everything that earlier leaders committed. A library that
-    /// says «leader» can't commit before (trap 5 of the design). `None` when it has ended.
+    /// Waits until an entry of this term is applied, and so everything that earlier leaders committed. Until then the library
+    /// can't commit, although it reports this node as the leader. `None` when it has ended.
     async fn applied_in(&self, term: RaftTerm) -> Option<()> {
         let mut metrics = self.raft.metrics();
         while metrics.borrow_watched().last_applied.is_none_or(|applied| applied.leader_id.term != term.get())

@@ -1,4 +1,4 @@
-//! The log as the consensus library drives it.
+//! Adapts the log store to the consensus library's interface.
 
 use crate::raft_types::{Entry, LogId, TypeConfig, Vote};
 use crate::storage::log_store::LogStore;

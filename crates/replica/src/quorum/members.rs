@@ -1,8 +1,7 @@
 //! The membership: adding, replacing and removing members, one change at a time.
 //!
-//! Owns: the rules of a change. A new node is a learner until it has caught up; then the leader makes it a voter, or
-//! puts it in the place of the one that it replaces (`members/tend.rs`). Node ids are given out once. Never: removes a
-//! member without being asked to.
+//! A new node is a learner until it has caught up; then the leader makes it a voter, or puts it in the place of the one that
+//! it replaces (`members/tend.rs`). Node ids are given out once. No member is removed without a request.
 
 mod tend;
 
@@ -46,10 +45,10 @@ impl Quorum {
         }
         let next_id = self.ids_used().next();
         let known = membership.newest_at(peer);
-        // One whose invitation was lost is asked for by the id that it has already.
+        // A node whose invitation was lost is looked up by the id that it already has.
         let pending =
             known.filter(|id| !membership.voters.contains(id) && matched(&self.metrics(), *id).is_none());
-        // A certificate names an id, so one has to know which to expect.
+        // A certificate names a node id, so the leader must know which id to expect.
         let named_by = |id| membership.members[&id].certificate_of.unwrap_or(id);
         let named = match known {
             Some(id) if known != replaces || self.shows_certificate(peer, named_by(id)).await => named_by(id),
@@ -88,7 +87,7 @@ impl Quorum {
         let nodes = BTreeMap::from([(next_id, member)]);
         self.change(ChangeMembers::AddNodes(nodes)).await?;
         if let Err(refused) = self.invite(peer, next_id, named).await {
-            // Its id is used up; that is cheaper than a member that may never come.
+            // The node's id is used up. That is cheaper than keeping a member that may never come.
             drop(self.change(ChangeMembers::RemoveNodes(BTreeSet::from([next_id]))).await);
             return Err(refused);
         }
@@ -172,7 +171,7 @@ impl Quorum {
         timeout(SETTLED_WITHIN, settled).await.map_err(half_done)?
     }
 
-    /// A member that has lost only its data still has its certificate, and may keep it under its new id (decision 45).
+    /// A member that has lost only its data still has its certificate, and may keep it under its new id.
     async fn shows_certificate(&self, address: &str, named: NodeId) -> bool {
         self.parts.dialer.has_tls() && self.who(address, named).await.is_ok()
     }
@@ -186,7 +185,7 @@ impl Quorum {
         let Err(error) = self.parts.dialer.invite(address, node_id, certificate_of).await else {
             return Ok(());
         };
-        // The answer may be what was lost.
+        // Perhaps only the answer was lost.
         match self.who(address, named).await {
             Ok(NodeAtAddress::Node { node_id: there, cluster_id, .. })
                 if there == node_id && cluster_id == self.parts.me.cluster_id =>
@@ -205,8 +204,8 @@ impl Quorum {
                 "an id is given out once: {nodes:?}"
             );
         }
-        // A node can be elected while its removal is under way. It commits that, and the library lets it lead for a moment more,
-        // but panics when it changes the members then: the simulator's seed 795.
+        // A node can be elected while its removal is under way. It commits that, and the library lets it lead for a moment
+        // more, but panics when it changes the members then.
         if !self.membership().members.contains_key(&self.parts.me.node_id) {
             return Err(Refusal::NoLeader.into());
         }

@@ -1,6 +1,4 @@
-//! The consensus library's messages, over the connections of the transport.
-//!
-//! Owns: the frames of the purposes append, ask and snapshot, and both their ends. Never: the handshake, TLS, or who is let in.
+//! Carries the consensus library's messages over the transport's `append`, `ask` and `snapshot` connections.
 
 mod client;
 mod confirmations;

@@ -1,7 +1,7 @@
-//! Entries and reads on their way through a quorum.
+//! Proposes entries to a quorum, and confirms leadership for reads.
 //!
-//! Owns: that an entry is appended in the term that gave it its time or not at all, and that no later entry passes one that the
-//! library puts off. Never: the content of an entry.
+//! An entry is appended in the term that gave it its time, or not at all. No later entry overtakes one that the library
+//! defers.
 
 use super::Quorum;
 use crate::agreement::{AppendedEntry, WrittenEntry};
@@ -23,7 +23,7 @@ use tokio::sync::oneshot::{self, error::TryRecvError};
 
 /// How long a proposed entry may take before its commands' outcomes count as unknown.
 const OUTCOME_WITHIN: Duration = Duration::from_secs(10);
-/// The time until an entry that the library puts off is tried again.
+/// The time until an entry that the library defers is tried again.
 pub(super) const AGAIN_AFTER: Duration = Duration::from_millis(20);
 /// How long a read may wait for the leader's proof that it leads.
 const READ_WITHIN: Duration = Duration::from_secs(2);
@@ -31,8 +31,8 @@ const READ_WITHIN: Duration = Duration::from_secs(2);
 impl Quorum {
     /// Returns when the entry has its place in the log, or never will: so entries keep the order of these calls.
     ///
-    /// The library puts entries off when its followers were silent for longer than an election takes. A disk may just be slow
-    /// for a moment, so callers aren't refused: the entry is tried again until this node stops serving (decision 24).
+    /// The library defers entries when its followers were silent for longer than an election takes. A disk may just be slow
+    /// for a moment, so callers aren't refused: the entry is tried again until this node stops serving.
     pub(crate) async fn append(&self, bytes: EntryBytes, in_flight: &InFlight) -> AppendedEntry {
         let over = in_flight.over();
         let mut limit: EntryLimit = Box::pin(async move { drop(timeout(OUTCOME_WITHIN, over).await) });
@@ -91,12 +91,13 @@ impl Quorum {
         }
     }
 
-    /// The library sends the heartbeats and waits for the apply. Its word that they were answered isn't enough (`confirmations`).
+    /// The library sends the heartbeats and waits for the apply. Its report that they were answered isn't enough
+    /// (`confirmations`).
     async fn confirm_lead(&self) -> Result<(), Refusal> {
         let metrics = self.raft.metrics();
         let proof = self.confirmations.begin(RaftTerm::new(metrics.borrow_watched().current_term));
-        // Read-index only: a lease read isn't safe in this version of the library (trap 4 of the design). The library's
-        // default wait is shorter than the time after which this node gives up its term, so a slow disk could end a read.
+        // Read-index only: a lease read isn't safe in this version of the library. The library's default wait is shorter than
+        // the time after which this node gives up its term, so a slow disk could end a read.
         let patient = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(READ_WITHIN);
         self.raft.ensure_linearizable(patient).await.map_err(|error| match error {
             RaftError::APIError(LinearizableReadError::QuorumNotEnough(_)) => Refusal::NoQuorum,

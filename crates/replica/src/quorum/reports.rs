@@ -1,4 +1,4 @@
-//! The reports of a quorum's members: each tells the leader once a second how it is, and learns how the others are.
+//! Each member of a quorum reports its health to the leader once a second, and gets the reports of the others in return.
 
 use super::Quorum;
 use crate::lead::Lead;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// From one report to the next.
+/// The interval between two reports.
 const EVERY: Duration = Duration::from_secs(1);
 /// How long a member may take to answer one.
 const WITHIN: Duration = Duration::from_millis(700);
@@ -32,7 +32,7 @@ pub(super) fn answer(
     }
 }
 
-/// Tells the leader once a second how this node is, and looks at the disk, the clocks and the digests. Ends with the replica.
+/// Reports to the leader once a second, and checks the disk, the clocks and the digests. Ends with the replica.
 pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
     let parts = &quorum.parts;
     let mut every = kunci_process::interval(EVERY);
@@ -60,8 +60,8 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
             Lead::Nobody { .. } => {
                 let others: Vec<NodeId> =
                     quorum.membership().members.into_keys().filter(|id| *id != parts.me.node_id).collect();
-                let told = others.into_iter().map(|node_id| quorum.tell(node_id, &report));
-                futures::future::join_all(told).await;
+                let requests = others.into_iter().map(|node_id| quorum.tell(node_id, &report));
+                futures::future::join_all(requests).await;
             }
         }
         quorum.compare_digests(&mut compared).await;
@@ -69,14 +69,14 @@ pub(super) async fn report_regularly(quorum: Arc<Quorum>) {
 }
 
 impl Quorum {
-    /// How this node is.
+    /// This node's health report.
     pub(super) fn report(&self) -> MemberReport {
         MemberReport { digest: *self.digest.borrow(), last_entry: self.last_entry(), ..self.parts.report() }
     }
 
     async fn tell(&self, node_id: NodeId, report: &MemberReport) {
         let Some(member) = self.parts.roster.member(node_id) else { return };
-        // A member that can't be reached shows in its silence.
+        // No error is needed: an unreachable member is noticed by its missing reports.
         if let Ok(reports) = self.peer_requests.report(node_id, &member.peer, report, WITHIN).await
             && reports.leader == Some(node_id)
         {

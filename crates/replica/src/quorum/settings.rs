@@ -37,8 +37,8 @@ pub(super) fn settings(config: &ReplicaConfig, me: LocalNode) -> Result<openraft
         quorum_loss_probe_interval: None,
         // A leader that restarts counts as new.
         enable_leader_restore: Some(false),
-        // Both are asked for (see `log_length`): snapshots by bytes, since an entry may hold one command or thousands,
-        // and purges bit by bit.
+        // The replica triggers both itself (see `log_length`): snapshots by bytes, since an entry may hold one command or
+        // thousands, and purges bit by bit.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         max_payload_entries: 1_024,

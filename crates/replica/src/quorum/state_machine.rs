@@ -1,4 +1,4 @@
-//! The state as the consensus library drives it.
+//! Adapts the state machine to the consensus library's interface.
 
 use crate::raft_types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::state_machine::{SnapshotMaker, StateMachine};

@@ -1,7 +1,7 @@
-//! Elects a new leader at once when the process of the leader has ended.
+//! Starts an election at once when the leader's process has ended.
 //!
-//! Owns: telling an ended leader from an unreachable or slow one, and the order in which members stand for election.
-//! Never: the election itself; the library does that, with every rule that keeps it safe.
+//! This file distinguishes an ended leader from an unreachable or slow one, and sets the order in which members stand for
+//! election. The library runs the election itself, with all its safety rules.
 //!
 //! A silent leader may still run, so its followers wait for an election timeout before they vote for another, and for
 //! one more before they stand for election. When a process has ended, its system closes its connections and refuses new
@@ -28,10 +28,10 @@ use tokio::sync::Mutex;
 const SEEN_BY_ALL_AFTER: Duration = Duration::from_millis(20);
 /// The time until the next member stands for election, in case the first one is behind with its log, or has ended too.
 const TURN: Duration = Duration::from_millis(60);
-/// An ending process may still accept connections for a moment, since its sockets are closed one after the other.
+/// An ending process may still accept connections for a moment, because its sockets are closed one after the other.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(20);
 
-/// Begins elections when the leader's process has ended. A clone is another handle to the same.
+/// Begins elections when the leader's process has ended. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct Succession {
     raft: Raft,

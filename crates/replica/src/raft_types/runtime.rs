@@ -1,7 +1,5 @@
-//! The runtime that the consensus library runs on: tokio, through the process that the node is.
-//!
-//! Owns: that the library's tasks belong to the node's process, and its clock is that process's. Never: a channel or
-//! a generator of its own; those are the library's.
+//! The async runtime of the consensus library: tokio, with tasks and clock from `kunci_process` so that the simulator controls
+//! them.
 
 use kunci_process::{Sleep, Timeout};
 use openraft::async_runtime::AsyncRuntime;

@@ -1,10 +1,9 @@
 //! Gathers the commands of many callers into few log entries.
 //!
-//! Owns: the content of the next entry: renewals first, then the other commands; each in order of arrival, or with a fair share
-//! for each caller when there are too many (`fair_queue`). A few entries are in flight at a time; commands that arrive meanwhile
-//! form the next. The queues are bounded, and a command beyond the bound is refused at once.
-//! Acquires that waited too long here are handled by `late`, and commands that would all change
-//! nothing by `read`. Never: delays a command to wait for others.
+//! An entry takes renewals first, then the other commands; each in order of arrival, or with a fair share for each caller when
+//! there are too many (`fair_queue`). A few entries are in flight at a time; commands that arrive meanwhile form the next. The
+//! queues are bounded, and a command beyond the bound is refused at once. Acquires that waited too long here are handled by
+//! `late`, and commands that would all change nothing by `read`. A command is never delayed to wait for others.
 
 use crate::agreement::{Agreement, WrittenEntry};
 use crate::config::{BatchLimits, ReplicaConfig};
@@ -25,8 +24,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// An entry that is full of renewals still takes other commands, for this fraction of its weight: no quota limits renewals,
-/// and a flood of them mustn't keep out all acquires and releases.
+/// An entry that is full of renewals still takes other commands, for this fraction of its weight. No quota limits renewals,
+/// and a flood of them must not keep out all acquires and releases.
 const OTHERS_MIN_OF: usize = 8;
 
 /// One command, and the sender for its reply.
@@ -124,7 +123,7 @@ impl BatchLoop {
                 None => self.propose(proposals, (permit, Some(Arc::clone(&self.changing)))).await,
             }
         }
-        // Whoever waits for an answer hears that its outcome isn't known.
+        // The waiting callers get an "outcome unknown" error.
         drop((self.renewals.close(), self.others.close()));
     }
 
@@ -209,7 +208,7 @@ impl BatchLoop {
 }
 
 impl Proposal {
-    /// Answers the command with a refusal.
+    /// Answers the command with an error.
     pub(crate) fn refuse(self, machine: &Machine, refusal: Refusal) {
         if let Some(observer) = &machine.observer {
             observer.refused(&self.command, &self.origin, Some(refusal));
@@ -242,7 +241,7 @@ fn weight_of_transaction(transaction: &Transaction) -> usize {
 
 type ReplySender = oneshot::Sender<Result<LogAnswer<Reply>, Refusal>>;
 
-/// Sends the replies of an entry to its callers, or else its refusal, which it returns too.
+/// Sends the replies of an entry to its callers, or else its error, which it returns too.
 fn give_replies(outcome: Result<WrittenEntry, Refusal>, replies: Vec<ReplySender>) -> Result<(), Refusal> {
     match outcome {
         Ok(WrittenEntry { index, replies: EntryReplies { now, replies: applied } }) => {

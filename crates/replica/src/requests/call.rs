@@ -1,7 +1,7 @@
-//! One open call of an acquire: it may wait in the queue, and it may end before its answer.
+//! An open acquire call, which may wait in the queue and may end before its answer.
 //!
-//! Owns: what follows when a call ends early: its waiter is detached, and a grant that wasn't delivered is abandoned
-//! after the waiter grace. Never: abandons a grant whose answer was delivered.
+//! When a call ends early, its waiter is detached, and an undelivered grant is abandoned after the waiter grace. A delivered
+//! grant is never abandoned.
 
 use crate::leadership::term::LeaderPhase;
 use crate::log_answer::{LogAnswer, Refusal};
@@ -181,7 +181,7 @@ impl CallState {
         self.finish(Err(Refusal::OutcomeUnknown))
     }
 
-    /// The call was open for as long as it may be: the waiter is detached, and the client is asked to call again.
+    /// The call has reached its maximum duration: the waiter is detached, and the client is asked to call again.
     async fn send_away(&mut self) -> Result<CallOutcome, Refusal> {
         let detached = self.detach(Departure::Answered).await;
         match detached {

@@ -1,8 +1,7 @@
-//! Commands that wait to be proposed.
+//! The queue of commands that wait to be proposed, in which one caller's flood delays only that caller.
 //!
-//! Owns: that one caller's flood delays its own commands and no other's. While there is room for all in the next entry, they
-//! are taken in order of arrival; beyond that, each source has an equal share, by start-time fair queueing. Never: the content
-//! of a command.
+//! While all commands fit in the next entry, they are taken in order of arrival. Beyond that, each source gets an equal share,
+//! by start-time fair queueing.
 
 use crate::requests::batcher::Proposal;
 use kunci_types::{CallerName, ClientNetwork, Origin};
@@ -11,12 +10,12 @@ use std::collections::btree_map::Entry;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
-/// Whose commands share a place: those of one caller, or without a proven one those of one network.
+/// The source whose commands share one share of the queue: an authenticated caller, or else a network.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum CommandSource {
     Caller(CallerName),
     Network(ClientNetwork),
-    /// This machine, where many clients share one address, and this program itself.
+    /// This machine, where many clients share one address, and the node's own commands.
     Here,
 }
 
@@ -73,9 +72,9 @@ struct Backlog {
 /// Why a command isn't queued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NotQueued {
-    /// Too many wait, or too many of this source.
+    /// The queue is full, or this source's share of it.
     Full,
-    /// Nobody takes them any more.
+    /// The queue's reader is gone.
     Closed,
 }
 
@@ -113,7 +112,7 @@ impl<T: Weighted> FairQueue<T> {
         Ok(())
     }
 
-    /// Adds an item that was taken before, whatever there is. Without a reader it is dropped.
+    /// Adds an item that was taken before, ignoring the limits. Without a reader it is dropped.
     pub(crate) fn put_back(&self, origin: &Origin, item: T) {
         let mut waiting = self.lock();
         if !waiting.is_closed {

@@ -1,10 +1,9 @@
 //! Acquires that waited in this node for longer than their own wait.
 //!
-//! Owns: their answers. The request of such an acquire has timed out without an entry in the log: under overload nearly
-//! all acquires are late, and the log should be left to those that aren't. If the table remembers the request, though,
-//! the acquire is proposed, however late, and gets its recorded answer. Whether the table remembers it is known once an
-//! entry is applied that was proposed after the acquire arrived: all earlier entries are applied then, and this node
-//! has proven that it still leads.
+//! Such an acquire times out without an entry in the log: under overload nearly all acquires are late, and the log should be
+//! left to those that aren't. If the table remembers the request, though, the acquire is proposed, however late, and gets its
+//! recorded answer. Whether the table remembers it is known once an entry is applied that was proposed after the acquire
+//! arrived: all earlier entries are applied then, and this node has proven that it still leads.
 
 use crate::log_answer::Refusal;
 use crate::requests::batcher::Proposal;

@@ -1,6 +1,4 @@
-//! Answers without a log entry: the commands that need only the leader's proof that it leads.
-//!
-//! Owns: when a command is answered as a read. Never: its answer; `View::answer` gives that.
+//! Answers commands that change nothing with a linearizable read instead of a log entry.
 
 use crate::leadership::TIME_COMMITTED_EVERY_MS;
 use crate::leadership::term::LeaderTerm;
@@ -23,7 +21,7 @@ impl Replica {
         request: KeyRequest,
         origin: Origin,
     ) -> Result<LogAnswer<Result<KeyReply, KeyRefusal>>, Refusal> {
-        // The first look costs no round trip, so a request that will change something goes to the log at once.
+        // The first check needs no round trip, so a request that will change something goes to the log at once.
         let looks_unchanged = self.parts.leadership.term.now().is_some_and(|now| {
             self.parts.machine.view(|state| state.table.seen_at(now).answer_keys(&request, &origin).is_some())
         });

@@ -1,4 +1,4 @@
-//! Who may do what, beside the locks: every call looks at it, and mustn't wait while an entry is applied.
+//! A copy of the access rules outside the lock table. Every call reads them, and must not wait while an entry is applied.
 
 use kunci_core::LockTable;
 use kunci_core::access::AccessState;
@@ -24,7 +24,7 @@ impl AccessInForce {
         }
     }
 
-    /// Whether the table has it like this.
+    /// Whether this copy matches the table.
     pub(crate) fn is_of(&self, table: &LockTable) -> bool {
         self.state.revision() == table.access().revision() && self.policy_revision == table.policy_revision()
     }

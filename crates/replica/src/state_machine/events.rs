@@ -1,7 +1,7 @@
-//! Recent events, for watches and histories.
+//! A ring buffer of recent events, for watches and histories.
 //!
-//! Owns: a ring of the last events, equal on every node that applied the same entries. Never: waits for a slow reader;
-//! one that falls out of the ring gets an error.
+//! It is equal on every node that applied the same entries. It never waits for a slow reader: one that falls out of the ring
+//! gets an error.
 
 use kunci_core::event::{Event, EventKind};
 use kunci_core::view::ClosureView;
@@ -35,7 +35,7 @@ pub(crate) struct Events {
 #[derive(Debug)]
 struct Ring {
     events: VecDeque<Arc<Event>>,
-    /// Events after this one are in the ring.
+    /// The ring has the events after this revision.
     after: Revision,
     value_bytes: usize,
     phase: RingPhase,
@@ -48,7 +48,7 @@ enum RingPhase {
 }
 
 impl Events {
-    /// An empty ring behind a state of this revision.
+    /// An empty ring for a state at this revision.
     pub(crate) fn new(revision: Revision) -> Arc<Self> {
         let ring = Mutex::new(Ring {
             events: VecDeque::new(),
@@ -138,7 +138,7 @@ impl Ring {
     }
 
     /// Revisions grow by one at least, so only the last few events can be newer than a reader that keeps up. A search of the
-    /// whole ring would read a dozen events that no cache has.
+    /// whole ring would read a dozen events that aren't in the CPU cache.
     fn place_after(&self, after: Revision) -> usize {
         let newer_max =
             self.events.back().map_or(0, |newest| newest.revision.get().saturating_sub(after.get()));

@@ -1,6 +1,6 @@
-//! The states whose digests the members compare.
+//! Freezes the states whose digests the members compare.
 //!
-//! Owns: which states these are. That follows from the log alone, so all members choose the same. Never: keeps more than one.
+//! The choice depends only on the log, so all members freeze the same states. Only the latest one is kept.
 
 use kunci_core::{LockTable, Snapshot};
 use kunci_types::{ClusterTime, LogIndex};

@@ -1,7 +1,6 @@
-//! Tells holders on this node that their lease has ended without a release.
+//! Notifies holders on this node when their lease ends without a release.
 //!
-//! Owns: the channels from the applied end of a lease to the connection or call that holds it. Only current leases have
-//! an entry here. Never: the only way to learn it: other holders learn it at the next renewal.
+//! Only current leases have listeners here. A holder without a listener learns of the end at its next renewal.
 
 use kunci_core::event::{Event, EventKind, ResourceChange};
 use kunci_types::FencingToken;
@@ -34,8 +33,8 @@ impl Holders {
         }
     }
 
-    /// Sends the ends of leases to their listeners, and removes these. A holder that released its lease isn't told.
-    /// Of a lease on several resources, only the first event is sent.
+    /// Sends the ends of leases to their listeners, and removes these. A holder that released its lease isn't notified. Of a
+    /// lease on several resources, only the first event is sent.
     pub(crate) fn tell(&self, events: &[Arc<Event>]) {
         let mut listening = self.listening();
         for event in events {
@@ -149,7 +148,7 @@ mod tests {
             })
             .collect();
         holders.tell(&[happened(ResourceChange::Abandoned { token: token(1) })]);
-        let told: Vec<bool> = heard.iter_mut().map(|at| at.try_recv().is_ok()).collect();
-        assert_eq!(told, [false, true, true]);
+        let notified: Vec<bool> = heard.iter_mut().map(|at| at.try_recv().is_ok()).collect();
+        assert_eq!(notified, [false, true, true]);
     }
 }

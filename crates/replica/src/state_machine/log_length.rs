@@ -1,6 +1,4 @@
-//! The length of the log.
-//!
-//! Owns: when a snapshot is made, and when the entries in it are purged. Never: writes a snapshot, or removes a file.
+//! Decides when to make a snapshot, and when to purge the entries that it covers.
 
 use crate::config::ReplicaConfig;
 use crate::raft_types::LogId;
@@ -62,9 +60,9 @@ impl LogLength {
 /// The bounds of a purge. Each index is that of the first entry after the named ones.
 #[derive(Clone, Copy)]
 struct LogBounds {
-    /// Behind what has left it.
+    /// The index after the last purged entry.
     purged: u64,
-    /// Behind what the snapshot covers.
+    /// The index after the last entry that the snapshot covers.
     covered: u64,
     /// How many entries that are covered stay.
     kept: u64,

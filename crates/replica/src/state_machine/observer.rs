@@ -1,6 +1,4 @@
-//! The observer of applied entries: the node's audit log.
-//!
-//! Owns: what an observer gets, in the log's order. Never: waits for it.
+//! The interface through which the audit log observes applied entries, in the log's order.
 
 use crate::log_answer::Refusal;
 use crate::raft_types::StoredMembership;
@@ -13,10 +11,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-/// Looks on while the log is applied.
+/// Observes the entries as they are applied.
 ///
-/// Called by the task that applies entries, after each entry, in the log's order; so everything it gets is committed.
-/// It must not block, since no entry is applied meanwhile. It gets secrets, which it must keep.
+/// Called by the task that applies entries, after each entry, in the log's order; so everything it gets is committed. It must
+/// not block, since no entry is applied meanwhile. It gets secrets, which it must not reveal.
 pub trait Observer: fmt::Debug + Send + Sync {
     /// The replica begins with a state that has all entries up to `index` in it; the next ones are shown. Those up to
     /// `log_end` were in its log already: no call waits for them, so the observer may take a while.
@@ -68,7 +66,7 @@ pub enum ObservedContent {
         /// What happened, in order of revision.
         events: Vec<Arc<Event>>,
     },
-    /// Other members.
+    /// A new membership.
     Members {
         /// Each set of voters whose quorum counts: one, or two while the change is made.
         voters: Vec<BTreeSet<NodeId>>,

@@ -1,7 +1,6 @@
-//! Who waits for which answer on this node.
+//! Delivers applied answers to the calls that wait for them on this node.
 //!
-//! Owns: the way from an applied answer to the call that waits for it. An attempt is registered before it is
-//! proposed, so that no answer can come too early. Never: decides who is served.
+//! An attempt is registered before it is proposed, so that no answer can come too early.
 
 use crate::log_answer::{LogAnswer, Refusal};
 use kunci_core::reply::{AcquireReply, WaiterAnswer};

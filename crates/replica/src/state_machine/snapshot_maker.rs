@@ -1,6 +1,4 @@
-//! The way from a frozen state to its snapshot file.
-//!
-//! Owns: the check of the state before it is written. Never: holds up apply.
+//! Checks a frozen state and writes it to a snapshot file, without blocking the apply of new entries.
 
 use crate::measures::Measures;
 use crate::raft_types::SnapshotMeta;

@@ -1,7 +1,6 @@
-//! Backups: the state of a cluster at one instant, as a file from which a new cluster can begin.
+//! Writes and reads backups: the state of a cluster at one instant, as a file from which a new cluster can start.
 //!
-//! Owns: the header of such a file, writing one, and reading one with every check. Its other bytes are those of a
-//! snapshot file. Never: members or a log; a restored cluster has its own. Next: `backup/restore.rs`.
+//! A backup is a snapshot file with another header. It contains no members and no log; a restored cluster has its own.
 
 mod restore;
 
@@ -60,7 +59,7 @@ pub struct BackupContents {
     pub keys: u64,
     /// Closures in force.
     pub closures: usize,
-    /// Callers that access knows.
+    /// The number of callers in the access rules.
     pub callers: usize,
     /// Whether clients have to prove who they are.
     pub requires_access: bool,

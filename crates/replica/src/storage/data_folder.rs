@@ -1,8 +1,7 @@
-//! The data folder of a node, and the decision whether it may be used.
+//! Opens a node's data directory, and checks that its identity, log and snapshots belong together.
 //!
-//! Owns: the layout (`DATA/identity`, `DATA/lock`, `DATA/log/`, `DATA/snapshots/`), one process per folder,
-//! and the checks that identity, log and snapshots belong together. Never: starts a node as new beside data of
-//! an old one; that could make it vote twice, or serve an empty state as the cluster's.
+//! The layout is `DATA/identity`, `DATA/lock`, `DATA/log/` and `DATA/snapshots/`, and one process at a time may use it. A node
+//! never starts as new beside data of an old one: it could vote twice, or serve an empty state as the cluster's.
 
 mod diverged;
 mod durable;
@@ -28,7 +27,7 @@ use lock::FolderLock;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The identity that the configuration expects. `None` accepts the folder's; a new folder then gets node 1 and a new
+/// The identity that the configuration expects. `None` accepts the directory's; a new directory then gets node 1 and a new
 /// cluster.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Expected {
@@ -36,15 +35,15 @@ pub struct Expected {
     pub node_id: Option<NodeId>,
     /// The cluster.
     pub cluster_id: Option<ClusterId>,
-    /// For a new folder: the earlier member whose certificate the node keeps.
+    /// For a new directory: the earlier member whose certificate the node keeps.
     pub certificate_of: Option<NodeId>,
     /// For a new cluster: every token will be larger than this.
     pub token_floor: Option<Revision>,
-    /// For a new folder: the agreement of its cluster, a quorum unless this says otherwise.
+    /// For a new directory: the replication mode of its cluster, a quorum unless this says otherwise.
     pub agreement: Option<AgreementName>,
 }
 
-/// A data folder that this process has for itself until this is dropped. Keep it as long as the stores live.
+/// A data directory that this process has for itself until this is dropped. Keep it as long as the stores live.
 #[derive(Debug)]
 pub struct DataFolder {
     files: Arc<dyn Files>,
@@ -53,7 +52,7 @@ pub struct DataFolder {
     _lock: FolderLock,
 }
 
-/// The log and the snapshots of a data folder.
+/// The log and the snapshots of a data directory.
 pub struct Stores {
     /// The log and the vote.
     pub log: LogStore,
@@ -62,7 +61,7 @@ pub struct Stores {
 }
 
 impl DataFolder {
-    /// Opens the folder at `path`. Makes it, with a new identity, if it doesn't exist.
+    /// Opens the directory at `path`. Makes it, with a new identity, if it doesn't exist.
     pub async fn open(path: &Path, expected: Expected) -> Result<Self, FolderError> {
         let disk = files::current();
         let files = &*disk;
@@ -77,7 +76,7 @@ impl DataFolder {
         Ok(Self { files: disk, path: path.to_owned(), identity, _lock: lock })
     }
 
-    /// Opens a folder that must exist.
+    /// Opens a directory that must exist.
     pub(crate) fn open_existing(path: &Path) -> Result<Self, FolderError> {
         let disk = files::current();
         let files = &*disk;
@@ -91,12 +90,12 @@ impl DataFolder {
         Ok(Self { files: disk, path: path.to_owned(), identity, _lock: lock })
     }
 
-    /// Which node of which cluster this folder belongs to.
+    /// Which node of which cluster this directory belongs to.
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// Where the folder is.
+    /// Where the directory is.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -125,7 +124,7 @@ impl DataFolder {
             (log.vote().map_err(&io)?, log.last().map_err(&io)?, log.purged().map_err(&io)?);
         let started = Started::new(Arc::clone(files), &self.path, self.identity);
         if vote.is_some() {
-            // After a crash between the first vote and its note, the note is still missing.
+            // After a crash between the first vote and its record in the identity file, that record is still missing.
             started.note().await?;
         } else {
             self.check_is_new(last.map(|last| LogIndex::new(last.index)), &snapshots_folder)?;
@@ -135,7 +134,7 @@ impl DataFolder {
         Ok(Stores { log: log.with_started(started), snapshots })
     }
 
-    /// A log without a vote is correct only in a folder that was never used.
+    /// A log without a vote is correct only in a directory that was never used.
     fn check_is_new(&self, last_index: Option<LogIndex>, snapshots_folder: &Path) -> Result<(), FolderError> {
         let found = if let Some(last_index) = last_index {
             format!("entries up to index {last_index} without a vote")
@@ -189,7 +188,7 @@ fn check_expected(path: &Path, identity: &Identity, expected: Expected) -> Resul
     Ok(())
 }
 
-/// Data of an earlier node in the folder, if there is any.
+/// Data of an earlier node in the directory, if there is any.
 fn existing_data(files: &dyn Files, path: &Path) -> Result<Option<String>, FolderError> {
     if scan::has_log(files, &path.join("log"))? {
         return Ok(Some("a log".to_owned()));

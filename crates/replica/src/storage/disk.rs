@@ -1,6 +1,4 @@
-//! The health of this node's disk: whether it answers, and whether it has free space.
-//!
-//! Owns: the reserve of space, and how long a sync may take. Never: writes anything.
+//! Monitors this node's disk: whether syncs finish in time, and whether enough space is free.
 
 use crate::measures::{Histogram, of_syncs};
 use kunci_process::files::Files;
@@ -16,7 +14,7 @@ pub(crate) const RESERVE_BYTES: u64 = 64 << 20;
 /// After this time without an end of a sync the disk counts as stuck.
 pub(crate) const SYNC_MAX: Duration = Duration::from_secs(1);
 
-/// The syncs that haven't ended yet, oldest first. A clone is another handle to the same.
+/// The syncs that haven't ended yet, oldest first. Clones share the same state.
 #[derive(Clone, Debug)]
 pub(crate) struct Syncs {
     begun: Arc<Mutex<VecDeque<Instant>>>,
@@ -59,7 +57,7 @@ impl Syncs {
     }
 }
 
-/// The disk under the data folder. A clone is another handle to the same.
+/// The disk under the data directory. Clones share the same state.
 #[derive(Clone, Debug)]
 pub(crate) struct DiskHealth {
     files: Arc<dyn Files>,
@@ -97,7 +95,7 @@ impl DiskHealth {
         }
     }
 
-    /// The data folder.
+    /// The data directory.
     pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }

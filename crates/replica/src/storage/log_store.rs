@@ -1,8 +1,6 @@
-//! The log and the vote, on disk. Real and simulated disks get this same code.
+//! Stores the log and the vote in `DATA/log`. The same code runs on real and simulated disks.
 //!
-//! Owns: `DATA/log`, its settings, and the guarantee that what is reported as synced is on disk. Never: the meaning of an
-//! entry; the state machine; snapshots. Next: `log_store/record.rs` has the bytes, `log_store/scan.rs` checks the files
-//! before they are opened, `log_store/writer.rs` has the order of writes and syncs.
+//! Whatever it reports as synced is on disk.
 //!
 //! Every error from here is fatal to the node: the process ends with a message, and a restart recovers.
 
@@ -42,8 +40,7 @@ const UNWRITTEN_BYTES_MAX: u64 = 16 << 20;
 /// How the log uses memory and disk.
 #[derive(Clone, Debug)]
 pub struct LogOptions {
-    /// A file of the log ends at this size. Removing a file keeps the log's writer from its syncs, and the longer the larger
-    /// it is.
+    /// A file of the log ends at this size. Removing a file blocks the log writer's syncs, for longer if the file is larger.
     pub file_bytes_max: usize,
     /// A file of the log ends at this many records.
     pub file_records_max: usize,
@@ -95,7 +92,8 @@ impl LogStore {
         Ok((store, scan.unfinished))
     }
 
-    /// Writes a vote again that was in the lost end. A log without any vote has lost more than an end, and stays as it is.
+    /// Writes the vote again if it was in the lost end of the log. A log without any vote has lost more than its end, and
+    /// stays as it is.
     async fn restore_vote(&self) -> io::Result<()> {
         match self.lost_end.and_then(|lost| lost.vote).zip(self.vote()?) {
             Some((lost, kept)) if lost > kept => self.write_vote(lost).await,
@@ -103,7 +101,7 @@ impl LogStore {
         }
     }
 
-    /// Notes in the folder's identity that a vote was given, once the first one is on disk.
+    /// Notes in the directory's identity that a vote was given, once the first one is on disk.
     pub(crate) fn with_started(mut self, started: Started) -> Self {
         self.started = Some(Arc::new(started));
         self
@@ -166,7 +164,7 @@ impl LogStore {
         Ok(self.lock()?.bytes_on_disk())
     }
 
-    /// The entries from index `from` until before `until`, up to the one that makes it `bytes_max`.
+    /// The entries from index `from` until before `until`, stopping at the one that reaches `bytes_max`.
     pub(crate) fn read(&self, from: u64, until: u64, bytes_max: u64) -> io::Result<Vec<Entry>> {
         let (stored, cached) = self.lock()?.range(from, until, bytes_max).map_err(io::Error::other)?;
         if stored.is_empty() {
@@ -223,8 +221,8 @@ impl LogStore {
         log.write(Record::Commit(id)).map_err(context("note the committed index in the log"))
     }
 
-    /// Takes back the entries after an index, or all. Returns when that is on disk: an entry that was taken back must not
-    /// come back after a crash, in front of what replaces it.
+    /// Truncates the entries after an index, or all. Returns when that is on disk: an entry that was truncated must not come
+    /// back after a crash, in front of what replaces it.
     pub(crate) async fn take_back_after(&self, kept: Option<u64>) -> io::Result<()> {
         let in_words = context("take back entries of the log");
         let kept = {

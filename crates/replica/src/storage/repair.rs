@@ -1,8 +1,7 @@
-//! Repair of a data folder whose node isn't running.
+//! Repairs the data directory of a stopped node: cuts an unfinished last record, and reports it.
 //!
-//! Owns: cutting an unfinished last record, with a report. Never: takes away a whole record, not even a
-//! damaged one, because it may have been acknowledged. An ordinary start makes the same cut; this is for
-//! people who want to see it, or to make sure of it, before they start.
+//! It never removes a complete record, even a damaged one, because that may have been acknowledged. An ordinary start makes
+//! the same cut; this lets an operator see it first.
 
 use crate::storage::data_folder::{DataFolder, FolderError};
 use crate::storage::log_store::UnfinishedEnd;
@@ -41,8 +40,8 @@ impl fmt::Display for RepairReport {
     }
 }
 
-/// Cuts an unfinished last record of the log in the data folder at `path`. Fails, and changes nothing, if a
-/// node runs on the folder or if the log is damaged beyond that.
+/// Cuts an unfinished last record of the log in the data directory at `path`. Fails, and changes nothing, if a node runs on
+/// the directory or if the log is damaged beyond that.
 pub fn repair(path: &Path) -> Result<RepairReport, FolderError> {
     let files = &*files::current();
     let folder = DataFolder::open_existing(path)?;

@@ -1,8 +1,6 @@
-//! The snapshots of a node, on disk.
+//! Stores a node's snapshot files: chooses the current one, writes new ones and removes old ones.
 //!
-//! Owns: the choice of the current snapshot file, writing a new one so that a crash leaves the old or the new, and
-//! removing old files. Never: the state in a snapshot, which is passed in chunks. Next: `snapshot_store/format.rs` has
-//! the bytes, `snapshot_store/file.rs` the handle.
+//! A crash during a write leaves either the old snapshot or the new one.
 
 mod file;
 pub(crate) mod format;
@@ -31,7 +29,7 @@ const PREFIX: &str = "snapshot-";
 const SUFFIX: &str = ".kunci";
 const TEMPORARY_SUFFIX: &str = ".tmp";
 
-/// The snapshots in one folder. A clone is another handle to the same.
+/// The snapshots in one directory. Clones share the same state.
 #[derive(Clone, Debug)]
 pub struct SnapshotStore {
     inner: Arc<SnapshotFolder>,
@@ -46,7 +44,7 @@ struct SnapshotFolder {
     temporaries: AtomicU64,
 }
 
-/// The snapshot files of a folder, newest first.
+/// The snapshot files of a directory, newest first.
 struct FoundSnapshots {
     whole: Vec<SnapshotFile>,
     /// With what is wrong.
@@ -96,7 +94,7 @@ impl SnapshotStore {
         Ok(store)
     }
 
-    /// What the files are among.
+    /// The file system that holds the files.
     pub(crate) fn files(&self) -> &Arc<dyn Files> {
         &self.inner.files
     }
@@ -106,7 +104,7 @@ impl SnapshotStore {
         &self.inner.folder
     }
 
-    /// The snapshot that counts.
+    /// The current snapshot.
     pub fn newest(&self) -> Option<SnapshotFile> {
         self.newest_slot().clone()
     }
@@ -116,8 +114,8 @@ impl SnapshotStore {
         self.newest_slot().as_ref().map_or(0, SnapshotFile::bytes)
     }
 
-    /// Writes a snapshot from the chunks of its body, and makes it the one that counts. It is on disk when
-    /// this returns. `ids_used`: the largest node id given out so far. Blocks; holds one chunk at a time.
+    /// Writes a snapshot from the chunks of its body, and makes it the current one. It is on disk when this returns.
+    /// `ids_used`: the largest node id given out so far. Blocks; holds one chunk at a time.
     pub async fn write<C: AsRef<[u8]>>(
         &self,
         meta: SnapshotMeta,
@@ -139,13 +137,13 @@ impl SnapshotStore {
         placed
     }
 
-    /// Begins to take in a snapshot from another member.
+    /// Begins to receive a snapshot from another member.
     pub fn receive(&self) -> io::Result<SnapshotReceiver> {
         let (path, file) = self.temporary()?;
         Ok(SnapshotReceiver { store: self.clone(), path, file, received: 0, is_finished: false })
     }
 
-    /// Makes a checked snapshot the one that counts, if it isn't. For installing what was received.
+    /// Makes a checked snapshot the current one, if it isn't. For installing what was received.
     pub async fn keep(&self, snapshot: SnapshotFile) -> io::Result<SnapshotFile> {
         let name = file_name(&snapshot.meta);
         if snapshot.path == self.inner.folder.join(&name) {

@@ -1,6 +1,5 @@
-//! Files in memory, for the replica of a test server.
-//!
-//! Owns: their names and bytes. Never: a system call, so nothing is left behind however the process ends.
+//! An in-memory file system for the test server's replica. It makes no system call, so nothing is left behind however the
+//! process ends.
 
 use kunci_process::files::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The room that is always reported: enough that storage never counts as low.
 const FREE_BYTES: u64 = 1 << 40;
 
-/// The files of one replica. At first there is only the root folder.
+/// The files of one replica. At first there is only the root directory.
 #[derive(Debug, Default)]
 pub(super) struct MemoryFiles {
     folders: Mutex<BTreeSet<PathBuf>>,

@@ -1,4 +1,4 @@
-//! Commands are applied in order of arrival, also when the consensus library puts entries off.
+//! Commands are applied in order of arrival, also when the consensus library defers entries.
 
 use kunci_core::reply::AcquireReply;
 use kunci_harness::commands::acquire;
@@ -26,7 +26,7 @@ async fn tokens(leader: &Replica, numbers: Range<u64>) -> Vec<u64> {
     tokens
 }
 
-/// Decision 24. The only follower stands still for longer than the library waits for it, and not as long as the leader does.
+/// The only follower stalls for longer than the library waits for it, and not as long as the leader does.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_entry_passes_one_that_was_put_off() {
     let mut cluster = Cluster::of(1).await;

@@ -112,7 +112,7 @@ fn a_node_that_has_started_listens_for_two_seconds_unless_it_hears_all() {
     }
 }
 
-/// Defends P1.
+/// Checks guarantee P1.
 #[test]
 fn a_block_is_used_only_when_it_is_on_disk_and_the_others_have_it_or_had_their_time() {
     let mut scene = Scene::of(2, &[(1, Sighting::Ended), (3, living(FOLLOWER))]);
@@ -127,7 +127,7 @@ fn a_block_is_used_only_when_it_is_on_disk_and_the_others_have_it_or_had_their_t
     assert_eq!(scene.within(0), Some(LeadChange::TakeOver(Block(10))));
 }
 
-/// Defends P2.
+/// Checks guarantee P2.
 #[test]
 fn a_block_is_above_all_that_any_other_node_has_heard_of() {
     let mut scene = Scene::of(2, &[(1, Sighting::Ended)]);
@@ -158,7 +158,7 @@ fn the_last_entries_of_a_dead_leader_are_read_before_anybody_leads() {
     assert_eq!(scene.promotion.standing(&scene.facts).hears, Some(id(1)));
 }
 
-/// Defends P1.
+/// Checks guarantee P1.
 #[test]
 fn a_node_without_a_state_never_leads_and_gets_one_only_after_it_has_gone_ahead() {
     let mut scene = Scene::of(1, &[(2, Sighting::Ended)]);
@@ -172,7 +172,7 @@ fn a_node_without_a_state_never_leads_and_gets_one_only_after_it_has_gone_ahead(
     assert_eq!(scene.exchange(), Some(Exchange::Follow(id(2))));
 }
 
-/// Defends P5.
+/// Checks guarantee P5.
 #[test]
 fn a_successor_takes_over_once_it_has_the_last_entry() {
     let last = Block(9).first_index().next();
@@ -199,7 +199,7 @@ fn a_leader_whose_successor_leads_follows_it_without_a_merge() {
     );
 }
 
-/// Defends P7.
+/// Checks guarantee P7.
 #[test]
 fn of_two_leaders_the_later_one_steps_down_and_follows_after_its_merge() {
     let mut scene = Scene::leading();

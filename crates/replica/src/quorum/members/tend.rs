@@ -1,7 +1,5 @@
-//! Changes of the members that a leader makes by itself.
-//!
-//! Owns: when a learner becomes a voter, finishing a change whose leader died, and noting new addresses of members.
-//! Never: adds or removes a member without being asked to.
+//! The membership changes that a leader makes by itself: it promotes learners, finishes a change whose leader died, and
+//! records members' new addresses.
 
 use crate::leadership::term::LeaderPhase;
 use crate::members::hand_over::{HandsOver as _, Preference};
@@ -15,10 +13,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a leader looks after the members.
+/// How often a leader checks whether a membership change is due.
 const TEND_EVERY: Duration = Duration::from_millis(250);
-/// A learner that lacks at most this many entries has caught up. Its own entries are compared, since the library can
-/// report a learner without any as ready (trap 7 of the design).
+/// A learner that lacks at most this many entries has caught up. Its own entries are compared, since the library can report a
+/// learner without any as ready.
 const CAUGHT_UP_LAG: u64 = 10;
 
 impl Quorum {
@@ -85,7 +83,7 @@ impl Quorum {
     }
 }
 
-/// Looks after the members while this node leads, until the replica ends.
+/// Makes the due membership changes while this node leads, until the replica ends.
 pub(crate) async fn tend(quorum: Arc<Quorum>) {
     let parts = &quorum.parts;
     let mut every = kunci_process::interval(TEND_EVERY);

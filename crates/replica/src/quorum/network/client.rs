@@ -1,8 +1,4 @@
-//! The consensus library's way to the other members.
-//!
-//! Owns: the library's network traits, and what its errors are for each of ours. Never: bytes. Next:
-//! `client/append_link.rs` has the stream of entries and the heartbeats, `client/requests.rs` the votes and
-//! other single questions, `snapshot_link.rs` the snapshots.
+//! Implements the consensus library's network traits, and maps our errors to the library's.
 
 mod append_link;
 mod append_stream;
@@ -34,7 +30,8 @@ use std::iter;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long the library waits after an error, each time longer. A member that is back is noticed soon.
+/// The library's backoff after an error, which grows with each try. It is short, so that a member that is back is noticed
+/// soon.
 const RETRY_FIRST: Duration = Duration::from_millis(20);
 const RETRY_LAST: Duration = Duration::from_millis(50);
 /// The same for snapshots: trying again may mean to send all of it again.
@@ -80,10 +77,10 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetworks {
     }
 }
 
-/// The way to one member for one part of the library.
+/// The client that one part of the library uses to reach one member.
 pub(crate) struct PeerClient {
     to: NodeId,
-    /// Where the member is when the roster doesn't know better.
+    /// The member's address, used if the roster has none.
     address: String,
     dialer: Dialer,
     peer_requests: PeerRequests,
@@ -142,8 +139,8 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
 /// What a stream of entries gives back.
 type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
-/// What the library does after each: a timeout or a network error lets it try again at once, for some times; after
-/// `Unreachable` it waits. None of them can hold up the replication for good (trap 2 of the design).
+/// The kind of error decides what the library does next: a timeout or a network error lets it try again at once, for some
+/// times; after `Unreachable` it waits. None of them can hold up the replication for good.
 fn append_failed(link: &AppendLink, broken: Broken) -> RPCError<TypeConfig> {
     let (id, target) = (link.dialer().me().node_id, link.to());
     match broken {
@@ -155,7 +152,7 @@ fn append_failed(link: &AppendLink, broken: Broken) -> RPCError<TypeConfig> {
     }
 }
 
-/// Trap 3 of the design: what the library does by itself when these two are missing looks like success.
+/// `pre_vote` and `transfer_leader` must be implemented: the library's defaults for them look like success.
 impl NetVote<TypeConfig> for PeerClient {
     async fn vote(
         &mut self,
@@ -190,7 +187,7 @@ impl NetTransferLeader<TypeConfig> for PeerClient {
 impl NetSnapshot<TypeConfig> for PeerClient {
     type SnapshotData = SnapshotFile;
 
-    /// The library's time limit is for pieces, of which it knows nothing here; every step has one of its own.
+    /// The library's time limit is meant for single chunks, which it doesn't see here. Each step has its own limit instead.
     async fn full_snapshot(
         &mut self,
         vote: Vote,
@@ -202,18 +199,18 @@ impl NetSnapshot<TypeConfig> for PeerClient {
         tokio::select! {
             biased;
             closed = cancel => Err(closed.into()),
-            // With a wait before the next try, which may send everything again. Never as an error of the storage,
-            // which would stop the leader (trap 8 of the design).
+            // Report `Unreachable`, so that the library waits before the next try, which may send everything again. A storage
+            // error would stop the leader.
             answer = sent => answer.map_err(|error| Unreachable::new(&error).into()),
         }
     }
 }
 
-/// How a member is reached now: it may have moved since the library was told.
-pub(super) fn address_of<'a>(dialer: &Dialer, to: NodeId, told: &'a str) -> Cow<'a, str> {
+/// A member's current address. It may differ from the one that the library knows.
+pub(super) fn address_of<'a>(dialer: &Dialer, to: NodeId, fallback: &'a str) -> Cow<'a, str> {
     match dialer.roster().member(to) {
         Some(member) if !member.peer.is_empty() => member.peer.into(),
-        _ => told.into(),
+        _ => fallback.into(),
     }
 }
 
@@ -221,7 +218,7 @@ pub(super) fn address_of<'a>(dialer: &Dialer, to: NodeId, told: &'a str) -> Cow<
 mod tests {
     use super::*;
 
-    /// Trap 1: the library's own wait after an error is 200 ms, longer than an election.
+    /// The library's own wait after an error is 200 ms, longer than an election.
     #[test]
     fn after_an_error_the_next_try_comes_in_20_to_50_ms() {
         let millis = |last| waits(last).map(|wait| wait.as_millis()).take(4).collect::<Vec<_>>();

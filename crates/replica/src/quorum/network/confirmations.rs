@@ -1,10 +1,8 @@
-//! The proof that this node leads: a quorum has answered requests that were sent after the proof began.
-//!
-//! Owns: which request each member has answered last. Never: sends one.
+//! Proves that this node still leads: a quorum has answered requests that were sent after the proof began.
 //!
 //! The library has such a proof too, but it can count one answer for two requests. After a commit it sends a request without
-//! entries, and takes the answer to the entries before it for the answer to this one. Late answers would then prove the lead of a
-//! node that has a successor (decision 43).
+//! entries, and takes the answer to the entries before it for the answer to this one. Late answers would then prove the lead
+//! of a node that has a successor.
 
 use kunci_types::{NodeId, RaftTerm};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +17,7 @@ pub(crate) struct ProofRound {
     proofs: u64,
 }
 
-/// What the members have confirmed. A clone is another handle to the same.
+/// What the members have confirmed. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Confirmations {
     proofs: Arc<AtomicU64>,

@@ -1,7 +1,4 @@
-//! What the frames on the Raft connections are.
-//!
-//! Owns: the kinds of frames of the purposes `append` and `ask`, their bounds, and whether what a node says is its
-//! own to say. Never: sends one. The frames of a snapshot are in `snapshot_link.rs`.
+//! The frame kinds and size limits of the `append` and `ask` connections, and the checks of what a peer sends on them.
 //!
 //! ```text
 //! append   caller APPEND (number, request)   other end, in the same order   APPEND (number, answer)
@@ -27,25 +24,25 @@ pub(super) const VOTE: u8 = 2;
 pub(super) const PRE_VOTE: u8 = 3;
 /// A leader names its successor.
 pub(super) const TRANSFER: u8 = 4;
-/// How a member is, and how the others are.
+/// A member's health report, answered with the reports of the others.
 pub(super) const REPORT: u8 = 5;
 /// The other end doesn't answer this, and says why.
 pub(super) const REFUSED: u8 = 255;
 
 /// The most bytes of an answer to an append.
 pub(super) const ANSWER_BYTES_MAX: usize = 64 << 10;
-/// The most bytes of a question or its answer: a reports names every member.
+/// The most bytes of a question or its answer: a report names every member.
 pub(super) const ASK_BYTES_MAX: usize = 1 << 20;
 /// Requests of one connection that may wait for their answers.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
 /// Bytes of such requests; one request alone may have more.
 pub(super) const IN_FLIGHT_BYTES_MAX: usize = 16 << 20;
-/// A connection on which nothing comes for this long is ended. Its owner makes another when it needs one.
+/// A connection that is idle for this long is closed. Its owner opens another when it needs one.
 pub(super) const IDLE_MAX: Duration = Duration::from_secs(60);
-/// How long an answer may take to leave: they are small, so the other end doesn't read any more.
+/// The time limit for sending an answer. Answers are small, so a timeout means that the other end has stopped reading.
 const ANSWER_LEAVES_WITHIN: Duration = Duration::from_secs(5);
 
-/// FrameStream as they come in; ends when the other end closes. Unlike a read, waiting for the next can be given up.
+/// The incoming frames; ends when the other end closes. Unlike a plain read, waiting for the next frame is cancel-safe.
 pub(super) type FrameStream = BoxStream<'static, io::Result<Frame>>;
 
 pub(super) fn frames(reader: FrameReader, body_bytes_max: usize) -> FrameStream {
@@ -60,7 +57,7 @@ pub(super) async fn send_answer(writer: &mut FrameWriter, frame: &Frame) -> io::
     in_time(writer.send(frame)).await
 }
 
-/// Gives a write of answers up that takes too long. Nothing can follow it then.
+/// Cancels a write of answers that takes too long. The connection is unusable afterwards.
 pub(super) async fn in_time(writing: impl Future<Output = io::Result<()>>) -> io::Result<()> {
     match timeout(ANSWER_LEAVES_WITHIN, writing).await {
         Ok(written) => written,
@@ -76,10 +73,10 @@ pub(super) fn untag(frame: &Frame) -> io::Result<(u64, Frame)> {
     Ok((tag, Frame { kind: frame.kind, body: frame.body.slice_ref(rest) }))
 }
 
-/// Whether node `from` may say something in the name of `vote`: a node speaks for itself only.
+/// Checks that node `from` may send a message with `vote`: a node sends messages only in its own name.
 ///
 /// # Errors
-/// Says who spoke for whom.
+/// When the vote is another node's.
 pub(super) fn check_speaker(from: NodeId, vote: &Vote) -> Result<(), String> {
     let named = vote.leader_id.voted_for;
     if named == from {

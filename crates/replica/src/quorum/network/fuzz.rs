@@ -1,7 +1,6 @@
-//! What the fuzz target `peer_frame` reads: bytes where another member should speak.
+//! The entry points of the fuzz target `peer_frame`, built only with `--cfg fuzzing`.
 //!
-//! Owns: that no byte makes a reader panic, and that what was read means the same when it is written again. Never: ships;
-//! it is built with `--cfg fuzzing` only.
+//! No input may make a reader panic, and a decoded value must mean the same after it is encoded again.
 
 use super::frames::{ANSWER_BYTES_MAX, APPEND, check_append, check_term, untag};
 use super::snapshot_link::{self, SnapshotOffer, offset_and_bytes};

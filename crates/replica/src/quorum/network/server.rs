@@ -1,11 +1,8 @@
-//! Serves the requests of other members.
+//! Serves the connections of other members, and passes their requests to the consensus library. A node may send requests only
+//! in its own name.
 //!
-//! Owns: one incoming connection at a time, from its first frame to its end, and that a node speaks for itself
-//! only. Never: decides; the consensus library does. Next: `server/appends.rs`, `server/answers.rs`,
-//! `snapshot_link/receive.rs`.
-//!
-//! A connection ends when the other end closes it or sends what it may not, when nothing comes for long, or when
-//! the replica has stopped. Nothing that comes in here can stop the replica (trap 8 of the design).
+//! A connection ends when the other end closes it or sends something invalid, when nothing comes for long, or when the replica
+//! has stopped. Nothing that comes in here can stop the replica.
 
 mod answers;
 mod appends;
@@ -25,7 +22,7 @@ use std::sync::Arc;
 /// Answers a report of the given node.
 pub(crate) type OnReport = Arc<dyn Fn(NodeId, MemberReport) -> MemberReports + Send + Sync>;
 
-/// Serves incoming connections. A clone is another handle to the same.
+/// Serves incoming connections. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct RaftServer {
     pub(super) raft: Raft,
@@ -62,7 +59,7 @@ pub(super) enum ServeError {
     /// Nothing came.
     #[error("nothing came for long")]
     Idle,
-    /// The other end did what it may not.
+    /// The other end violated the protocol.
     #[error("{0}")]
     Refused(String),
     /// This replica has stopped.

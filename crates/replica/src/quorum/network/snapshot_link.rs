@@ -1,7 +1,6 @@
-//! A snapshot on its way from a leader to a member that is too far behind for entries.
+//! The protocol that sends a snapshot from a leader to a member that is too far behind for entries.
 //!
-//! Owns: the frames of the purpose `snapshot`. Never: looks into the file: offsets and bytes only; each frame has its
-//! checksum, and the file has its own. Next: `snapshot_link/send.rs`, `snapshot_link/receive.rs`.
+//! It treats the file as opaque bytes. Each frame has a checksum, and the file has its own.
 //!
 //! ```text
 //! sender    OFFER (vote, meta, bytes)       receiver  FROM offset, or DONE at once when it has it already
@@ -10,9 +9,9 @@
 //!                                           receiver  WORKING, at least every half a second, whatever it does
 //! ```
 //!
-//! The sender is at most [`WINDOW_BYTES`] ahead of what the receiver has written. When a connection breaks, the
-//! receiver keeps what it has for a while, and the next offer of the same file goes on there. The time that checking
-//! and installing take is not limited as long as the receiver says that it works (case C47).
+//! The sender is at most [`WINDOW_BYTES`] ahead of what the receiver has written. When a connection breaks, the receiver keeps
+//! what it has for a while, and the next offer of the same file goes on there. The time that checking and installing take is
+//! not limited as long as the receiver says that it works.
 
 mod partial;
 mod receive;
@@ -33,13 +32,13 @@ use std::time::Duration;
 
 /// Bytes of one piece.
 pub(super) const PIECE_BYTES: usize = 1 << 20;
-/// Bytes that may be on the way.
+/// The most bytes in flight.
 pub(super) const WINDOW_BYTES: u64 = 4 << 20;
 /// The most bytes of a frame. An offer holds the membership, a piece its offset.
 const BYTES_MAX: usize = PIECE_BYTES + (1 << 10);
 /// How often the receiver says that it works.
 const WORKING_EVERY: Duration = Duration::from_millis(400);
-/// A receiver that is silent for this long is gone: it misses five times.
+/// A receiver that is silent for this long has missed five notices, and counts as gone.
 const SILENT_MAX: Duration = Duration::from_secs(2);
 /// How long the receiver waits for the next piece. A sender that lives sends one as soon as it may.
 const PIECE_WITHIN: Duration = Duration::from_secs(30);
@@ -69,7 +68,7 @@ pub(super) enum ReceiverAnswer {
     Taken(u64),
     /// It is busy with the disk, or waits.
     Working,
-    /// The snapshot is installed, or this leader's time is over.
+    /// The snapshot is installed, or the sender's term is over.
     Done(SnapshotResponse<TypeConfig>),
     /// It couldn't take the snapshot. The text is for people.
     Failed(String),

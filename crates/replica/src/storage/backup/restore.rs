@@ -1,7 +1,5 @@
-//! Restoring a backup: the data folder of the first node of a new cluster.
-//!
-//! Owns: the revision at which the new cluster goes on, and the order of the files. Never: what is kept of the state;
-//! `LockTable::after_restore` decides that.
+//! Restores a backup into the data directory of a new cluster's first node, and chooses the revision at which that cluster
+//! continues.
 
 use super::Backup;
 use crate::open::FOUNDER;
@@ -23,7 +21,7 @@ const REVISIONS_PER_MS: u64 = 1_000;
 /// What an operator may choose.
 #[derive(Clone, Copy, Debug)]
 pub struct RestoreOptions {
-    /// How the nodes of the new cluster agree. It needn't be as in the old one.
+    /// The replication mode of the new cluster. It needn't be as in the old one.
     pub agreement: AgreementName,
     /// Every token is to be larger than this too.
     pub token_floor: Option<Revision>,
@@ -51,7 +49,7 @@ pub struct RestoredCluster {
 /// Why a backup wasn't restored.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// The folder isn't empty, or can't be written.
+    /// The directory isn't empty, or can't be written.
     #[error(transparent)]
     Folder(#[from] FolderError),
     /// Too few revisions would be left.
@@ -66,11 +64,11 @@ pub enum RestoreError {
 }
 
 impl Backup {
-    /// Makes the data folder of node 1 of a new cluster at `data`, which must be empty or missing. It is on disk when this
+    /// Makes the data directory of node 1 of a new cluster at `data`, which must be empty or missing. It is on disk when this
     /// returns. Blocks the thread.
     ///
     /// # Errors
-    /// When the folder can't be used, or the revision would be too high. No node starts from what a failed restore leaves.
+    /// When the directory can't be used, or the revision would be too high. No node starts from what a failed restore leaves.
     pub async fn restore(
         &self,
         data: &Path,
@@ -114,7 +112,7 @@ impl Backup {
 async fn write_beginning(stores: Stores, table: &LockTable) -> io::Result<()> {
     let Stores { log, snapshots } = stores;
     let first = LogId::new_term_index(1, 1);
-    // The node's addresses aren't known yet. It notes them when it leads, like any node that has moved.
+    // The node's addresses aren't known yet. It records them when it leads, like any node that has moved.
     let nodes = BTreeMap::from([(FOUNDER, Member::default())]);
     let membership = Membership::new(vec![BTreeSet::from([FOUNDER])], nodes).map_err(io::Error::other)?;
     let last_membership = StoredMembership::new(Some(first), membership);

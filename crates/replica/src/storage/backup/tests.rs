@@ -89,7 +89,6 @@ fn a_backup_of_an_older_or_a_newer_release_names_that_release() {
     }
 }
 
-/// C129.
 #[test]
 fn a_restore_goes_on_above_the_backup_an_earlier_restore_of_it_and_a_floor() {
     let backup = Backup { header: header(), table: table_at(1_000) };

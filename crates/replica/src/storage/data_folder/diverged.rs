@@ -1,7 +1,7 @@
-//! The mark of a data folder whose state differed from the majority's.
+//! The file `DATA/diverged`, which marks a data directory whose state differed from the majority's.
 //!
-//! Owns: the file `DATA/diverged`. Without it a supervisor would start the node again, which could then become the leader before
-//! the next comparison. Never: removes the mark.
+//! Without it a supervisor would restart the node, which could become the leader before the next comparison. The node never
+//! removes the mark.
 
 use super::durable::replace_file;
 use super::error::{FolderError, doing};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// The name of the mark.
 pub(super) const DIVERGED: &str = "diverged";
 
-/// Marks the folder, and returns the error that the node ends with. `what` says how the state differs.
+/// Marks the directory, and returns the error that the node ends with. `what` says how the state differs.
 pub(crate) async fn mark_diverged(files: &Arc<dyn Files>, folder: &Path, what: String) -> FolderError {
     let (of_work, path, text) = (Arc::clone(files), folder.join(DIVERGED), format!("{what}\n"));
     let write =
@@ -23,7 +23,7 @@ pub(crate) async fn mark_diverged(files: &Arc<dyn Files>, folder: &Path, what: S
     FolderError::Diverged { folder: folder.to_owned(), what }
 }
 
-/// Refuses a folder that has the mark.
+/// Refuses a directory that has the mark.
 pub(super) fn check_not_diverged(files: &dyn Files, folder: &Path) -> Result<(), FolderError> {
     let path = folder.join(DIVERGED);
     if !files.exists(&path) {

@@ -1,6 +1,4 @@
-//! File operations that hold across a power cut.
-//!
-//! Owns: the order of write, sync, rename and folder sync. Never: what is in the files.
+//! File operations that survive a power cut, by the right order of write, sync, rename and directory sync.
 
 use super::error::{FolderError, doing};
 use kunci_process::files::{Access, Files};
@@ -11,7 +9,7 @@ pub(crate) async fn sync_folder(files: &dyn Files, folder: &Path) -> Result<(), 
     files.sync_folder(folder).await.map_err(doing("sync folder", folder))
 }
 
-/// Makes `folder` and all missing folders above it. Their names aren't on disk yet: see [`settle_names`].
+/// Makes `folder` and all missing directories above it. Their names aren't on disk yet: see [`settle_names`].
 pub(crate) fn make_folder(files: &dyn Files, folder: &Path) -> Result<(), FolderError> {
     let missing =
         folder.ancestors().take_while(|folder| !folder.as_os_str().is_empty() && !files.is_folder(folder));
@@ -24,8 +22,8 @@ pub(crate) fn make_folder(files: &dyn Files, folder: &Path) -> Result<(), Folder
 
 /// Makes every name in `folder`, and every name on the way to it, durable.
 ///
-/// An earlier process may have been killed before it synced them, and a person who made a mount point doesn't sync it.
-/// A power cut would then remove the whole folder, with all synced files in it.
+/// An earlier process may have been killed before it synced them, and a person who made a mount point doesn't sync it. A power
+/// cut would then remove the whole directory, with all synced files in it.
 pub(crate) async fn settle_names(files: &dyn Files, folder: &Path) -> Result<(), FolderError> {
     sync_folder(files, folder).await?;
     files.sync_way_to(folder).await.map_err(doing("sync the folders above", folder))

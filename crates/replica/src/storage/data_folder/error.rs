@@ -1,6 +1,4 @@
-//! Why a data folder can't be used.
-//!
-//! Owns: the words. Each says what was found, what was expected, and what to do about it.
+//! The errors of a data directory. Each message says what was found, what was expected, and what to do.
 
 use kunci_transport::ClusterId;
 use kunci_types::NodeId;
@@ -12,28 +10,28 @@ use thiserror::Error;
 const REBUILD: &str = "in a cluster, rebuild this member: stop it, move its data folder away, start it again \
     with an empty one and let the other members fill it; for a single node: `kunci backup restore`";
 
-/// Why a data folder can't be used.
+/// Why a data directory can't be used.
 #[derive(Debug, Error)]
 pub enum FolderError {
-    /// Another process has the folder.
+    /// Another process has the directory.
     #[error(
         "data folder {} is in use by {}; stop that process or give this one a data folder of its own",
         folder.display(), process.as_deref().map_or("another process".to_owned(), |id| format!("process {id}"))
     )]
     InUse {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// The id that the other process left in the lock file, if it can be read.
         process: Option<String>,
     },
 
-    /// A restore was given a folder that has something in it.
+    /// A restore was given a directory that has something in it.
     #[error(
         "data folder {} isn't empty: it has {}; move it away, or name an empty folder",
         folder.display(), found.display()
     )]
     NotEmpty {
-        /// The data folder.
+        /// The data directory.
         folder: PathBuf,
         /// One of the things in it.
         found: PathBuf,
@@ -45,7 +43,7 @@ pub enum FolderError {
         data; put the identity file back, or {REBUILD}", folder.display()
     )]
     IdentityMissing {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// What is there.
         found: String,
@@ -77,13 +75,13 @@ pub enum FolderError {
         known: u32,
     },
 
-    /// The folder of another node.
+    /// The directory of another node.
     #[error(
         "data folder {} belongs to node {found}, the configuration says node {expected}; correct the node id \
         or the data folder", folder.display()
     )]
     OtherNode {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// The node in the identity.
         found: NodeId,
@@ -94,7 +92,7 @@ pub enum FolderError {
     /// Data of another cluster.
     #[error("{} belongs to cluster {found}, expected cluster {expected}; correct the data folder", file.display())]
     OtherCluster {
-        /// The file or folder.
+        /// The file or directory.
         file: PathBuf,
         /// Its cluster.
         found: ClusterId,
@@ -109,7 +107,7 @@ pub enum FolderError {
         folder.display()
     )]
     VoteMissing {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// What the log holds instead.
         found: String,
@@ -135,7 +133,7 @@ pub enum FolderError {
         folder.display()
     )]
     Diverged {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// At which index, and from whom.
         what: String,
@@ -147,7 +145,7 @@ pub enum FolderError {
         check the disk, then {REBUILD}", folder.display()
     )]
     SnapshotMissing {
-        /// The folder of the snapshots.
+        /// The directory of the snapshots.
         folder: PathBuf,
         /// The last index that the log doesn't have any more.
         purged: u64,
@@ -160,14 +158,14 @@ pub enum FolderError {
     Io {
         /// Verb and object.
         what: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The system's answer.
         source: io::Error,
     },
 }
 
-/// Puts words around a failed file operation.
+/// Wraps a failed file operation with a description of it.
 pub(crate) fn doing(what: &'static str, path: &Path) -> impl Fn(io::Error) -> FolderError {
     move |source| FolderError::Io { what, path: path.to_owned(), source }
 }

@@ -1,7 +1,7 @@
-//! A new data folder that has a state before its node starts: a restored one.
+//! Creates a data directory that has a state before its node starts, for a restore.
 //!
-//! Owns: that the identity is written last. A node refuses a folder with data and without an identity, so it never takes
-//! half a restore for an empty cluster. Never: the state.
+//! The identity is written last. A node refuses a directory with data and no identity, so it never mistakes a half-finished
+//! restore for an empty cluster.
 
 use super::durable::{make_folder, settle_names};
 use super::lock::FolderLock;
@@ -12,11 +12,11 @@ use kunci_process::files::{self, Files};
 use std::path::Path;
 use std::sync::Arc;
 
-/// A new file system has this folder, and a data folder is often a volume of its own.
+/// A new file system has this directory, and a data directory is often a volume of its own.
 const OF_FILE_SYSTEM: &str = "lost+found";
 
 impl DataFolder {
-    /// Makes the folder at `path`, which must be empty or missing, and lets `fill` write its log and its snapshot.
+    /// Makes the directory at `path`, which must be empty or missing, and lets `fill` write its log and its snapshot.
     pub(crate) async fn make_filled(
         path: &Path,
         identity: Identity,

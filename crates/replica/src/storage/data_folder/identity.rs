@@ -1,6 +1,5 @@
-//! Which node of which cluster a data folder belongs to.
-//!
-//! Owns: the identity file and its checks. Never: made up a second time beside existing data.
+//! The identity file, which says which node of which cluster a data directory belongs to. A new one is never generated beside
+//! existing data.
 
 use super::durable::replace_file;
 use super::error::{FolderError, doing};
@@ -11,11 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::Mutex;
 
-/// The format of the whole data folder: layout, log records, snapshots.
+/// The format of the whole data directory: layout, log records, snapshots.
 pub const FOLDER_FORMAT: u32 = 1;
 const FIRST_LINE: &str = "kunci data folder";
 
-/// Draws the cluster id for a new data folder, which an error names.
+/// Generates the cluster id for a new data directory. The path is only used in the error.
 pub(crate) fn draw_cluster_id(folder: &Path) -> Result<ClusterId, FolderError> {
     ClusterId::random().map_err(doing("draw a cluster id for", folder))
 }
@@ -29,7 +28,7 @@ pub struct Identity {
     pub node_id: NodeId,
     /// The id that its certificate for peers must name: its own, or that of the earlier member whose certificate it has kept.
     pub id_in_certificate: NodeId,
-    /// How the nodes of the cluster agree.
+    /// The cluster's replication mode.
     pub agreement: AgreementName,
     /// Every token of the cluster is larger than this. Set when the cluster was formed on this node.
     pub token_floor: Revision,
@@ -114,7 +113,7 @@ pub(crate) fn identity_file(folder: &Path) -> PathBuf {
     folder.join("identity")
 }
 
-/// Notes once that the node has voted.
+/// Records in the identity file, once, that the node has voted.
 #[derive(Debug)]
 pub(crate) struct Started {
     files: Arc<dyn Files>,

@@ -1,13 +1,13 @@
-//! One process per data folder.
+//! The lock file that allows only one process per data directory.
 //!
-//! Owns: the lock file. The system drops the lock when the process ends, however it ends, so a lock file that
-//! a killed process left behind stops nobody.
+//! The system releases the lock when the process ends, however it ends, so a file that a killed process left behind blocks
+//! nobody.
 
 use super::error::{FolderError, doing};
 use kunci_process::files::{FileLock, FileLockGuard, Files};
 use std::path::Path;
 
-/// The lock on a data folder, held as long as this lives.
+/// The lock on a data directory, held as long as this lives.
 #[derive(Debug)]
 pub(crate) struct FolderLock {
     _hold: FileLockGuard,

@@ -1,19 +1,19 @@
-//! No other account on the machine may read a data folder, because a lease id in it lets its reader release the lock.
+//! No other account on the machine may read a data directory, because a lease id in it lets its reader release the lock.
 //!
-//! Owns: taking the rights of other accounts away from a folder that an earlier version or a person left readable.
-//! Never: changes files that aren't the node's, or keeps a node from starting.
+//! This file removes other accounts' permissions from a directory that an earlier version or a person left readable. It
+//! changes only the node's own files, and never stops a node from starting.
 
 use super::diverged::DIVERGED;
 use kunci_process::files::Files;
 use std::io;
 use std::path::Path;
 
-/// The node's own files and folders, in the order in which they are made private.
+/// The node's own files and directories, in the order in which they are made private.
 const OWN: [&str; 6] = ["log", "snapshots", "identity", "identity.tmp", "lock", DIVERGED];
-/// Beginnings of other names that may be in a folder that belongs to the node alone.
+/// Prefixes of other file names that may be in a directory that belongs to the node alone.
 const BESIDE: [&str; 2] = ["audit", "lost+found"];
 
-/// Takes the rights of other accounts away, and logs it.
+/// Removes the permissions of other accounts, and logs that.
 pub(super) fn close(files: &dyn Files, folder: &Path) {
     match try_close(files, folder) {
         Ok(false) => {}
@@ -41,8 +41,8 @@ fn try_close(files: &dyn Files, folder: &Path) -> io::Result<bool> {
             }
         }
     }
-    // A folder with files of others stays readable to them; the node's own files are private by now. The same holds for
-    // the root of a volume that belongs to another account.
+    // A directory with files of others stays readable to them; the node's own files are private by now. The same holds for the
+    // root of a volume that belongs to another account.
     if there.iter().all(|path| is_expected(path)) {
         was_open |= files.make_private(folder).unwrap_or(false);
     }

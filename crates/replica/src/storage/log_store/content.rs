@@ -1,6 +1,5 @@
-//! What the records of a log say: its ends, where each entry is, and the newest entries themselves.
-//!
-//! Owns: which record may follow, and the bound on the entries in memory. Never: a file.
+//! The in-memory index of a log: its ends, the position of each entry, and a bounded cache of the newest entries. It also
+//! checks which record may follow.
 
 use super::record::{LogEnds, Record};
 use crate::raft_types::{Entry, LogId};
@@ -29,9 +28,9 @@ impl EntryPlace {
 #[derive(Default)]
 pub(super) struct LogContent {
     pub(super) ends: LogEnds,
-    /// Of each entry that is neither purged nor taken back, without a gap.
+    /// The position of each entry that is neither purged nor truncated, without a gap.
     places: VecDeque<EntryPlace>,
-    /// The entries of the last places.
+    /// The cached entries, which are those of the last positions.
     cached: VecDeque<Entry>,
     cached_bytes: u64,
 }
@@ -62,7 +61,7 @@ impl LogContent {
         Err(io::Error::new(io::ErrorKind::InvalidInput, why))
     }
 
-    /// Takes in a record that has passed [`Self::check`], and has the bytes from `start` to `end` in the log.
+    /// Applies a record that has passed [`Self::check`], and has the bytes from `start` to `end` in the log.
     pub(super) fn apply(&mut self, record: Record, start: u64, end: u64) {
         match record {
             Record::Vote(vote) => self.ends.vote = Some(vote),
@@ -137,8 +136,8 @@ impl LogContent {
         usize::try_from(index.saturating_sub(first)).unwrap_or(usize::MAX).min(self.places.len())
     }
 
-    /// The entries from `from` until before `until`, up to the one that makes it `bytes_max`: the places of the first ones,
-    /// which are only in files, and the others.
+    /// The entries from `from` until before `until`, stopping at the one that reaches `bytes_max`: the places of the first
+    /// ones, which are only in files, and the others.
     pub(super) fn range(&self, from: u64, until: u64, bytes_max: u64) -> (Vec<EntryPlace>, Vec<Entry>) {
         let (mut in_files, mut cached, mut bytes) = (Vec::new(), Vec::new(), 0);
         for at in self.before(from)..self.before(until) {
@@ -154,8 +153,8 @@ impl LogContent {
         (in_files, cached)
     }
 
-    /// Takes in all records of a file that begins at `start` in the log. Returns how many they were, or the place in the
-    /// file of the first one that is refused.
+    /// Applies all records of a file that begins at `start` in the log. Returns how many they were, or the place in the file
+    /// of the first one that is refused.
     pub(super) fn replay(&mut self, bytes: &[u8], start: u64) -> Result<usize, (u64, io::Error)> {
         let (mut at, mut records) = (0, 0);
         while at < bytes.len() {

@@ -1,13 +1,12 @@
-//! What the fuzz target `log_record` reads: bytes where a file of the log should be.
+//! The entry points of the fuzz target `log_record`, built only with `--cfg fuzzing`.
 //!
-//! Owns: that no byte makes the look at a log or its replay panic, and that a cut is made once. Never: ships; it is built
-//! with `--cfg fuzzing` only.
+//! No input may make the scan or the replay of a log panic, and a log that was cut once needs no second cut.
 
 use super::content::LogContent;
 use super::record::{ENTRY_PREFIX_BYTES, PAYLOAD_HEADER_BYTES};
 use super::scan::{FileEnd, look_at};
 
-/// Looks at a file of the log, cuts an unfinished end, and replays what is whole.
+/// Scans a file of the log, cuts an unfinished end, and replays what is whole.
 pub fn log_file(bytes: &[u8]) {
     let found = look_at(bytes, None);
     let whole = &bytes[..usize::try_from(found.whole_bytes).unwrap_or(usize::MAX)];
@@ -22,7 +21,7 @@ pub fn log_file(bytes: &[u8]) {
     assert!(replayed.is_err() || replayed.is_ok_and(|records| records as u64 == found.records));
 }
 
-/// As [`log_file`], of one record to which the checksums are added that a guess never has.
+/// As [`log_file`], of one record to which the checksums are added that random input would never get right.
 pub fn sealed_record(bytes: &[u8]) {
     let mut record = bytes.to_vec();
     let header = ENTRY_PREFIX_BYTES..ENTRY_PREFIX_BYTES + PAYLOAD_HEADER_BYTES;

@@ -1,7 +1,5 @@
-//! An open log: which record goes into which file, and which files may go.
-//!
-//! Owns: the list of files, and the records that the writer hasn't got yet. Never: waits. `writer` puts the bytes on the
-//! disk, and `stored` reads entries from there.
+//! An open log: assigns records to files, buffers them for the writer, and decides which files can be removed. Nothing here
+//! waits for the disk.
 
 use super::LogOptions;
 use super::content::LogContent;
@@ -111,7 +109,7 @@ impl Log {
     pub(super) fn write(&mut self, record: Record) -> io::Result<()> {
         self.content.check(&record)?;
         #[cfg(kunci_inject)]
-        // The first one is kept: a node that was started before and has none doesn't start again.
+        // The bug still writes the first vote, because a node that has voted refuses to start without one.
         if let (Record::Vote(vote), Some(saved)) = (&record, &mut self.content.ends.vote)
             && crate::injected::is(crate::injected::Bug::VoteForgotten)
         {
@@ -162,8 +160,8 @@ impl Log {
         self.writer.send(WriterCommand::Write(std::mem::take(&mut self.current.pending), end, then))
     }
 
-    /// The entries from `from` until before `until`, up to the one that makes it `bytes_max`: first those that are only in
-    /// files, then the others. The files are opened here, so a purge can't take them from the reader.
+    /// The entries from `from` until before `until`, stopping at the one that reaches `bytes_max`: first those that are only
+    /// in files, then the others. The files are opened here, so a purge can't take them from the reader.
     pub(super) fn range(
         &self,
         from: u64,
@@ -192,7 +190,7 @@ impl Log {
 
 impl Drop for Log {
     fn drop(&mut self) {
-        // A writer that has stopped has said so before.
+        // A writer that has stopped has already reported its failure.
         drop(self.hand_over(None));
     }
 }

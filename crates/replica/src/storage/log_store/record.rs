@@ -1,6 +1,4 @@
-//! The bytes of a log record: its type, its content, and a checksum of both.
-//!
-//! Owns: how each record is written and read. Never: whether a record may follow another; see `content`.
+//! Encodes and decodes a log record: its type, its content, and a checksum of both.
 //!
 //! All integers are big-endian and of fixed width. That matters for recovery: a record's length follows from its type,
 //! except for an entry, whose length stands in a header with a checksum of its own. So a damaged length is seen as damage,
@@ -42,7 +40,7 @@ pub(crate) enum Record {
     Entry(Entry),
     /// The entries up to this one are committed.
     Commit(LogId),
-    /// The entries after this one are taken back; all of them with `None`.
+    /// The entries after this one are truncated; all of them with `None`.
     TruncateAfter(Option<LogId>),
     /// The entries up to this one are forgotten. It may be beyond the end of the log, which goes on from there.
     PurgeUpto(LogId),
@@ -54,7 +52,7 @@ pub(crate) enum Record {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LogEnds {
     pub(crate) vote: Option<Vote>,
-    /// The last entry that was written and not taken back, also when it was purged.
+    /// The last entry that was written and not truncated, also when it was purged.
     pub(crate) last: Option<LogId>,
     pub(crate) committed: Option<LogId>,
     /// The last entry that was purged.

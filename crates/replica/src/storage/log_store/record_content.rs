@@ -1,7 +1,4 @@
-//! The content of log records, for the simulator, which reads the disks of its nodes. Only in its build (`--cfg
-//! kunci_inject`).
-//!
-//! Owns: reading the few fields that a check needs. Never: opens or changes a log.
+//! Decodes log records for the simulator, which inspects the disks of its nodes. Compiled only with `--cfg kunci_inject`.
 
 use super::record::Record;
 use crate::raft_types::Payload;

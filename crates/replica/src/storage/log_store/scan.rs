@@ -1,7 +1,4 @@
-//! Looks at a log before it is opened, and tells an unfinished end from damage.
-//!
-//! Owns: reading every record of every file, the verdict on what can't be read, and the cut behind the last
-//! whole record. Never: opening the log.
+//! Scans every record of a log before it is opened, distinguishes an unfinished end from damage, and cuts an unfinished end.
 //!
 //! The kind of error alone doesn't tell them apart: a damaged type or length can make an acknowledged entry run past the end
 //! of its file, and a crash can leave a record half written and half zero.
@@ -15,8 +12,8 @@
 //!   (`log_store/synced_mark.rs`). It may have been acknowledged, so cutting it could lose what a client was promised. The log
 //!   refuses to open.
 //!
-//! A log that just ends early is opened even if the mark says that there was more (case C103). An error is logged, and
-//! the node keeps what it has promised: its vote, and that it elects no leader without the lost entries (`abstention`).
+//! A log that just ends early is opened even if the mark says that there was more. An error is logged, and the node keeps what
+//! it has promised: its vote, and that it elects no leader without the lost entries (`abstention`).
 
 use super::record::{Record, is_short_entry, may_be_record};
 use super::synced_mark::{SyncedEnd, SyncedMark};
@@ -36,7 +33,7 @@ const ZEROS_MIN: usize = 4;
 /// Records whose length isn't protected by a header checksum are shorter than this.
 const SHORT_RECORD_BYTES_MAX: usize = 256;
 
-/// What a look at the log's files found.
+/// The result of scanning the log's files.
 #[derive(Debug)]
 pub(crate) struct LogScan {
     /// Whole records in all files.
@@ -109,7 +106,7 @@ impl LogScan {
         let mut scan =
             Self { records: 0, files: files.len(), unfinished: Vec::new(), padded: None, end: 0, synced };
         let mut expected_end = None;
-        // Backwards, because only the end may be unfinished, and what the end is depends on the files after.
+        // Scan backwards, because only the end may be unfinished, and the later files decide where the end is.
         while let Some(file) = files.pop() {
             let found = scan_file(disk, &file, synced.map(|synced| synced.position))?;
             let is_end = expected_end.is_none();
@@ -296,7 +293,7 @@ fn without_unwritten_end(tail: &[u8]) -> &[u8] {
     if zeros < ZEROS_MIN { tail } else { &tail[..tail.len() - zeros] }
 }
 
-/// A flipped bit can make a whole last record look short: in its type, in a mark that something is there, or in the last byte
+/// A flipped bit can make a whole last record look short: in its type, in the flag of an optional field, or in the last byte
 /// of its checksum, if that becomes zero. Flip each such bit back: what then is a record with all `written` bytes was whole
 /// all along.
 fn is_one_bit_from_whole(file: &[u8], at: usize, written: usize) -> bool {

@@ -1,6 +1,6 @@
-//! Reads entries that have left the memory from their file.
+//! Reads entries that are no longer cached from their file.
 //!
-//! Owns: that what is read is what was written: a disk may have damaged it since. Never: holds the log's lock.
+//! It checks them again, because the disk may have damaged them since they were written. It doesn't hold the log's lock.
 
 use super::content::EntryPlace;
 use super::record::Record;

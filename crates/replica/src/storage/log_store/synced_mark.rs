@@ -1,11 +1,10 @@
-//! The end of the part of the log that is certainly on disk.
+//! The file `DATA/log/synced`, which records how much of the log is certainly on disk.
 //!
-//! Owns: the file `DATA/log/synced`, which holds a position in the log that grows with each sync, and the vote and the last
-//! entry's id at that position. Never: the content of an entry.
+//! It holds a position in the log that grows with each sync, and the vote and the last entry's id at that position.
 //!
-//! After a power cut the synced part of the log is there, and any part of the rest. So the position tells why a record
-//! is incomplete: after it, an unacknowledged write was lost; before it, the disk lost data that may have been
-//! acknowledged. Vote and id then say what the node has promised (decision 42).
+//! After a power cut the synced part of the log is there, and any part of the rest. So the position tells why a record is
+//! incomplete: after it, an unacknowledged write was lost; before it, the disk lost data that may have been acknowledged. Vote
+//! and id then say what the node has promised.
 //!
 //! The mark is written after the waiters of a sync were notified. It isn't synced itself, since that would double
 //! the cost of every commit. So it may be one write old after the end of a process, and some seconds old after a power
@@ -71,7 +70,7 @@ pub(super) struct SyncedMark {
 }
 
 impl SyncedMark {
-    /// The end that was noted last; `None` when none can be read, as in a folder that never had one.
+    /// The end that was noted last; `None` when none can be read, as in a directory that never had one.
     pub(super) fn read(disk: &dyn Files, folder: &Path) -> Result<Option<SyncedEnd>, FolderError> {
         let path = path(folder);
         match disk.read(&path) {
@@ -96,7 +95,7 @@ impl SyncedMark {
         Ok(mark)
     }
 
-    /// Everything up to `end` is on disk. A failure is no loss: an older end is right too.
+    /// Records that everything up to `end` is on disk. A failure is harmless, because an older mark is still true.
     pub(super) fn note(&self, end: SyncedEnd) {
         if let Err(error) = self.write(end) {
             tracing::debug!(%error, "could not note how far the log is on disk");

@@ -1,13 +1,11 @@
-//! A watch on a log.
-//!
-//! Owns: the size of the log, and whether its writer still works while no call waits for it. Never: keeps the log open.
+//! Observes a log's size and its writer's health, without keeping the log open.
 
 use super::log::Log;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, Weak};
 use tokio::sync::watch;
 
-/// A look at a log that doesn't keep it open.
+/// A weak handle for observing a log.
 pub(crate) struct LogWatch {
     pub(super) log: Weak<Mutex<Log>>,
     pub(super) failure: watch::Receiver<Option<String>>,

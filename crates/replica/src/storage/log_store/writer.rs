@@ -1,10 +1,13 @@
-//! The one writer of a log.
+//! The single writer of a log, which orders writes, syncs and removals.
 //!
-//! Owns: the order of writes, syncs and removals: all writes that wait share one sync; a full file is on disk, without
-//! padding, before the next one is made; a file is removed after the record of its purge is on disk. Never: goes on after a
-//! failure, since a system may report a failed sync only once, and drop the bytes.
+//! All waiting writes share one sync. A full file is on disk, without padding, before the next one is created. A file is
+//! removed only after the record of its purge is on disk. The writer stops at the first failure, because a system may report a
+//! failed sync only once and then drop the bytes.
 //!
-//! The last file is padded with zeros to the end of its block, so that most syncs have no new length to write (decision 46).
+//! The last file is padded with zeros to the end of its 4 KiB block, and later records overwrite the zeros. A sync that
+//! changes a file's length must write that length too, so padding makes most syncs faster. Setting the whole length in advance
+//! would gain little more, because each new block must still be allocated. The cost is that zeros at the end don't prove an
+//! unfinished write, so `scan` examines the bytes before them.
 
 use super::scan::{BLOCK_BYTES, LogFile};
 use super::synced_mark::{SyncedEnd, SyncedMark};
@@ -29,7 +32,7 @@ pub(super) enum WriterCommand {
 
 type Tell = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Tells one waiter, exactly once, whether a write is on disk. One that is dropped tells of a failure: silence would leave
+/// Notifies one waiter, exactly once, whether a write is on disk. One that is dropped reports a failure: silence would leave
 /// the waiter waiting for ever.
 pub(super) struct OnSynced(Option<Tell>);
 
@@ -55,16 +58,16 @@ impl Drop for OnSynced {
 
 /// The handle of a writer. Dropping it ends the writer, after all commands that were sent.
 pub(super) struct LogWriter {
-    /// Its users bound what waits here, by [`Self::written`].
+    /// The queue has no bound of its own. Its users limit it by [`Self::written`].
     commands: UnboundedSender<WriterCommand>,
     written: Arc<AtomicU64>,
     /// Why it has stopped.
     pub(super) failure: watch::Receiver<Option<String>>,
-    /// After `commands`, so that the thread has learnt of its end when it is waited for.
+    /// Declared after `commands`, so that the channel is closed before the thread is joined.
     _thread: WriterThread,
 }
 
-/// Waits for the thread when it is dropped, so that the folder can be opened again. `None` on a disk that needs no thread.
+/// Waits for the thread when it is dropped, so that the directory can be opened again. `None` on a disk that needs no thread.
 struct WriterThread(Option<JoinHandle<()>>);
 
 impl Drop for WriterThread {
@@ -153,7 +156,7 @@ struct Writing {
 }
 
 impl Writing {
-    /// Carries out a command, and those that it takes along. False after a failure.
+    /// Executes a command, and the queued ones that can be batched with it. Returns false after a failure.
     async fn goes_on_after(&mut self, command: WriterCommand) -> bool {
         let mut waiters = Vec::new();
         let Err(error) = self.carry_out(command, &mut waiters).await else { return true };
@@ -224,7 +227,7 @@ impl Writing {
         self.written.load(Ordering::Relaxed) - self.current.start
     }
 
-    /// Returns whether there was any.
+    /// Cuts the padding, and returns whether there was any.
     fn cut_padding(&mut self) -> Result<bool, FolderError> {
         let is_padded = std::mem::take(&mut self.padded_to) > self.file_bytes();
         if is_padded {
@@ -238,7 +241,7 @@ fn is_short(write: &[u8]) -> bool {
     (write.len() as u64) < BLOCK_BYTES
 }
 
-/// Makes a file whose name is on disk.
+/// Creates a file, and syncs its name to disk.
 async fn make_file(disk: &dyn Files, folder: &Path, path: &Path) -> Result<Arc<dyn OpenFile>, FolderError> {
     let file = disk.open(path, Access::New).map_err(doing("make log file", path))?;
     sync_folder(disk, folder).await?;

@@ -1,7 +1,6 @@
-//! One snapshot file that was found whole.
+//! A handle to a verified snapshot file, which the consensus library passes around instead of the state.
 //!
-//! Owns: the handle that goes through the consensus library instead of the state itself, reading it back, and
-//! taking one in from another member. Never: more than one chunk in memory.
+//! Reading such a file, or receiving one from another member, keeps at most one chunk in memory.
 
 use super::SnapshotStore;
 use super::format::SnapshotReader;
@@ -41,7 +40,7 @@ impl SnapshotFile {
         &self.path
     }
 
-    /// What the file is among.
+    /// The file system that holds the file.
     pub(crate) fn files(&self) -> &Arc<dyn Files> {
         &self.files
     }
@@ -92,7 +91,7 @@ impl Iterator for SnapshotChunks {
     }
 }
 
-/// A snapshot on its way in from another member. Dropped before `finish`, it leaves nothing behind.
+/// A snapshot that is being received from another member. Dropped before `finish`, it leaves nothing behind.
 #[derive(Debug)]
 pub struct SnapshotReceiver {
     pub(super) store: SnapshotStore,

@@ -1,7 +1,4 @@
-//! The bytes of a snapshot file. A backup has the same form, with another header.
-//!
-//! Owns: header, chunks and trailer, and the proof that a file is whole. Never: where files are or which one
-//! counts.
+//! The format of a snapshot file, and the checks that a file is complete. A backup has the same format with another header.
 //!
 //! ```text
 //! header   "KUNCISNP"  format u32  meta length u32  meta (JSON)  crc32 of all before

@@ -1,13 +1,10 @@
-//! One kept connection for entries or heartbeats.
+//! A persistent connection for entries or heartbeats. It tracks the outstanding answers, and decides when the connection is
+//! dead.
 //!
-//! Owns: the connection, which answers are still to come on it, and when it counts as dead. Never: what the
-//! library is told; that is `append_stream.rs`.
-//!
-//! The library opens a stream for each heartbeat and gives it up after one heartbeat interval. An answer may take
-//! longer: the other end answers in order, and only when its disk has what came before. So a stream that was given
-//! up leaves its answers to come, the next one passes over them, and the connection lives on. Requests are numbered:
-//! the answer to one must never count for a later one, since to the library it proves that this node led when the
-//! later one was sent.
+//! The library opens a stream for each heartbeat and drops it after one heartbeat interval. An answer may take longer: the
+//! other end answers in order, and only when its disk has what came before. So a dropped stream leaves answers outstanding,
+//! the next stream skips them, and the connection lives on. Requests are numbered: the answer to one must never count for a
+//! later one, since to the library it proves that this node led when the later one was sent.
 
 use super::super::confirmations::{Confirmations, ProofRound};
 use super::super::frames::{
@@ -28,7 +25,7 @@ use tokio::time::Instant;
 
 /// A member that owes an answer and is silent for this long counts as gone. Longer than a slow sync of its disk.
 const SILENT_MAX: Duration = Duration::from_secs(1);
-/// Many bytes on the way get more time than that: as long as they take on a slow network.
+/// Large requests get extra time: as much as their bytes take at this rate, that of a slow network.
 const SLOW_BYTES_PER_MILLI: usize = 4 << 10;
 
 type Request = AppendEntriesRequest<TypeConfig>;
@@ -44,7 +41,7 @@ pub(super) struct AppendLink {
 
 enum LinkState {
     Down,
-    /// Outlives the stream that began it: a heartbeat has less time than a handshake over a long way may take.
+    /// Outlives the stream that began it: a heartbeat has less time than a handshake with a distant node may take.
     Connecting(BoxFuture<'static, Result<PeerConnection, DialError>>),
     Up(OpenLink),
 }
@@ -58,7 +55,7 @@ struct OpenLink {
     next_number: u64,
     /// When the last answer came, or else the oldest of these requests went out.
     progress: Instant,
-    /// A frame is half out: set while one is being written, which can be given up.
+    /// Set while a frame is being written. If the write is cancelled, the frame is only partly sent.
     is_writing: bool,
 }
 
@@ -121,8 +118,7 @@ impl AppendLink {
         self.state = LinkState::Down;
     }
 
-    /// Drops a connection that a new stream can't use: one with a frame half out, or that has been silent for too
-    /// long.
+    /// Drops a connection that a new stream can't use: one with a partly written frame, or that has been silent for too long.
     pub(super) fn tidy(&mut self) {
         if let LinkState::Up(up) = &self.state
             && (up.is_writing || up.deadline().is_some_and(|deadline| deadline <= kunci_process::now()))
@@ -145,9 +141,9 @@ impl AppendLink {
         sent
     }
 
-    /// The connection, made if need be. When this is given up the next call goes on where it was.
+    /// The connection, made if need be. If this is cancelled, the next call continues the same attempt.
     async fn connected(&mut self) -> Result<&mut OpenLink, Broken> {
-        // What an earlier stream began may have gone bad since, so it doesn't count as a try.
+        // A connection attempt that an earlier stream began may have failed since, so it doesn't count as a try.
         let mut may_go_on = matches!(self.state, LinkState::Connecting(_));
         if matches!(self.state, LinkState::Down) {
             self.begin();
@@ -175,7 +171,7 @@ impl AppendLink {
         self.state = LinkState::Connecting(Box::pin(connecting));
     }
 
-    /// Waits for the next answer. While none is to come, it waits for the connection to end. Can be given up.
+    /// Waits for the next answer. While none is to come, it waits for the connection to end. Cancel-safe.
     ///
     /// # Errors
     /// The connection is dropped then.
@@ -209,7 +205,7 @@ impl OpenLink {
         }
     }
 
-    /// Answers aren't read meanwhile. The other end has room for as many as may be owed, so it doesn't wait for that.
+    /// Answers aren't read during the write. The other end buffers as many as can be outstanding, so this can't deadlock.
     async fn send(&mut self, request: &Request, round: ProofRound, patience: Duration) -> Result<(), Broken> {
         let number = self.next_number;
         let frame = Frame::holding(APPEND, &(number, request))?;

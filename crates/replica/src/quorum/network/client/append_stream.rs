@@ -1,10 +1,9 @@
-//! One of the library's streams of requests, over a kept connection.
+//! Runs one of the library's request streams over a persistent connection.
 //!
-//! Owns: which answer belongs to which stream, when a stream ends, and the one new try on a fresh connection.
-//! Never: waits without a bound for an answer.
+//! It matches answers to requests, and retries once on a fresh connection. Every wait for an answer has a time limit.
 //!
-//! Trap 1 of the design: a stream ends only after each request has its answer, and a clean end is the end of the
-//! stream and no error, for which the library would wait before the next.
+//! A stream ends only after each request has its answer, and a clean end must not be reported as an error: after an error the
+//! library waits before it opens the next stream.
 
 use super::append_link::{AppendLink, Broken};
 use super::{Appended, append_failed};
@@ -36,16 +35,17 @@ struct AppendRun<'l, S> {
     /// `None` when all requests were taken.
     input: Option<S>,
     patience: Duration,
-    /// Requests of this stream without their answer. The link may owe more than these: answers to streams that
-    /// were given up come first.
+    /// Requests of this stream without their answer. The link may owe more than these: answers to streams that were dropped
+    /// come first.
     waiting: usize,
-    /// The only request so far, sent on a connection from before. If that turns out dead the request goes out again.
+    /// The only request so far, if it was sent on an existing connection. If that connection is dead, the request is sent
+    /// again.
     again: Option<AppendEntriesRequest<TypeConfig>>,
 }
 
 enum StreamEvent {
     Answer(Result<StreamAppendResult<TypeConfig>, Broken>),
-    /// To a stream that was given up.
+    /// An answer for an earlier stream that was dropped.
     EarlierAnswer(Result<StreamAppendResult<TypeConfig>, Broken>),
     Request(AppendEntriesRequest<TypeConfig>),
     NoMoreRequests,
@@ -82,7 +82,7 @@ where
         None
     }
 
-    /// Waits for what comes first. Both can be given up.
+    /// Waits for the next request or answer. Both waits are cancel-safe.
     async fn event(&mut self) -> Option<StreamEvent> {
         let Self { link, input, .. } = self;
         let (is_up, has_room) = (link.is_up(), link.has_room());
@@ -116,7 +116,7 @@ where
         if self.waiting == 0 { Ok(()) } else { self.try_again(broken).await }
     }
 
-    /// Sends the only request again on a fresh connection. Taking it twice does no harm at the other end.
+    /// Sends the only request again on a fresh connection. Receiving it twice does no harm at the other end.
     async fn try_again(&mut self, broken: Broken) -> Result<(), Broken> {
         let may_help = matches!(broken, Broken::Io(_) | Broken::Closed);
         let Some(request) = self.again.take().filter(|_| may_help) else { return Err(broken) };

@@ -1,7 +1,8 @@
-//! Requests without entries that only say what is committed: the library sends one to each member after each commit.
+//! Drops commit notices that the next request makes redundant.
 //!
-//! Owns: leaving out those that the next request replaces. With one busy caller they are half of all messages, and each wakes
-//! both nodes. Never: delays entries, a heartbeat, or what a member's clients wait for.
+//! After each commit the library sends every member a request without entries, which only says what is committed. With one
+//! busy caller these are half of all messages, and each wakes both nodes. Entries, heartbeats and notices that a member's
+//! clients wait for are never delayed.
 
 use crate::raft_types::TypeConfig;
 use futures::{Stream, StreamExt, stream};

@@ -1,11 +1,10 @@
-//! Single requests to the other members: votes, the hand-over, the report.
+//! Sends single requests to the other members: votes, leadership transfers and health reports.
 //!
-//! Owns: one kept connection to each member, shared by all requests. Never: lets one request wait for another. Next:
-//! `requests/request_link.rs` has the connection.
+//! All requests to a member share one persistent connection, and none waits for another.
 //!
-//! The library makes a new client for each round of votes, so the connection can't belong to a client. Questions
-//! carry a tag and are answered in any order. A question whose time is over takes its connection out of use: the
-//! next one gets a fresh one, while those that still wait on the old one may yet be answered.
+//! The library makes a new client for each round of votes, so the connection can't belong to a client. Requests carry a tag
+//! and are answered in any order. A request that times out takes its connection out of use: the next one gets a fresh one,
+//! while those that still wait on the old one may yet be answered.
 
 mod request_link;
 
@@ -25,7 +24,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// The way to ask the other members. A clone is another handle to the same connections.
+/// Sends requests to the other members. A clone is another handle to the same connections.
 #[derive(Clone)]
 pub(crate) struct PeerRequests {
     inner: Arc<PeerRequestLinks>,
@@ -50,7 +49,7 @@ pub(crate) enum PeerRequestError {
     /// The connection ended first.
     #[error("the connection ended before the answer: {text}")]
     Ended { text: String },
-    /// The member doesn't want to answer.
+    /// The member refuses to answer.
     #[error("refused: {text}")]
     Refused { text: String },
     /// Too many questions wait for this member already.
@@ -67,7 +66,7 @@ impl PeerRequests {
         Self { inner: Arc::new(inner) }
     }
 
-    /// Tells a member how this node is, and hears how the others are.
+    /// Sends this node's report to a member, and returns the reports of the others.
     ///
     /// # Errors
     /// When there is no answer `within` that time.
@@ -132,7 +131,7 @@ impl PeerRequests {
             let answered = timeout_at(until, link.ask(tag, frame.clone())).await;
             match answered.unwrap_or(Err(PeerRequestError::Slow { within })) {
                 Ok(answer) => break answer,
-                // A kept connection may have died unseen. Each question may be asked twice.
+                // A persistent connection may have died unnoticed. Every request is safe to send twice.
                 Err(PeerRequestError::Ended { .. }) if is_kept => {
                     self.retire(to, &link);
                     (link, _) = self.link(to, address);
@@ -150,7 +149,7 @@ impl PeerRequests {
         }
     }
 
-    /// The connection to a member, and whether it is one that was there.
+    /// The connection to a member, and whether it already existed.
     fn link(&self, to: NodeId, address: &str) -> (Arc<RequestLink>, bool) {
         let mut links = self.links();
         if let Some(link) = links.get(&to).filter(|link| !link.has_ended()) {

@@ -1,7 +1,7 @@
-//! Single questions: votes, the hand-over, the report.
+//! Answers single requests: votes, leadership transfers and health reports.
 //!
-//! Owns: that each gets its answer with its tag, and that none waits for another. Never: more of them at once than
-//! the bound says: the connection isn't read meanwhile.
+//! Each answer carries its request's tag, and no request waits for another. At the limit of concurrent requests, the
+//! connection isn't read.
 
 use super::super::frames::{
     ASK_BYTES_MAX, IDLE_MAX, IN_FLIGHT_MAX, PRE_VOTE, REFUSED, REPORT, TRANSFER, VOTE, check_speaker, frames,
@@ -55,7 +55,7 @@ struct AnswerFrame {
 async fn answer(host: &RaftServer, from: NodeId, frame: Frame) -> Result<AnswerFrame, ServeError> {
     let (tag, question) = untag(&frame)?;
     let raft = &host.raft;
-    // Its handshake may have been before it was removed (case C40).
+    // Its handshake may have been before it was removed.
     if host.roster.standing(from) == RosterStatus::Removed {
         return refused(tag, format!("node {from} is no member any more"));
     }
@@ -80,7 +80,7 @@ async fn answer(host: &RaftServer, from: NodeId, frame: Frame) -> Result<AnswerF
             holding(TRANSFER, tag, &raft.handle_transfer_leader(request).await.map_err(stopped)?)
         }
         REPORT => holding(REPORT, tag, &(host.on_report)(from, question.value()?)),
-        // Of a later release. It isn't wrong to ask; this one only doesn't know.
+        // A request kind of a later release. That is no protocol violation; this release just can't answer it.
         kind => holding(REFUSED, tag, &format!("this release doesn't know questions of kind {kind}")),
     }
 }

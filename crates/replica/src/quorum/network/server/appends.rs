@@ -1,7 +1,7 @@
-//! Entries and heartbeats of a leader, one after another.
+//! Receives a leader's entries and heartbeats, and answers them in order.
 //!
-//! Owns: the order of the answers, and how much may be under way. Never: takes more after an answer that isn't a
-//! success: what follows in the pipe rests on what was refused.
+//! The number of requests in flight is limited. After an answer other than success nothing more is accepted, because the
+//! following requests depend on the refused one.
 
 use super::super::frames::{
     APPEND, IDLE_MAX, IN_FLIGHT_BYTES_MAX, IN_FLIGHT_MAX, REFUSED, check_append, frames, in_time, send_answer,
@@ -47,7 +47,7 @@ pub(super) async fn serve(
                 let frame = match request {
                     Ok(Some(frame)) => frame?,
                     Ok(None) => return Ok(()),
-                    // What was read is still on its way to the disk.
+                    // The requests that were read are still being written to disk.
                     Err(_) if under_way.is_any() => continue,
                     Err(_) => return Err(ServeError::Idle),
                 };
@@ -72,7 +72,7 @@ enum AfterAnswer {
     End,
 }
 
-/// The answers with the numbers of their requests. They leave in one piece.
+/// Sends the answers, with the numbers of their requests, in one write.
 async fn send_answers(
     writer: &mut FrameWriter,
     ready: Vec<(Answer, u64)>,

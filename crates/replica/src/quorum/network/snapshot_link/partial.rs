@@ -1,7 +1,7 @@
-//! The snapshot that is coming in, as far as it has come.
+//! The partly received snapshot file.
 //!
-//! Owns: the one file of it, who may write to it, and the room on the disk that has to stay. Never: more than one
-//! file: a node follows one leader.
+//! There is at most one, because a node follows one leader. One connection at a time may write to it, and a reserve of disk
+//! space stays free.
 
 use super::{HALF_KEPT_FOR, SnapshotOffer};
 use crate::storage::disk::RESERVE_BYTES;
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::{Mutex, MutexGuard, watch};
 
-/// The place of the snapshot that is coming in. A clone is another handle to the same.
+/// The place of the snapshot that is coming in. Clones share the same state.
 #[derive(Clone)]
 pub(in crate::quorum::network) struct PartialSnapshot {
     slot: Arc<ReceiveSlot>,
@@ -24,7 +24,7 @@ pub(in crate::quorum::network) struct PartialSnapshot {
 struct ReceiveSlot {
     /// Held by the connection that takes the snapshot in.
     half: Mutex<Option<PartialFile>>,
-    /// The number of the newest connection. The one before it is most likely dead and gives the file up.
+    /// The number of the newest connection. The one before it is most likely dead and must release the file.
     newest: watch::Sender<u64>,
     /// Free space that has to stay.
     reserve_bytes: u64,
@@ -46,13 +46,13 @@ impl Default for PartialSnapshot {
 }
 
 impl PartialSnapshot {
-    /// Leaves so much of the disk free.
+    /// A slot that leaves this much of the disk free.
     pub(in crate::quorum::network) fn with_reserve(reserve_bytes: u64) -> Self {
         let slot = ReceiveSlot { half: Mutex::default(), newest: watch::Sender::new(0), reserve_bytes };
         Self { slot: Arc::new(slot) }
     }
 
-    /// Makes the caller's the newest connection: gives its number, and how to see that there is a newer one.
+    /// Makes the caller's connection the newest. Returns its number, and a watch that shows when a newer one arrives.
     pub(super) fn take_over(&self) -> (u64, watch::Receiver<u64>) {
         let mut number = 0;
         self.slot.newest.send_modify(|newest| {

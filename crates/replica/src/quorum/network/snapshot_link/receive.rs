@@ -1,8 +1,6 @@
-//! The member's end of a snapshot.
+//! Receives one snapshot over one connection, from the offer to the final answer.
 //!
-//! Owns: taking one snapshot in over one connection, from its offer to the answer. Never: leaves the sender without
-//! a word while it works, or stops the node because a snapshot can't be taken. Next: `partial.rs` has the file that is
-//! coming in.
+//! While it works, the receiver regularly notifies the sender. A snapshot that can't be received never stops the node.
 
 use super::super::frames::{FrameStream, check_speaker, check_term, frames, send_answer};
 use super::super::server::{RaftServer, ServeError};
@@ -28,7 +26,7 @@ use tokio::sync::watch;
 /// How long the sender may take to close the connection once it has the last answer.
 const LAST_ANSWER_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
 
-/// Takes one snapshot in.
+/// Receives one snapshot.
 pub(in crate::quorum::network) async fn receive(
     host: &RaftServer,
     from: NodeId,
@@ -106,7 +104,7 @@ impl Receiving<'_> {
         }
     }
 
-    /// The answer to an offer from a leader whose time is over, or of what is here already.
+    /// The answer to an offer from a leader whose term is over, or of what is here already.
     fn needs_nothing(&self) -> Option<SnapshotResponse<TypeConfig>> {
         let metrics = self.host.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -164,10 +162,10 @@ impl Receiving<'_> {
     }
 }
 
-/// The way to the sender.
+/// The connection's writing half.
 struct ToSender {
     writer: FrameWriter,
-    /// A frame went out half: nothing may follow it.
+    /// A frame was only partly written, so nothing may follow it.
     is_broken: bool,
 }
 
@@ -181,8 +179,8 @@ impl ToSender {
         sent
     }
 
-    /// Waits for `work`, and tells the sender meanwhile that there is some. The work is done to its end also when
-    /// the sender has gone: it would only have to be done again (case C47).
+    /// Waits for `work`, and sends `Working` to the sender meanwhile. The work is finished even if the sender has gone, since
+    /// it would otherwise have to be repeated.
     async fn hear_working<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {

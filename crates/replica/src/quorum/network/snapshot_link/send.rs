@@ -1,6 +1,4 @@
-//! The leader's end of a snapshot.
-//!
-//! Owns: how far ahead it sends, and when it gives up. Never: more than a piece of the file in memory.
+//! Sends a snapshot to a member, with at most one piece of the file in memory.
 
 use super::super::client::address_of;
 use super::super::frames::{ANSWER_BYTES_MAX, FrameStream, frames};
@@ -37,7 +35,7 @@ pub(in crate::quorum::network) enum NotSent {
     Failed(String),
 }
 
-/// Sends a snapshot and waits until the member has installed it. Can be given up at any time.
+/// Sends a snapshot and waits until the member has installed it. Cancel-safe.
 ///
 /// # Errors
 /// When it didn't get there. The next try goes on where this one ended, if it comes soon.
@@ -96,7 +94,7 @@ impl Sending {
         }
     }
 
-    /// Sends a frame, and heeds what the receiver says meanwhile: it may be slow, or have a reason to stop.
+    /// Sends a frame, and reads the receiver's answers meanwhile: it may be slow, or have a reason to stop.
     async fn send(&mut self, frame: &Frame) -> Result<(), NotSent> {
         let Self { writer, answers, window } = self;
         let mut sending = pin!(writer.send(frame));
@@ -131,7 +129,7 @@ impl Window {
     }
 }
 
-/// Waits for the next answer. Can be given up.
+/// Waits for the next answer. Cancel-safe.
 async fn answer(answers: &mut FrameStream) -> Result<ReceiverAnswer, NotSent> {
     let frame = timeout(SILENT_MAX, next(answers)).await.map_err(|_| NotSent::Silent)??;
     match frame.kind {

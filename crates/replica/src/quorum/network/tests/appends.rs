@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// Trap 1: hundreds of requests and heartbeats, and one connection for each of the two.
+/// Hundreds of requests and heartbeats, and one connection for each of the two.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_three_get_every_entry_over_one_connection_for_entries_and_one_for_heartbeats() {
     let cluster = Cluster::start().await;
@@ -32,7 +32,7 @@ async fn all_three_get_every_entry_over_one_connection_for_entries_and_one_for_h
     }
 }
 
-/// Trap 3: all of a new leader's votes were asked for, and the transfer itself was told.
+/// All of the new leader's votes were requested, and the transfer message itself was sent.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_lead_passes_to_the_member_that_is_named_and_back() {
     let cluster = Cluster::start().await;
@@ -51,7 +51,7 @@ async fn the_lead_passes_to_the_member_that_is_named_and_back() {
     cluster.all_applied(LogIndex::new(index)).await;
 }
 
-/// Case C40 and trap 3: a member that is cut off asks before it stands, and nobody says yes.
+/// A member that is cut off asks before it stands, and nobody says yes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_was_cut_off_deposes_nobody_when_it_comes_back() {
     let cluster = Cluster::start().await;
@@ -71,7 +71,6 @@ async fn a_member_that_was_cut_off_deposes_nobody_when_it_comes_back() {
     assert_eq!((leader.term(), leader.leader()), (term, Some(leader.id)));
 }
 
-/// Trap 2.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_answer_wedges_nothing() {
     let cluster = Cluster::start().await;
@@ -86,7 +85,7 @@ async fn a_lost_answer_wedges_nothing() {
     }
 }
 
-/// Trap 1: a heartbeat has 50 ms, and an answer waits for the disk of the other end.
+/// A heartbeat has 50 ms, and an answer waits for the disk of the other end.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
     let cluster = Cluster::start().await;
@@ -106,7 +105,7 @@ async fn a_follower_whose_answers_take_300_ms_keeps_its_connections() {
     assert_eq!(cluster.leader().await.term(), term);
 }
 
-/// The old leader takes back what no quorum has, on fresh connections (trap 1).
+/// The old leader takes back what no quorum has, on fresh connections.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_that_was_cut_off_follows_the_new_one_and_drops_what_only_it_had() {
     let cluster = Cluster::start().await;

@@ -29,7 +29,7 @@ struct Inner {
     routes: BTreeMap<(u64, u64), Arc<Route>>,
 }
 
-/// What befalls the connections that one node makes to another.
+/// The faults of the connections that one node makes to another.
 pub(super) struct Route {
     /// New connections don't come about, and bytes vanish, in both directions.
     is_silent: AtomicBool,

@@ -71,7 +71,7 @@ async fn report(peer_requests: &PeerRequests, within_ms: u64) -> Result<MemberRe
         .await
 }
 
-/// Trap 1 and 3: the library makes a new client for every round of votes; each kind of question has its own answer.
+/// The library makes a new client for every round of votes; each kind of question has its own answer.
 #[tokio::test(start_paused = true)]
 async fn votes_of_many_clients_and_pulses_share_one_connection() {
     let mut fixture = fixture();
@@ -106,7 +106,7 @@ async fn votes_of_many_clients_and_pulses_share_one_connection() {
     assert_eq!(made(&fixture.net), 1);
 }
 
-/// Trap 3: silence is no grant.
+/// Silence is no grant.
 #[tokio::test(start_paused = true)]
 async fn a_pre_vote_without_an_answer_is_an_error_and_not_a_grant() {
     let mut fixture = fixture();

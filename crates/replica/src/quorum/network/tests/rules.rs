@@ -79,7 +79,7 @@ async fn a_node_can_t_ask_for_votes_or_hand_the_lead_over_in_the_name_of_another
     assert_eq!(node.term(), 0);
 }
 
-/// Case C40: its connection is from before the removal.
+/// Its connection is from before the removal.
 #[tokio::test]
 async fn a_member_that_was_removed_is_refused_on_a_connection_that_it_still_has() {
     let net = Net::default();

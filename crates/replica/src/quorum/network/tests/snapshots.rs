@@ -103,14 +103,14 @@ async fn a_transfer_that_is_cut_again_and_again_goes_on_where_it_was() {
     assert!(connections <= bytes / PIECE_BYTES as u64 + 2, "{connections} connections for {bytes} bytes");
 }
 
-/// Case C47: the install takes longer than any time limit between two nodes.
+/// The install takes longer than any time limit between two nodes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn an_install_that_takes_long_is_not_thrown_away() {
     let net = Net::default();
     let (_source, snapshot) = source(&net, 100).await;
     let node = Node::start(&net, NodeId::new(1)).await;
     let machine = std::sync::Arc::clone(&node.machine);
-    // Who looks at the state holds the install up.
+    // Holding the state's lock blocks the install.
     let looking =
         tokio::task::spawn_blocking(move || machine.view(|_| std::thread::sleep(Duration::from_secs(4))));
     let begun = Instant::now();
@@ -122,7 +122,7 @@ async fn an_install_that_takes_long_is_not_thrown_away() {
     assert_eq!(node.came_in(NodeId::new(2), Purpose::Snapshot), 1);
 }
 
-/// Case C47: the install came to its end, only the sender never heard of it.
+/// The install came to its end, only the sender never heard of it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_that_is_there_already_is_not_sent_again() {
     let net = Net::default();
@@ -286,7 +286,6 @@ async fn accept(taken: &mut mpsc::Receiver<Incoming>) -> (Frames, SnapshotOffer)
     (connection, offer.value().unwrap())
 }
 
-/// Case C47.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_sender_waits_for_as_long_as_it_hears_that_the_member_works() {
     let mut fixture = Scripted::new(100).await;

@@ -25,7 +25,7 @@ fn log_id(index: LogIndex) -> LogId {
     LogId::new_term_index(1, index.get())
 }
 
-/// An empty request that stands at `index`, so that it can be told from others.
+/// An empty request that stands at `index`, so that it can be distinguished from others.
 fn request(index: LogIndex) -> AppendEntriesRequest<TypeConfig> {
     let vote = Vote { leader_id: LeaderId { term: 1, voted_for: NodeId::new(1) }, committed: true };
     AppendEntriesRequest { vote, prev_log_id: Some(log_id(index)), entries: Vec::new(), leader_commit: None }
@@ -110,7 +110,7 @@ impl Other {
     }
 }
 
-/// Trap 1: the library opens a stream for each heartbeat.
+/// The library opens a stream for each heartbeat.
 #[tokio::test(start_paused = true)]
 async fn many_short_streams_share_one_connection_and_each_ends_without_an_error() {
     let mut fixture = fixture().await;
@@ -130,7 +130,7 @@ async fn many_short_streams_share_one_connection_and_each_ends_without_an_error(
     assert_eq!(fixture.made(), 1);
 }
 
-/// Trap 1: a stream ends only after each of its requests has an answer.
+/// A stream ends only after each of its requests has an answer.
 #[tokio::test(start_paused = true)]
 async fn requests_are_sent_without_waiting_and_all_answers_come_before_the_end() {
     let mut fixture = fixture().await;
@@ -150,7 +150,7 @@ async fn requests_are_sent_without_waiting_and_all_answers_come_before_the_end()
     assert_eq!(indexes.collect::<Vec<_>>(), [1, 2, 3]);
 }
 
-/// Trap 1: the library gives a heartbeat up after 50 ms, and a disk may take longer.
+/// The library gives a heartbeat up after 50 ms, and a disk may take longer.
 #[tokio::test(start_paused = true)]
 async fn answers_to_a_stream_that_was_given_up_are_passed_over_and_the_connection_stays() {
     let mut fixture = fixture().await;
@@ -167,7 +167,6 @@ async fn answers_to_a_stream_that_was_given_up_are_passed_over_and_the_connectio
     assert_eq!(fixture.made(), 1);
 }
 
-/// Trap 1.
 #[tokio::test(start_paused = true)]
 async fn after_a_conflict_or_a_higher_vote_the_next_stream_has_a_fresh_connection() {
     let mut fixture = fixture().await;
@@ -258,7 +257,7 @@ async fn a_request_whose_fresh_connection_dies_too_fails() {
     assert!(matches!(&answers[..], [Err(RPCError::Network(_))]), "{answers:?}");
 }
 
-/// Trap 2: one lost answer must not hold the replication up, and a slow disk is no reason to give up.
+/// One lost answer must not hold the replication up, and a slow disk is no reason to give up.
 #[tokio::test(start_paused = true)]
 async fn a_member_that_owes_an_answer_for_a_second_is_given_up_and_for_300_ms_is_not() {
     let mut fixture = fixture().await;
@@ -290,7 +289,7 @@ async fn a_member_that_can_t_be_reached_is_unreachable() {
     assert!(matches!(&answers[..], [Err(RPCError::Unreachable(_))]), "{answers:?}");
 }
 
-/// A heartbeat has 50 ms; a handshake over a long way may take longer, and must come to its end all the same.
+/// A heartbeat has 50 ms; a handshake with a distant node may take longer, and must come to its end all the same.
 #[tokio::test(start_paused = true)]
 async fn a_connection_that_takes_longer_than_one_heartbeat_comes_about() {
     let mut fixture = fixture().await;

@@ -1,4 +1,4 @@
-//! A snapshot that comes while another is being installed: the way to the library's issue 2116.
+//! A snapshot that comes while another is being installed: this reproduces the library's issue 2116.
 //!
 //! The library forgets the ids of the entries that a snapshot covers as soon as it accepts the snapshot, but installs it only after
 //! all its earlier commands. If it applies entries in between, it panics. Only an install keeps its commands waiting for long
@@ -36,7 +36,7 @@ async fn overlapping<T>(install: impl AsyncFn(&Net, &Node, &Snapshot) -> T) -> (
     let entries = (0..20).map(|index| Entry { log_id: id(index), payload: Payload::Blank });
     assert!(append(1, None, entries.collect()).await.unwrap().is_success());
 
-    // Who looks at the state holds the install up.
+    // Holding the state's lock blocks the install.
     let (machine, (go_on, held)) = (Arc::clone(&node.machine), std::sync::mpsc::sync_channel(0));
     std::thread::spawn(move || machine.view(|_| held.iter().count()));
     go_on.send(()).unwrap();
@@ -62,7 +62,7 @@ async fn overlapping<T>(install: impl AsyncFn(&Net, &Node, &Snapshot) -> T) -> (
     tokio::join!(install(&net, &node, &small), meanwhile)
 }
 
-/// When this fails, the library is mended.
+/// When this fails, the library's bug has been fixed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn the_library_panics_when_it_is_given_both() {
     let installed = overlapping(async |_, node, snapshot| {

@@ -1,7 +1,6 @@
-//! What the fuzz target `snapshot` reads: bytes where a snapshot should be.
+//! The entry points of the fuzz target `snapshot`, built only with `--cfg fuzzing`.
 //!
-//! Owns: that no byte makes a reader panic, or take more memory than a chunk may have. Never: ships; it is built with
-//! `--cfg fuzzing` only.
+//! No input may make a reader panic, or allocate more than the maximum size of a chunk.
 
 use super::{FileHeader as _, Header, SNAPSHOT_FORMAT, SnapshotReader, checksum_of, trailer};
 use kunci_core::Restore;
@@ -18,7 +17,8 @@ pub fn snapshot_file(bytes: &[u8]) {
     drop(restore.finish());
 }
 
-/// As [`snapshot_file`], of a file with this header and this one chunk, and the checksums that a guess never has.
+/// As [`snapshot_file`], of a file with this header and this one chunk, and the checksums that random input would never get
+/// right.
 pub fn sealed_snapshot(header: &[u8], chunk: &[u8]) {
     let mut file = Header::MAGIC.to_vec();
     file.extend(SNAPSHOT_FORMAT.to_be_bytes());

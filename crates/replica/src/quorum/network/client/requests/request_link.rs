@@ -1,7 +1,6 @@
-//! One connection on which several questions may wait for their answers.
+//! One connection on which several requests can wait for their answers.
 //!
-//! Owns: the task that connects, sends questions and hands out answers. Never: outlives those who use it: dropping
-//! the last handle ends the task, whatever it is doing.
+//! A task connects, sends the requests and delivers the answers. Dropping the last handle ends that task.
 
 use super::super::super::frames::{ASK_BYTES_MAX, IN_FLIGHT_MAX, frames, untag};
 use super::PeerRequestError;
@@ -79,7 +78,7 @@ async fn answer_all(connection: PeerConnection, mut asked: mpsc::Receiver<Pendin
                 if question.answer.is_closed() {
                     continue;
                 }
-                // Those who don't wait any more make room.
+                // Remove the requests whose callers have stopped waiting.
                 waiting.retain(|_, answer| !answer.is_closed());
                 if waiting.len() >= IN_FLIGHT_MAX {
                     drop(question.answer.send(Err(PeerRequestError::Busy)));
