@@ -1,7 +1,6 @@
-//! Who may do what, as JSON.
+//! The JSON requests that change access control: callers, roles, rules and access tokens.
 //!
-//! Owns: the fields of callers, roles, rules and access tokens, both ways. Never: a secret; of an access token there is
-//! its hash on the way in, and nothing on the way out.
+//! None of them holds a secret: a request has only the hash of an access token.
 
 use crate::access_token::AccessToken;
 use crate::body::{object, objects};
@@ -25,7 +24,8 @@ fn value(field: &str, text: impl Into<String>) -> Invalid {
 /// Reads a caller's name.
 ///
 /// # Errors
-/// Says at which byte the name is at fault.
+/// [`Invalid::Text`] if it is empty or too long, has a control character or white space at an end, or isn't in
+/// Unicode NFC.
 pub fn caller_name(text: &str) -> Result<CallerName, Invalid> {
     CallerName::parse(text).map_err(at("caller"))
 }
@@ -33,23 +33,24 @@ pub fn caller_name(text: &str) -> Result<CallerName, Invalid> {
 /// Reads a role's name.
 ///
 /// # Errors
-/// Says at which byte the name is at fault.
+/// [`Invalid::Text`] if it is empty or too long, has a control character or white space at an end, or isn't in
+/// Unicode NFC.
 pub fn role_name(text: &str) -> Result<RoleName, Invalid> {
     RoleName::parse(text).map_err(at("role"))
 }
 
-/// Reads the number of an access token.
+/// Reads the id of an access token.
 ///
 /// # Errors
-/// When it isn't 16 hexadecimal digits.
+/// [`Invalid::Text`] unless it is 16 hexadecimal digits in lower case.
 pub fn access_token_id(text: &str) -> Result<AccessTokenId, Invalid> {
     AccessTokenId::parse(text).map_err(at("id"))
 }
 
-/// Reads the word of a right.
+/// Reads the name of a right.
 ///
 /// # Errors
-/// Lists the rights that there are.
+/// [`Invalid::Value`] for an unknown name. The error lists all rights.
 pub fn access_right(text: &str) -> Result<AccessRight, Invalid> {
     AccessRight::parse(text).ok_or_else(|| {
         let all: Vec<&str> = AccessRight::ALL.iter().map(|right| right.as_str()).collect();
@@ -57,7 +58,7 @@ pub fn access_right(text: &str) -> Result<AccessRight, Invalid> {
     })
 }
 
-/// The state that a change is for, by its `accessRevision`.
+/// Reads `replaces`: the `accessRevision` that a change is based on.
 fn replaced(replaces: Option<u64>) -> Result<Option<Revision>, Invalid> {
     let revision = |number| {
         let bad = || value("replaces", format!("{number} is no revision: expected 0 to {}", Revision::MAX));
@@ -84,10 +85,11 @@ pub struct RuleBody {
 }
 
 impl RuleBody {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if there is no right or an unknown one, the scope is invalid, or a right for the whole cluster
+    /// is limited to some resources.
     pub fn read(&self) -> Result<AccessRule, Invalid> {
         if self.rights.is_empty() {
             return Err(value("rights", "the list is empty: name what the rule allows"));
@@ -106,7 +108,7 @@ impl RuleBody {
     }
 }
 
-/// The same on its way out.
+/// Builds the JSON form.
 impl From<&AccessRule> for RuleBody {
     fn from(rule: &AccessRule) -> Self {
         let (prefix, resource) = prefix_or_resource(&rule.scope);
@@ -122,10 +124,10 @@ pub fn prefix_or_resource(scope: &ResourceScope) -> (Option<String>, Option<Stri
     }
 }
 
-/// Reads the resources that a rule, a closure or a question is about: one of the two.
+/// Reads the scope of a rule, a closure or an access check: either a prefix or a resource.
 ///
 /// # Errors
-/// When both or neither are there, or one is malformed.
+/// [`Invalid::Value`] if both or neither are given, and [`Invalid::Text`] if the one given is malformed.
 pub fn access_scope(prefix: Option<&str>, resource: Option<&str>) -> Result<ResourceScope, Invalid> {
     match (prefix, resource) {
         (Some(prefix), None) => ResourceScope::prefix(prefix).map_err(at("prefix")),
@@ -134,53 +136,53 @@ pub fn access_scope(prefix: Option<&str>, resource: Option<&str>) -> Result<Reso
     }
 }
 
-/// The limits of one caller. Where nothing is said, those of the policy.
+/// The limits of one caller. For a limit that is left out, the policy's applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct LimitsBody {
-    /// Held leases.
+    /// The most leases that it may hold.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     pub leases_max: Option<u64>,
-    /// Waiters.
+    /// The most requests that it may have waiting.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     pub waiters_max: Option<u64>,
-    /// Acquires and reads in a second; 0 is no limit. Renewals, releases and cancels never count.
+    /// The most acquires and reads per second; 0 is no limit. Renewals, releases and cancels never count.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     pub requests_per_second_max: Option<u64>,
 }
 
-/// A caller, as it is to be.
+/// Create or replace a caller.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct CallerRequest {
-    /// The `accessRevision` of the state that this was made for; when another one is in force by then, nothing changes.
-    /// Without it, whatever is in force is changed.
+    /// The `accessRevision` that this change is based on. If access has changed since, the request is refused.
+    /// Without it, the change is unconditional.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     pub replaces: Option<u64>,
-    /// Its roles: those that were made, and `admin`, `operator` and `viewer`, which every cluster has.
+    /// Its roles: custom ones, or the built-in `admin`, `operator` and `viewer`.
     #[serde(default)]
     pub roles: Vec<String>,
-    /// The names in certificates that prove it, as in `dns:report.jobs.corp`, `uri:…` or `email:…`.
+    /// The certificate names that authenticate it, as in `dns:report.jobs.corp`, `uri:…` or `email:…`.
     #[serde(default)]
     pub identities: Vec<String>,
     /// Its own limits.
     #[serde(default, deserialize_with = "object")]
     pub limits: LimitsBody,
-    /// For people: up to 256 bytes.
+    /// A note for people to read: up to 256 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false, max_length = 256)]
     pub note: Option<String>,
 }
 
 impl CallerRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<(Option<Revision>, CallerRecord), Invalid> {
         let roles = self.roles.iter().map(|role| RoleName::parse(role).map_err(at("roles")));
         let identities = self.identities.iter().map(|text| Identity::parse(text).map_err(at("identities")));
@@ -199,11 +201,11 @@ fn note(text: Option<&str>) -> Result<Option<AccessNote>, Invalid> {
     text.map(AccessNote::parse).transpose().map_err(at("note"))
 }
 
-/// A role, as it is to be.
+/// Create or replace a role.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoleRequest {
-    /// As for a caller.
+    /// The `accessRevision` that this change is based on, as for a caller.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     pub replaces: Option<u64>,
@@ -214,10 +216,10 @@ pub struct RoleRequest {
 }
 
 impl RoleRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the rule and its field at fault, such as `rules[3].prefix`.
+    /// [`Invalid`] if a field is malformed. The error names the rule and its field, such as `rules[3].prefix`.
     pub fn read(&self) -> Result<(Option<Revision>, Vec<AccessRule>), Invalid> {
         let read = |(number, rule): (usize, &RuleBody)| {
             rule.read().map_err(|invalid| invalid.inside(&format!("rules[{number}]")))
@@ -227,21 +229,21 @@ impl RoleRequest {
     }
 }
 
-/// An access token that its client has drawn.
+/// Register an access token that the client has generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct AccessTokenRequest {
-    /// The caller that it proves.
+    /// The caller that it authenticates.
     #[schema(min_length = 1, max_length = 128)]
     pub caller: String,
     /// The SHA-256 of its text, as 64 hexadecimal digits: `printf %s "$TOKEN" | sha256sum`.
     #[schema(min_length = 64, max_length = 64)]
     pub sha256: String,
-    /// How long it is good from now on, in ms. Without it, until it is removed.
+    /// How long it is valid from now on, in ms. Without it, until it is removed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     pub lifetime_ms: Option<u64>,
-    /// For people: up to 256 bytes.
+    /// A note for people to read: up to 256 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false, max_length = 256)]
     pub note: Option<String>,
@@ -250,21 +252,21 @@ pub struct AccessTokenRequest {
 /// A new access token in kunci's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewAccessToken {
-    /// The caller that it proves.
+    /// The caller that it authenticates.
     pub caller: CallerName,
     /// The hash of its text.
     pub hash: AccessTokenHash,
-    /// How long it is good, in ms.
+    /// How long it is valid, in ms.
     pub lifetime_ms: Option<u64>,
-    /// For people.
+    /// A note for people to read.
     pub note: Option<AccessNote>,
 }
 
 impl AccessTokenRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<NewAccessToken, Invalid> {
         if self.lifetime_ms == Some(0) {
             return Err(value(
@@ -281,13 +283,13 @@ impl AccessTokenRequest {
     }
 }
 
-/// Whether clients have to prove who they are.
+/// The access mode: whether clients must authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ModeBody {
     /// Nobody is refused.
     Open,
-    /// Nobody is refused, and whoever `required` would refuse is counted and recorded.
+    /// Nobody is refused, but each call that `required` would refuse is counted and recorded.
     Trial,
     /// A call needs a caller and a rule that allows it.
     Required,
@@ -313,7 +315,7 @@ impl From<AccessMode> for ModeBody {
     }
 }
 
-/// Say whether clients have to prove who they are.
+/// Set the access mode: whether clients must authenticate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ModeRequest {
@@ -325,7 +327,7 @@ pub struct ModeRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AdminTokenRequest {
-    /// Its number: the 16 hexadecimal digits in its text.
+    /// Its id: the 16 hexadecimal digits in its text.
     #[schema(min_length = 16, max_length = 16)]
     pub id: String,
     /// The SHA-256 of its text, as 64 hexadecimal digits.
@@ -334,10 +336,10 @@ pub struct AdminTokenRequest {
 }
 
 impl AdminTokenRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<(AccessTokenId, AccessTokenHash), Invalid> {
         let hash = AccessTokenHash::parse(&self.sha256).map_err(at("adminToken.sha256"))?;
         Ok((AccessTokenId::parse(&self.id).map_err(at("adminToken.id"))?, hash))

@@ -1,6 +1,6 @@
 //! Access tokens as text: `kunci_`, 16 hexadecimal digits that name the token, `_`, and 43 characters of secret.
 //!
-//! Owns: how one is made, read and hashed. Never: shows one; its text comes out by [`AccessToken::reveal`] only.
+//! Only [`AccessToken::reveal`] returns the text; `Debug` and errors hide it.
 
 use crate::invalid::Invalid;
 use base64::Engine as _;
@@ -9,30 +9,30 @@ use kunci_types::{AccessTokenHash, AccessTokenId};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 
-/// How the text of `unauthenticated` begins when the client did show an access token.
+/// The start of the `unauthenticated` error's detail when the client did send an access token.
 pub const TOKEN_NOT_IN_FORCE: &str = "the access token isn't in force";
 
-/// By this beginning, scanners find tokens that were committed by mistake.
+/// This prefix lets scanners find tokens that were committed by mistake.
 const BEGINNING: &str = "kunci_";
 /// 32 random bytes in unpadded base64url.
 const SECRET_CHARACTERS: usize = 43;
 
-/// An access token. Its client draws it; a cluster sees only its hash before its first use.
+/// An access token. The client generates it, and registers only its hash with the cluster.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AccessToken(String);
 
 impl AccessToken {
-    /// Makes one of random bytes: 8 for its id and 32 for its secret.
+    /// Makes a token from random bytes: 8 for its id and 32 for its secret.
     pub fn new(random: &[u8; 40]) -> Self {
         let (id, secret) = random.split_at(8);
         let id = AccessTokenId::from_bytes(id.try_into().unwrap_or_default());
         Self(format!("{BEGINNING}{id}_{}", URL_SAFE_NO_PAD.encode(secret)))
     }
 
-    /// Takes a text, without white space around it.
+    /// Parses a token. The text must have no white space around it.
     ///
     /// # Errors
-    /// When it isn't one. The text isn't repeated: it may be most of a secret.
+    /// [`Invalid::Value`] if it is malformed. The error doesn't include the text, which may be most of a secret.
     pub fn parse(text: &str) -> Result<Self, Invalid> {
         let parts = text.strip_prefix(BEGINNING).and_then(|rest| rest.split_once('_'));
         let is_secret = |secret: &str| {
@@ -50,7 +50,7 @@ impl AccessToken {
         }
     }
 
-    /// Its number, which is no secret.
+    /// Its id, which is no secret.
     pub fn id(&self) -> AccessTokenId {
         let id = self.0.get(BEGINNING.len()..BEGINNING.len() + 16).unwrap_or_default();
         AccessTokenId::parse(id).unwrap_or(AccessTokenId::from_bytes([0; 8]))
@@ -66,7 +66,7 @@ impl AccessToken {
         AccessTokenHash::from_bytes(Sha256::digest(secret.as_bytes()).into())
     }
 
-    /// The text.
+    /// The token's text, which is a secret.
     pub fn reveal(&self) -> &str {
         &self.0
     }

@@ -1,24 +1,24 @@
-//! What callers are told of who may do what.
+//! The JSON responses about access control. None of them holds a secret.
 
 use crate::access::{LimitsBody, ModeBody, RuleBody};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Who may do what.
+/// The state of access control: the mode, and all callers, roles and access tokens.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessBody {
-    /// Whether clients have to prove who they are.
+    /// The access mode: whether clients must authenticate.
     pub mode: ModeBody,
     /// The callers, in order of name.
     pub callers: Vec<CallerBody>,
-    /// The roles that were made, in order of name. `admin`, `operator` and `viewer` are in every cluster besides.
+    /// The custom roles, in order of name. Every cluster also has `admin`, `operator` and `viewer`.
     pub roles: Vec<RoleBody>,
     /// The access tokens, in order of id.
     pub tokens: Vec<AccessTokenBody>,
-    /// The revision at which this was changed last, 0 in a new cluster: what a change may name.
+    /// The revision of the last change of access, 0 in a new cluster. A change may name it as `replaces`.
     pub access_revision: u64,
-    /// The revision that the answer shows.
+    /// The cluster's revision at which this was read.
     pub revision: u64,
 }
 
@@ -29,11 +29,11 @@ pub struct CallerBody {
     pub caller: String,
     /// Its roles.
     pub roles: Vec<String>,
-    /// The names in certificates that prove it.
+    /// The certificate names that authenticate it.
     pub identities: Vec<String>,
     /// Its own limits.
     pub limits: LimitsBody,
-    /// For people.
+    /// A note for people to read.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub note: Option<String>,
@@ -52,17 +52,17 @@ pub struct RoleBody {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessTokenBody {
-    /// Its number, as in its text.
+    /// Its id, as in its text.
     pub id: String,
-    /// The caller that it proves.
+    /// The caller that it authenticates.
     pub caller: String,
     /// Whether it is the session of a browser.
     pub is_session: bool,
-    /// How long it is still good, in ms; without it, until it is removed.
+    /// How long it is still valid, in ms; left out if it doesn't expire.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ends_in_ms: Option<u64>,
-    /// For people.
+    /// A note for people to read.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub note: Option<String>,
@@ -74,13 +74,13 @@ pub struct AccessTokenBody {
 pub struct AccessChangeBody {
     /// The revision of the state of access that is in force now.
     pub access_revision: u64,
-    /// What may not be meant: a prefix without a `/` at its end also covers longer names.
+    /// Warnings about likely mistakes: a prefix without a `/` at its end also covers longer names.
     pub warnings: Vec<String>,
     /// The revision of the cluster.
     pub revision: u64,
 }
 
-/// Who a client is for the cluster.
+/// The caller that a client is authenticated as.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct WhoAmIBody {
@@ -88,15 +88,15 @@ pub struct WhoAmIBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub caller: Option<String>,
-    /// What proves it: `token`, `session`, `certificate` or `node_token`.
+    /// How it authenticated: `token`, `session`, `certificate` or `node_token`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub by: Option<String>,
-    /// The number of its access token.
+    /// The id of its access token.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub token_id: Option<String>,
-    /// How long that is still good, in ms; without it, until it is removed.
+    /// How long that token is still valid, in ms; left out if it doesn't expire.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ends_in_ms: Option<u64>,
@@ -104,9 +104,9 @@ pub struct WhoAmIBody {
     pub roles: Vec<String>,
     /// The rules of its roles.
     pub rules: Vec<RuleBody>,
-    /// Whether clients have to prove who they are.
+    /// The access mode: whether clients must authenticate.
     pub mode: ModeBody,
-    /// The revision that the answer shows.
+    /// The cluster's revision at which this was read.
     pub revision: u64,
 }
 
@@ -127,6 +127,6 @@ pub struct AccessCheckBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub resource: Option<String>,
-    /// The revision that the answer shows.
+    /// The cluster's revision at which this was read.
     pub revision: u64,
 }

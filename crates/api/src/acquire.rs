@@ -1,6 +1,4 @@
-//! The request for one lock, or for several at once.
-//!
-//! Owns: its fields, which are the same for both. Never: a limit of the policy.
+//! The request for one lock, or for several at once. Both have the same fields.
 
 use crate::invalid::Invalid;
 use crate::mode::{ModeFields, mode_of_fields};
@@ -94,7 +92,7 @@ macro_rules! acquire_request {
             }
         }
 
-        /// The same on its way out.
+        /// Builds the JSON form.
         impl From<&AcquireArguments> for $name {
             fn from(asked: &AcquireArguments) -> Self {
                 let ModeFields { mode, permits, permits_of } = asked.locks.mode().into();
@@ -132,10 +130,10 @@ acquire_request! {
 }
 
 impl AcquireRequest {
-    /// Takes it in, for a resource.
+    /// Validates the request for `resource` and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self, resource: ResourceName) -> Result<AcquireArguments, Invalid> {
         let mode = mode_of_fields(self.mode.as_deref(), self.permits, self.permits_of)?;
         self.arguments(LockSet::one(resource, mode))
@@ -143,7 +141,7 @@ impl AcquireRequest {
 }
 
 impl AcquireSeveralRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
     /// Names the field at fault, such as `resources[3]`.

@@ -1,4 +1,4 @@
-//! One line of the audit log. Never: a lease id, a request id, metadata or the value of a key.
+//! The records of the audit log. None has a lease id, a request id, metadata or the value of a key.
 
 use kunci_types::AuditKind;
 use serde::{Deserialize, Serialize};
@@ -19,9 +19,9 @@ macro_rules! record {
         #[serde(rename_all = "camelCase")]
         pub struct AuditRecord {
             /// What happened: `granted`, `renewed`, `released`, `expired`, `forced`, `abandoned`, `transferred`, `closed`,
-            /// `opened`, `denied`, `policy_changed`, `access_changed`, `revision_raised`, `members_changed`, `level_raised`, `backup`; and about
-            /// the log itself: `log` (a file begins), `gap` (something isn't recorded), `covered` (everything up to `toIndex` is
-            /// recorded).
+            /// `opened`, `denied`, `policy_changed`, `access_changed`, `revision_raised`, `members_changed`,
+            /// `level_raised`, `backup`; and about the log itself: `log` (a file begins), `gap` (something isn't
+            /// recorded), `covered` (everything up to `toIndex` is recorded).
             pub kind: String,
             /// The wall clock of the leader that formed the log entry (RFC 3339, UTC), or else of this node.
             #[schema(format = DateTime)]
@@ -51,7 +51,7 @@ record! {
     /// What was denied: `acquire`, `renew`, `release`, `cancel`, `transfer`, `force_release`, `close`, `open`, `policy`,
     /// `members`, `access` or `read`.
     action: String;
-    /// How it ended: `done`, or the code of the refusal (docs/errors.md), or `dropped` for a waiter that stayed away.
+    /// How it ended: `done`, or the error code (docs/errors.md), or `dropped` for a waiter that stayed away.
     outcome: String;
     /// The resource's name.
     resource: String;
@@ -65,9 +65,9 @@ record! {
     address: String;
     /// The token of the lease.
     fencing_token: u64;
-    /// The number of the access token that was shown with a call that was denied.
+    /// The id of the access token that was sent with a denied call.
     access_token: String;
-    /// What was changed of who may do what, in words.
+    /// The changes of access control, as text.
     changes: Vec<String>;
     /// The first 10 hexadecimal digits of a hash of the lease id.
     lease_fingerprint: String;
@@ -79,15 +79,15 @@ record! {
     permits: u64;
     /// How many permits the resource has.
     permits_of: u64;
-    /// With `mode`: what the holder of the lease that began shows to a fence.
+    /// With `mode`: the token that the holder of the new lease sends to a fence.
     fence_epoch: u64;
     /// The owner that the lease was transferred to.
     to: String;
     /// How long the release or the closure keeps it closed from here on, in ms.
     closed_ms: u64;
-    /// The closure's id.
+    /// The id of the closure (a maintenance block).
     closure: String;
-    /// In place of `resource`: the closure is of all whose names begin with this.
+    /// In place of `resource`: the closure covers all resources whose names begin with this.
     prefix: String;
     /// Why the operator did it, why the proof was refused, or why there is a gap; `trial` for a call that was let through and
     /// will be denied once access is required.

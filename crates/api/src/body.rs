@@ -1,7 +1,4 @@
-//! From the bytes of a body to its fields.
-//!
-//! Owns: that an unknown, missing, repeated or wrong field is refused by name, and that an object is written as one. Never:
-//! what a field means.
+//! Parses JSON bodies strictly: an unknown, missing, repeated or mistyped field is refused by name.
 
 use crate::invalid::Invalid;
 use serde::Deserialize;
@@ -13,8 +10,9 @@ use std::marker::PhantomData;
 /// Reads a JSON body, which is an object.
 ///
 /// # Errors
-/// Names the field at fault where there is one. A field that nobody knows is never ignored: a misspelt
-/// `leaseDurationMs` would otherwise give a lease of another length.
+/// [`Invalid::NoBody`] if the body is empty. [`Invalid::Body`] if it isn't the expected object; the error names the
+/// field where there is one. An unknown field is never ignored: a misspelt `leaseDurationMs` would otherwise give a
+/// lease of another length.
 pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Invalid> {
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
     if bytes.is_empty() {
@@ -52,7 +50,8 @@ pub(crate) fn objects<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -
     Ok(all.into_iter().map(|Object(value)| value).collect())
 }
 
-/// A struct that is written as an object. Left to itself, serde takes an array too, and its values by their order.
+/// A struct that must be written as an object. By default serde also accepts an array, and takes its values in
+/// order.
 struct Object<T>(T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {

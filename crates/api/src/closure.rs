@@ -1,4 +1,5 @@
-//! Closures: an operator stops new grants of a resource or a prefix, and allows them again.
+//! Closures, which are maintenance blocks: an operator stops new grants of a resource or a prefix, and allows them
+//! again.
 
 use crate::access::{access_scope, prefix_or_resource};
 use crate::grant::is_false;
@@ -12,12 +13,13 @@ use utoipa::ToSchema;
 /// Reads a closure's id.
 ///
 /// # Errors
-/// Says at which byte it is at fault.
+/// [`Invalid::Text`] if it is empty or too long, has a control character or white space at an end, or isn't in
+/// Unicode NFC.
 pub fn closure_id(text: &str) -> Result<ClosureId, Invalid> {
     ClosureId::parse(text).map_err(at("id"))
 }
 
-/// Stop new grants. Either `resource` or `prefix`.
+/// Create a closure: a maintenance block that stops new grants. Give either `resource` or `prefix`.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct CloseRequest {
@@ -29,7 +31,7 @@ pub struct CloseRequest {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false, max_length = 256)]
     prefix: Option<String>,
-    /// Why; told to those who are refused: 1 to 256 bytes.
+    /// The reason, which refused clients see: 1 to 256 bytes.
     #[schema(example = "migration")]
     reason: String,
     /// For how long, in ms: from 1 up to 366 days. Default: until it is opened.
@@ -43,17 +45,17 @@ pub struct CloseRequest {
 pub struct CloseArguments {
     /// What to close.
     pub scope: ResourceScope,
-    /// Why.
+    /// The operator's reason.
     pub reason: Reason,
-    /// For how long; until it is opened when nothing is said.
+    /// For how long; `None` means until it is opened.
     pub close_for: Option<CloseFor>,
 }
 
 impl CloseRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<CloseArguments, Invalid> {
         Ok(CloseArguments {
             scope: access_scope(self.prefix.as_deref(), self.resource.as_deref())?,
@@ -63,7 +65,7 @@ impl CloseRequest {
     }
 }
 
-/// The same on its way out.
+/// Builds the JSON form.
 impl From<&CloseArguments> for CloseRequest {
     fn from(asked: &CloseArguments) -> Self {
         let (prefix, resource) = prefix_or_resource(&asked.scope);
@@ -76,11 +78,11 @@ impl From<&CloseArguments> for CloseRequest {
     }
 }
 
-/// A closure that is in force.
+/// A closure that is in force: a maintenance block that stops new grants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClosureBody {
-    /// Its name.
+    /// Its id.
     pub id: String,
     /// The one resource that it closes.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -90,7 +92,7 @@ pub struct ClosureBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub prefix: Option<String>,
-    /// Why.
+    /// The operator's reason.
     pub reason: String,
     /// How long it lasts, in ms; left out when only an operator ends it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -103,7 +105,7 @@ pub struct ClosureBody {
 pub struct ClosuresBody {
     /// In order of id.
     pub closures: Vec<ClosureBody>,
-    /// The revision that the answer shows.
+    /// The cluster's revision at which this was read.
     pub revision: u64,
 }
 
@@ -118,7 +120,7 @@ pub struct ClosedBody {
     pub revision: u64,
 }
 
-/// What the call named stops no grant any more.
+/// The closure has ended, or the resource is open again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OpenedBody {
     /// `true`.

@@ -1,4 +1,4 @@
-//! How nodes stand, as one of them knows.
+//! The JSON responses about the state of a cluster and the health of a node.
 
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 pub struct ClusterBody {
     /// The cluster's id: 32 hexadecimal digits. `null` for a node that belongs to no cluster yet.
     pub cluster_id: Option<String>,
-    /// How the nodes agree, by this node's settings: `quorum`, or `priority`, which is best effort.
+    /// The replication mode, by this node's settings: `quorum`, or `priority`, which is best effort.
     #[serde(default = "crate::agreement::unnamed")]
     #[schema(value_type = String, required = true)]
     pub agreement: Cow<'static, str>,
@@ -24,7 +24,7 @@ pub struct ClusterBody {
     pub next_node_id: Option<u64>,
     /// The feature level in force; `null` for a node of no cluster.
     pub feature_level: Option<u32>,
-    /// What an operator should look at, in words; empty when all is well.
+    /// Warnings for an operator; empty when all is well.
     pub warnings: Vec<String>,
     /// The revision of this node's state.
     pub revision: u64,
@@ -55,17 +55,18 @@ pub struct NodeBody {
     pub pending: Option<Cow<'static, str>>,
     /// `host:port` at which the other members reach it.
     pub peer: String,
-    /// `host:port` where clients reach it, whatever they speak. In a priority cluster it is empty until the member was heard.
+    /// `host:port` where clients reach it, with any protocol. In a priority cluster it is empty until the member
+    /// was heard.
     pub address: String,
     /// The failure zone that its operator named.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub zone: Option<String>,
-    /// Leadership moves to the healthy member with the largest: 0 to 255.
+    /// Leadership moves to the healthy member with the largest priority: 0 to 255.
     pub priority: u8,
-    /// Whether it speaks TLS with clients.
+    /// Whether it uses TLS with clients.
     pub tls: bool,
-    /// Whether clients have to prove to it who they are while the cluster's access mode is `open`.
+    /// Whether it requires clients to authenticate even while the cluster's access mode is `open`.
     pub must_prove: bool,
     /// The version of kunci that it ran when it was last heard. In a priority cluster it is left out until then.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,8 +78,8 @@ pub struct NodeBody {
     pub feature_level: Option<u32>,
     /// Whether it answered lately and its disk works.
     pub healthy: bool,
-    /// How its disk is: `ok`; `low`, with so little room that new acquires are refused while it leads; or `stuck`, when it
-    /// doesn't answer. Left out while that isn't known.
+    /// The state of its disk: `ok`; `low`, with so little room that new acquires are refused while it leads; or
+    /// `stuck`, when it doesn't answer. Left out while that isn't known.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, value_type = Option<String>)]
     pub disk: Option<Cow<'static, str>>,

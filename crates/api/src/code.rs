@@ -1,6 +1,6 @@
-//! The stable codes: what went wrong, whether it happened, whether to ask again.
+//! The stable error codes, each with its HTTP status, its meaning and advice.
 //!
-//! Owns: each code's text, HTTP status and advice. The code is the contract; title and detail are for people.
+//! Programs rely on the code. The title and the detail are for people.
 
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
@@ -18,7 +18,7 @@ pub enum Applied {
 
 macro_rules! codes {
     ($($(#[doc = $meaning:literal])+ $name:ident = $text:literal, $status:literal, $title:literal, $todo:literal;)*) => {
-        /// What went wrong.
+        /// A stable error code.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         pub enum Code {
             $($(#[doc = $meaning])+ #[serde(rename = $text)] $name,)*
@@ -57,15 +57,17 @@ macro_rules! codes {
 }
 
 codes! {
-    /// The request can't be read: it isn't JSON, or a field is unknown, missing, repeated or not a whole number, or a name breaks the rules. `field` names the field and `at` the byte, where there is one.
+    /// The request can't be read: it isn't JSON, or a field is unknown, missing, repeated or not a whole number, or
+    /// a name breaks the rules. `field` names the field and `at` the byte, where there is one.
     Invalid = "invalid", 400, "malformed request", "Correct the request; the same one will always be refused.";
     /// The node speaks TLS with its clients, and the connection began in plain text.
     TlsRequired = "tls_required", 400, "TLS is required", "Connect with TLS: `https://` in place of `http://`.";
-    /// The request doesn't prove who sends it, or with something that this cluster doesn't know.
+    /// The request has no credentials, or credentials that this cluster doesn't know.
     Unauthenticated = "unauthenticated", 401, "who are you?", "Send an access token that is in force: `Authorization: Bearer …`, or `--access-token-file`.";
     /// No rule of the caller allows the request; `right` says what it needs.
     Forbidden = "forbidden", 403, "not allowed", "Ask who administers the cluster for a role with that right.";
-    /// The request came with a host name that the node doesn't know as its own, or from a web page of another site. Such a page could use the locks of the person who opens it.
+    /// The request came with a host name that the node doesn't know as its own, or from a web page of another site.
+    /// Such a page could use the locks of the person who opens it.
     HostNotAllowed = "host_not_allowed", 403, "host not allowed", "Use `localhost` or the node's address. Tell the node its other names, such as a proxy's, with `--http-hosts`.";
     /// There is no such path. A free resource is not an error: its status is `held: false`.
     NotFound = "not_found", 404, "no such path", "Check the path and that the URL names a kunci server; a `/` inside a resource name is sent as `%2F`.";
@@ -75,15 +77,21 @@ codes! {
     TooSlow = "too_slow", 408, "body too slow", "Send the body at once, on a new connection.";
     /// Another client holds the resource, or waits for it, and the request didn't ask to wait.
     Held = "held", 409, "the resource is held", "Try later, or ask with `waitTimeoutMs` to queue.";
-    /// A lock-delay keeps the resource closed after an expired or forced lease, or its last holder released it with `closeMs`; `remainingMs` says how long.
+    /// A lock-delay keeps the resource closed after an expired or forced lease, or its last holder released it with
+    /// `closeMs`; `remainingMs` says how long.
     LockDelay = "lock_delay", 409, "the resource is closed by a lock-delay", "Try again after `remainingMs`, or ask with `waitTimeoutMs`.";
-    /// An operator has closed the resource to new grants. `reason` says why, and `remainingMs` for how long, if the closure has an end.
+    /// An operator has closed the resource to new grants. `reason` says why, and `remainingMs` for how long, if the
+    /// closure has an end.
     Closed = "closed", 409, "the resource is closed", "Try again once it is open, or ask with `waitTimeoutMs` to queue.";
-    /// Nobody holds the resource, but an earlier request waits for it together with other resources, and this one didn't ask to wait.
+    /// Nobody holds the resource, but an earlier request waits for it together with other resources, and this one
+    /// didn't ask to wait.
     WaitersAhead = "waiters_ahead", 409, "earlier requests wait", "Try later, or ask with `waitTimeoutMs` to queue.";
-    /// Others hold the resource or wait for it in a mode that doesn't go with the request's: shared beside permits, or permits of another total. `mode` and `permitsOf` say what is in force.
+    /// Others hold the resource or wait for it in a mode that doesn't go with the request's: shared beside permits,
+    /// or permits of another total. `mode` and `permitsOf` say what is in force.
     OtherMode = "other_mode", 409, "another mode is in force", "Ask in the mode that is in force. It can change once nobody holds the resource or waits for it.";
-    /// The cluster serves without a quorum, and the client takes locks only where there is one. kunci's own clients refuse so until they are told otherwise; a node does for a call with the header `Kunci-Agreement: quorum`.
+    /// The cluster serves without a quorum, and the client requires one. kunci's own clients refuse such a cluster
+    /// unless they are configured to accept it. A node refuses a call that has the header
+    /// `Kunci-Agreement: quorum`.
     BestEffort = "best_effort", 409, "the cluster is best effort", "If the lock only saves work, or a fence protects the data, accept that: `--best-effort`, or the library's option. See [availability.md](availability.md).";
     /// The wait was over before the resource was free. No grant follows.
     TimedOut = "timed_out", 409, "the wait is over", "Ask again with a new request id.";
@@ -91,19 +99,22 @@ codes! {
     Cancelled = "cancelled", 409, "the request was cancelled", "Ask again with a new request id, if it is still wanted.";
     /// A newer call with the same request id gets the answer; this older call ends without one.
     Superseded = "superseded", 409, "a newer call gets the answer", "Nothing, if the newer call is yours; otherwise draw request ids at random for each acquire.";
-    /// The lease has ended; `reason` says how: `released`, `expired`, `forced`, `abandoned` or `transferred`. There is never a second grant for its request id.
+    /// The lease has ended; `reason` says how: `released`, `expired`, `forced`, `abandoned` or `transferred`. There
+    /// is never a second grant for its request id.
     LeaseEnded = "lease_ended", 409, "the lease has ended", "Stop the work it protected; acquire again with a new request id.";
     /// The request id was used before with other resources, or another mode, lease duration, lock-delay, metadata or recipient.
     RequestIdReused = "request_id_reused", 409, "the request id was used for another request", "Draw a request id of 128 random bits for each acquire.";
-    /// The lease that the call names isn't current, or the call doesn't prove who holds it. `reason` is `unknown_lease` or `proof_not_allowed` (the policy takes lease ids only), and for a forced release `other_lease` or `not_held`.
+    /// The lease that the call names isn't current, or the call doesn't prove who holds it. `reason` is
+    /// `unknown_lease` or `proof_not_allowed` (the policy takes lease ids only), and for a forced release
+    /// `other_lease` or `not_held`.
     NotHolder = "not_holder", 409, "not the holder", "Stop the work; read the lock's status.";
-    /// A closure of another resource or prefix has this id.
+    /// A closure (a maintenance block) of another resource or prefix has this id.
     ClosureIdTaken = "closure_id_taken", 409, "the id names another closure", "Choose another id, or open that closure first.";
     /// The policy has changed since the revision that the change names.
     PolicyChanged = "policy_changed", 409, "the policy has changed", "Read the policy again and repeat the change against its `policyRevision`.";
-    /// Who may do what has changed since the revision that the change names.
+    /// Access control has changed since the revision that the change names.
     AccessChanged = "access_changed", 409, "access has changed", "Read it again and repeat the change against its `accessRevision`.";
-    /// Nobody could change access after the change.
+    /// The change would leave no caller that can change access.
     LastAdmin = "last_admin", 409, "the last administrator", "First give another caller the right `access`, and an access token that doesn't end.";
     /// Another change of the members is under way; there is one change at a time.
     ChangeInProgress = "change_in_progress", 409, "a change is in progress", "Wait until `GET /cluster` shows that the change is done, then ask again.";
@@ -115,7 +126,8 @@ codes! {
     OtherCluster = "other_cluster", 409, "the node is of another cluster", "Check the address. To move a node to this cluster, start it with an empty data folder.";
     /// The node can't take that role yet: it hasn't caught up, or isn't healthy.
     NotReady = "not_ready", 409, "the node isn't ready", "Wait until `GET /cluster` shows it healthy and caught up, then ask again.";
-    /// The cluster doesn't take this call: a priority cluster has its members from its settings; or, with `retryAfterMs`, not every node knows the call yet. Nothing was proposed.
+    /// The cluster doesn't take this call: a priority cluster has its members from its settings; or, with
+    /// `retryAfterMs`, not every node knows the call yet. Nothing was proposed.
     NotEnabled = "not_enabled", 409, "not enabled", "Change the setting `peers` instead; or finish the upgrade of all nodes first.";
     /// A node doesn't know the feature level that is in force, or that is asked for.
     VersionTooOld = "version_too_old", 409, "a node's version is too old", "Upgrade the node that `detail` names, then ask again.";
@@ -123,17 +135,21 @@ codes! {
     UnknownNode = "unknown_node", 409, "no such member", "Read the members' ids from `GET /cluster`.";
     /// Events after that revision are no longer kept; `oldest` is the oldest revision to watch from.
     Compacted = "compacted", 410, "events are no longer kept", "Read the locks with `GET /locks`, then watch from that answer's `revision`.";
-    /// The call names another cluster, or a revision that this cluster hasn't reached. A new cluster was probably formed at the same address. The header `Kunci-Cluster` has this cluster's id, and `revision` its newest revision.
+    /// The call names another cluster, or a revision that this cluster hasn't reached. A new cluster was probably
+    /// formed at the same address. The header `Kunci-Cluster` has this cluster's id, and `revision` its newest
+    /// revision.
     OtherHistory = "other_history", 410, "another history", "Forget the tokens, revisions and leases of the other cluster, and read the locks with `GET /locks`.";
     /// The body or a list in it is too large, such as the rules of a role.
     TooLarge = "too_large", 413, "request too large", "Send less, or in several requests.";
-    /// The body isn't declared as JSON. A web page of another site can't declare that without the node's permission, so it can't touch the locks of the person who opens it.
+    /// The body isn't declared as JSON. A web page of another site can't declare that without the node's
+    /// permission, so it can't touch the locks of the person who opens it.
     UnsupportedMediaType = "unsupported_media_type", 415, "not JSON", "Send `Content-Type: application/json`.";
     /// A value breaks the policy: `field`, `minMs` and `maxMs` (or `min` and `max`) say which and what is allowed.
     OutOfPolicy = "out_of_policy", 422, "out of policy", "Use a value that `GET /policy` allows, or have the policy changed.";
     /// A limit of the policy is reached: `limit` and `max` say which.
     OverLimit = "over_limit", 429, "a limit is reached", "Wait for `Retry-After`, then try again with the same request id.";
-    /// The caller sends more requests a second than it may; `limit` and `max` say which limit that is. Renewals, releases and cancels never count.
+    /// The caller sends more requests a second than it may; `limit` and `max` say which limit that is. Renewals,
+    /// releases and cancels never count.
     RateLimited = "rate_limited", 429, "too many requests", "Try again after `Retry-After`, with the same request id.";
     /// A quorum can't be reached. Nothing was proposed.
     NoQuorum = "no_quorum", 503, "no quorum", "Try again with the same request id after `Retry-After`, also at another node.";
@@ -141,7 +157,7 @@ codes! {
     NoLeader = "no_leader", 503, "no leader", "Try again with the same request id after `Retry-After`, also at another node.";
     /// Too many requests wait, or too many connections are open. Nothing was proposed.
     Overloaded = "overloaded", 503, "overloaded", "Try again with the same request id after `Retry-After`, and less often.";
-    /// The disk of the data folder is nearly full. Nothing was proposed; renewals, releases and reads go on.
+    /// The disk of the data directory is nearly full. Nothing was proposed; renewals, releases and reads go on.
     StorageLow = "storage_low", 503, "storage is low", "Free disk space on the nodes; then try again with the same request id.";
     /// The node that the change is about doesn't answer at its peer address. Nothing was proposed.
     PeerUnreachable = "peer_unreachable", 503, "the peer can't be reached", "Check that the node runs and that its peer address is right and open to the members.";
@@ -176,8 +192,7 @@ impl Code {
         }
     }
 
-    /// When to ask again, in ms, for refusals that pass by themselves. `Retry-After` is this, rounded up to
-    /// whole seconds.
+    /// When to ask again, in ms, for transient errors. `Retry-After` is this, rounded up to whole seconds.
     pub const fn retry_after_ms(self) -> Option<u64> {
         match self {
             // About an election, or a batch.

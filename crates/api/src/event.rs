@@ -1,4 +1,4 @@
-//! What happened, for watchers. Never: a lease id, a request id or the value of a key.
+//! The events that watchers receive. None has a lease id, a request id or the value of a key.
 
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -49,7 +49,7 @@ pub struct EventBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub permits_of: Option<u64>,
-    /// With `mode`: what the holder of the lease that began shows to a fence.
+    /// With `mode`: the token that the holder of the new lease sends to a fence.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub fence_epoch: Option<u64>,
@@ -61,11 +61,11 @@ pub struct EventBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub closed_ms: Option<u64>,
-    /// The closure's id.
+    /// The id of the closure (a maintenance block).
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub closure: Option<String>,
-    /// In place of `resource`: the closure is of all whose names begin with this.
+    /// In place of `resource`: the closure covers all resources whose names begin with this.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub prefix: Option<String>,

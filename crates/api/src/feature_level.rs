@@ -24,7 +24,7 @@ impl RaiseLevelRequest {
     /// The level.
     ///
     /// # Errors
-    /// When no release can have that level.
+    /// [`Invalid::Value`] unless the level is 1 to 2^32 − 1.
     pub fn read(&self) -> Result<u32, Invalid> {
         u32::try_from(self.feature_level).ok().filter(|level| *level > 0).ok_or_else(|| Invalid::Value {
             field: "featureLevel".to_owned(),

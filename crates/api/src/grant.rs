@@ -1,7 +1,6 @@
-//! What callers are answered when it goes well.
+//! The responses to successful lock requests, the same for both protocols.
 //!
-//! Owns: the same answers for both protocols. What the native protocol doesn't carry is left out of an answer that came
-//! that way.
+//! Fields that the native protocol doesn't carry are empty in a response that came over it.
 
 use crate::problem::Problem;
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ pub(crate) fn is_false(value: &bool) -> bool {
     !value
 }
 
-/// The resource is the caller's. Its `Debug` keeps the secrets.
+/// The lock was granted. `Debug` hides the secrets.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GrantBody {
@@ -75,7 +74,7 @@ pub struct QueuedBody {
     pub revision: u64,
 }
 
-/// The lease has its time again.
+/// The lease was renewed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RenewBody {
@@ -115,7 +114,7 @@ pub struct RenewManyBody {
 pub struct RenewResult {
     /// The resource.
     pub resource: String,
-    /// Whether the lease has its time again.
+    /// Whether the lease was renewed.
     pub renewed: bool,
     /// When the lease ends by this node's wall clock (RFC 3339, UTC): for people.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -152,7 +151,7 @@ pub struct ReleaseBody {
     pub revision: Option<u64>,
 }
 
-/// No grant follows.
+/// The request is cancelled, and no grant follows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CancelBody {
     /// `true`.

@@ -40,7 +40,7 @@ pub enum Invalid {
         /// What was found and what was expected.
         text: String,
     },
-    /// Neither a lease id nor owner and token, or both.
+    /// The request has neither a lease id nor an owner and a token, or it has both.
     #[error("expected either leaseId, or clientId and fencingToken together")]
     Proof,
 }

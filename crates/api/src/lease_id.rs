@@ -9,10 +9,11 @@ pub fn lease_id_text(lease_id: &LeaseId) -> String {
     URL_SAFE_NO_PAD.encode(lease_id.as_bytes())
 }
 
-/// Takes the text back.
+/// Parses the text of a lease id.
 ///
 /// # Errors
-/// When it isn't 22 characters of unpadded base64url. The text isn't repeated: it may be most of a secret.
+/// [`InvalidText::NotALeaseId`] unless it is 22 characters of unpadded base64url. The error doesn't include the
+/// text, which may be most of a secret.
 pub fn parse_lease_id(text: &str) -> Result<LeaseId, InvalidText> {
     let bytes = URL_SAFE_NO_PAD.decode(text).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
     bytes.map(LeaseId::from_bytes).ok_or(InvalidText::NotALeaseId)

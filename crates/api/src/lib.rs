@@ -1,7 +1,8 @@
-//! Wire forms: JSON bodies, native lines and error codes, and how they become kunci's types and come from them.
+//! The wire formats of kunci, a distributed lock service: JSON bodies, lines of the native protocol and error
+//! codes, with their conversions to and from kunci's types.
 //!
-//! Owns: every field's name, unit and bound as callers see it. Never: a rule of the business; a number that a
-//! field can carry may still be out of policy, which the log decides.
+//! This crate checks only the form of a request. A well-formed value may still be outside the cluster's policy,
+//! which is checked when the request is applied.
 #![forbid(unsafe_code)]
 
 mod access;

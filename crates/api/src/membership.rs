@@ -1,6 +1,5 @@
-//! Forming a cluster, and changing who is in it.
-//!
-//! Owns: what an operator sends and is told. Never: whether a change is safe; the leader knows that.
+//! The requests and responses that form a cluster and change its members. The leader checks whether a change is
+//! safe.
 
 use crate::access::AdminTokenRequest;
 use crate::access_token::AccessToken;
@@ -55,7 +54,7 @@ pub struct InitRequest {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     token_floor: Option<u64>,
-    /// The first access token. With it, clients have to prove who they are from the beginning; without it, the cluster is
+    /// The first access token. With it, clients must authenticate from the beginning; without it, the cluster is
     /// open to every client that reaches it.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "object_if_there")]
     #[schema(nullable = false)]
@@ -63,7 +62,7 @@ pub struct InitRequest {
 }
 
 impl InitRequest {
-    /// With this floor, if there is to be one, and this first access token.
+    /// A request with an optional token floor and an optional first access token.
     pub fn new(token_floor: Option<u64>, admin_token: Option<&AccessToken>) -> Self {
         let admin_token = admin_token.map(AdminTokenRequest::from);
         Self { token_floor, admin_token }
@@ -72,7 +71,7 @@ impl InitRequest {
     /// The first access token, if there is one.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid::Text`] if the token's id or hash is malformed.
     pub fn admin_token(&self) -> Result<Option<(AccessTokenId, AccessTokenHash)>, Invalid> {
         self.admin_token.as_ref().map(AdminTokenRequest::read).transpose()
     }
@@ -80,7 +79,7 @@ impl InitRequest {
     /// The floor, when there is one.
     ///
     /// # Errors
-    /// When it is above [`Revision::FLOOR_MAX`].
+    /// [`Invalid::Value`] if it is above [`Revision::FLOOR_MAX`].
     pub fn read(&self) -> Result<Option<Revision>, Invalid> {
         let Some(floor) = self.token_floor.filter(|floor| *floor > 0) else { return Ok(None) };
         let max = Revision::FLOOR_MAX;
@@ -96,7 +95,7 @@ impl InitRequest {
 pub struct InitBody {
     /// Its id: 32 hexadecimal digits.
     pub cluster_id: String,
-    /// How its nodes agree: `quorum`, or `priority`, whose other nodes join by themselves.
+    /// Its replication mode: `quorum`, or `priority`, whose other nodes join by themselves.
     #[serde(default = "crate::agreement::unnamed")]
     #[schema(value_type = String, required = true)]
     pub agreement: Cow<'static, str>,
@@ -106,7 +105,7 @@ pub struct InitBody {
     pub revision: u64,
 }
 
-/// Take a new node into the cluster.
+/// Add a new node to the cluster.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddRequest {
@@ -116,15 +115,15 @@ pub struct AddRequest {
 }
 
 impl AddRequest {
-    /// Takes in the node that is reached there.
+    /// A request to add the node whose peer address is `peer`.
     pub fn new(peer: impl Into<String>) -> Self {
         Self { peer: peer.into() }
     }
 
-    /// The address.
+    /// Validates and returns the peer address.
     ///
     /// # Errors
-    /// When it is none.
+    /// [`Invalid::Value`] if it isn't a `host:port`.
     pub fn read(&self) -> Result<String, Invalid> {
         address("peer", &self.peer)
     }
@@ -161,10 +160,10 @@ impl ReplaceRequest {
         Self { node_id, peer: peer.into() }
     }
 
-    /// Who goes, and where the new node is.
+    /// Validates and returns the id of the member that leaves, and the peer address of the new node.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid::Value`] if the id is 0, or the address isn't a `host:port`.
     pub fn read(&self) -> Result<(u64, String), Invalid> {
         Ok((node("nodeId", self.node_id)?, address("peer", &self.peer)?))
     }
@@ -196,26 +195,26 @@ pub struct RemoveRequest {
 }
 
 impl RemoveRequest {
-    /// Takes out this member, where the rest keeps its quorum well.
+    /// A request to remove this member, if the others safely keep their quorum.
     pub fn new(node_id: u64) -> Self {
         Self { node_id, force: None }
     }
 
-    /// The same, also when the rest would be close to losing its quorum.
+    /// A request to remove this member, even if the others would be close to losing their quorum.
     pub fn by_force(node_id: u64) -> Self {
         Self { node_id, force: Some(true) }
     }
 
-    /// Who goes, and whether by force.
+    /// Validates and returns the id of the member, and whether it is removed by force.
     ///
     /// # Errors
-    /// When no node can have that id.
+    /// [`Invalid::Value`] if the id is 0.
     pub fn read(&self) -> Result<(u64, bool), Invalid> {
         Ok((node("nodeId", self.node_id)?, self.force.unwrap_or(false)))
     }
 }
 
-/// It isn't a member, and its id is never used again.
+/// The node is no longer a member, and its id is never used again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RemoveBody {
@@ -244,10 +243,10 @@ impl TransferRequest {
         Self { to }
     }
 
-    /// Who shall lead, when one was named.
+    /// Validates and returns the id of the member that shall lead, if one was named.
     ///
     /// # Errors
-    /// When no node can have that id.
+    /// [`Invalid::Value`] if the id is 0.
     pub fn read(&self) -> Result<Option<u64>, Invalid> {
         self.to.map(|id| node("to", id)).transpose()
     }
@@ -290,7 +289,7 @@ mod tests {
         assert!(address("peer", &long).is_err());
     }
 
-    /// Case C96: tokens stay what JSON carries exactly. S2: no floor is accepted that the table would refuse.
+    /// Tokens stay what JSON carries exactly. S2: no floor is accepted that the table would refuse.
     #[test]
     fn a_token_floor_leaves_room_for_tokens() {
         let floor = |json: &str| parse::<InitRequest>(json.as_bytes()).and_then(|request| request.read());

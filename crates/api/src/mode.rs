@@ -3,7 +3,7 @@
 use crate::invalid::Invalid;
 use kunci_types::{InvalidPermits, LockMode, ModeName, Permits, Quoted};
 
-/// How much of a word that is no mode a refusal repeats.
+/// How much of an unknown mode's name an error message repeats.
 const SHOWN_BYTES_MAX: usize = 32;
 
 /// A mode as the fields of a body. An exclusive lock has none of them.

@@ -1,7 +1,6 @@
-//! The lines of the native protocol, for both ends: `docs/protocol.md` has the grammar.
+//! Reads and writes the lines of the native protocol, for clients and servers. `docs/protocol.md` has the grammar.
 //!
-//! Owns: how a request or an answer is written as one line of text, and read back. Never: a rule of the business; a
-//! number that a line can carry may still be out of policy.
+//! Only the form of a line is checked. A well-formed value may still be outside the cluster's policy.
 
 mod answer;
 mod coding;
@@ -25,5 +24,5 @@ pub const LINE_BYTES_MAX: usize = 4_096;
 /// The version of the protocol that this release speaks.
 pub const VERSION: u32 = 2;
 
-/// From this version on a node says unasked that a lease of the connection was ended.
+/// From this version on, a node notifies a connection when one of its leases was ended.
 pub const VERSION_WITH_ENDS: u32 = 2;

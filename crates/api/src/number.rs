@@ -1,7 +1,4 @@
-//! Whole numbers as JSON carries them.
-//!
-//! Owns: which JSON values count as a number: digits without a fraction, an exponent or quotes. Never: a bound
-//! of the policy.
+//! Reads whole numbers from JSON strictly: digits without a fraction, an exponent or quotes.
 
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, Unexpected, Visitor};
@@ -12,12 +9,12 @@ pub(crate) fn whole<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error>
     from.deserialize_u64(Whole)
 }
 
-/// Reads a whole number for a field that may be left out; `null` isn't leaving out.
+/// Reads a whole number for a field that may be left out; `null` is refused.
 pub(crate) fn whole_if_there<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
     whole(from).map(Some)
 }
 
-/// Reads any other value for a field that may be left out; `null` isn't leaving out.
+/// Reads any other value for a field that may be left out; `null` is refused.
 pub(crate) fn if_there<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from: D,
 ) -> Result<Option<T>, D::Error> {

@@ -1,6 +1,4 @@
-//! The policy as JSON.
-//!
-//! Owns: its field names and both directions. Never: which values make sense; [`Policy::check`] does.
+//! The policy as JSON. [`Policy::check`] decides which values are valid.
 
 use crate::body::{object, parse};
 use crate::invalid::Invalid;
@@ -19,7 +17,7 @@ macro_rules! policy {
             /// Whether `clientId` and `fencingToken` renew and release in place of the lease id. Anyone who may read
             /// a lock knows both, so this is for trusted networks.
             pub owner_token_proof: bool,
-            /// Whether a key may have no end. Otherwise a Redis client that names no life gets `keyLifeMsMax`.
+            /// Whether a key may have no expiry. Otherwise a Redis key without one gets `keyLifeMsMax`.
             pub keys_without_end: bool,
         }
 
@@ -94,11 +92,11 @@ policy! {
     waiters_per_resource_max;
     /// Waiters of one namespace.
     waiters_per_namespace_max;
-    /// Waiters in all.
+    /// Waiters in the whole cluster.
     waiters_max;
     /// Held leases of one namespace.
     leases_per_namespace_max;
-    /// Held leases in all.
+    /// Held leases in the whole cluster.
     leases_max;
     /// Held leases of one caller, unless it has a limit of its own.
     leases_per_caller_max;
@@ -106,7 +104,8 @@ policy! {
     waiters_per_caller_max;
     /// Acquires and reads of one caller in a second, unless it has a limit of its own; 0 is no limit.
     requests_per_second_per_caller_max;
-    /// How long a detached waiter keeps its place, and an unseen grant its lease, in ms; at least 1.
+    /// How long a waiter without an open call keeps its place, and an undelivered grant its lease, in ms; at
+    /// least 1.
     waiter_grace_ms;
     /// The least time that a new leader gives a lease, in ms, or the lease's TTL when that is smaller.
     failover_grace_ms;
@@ -114,7 +113,7 @@ policy! {
     key_life_ms_max;
     /// How long one key or session may be extended, counted from its beginning, in ms; 0 is no limit.
     key_hold_ms_max;
-    /// Sessions of the etcd door in all.
+    /// Sessions of the etcd protocol in the whole cluster.
     sessions_max;
 }
 
@@ -124,9 +123,9 @@ policy! {
 pub struct PolicyAnswer {
     /// The limits.
     pub policy: PolicyBody,
-    /// The revision at which they were set, 0 for the defaults: what a change must name.
+    /// The revision at which they were set, 0 for the defaults. A change must name it as `replaces`.
     pub policy_revision: u64,
-    /// The revision that the answer shows.
+    /// The cluster's revision at which this was read.
     pub revision: u64,
 }
 
@@ -146,7 +145,7 @@ impl PolicyChangeRequest {
     /// Changes these limits, each by its name in the JSON, of the policy that was set at revision `replaces`.
     ///
     /// # Errors
-    /// Names a limit that isn't one, or whose value can't be.
+    /// [`Invalid::Body`] if a limit is unknown, or its value has the wrong type.
     pub fn new(replaces: u64, limits: serde_json::Map<String, serde_json::Value>) -> Result<Self, Invalid> {
         let policy = parse(serde_json::Value::Object(limits).to_string().as_bytes())?;
         Ok(Self { replaces, policy })
@@ -155,7 +154,7 @@ impl PolicyChangeRequest {
     /// The revision of the policy that this replaces.
     ///
     /// # Errors
-    /// When the number can't be a revision.
+    /// [`Invalid::Value`] if the number is above [`Revision::MAX`].
     pub fn replaces(&self) -> Result<Revision, Invalid> {
         Revision::new(self.replaces).ok_or_else(|| Invalid::Value {
             field: "replaces".to_owned(),

@@ -1,6 +1,6 @@
-//! The one body of every refusal: `application/problem+json` (RFC 9457).
+//! The body of every error response: `application/problem+json` (RFC 9457).
 //!
-//! Owns: its fields. Never: the caller's secrets, addresses or causes; those go to the log.
+//! It never holds the caller's secrets, addresses or internal causes. Causes go to the log.
 
 use crate::code::{Applied, Code};
 use crate::invalid::Invalid;
@@ -8,7 +8,7 @@ use kunci_types::Quoted;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
-/// A refusal: what, why, whether it happened, and what stood in the way.
+/// An error response: what went wrong, and whether the request took effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
@@ -20,7 +20,7 @@ pub struct Problem {
     pub title: String,
     /// The HTTP status, again.
     pub status: u16,
-    /// The stable code: what programs go by.
+    /// The stable error code, for programs.
     #[serde(deserialize_with = "code_of_any_release")]
     pub code: Code,
     /// What was found and what was expected, for people; its wording may change.
@@ -31,15 +31,15 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,
-    /// `false` in a refusal of an acquire that did not take effect.
+    /// `false` if an acquire was refused and did not take effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub acquired: Option<bool>,
-    /// `false` in a refusal of a renewal that did not take effect.
+    /// `false` if a renewal was refused and did not take effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub renewed: Option<bool>,
-    /// `false` in a refusal of a release that did not take effect.
+    /// `false` if a release was refused and did not take effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub released: Option<bool>,
@@ -142,7 +142,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// A refusal with this code; `detail` says in lower case what was found and what was expected.
+    /// An error response with this code; `detail` says in lower case what was found and what was expected.
     pub fn new(code: Code, detail: impl Into<String>) -> Self {
         Self {
             kind: format!("urn:kunci:error:{}", code.as_str()),
@@ -214,7 +214,7 @@ impl Problem {
     }
 }
 
-/// Reads a code. One that a later release made up is taken for an outcome that isn't known.
+/// Reads a code. An unknown code of a later release is read as an unknown outcome.
 fn code_of_any_release<'de, D: Deserializer<'de>>(from: D) -> Result<Code, D::Error> {
     Ok(Code::read(&String::deserialize(from)?).unwrap_or(Code::OutcomeUnknown))
 }

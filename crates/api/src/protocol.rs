@@ -1,6 +1,4 @@
 //! Recognizes the protocol of a connection by its first bytes.
-//!
-//! Owns: telling the protocols apart. Never: which of them a node serves.
 
 /// This many bytes always suffice to recognize a protocol.
 pub const FIRST_BYTES_MAX: usize = 3;

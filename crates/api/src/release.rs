@@ -1,4 +1,4 @@
-//! The requests to end one's own lease, and to hear of its end.
+//! The requests to release a lease, and to wait for its end.
 
 use crate::invalid::Invalid;
 use crate::number::{if_there, whole_if_there};
@@ -23,8 +23,8 @@ pub struct ReleaseRequest {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     fencing_token: Option<u64>,
-    /// Keeps the resource closed until so long after the grant, in ms, within the policy (up to 86,400,000). Default: it
-    /// is free at once.
+    /// Keeps the resource closed to new grants for this time, counted from the grant, in ms, within the policy (up
+    /// to 86,400,000). Default: it is free at once.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     close_ms: Option<u64>,
@@ -33,24 +33,24 @@ pub struct ReleaseRequest {
 /// A release in kunci's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReleaseArguments {
-    /// That the lease is one's own.
+    /// The proof that the caller holds the lease.
     pub proof: Proof,
-    /// Until how long after the grant the resource stays closed.
+    /// How long the resource stays closed to new grants, counted from the grant.
     pub close_for: Option<CloseFor>,
 }
 
 impl ReleaseRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<ReleaseArguments, Invalid> {
         let proof = proof(self.lease_id.as_deref(), self.client_id.as_deref(), self.fencing_token)?;
         Ok(ReleaseArguments { proof, close_for: self.close_ms.map(CloseFor::from_ms) })
     }
 }
 
-/// The same on its way out.
+/// Builds the JSON form.
 impl From<&ReleaseArguments> for ReleaseRequest {
     fn from(asked: &ReleaseArguments) -> Self {
         let (lease_id, client_id, fencing_token) = fields_of(&asked.proof);
@@ -58,7 +58,7 @@ impl From<&ReleaseArguments> for ReleaseRequest {
     }
 }
 
-/// Hear of the end of a lease. Either `leaseId`, or `clientId` and `fencingToken` where the policy allows it.
+/// Wait for the end of a lease. Either `leaseId`, or `clientId` and `fencingToken` where the policy allows it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct EndedRequest {
@@ -77,16 +77,16 @@ pub struct EndedRequest {
 }
 
 impl EndedRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<Proof, Invalid> {
         proof(self.lease_id.as_deref(), self.client_id.as_deref(), self.fencing_token)
     }
 }
 
-/// The same on its way out.
+/// Builds the JSON form.
 impl From<&Proof> for EndedRequest {
     fn from(proof: &Proof) -> Self {
         let (lease_id, client_id, fencing_token) = fields_of(proof);

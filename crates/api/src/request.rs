@@ -1,6 +1,4 @@
-//! What callers send, and how it becomes kunci's types.
-//!
-//! Owns: the way in, for the calls about a lease or a request that exists. Never: a limit of the policy.
+//! The JSON requests about an existing lease or request, and their conversion to kunci's types.
 
 use crate::body::objects;
 use crate::invalid::Invalid;
@@ -16,7 +14,8 @@ pub const LEASES_MAX: usize = 10_000;
 /// Reads a resource's name.
 ///
 /// # Errors
-/// Says at which byte the name is at fault.
+/// [`Invalid::Text`] if it is empty or too long, has a control character or white space at an end, or isn't in
+/// Unicode NFC.
 pub fn resource(text: &str) -> Result<ResourceName, Invalid> {
     ResourceName::parse(text).map_err(at("resource"))
 }
@@ -37,7 +36,7 @@ fn token(field: &str, number: u64) -> Result<FencingToken, Invalid> {
     FencingToken::presented(number).map_err(|cause| Invalid::Token { field: field.to_owned(), cause })
 }
 
-/// What is shown to prove that a lease is one's own.
+/// The proof that a caller holds a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
     /// The lease id.
@@ -100,24 +99,24 @@ pub struct RenewRequest {
 pub struct Renewed {
     /// The resource that the lease is on.
     pub resource: ResourceName,
-    /// That the lease is one's own.
+    /// The proof that the caller holds the lease.
     pub proof: Proof,
     /// The lease's TTL from now on, when the caller chose one.
     pub ttl: Option<Ttl>,
 }
 
 impl RenewRequest {
-    /// Takes it in, for a resource.
+    /// Validates the request for `resource` and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self, resource: ResourceName) -> Result<Renewed, Invalid> {
         let proof = proof(self.lease_id.as_deref(), self.client_id.as_deref(), self.fencing_token)?;
         Ok(Renewed { resource, proof, ttl: self.lease_duration_ms.map(Ttl::from_ms) })
     }
 }
 
-/// The same on its way out.
+/// Builds the JSON form.
 impl From<&Renewed> for RenewRequest {
     fn from(renewed: &Renewed) -> Self {
         let (lease_id, client_id, fencing_token) = fields_of(&renewed.proof);
@@ -157,10 +156,11 @@ impl RenewManyRequest {
         self.leases.len()
     }
 
-    /// Takes them in, in order.
+    /// Validates the leases and converts them to kunci's types, in order.
     ///
     /// # Errors
-    /// Names the lease and its field at fault, such as `leases[3].resource`; none is renewed then.
+    /// [`Invalid`] if the list is empty or a field is malformed. The error names the lease and its field, such as
+    /// `leases[3].resource`. No lease is renewed then.
     pub fn read(&self) -> Result<Vec<Renewed>, Invalid> {
         if self.leases.is_empty() {
             return Err(Invalid::Value {
@@ -207,16 +207,16 @@ pub struct Cancelled {
 }
 
 impl CancelRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<Cancelled, Invalid> {
         Ok(Cancelled { owner: owner(&self.client_id)?, request_id: request_id(&self.request_id)? })
     }
 }
 
-/// The same on its way out.
+/// Builds the JSON form.
 impl From<&Cancelled> for CancelRequest {
     fn from(cancelled: &Cancelled) -> Self {
         Self { client_id: cancelled.owner.to_string(), request_id: cancelled.request_id.to_string() }
@@ -240,15 +240,15 @@ pub struct ForceReleaseRequest {
 pub struct Forced {
     /// The lease that is meant.
     pub token: FencingToken,
-    /// Why.
+    /// The operator's reason.
     pub reason: Reason,
 }
 
 impl ForceReleaseRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self) -> Result<Forced, Invalid> {
         Ok(Forced {
             token: token("fencingToken", self.fencing_token)?,
@@ -257,7 +257,7 @@ impl ForceReleaseRequest {
     }
 }
 
-/// The same on its way out.
+/// Builds the JSON form.
 impl From<&Forced> for ForceReleaseRequest {
     fn from(forced: &Forced) -> Self {
         Self { fencing_token: forced.token.get(), reason: forced.reason.to_string() }
@@ -291,10 +291,10 @@ pub struct FencingRejection {
 }
 
 impl FencingRejectionRequest {
-    /// Takes it in.
+    /// Validates the request and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault; a token that isn't smaller than the current one was wrongly refused.
+    /// [`Invalid`] if a field is malformed, or the rejected token isn't smaller than the current one.
     pub fn read(&self) -> Result<FencingRejection, Invalid> {
         let rejection = FencingRejection {
             resource: resource(&self.resource)?,
@@ -312,7 +312,7 @@ impl FencingRejectionRequest {
     }
 }
 
-/// The same on its way to a node.
+/// Builds the JSON form.
 impl From<&FencingRejection> for FencingRejectionRequest {
     fn from(rejection: &FencingRejection) -> Self {
         let FencingRejection { resource, token, current } = rejection;
@@ -320,7 +320,7 @@ impl From<&FencingRejection> for FencingRejectionRequest {
     }
 }
 
-/// The report was taken.
+/// The report was recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FencingRejectionBody {
     /// `true`.

@@ -1,6 +1,4 @@
-//! Rules as people write and read them: `lock,read prefix orders/`.
-//!
-//! Owns: that a rule which is shown can be typed again. Never: which rights there are; the cluster says that.
+//! The text form of access rules, such as `lock,read prefix orders/`. A rule that is shown can be typed in again.
 
 use crate::access::RuleBody;
 use std::fmt;

@@ -1,7 +1,7 @@
 //! The lock of Terraform's and OpenTofu's http backend, in their own JSON.
 //!
-//! Owns: which of its fields stands for which of ours. Never: shows the `ID` that a client chose. That is the request id, with
-//! which its lease can be ended, so others are shown the fencing token in its place.
+//! The `ID` that a client chose is never shown. It is the request id, with which the lease can be ended, so others
+//! see the fencing token in its place.
 
 use crate::acquire::AcquireArguments;
 use crate::body::parse;
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 /// The owner where `Who` can't be one. It comes from the names of account and host, which the client's user can't set.
 const OWNER_UNNAMED: &str = "terraform";
 
-/// What Terraform calls lock info: the body of a lock, of an unlock, and of the refusal of a lock.
+/// What Terraform calls lock info: the body of a lock, of an unlock, and of the response to a refused lock.
 ///
 /// Unknown fields are ignored, since a later Terraform may add some.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub struct TerraformLock {
 pub enum TerraformUnlock {
     /// The end of a run: it names the request that took the lock.
     Own(Cancelled),
-    /// OpenTofu's `force-unlock`: it names the `ID` that a refusal has shown.
+    /// OpenTofu's `force-unlock`: it names the `ID` that an error response has shown.
     Force(FencingToken),
     /// Terraform's `force-unlock`, which sends nothing.
     ForceUnnamed,
@@ -57,10 +57,11 @@ struct TerraformRun {
 }
 
 impl TerraformLock {
-    /// Takes it in as a try for `resource`. The same body is the same request, so a client's retry applies once.
+    /// Converts it to an acquire of `resource` that doesn't wait. The same body is the same request, so a client's
+    /// retry applies once.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if `Who` is empty, `ID` isn't a valid request id, or the other fields are too long for metadata.
     pub fn read(self, resource: ResourceName, ttl: Ttl) -> Result<AcquireArguments, Invalid> {
         if self.who.is_empty() {
             // Its unlock would be taken for a forced one.
@@ -68,7 +69,7 @@ impl TerraformLock {
         }
         let Cancelled { owner, request_id } = self.request()?;
         let run = TerraformRun { operation: self.operation, version: self.version, created: self.created };
-        // Three texts: JSON can say them all.
+        // Serializing three strings can't fail.
         let run = serde_json::to_string(&run).unwrap_or_default();
         Ok(AcquireArguments {
             locks: LockSet::one(resource, LockMode::Exclusive),
@@ -81,7 +82,7 @@ impl TerraformLock {
         })
     }
 
-    /// The refusal of a lock on `resource`; `status` adds to it where the client may read the lock.
+    /// The response that refuses a lock on `resource`; `status` adds to it where the client may read the lock.
     ///
     /// Terraform prints all of it. Under `-lock-timeout` it asks again when there is an `ID`, and gives up when there is none.
     pub fn refusing(resource: &ResourceName, problem: &Problem, status: Option<&ListedBody>) -> Self {
@@ -106,7 +107,7 @@ impl TerraformLock {
         }
     }
 
-    /// Whether this refusal makes Terraform ask again.
+    /// Whether this error response makes Terraform ask again.
     pub fn is_worth_waiting(&self) -> bool {
         !self.id.is_empty()
     }
@@ -128,7 +129,8 @@ impl TerraformUnlock {
     /// Reads the body of an unlock. Only a run that took the lock says who it is.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if the body is malformed, or its `ID` is neither a valid request id (with `Who`) nor a fencing
+    /// token (without).
     pub fn read(body: &[u8]) -> Result<Self, Invalid> {
         if body.is_empty() {
             return Ok(Self::ForceUnnamed);

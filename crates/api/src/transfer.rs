@@ -1,4 +1,4 @@
-//! The request to pass a lease on to another owner.
+//! The request to transfer a lease to another owner.
 
 use crate::invalid::Invalid;
 use crate::lease_id::{lease_id_text, parse_lease_id};
@@ -50,10 +50,10 @@ pub struct TransferArguments {
 }
 
 impl LeaseTransferRequest {
-    /// Takes it in, for a resource.
+    /// Validates the request for `resource` and converts it to kunci's types.
     ///
     /// # Errors
-    /// Names the field at fault.
+    /// [`Invalid`] if a field is malformed. The error names the field.
     pub fn read(&self, resource: ResourceName) -> Result<TransferArguments, Invalid> {
         Ok(TransferArguments {
             resource,
@@ -71,7 +71,7 @@ impl LeaseTransferRequest {
     }
 }
 
-/// The same on its way out.
+/// Builds the JSON form.
 impl From<&TransferArguments> for LeaseTransferRequest {
     fn from(asked: &TransferArguments) -> Self {
         Self {

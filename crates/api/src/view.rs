@@ -1,4 +1,4 @@
-//! What readers see of the locks. Never: a lease id or a request id.
+//! The JSON responses that show locks and queues. None has a lease id or a request id.
 
 use crate::closure::ClosureBody;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 /// The most holders that a status lists.
 pub const HOLDERS_SHOWN_MAX: usize = 100;
 
-/// How one resource stands; a free one is an answer too. Where many hold it, "the current lease" is the oldest.
+/// The status of one resource, held or free. Where many hold it, "the current lease" is the oldest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedBody {
@@ -56,7 +56,7 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub mode: Option<String>,
-    /// With `mode`: what the holders show to a fence.
+    /// With `mode`: the token that the holders send to a fence.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub fence_epoch: Option<u64>,
@@ -72,7 +72,7 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub permits_of: Option<u64>,
-    /// The first closure that it is under. The native protocol says only that there is one.
+    /// The first closure (maintenance block) that covers it. The native protocol says only that there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub closure: Option<Box<ClosureBody>>,
@@ -93,7 +93,7 @@ pub struct StatusBody {
     /// With `mode`: the current leases, oldest first, 100 at most.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holders: Vec<HolderBody>,
-    /// The revision that the answer shows.
+    /// The cluster's revision at which this was read.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,
@@ -143,7 +143,7 @@ pub struct QueueBody {
     pub resource: String,
     /// The waiters, first one first.
     pub waiters: Vec<WaiterBody>,
-    /// The revision that the answer shows.
+    /// The cluster's revision at which this was read.
     pub revision: u64,
 }
 
@@ -175,7 +175,6 @@ pub struct WaiterBody {
     pub waited_ms: u64,
     /// How long it would go on, in ms.
     pub wait_remaining_ms: u64,
-    /// Whether a call of its request is open; a waiter without one is passed over and dropped after the waiter
-    /// grace.
+    /// Whether a call of its request is open; a waiter without one is skipped, and dropped after the waiter grace.
     pub attached: bool,
 }

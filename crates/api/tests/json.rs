@@ -22,7 +22,7 @@ fn with(field: &str, value: &str) -> String {
     format!(r#"{{"clientId":"w","{field}":{value}}}"#)
 }
 
-/// Case C95: every number is taken as it is, for the policy to judge, or refused by name; none is bent.
+/// Every number is taken exactly, for the policy to check, or refused by name; none is rounded.
 #[test]
 fn extreme_durations_are_taken_whole_or_refused_by_name() {
     let taken = [0, 1, 3_600_000, 3_600_001, 1 << 31, 1 << 50, 1 << 53, u64::MAX >> 1, u64::MAX];
@@ -59,7 +59,7 @@ fn extreme_durations_are_taken_whole_or_refused_by_name() {
     assert_eq!((absent.ttl, absent.wait, absent.request_id), (None, Wait::Try, None));
 }
 
-/// Case C101: what isn't known isn't ignored.
+/// An unknown field isn't ignored.
 #[test]
 fn unknown_repeated_missing_and_broken_fields_are_refused_by_name() {
     let says = |body: &str, part: &str| {
@@ -122,7 +122,7 @@ fn a_fault_in_a_name_comes_with_its_byte() {
     assert_eq!((problem.field.as_deref(), problem.at), (Some("clientId"), Some(2)));
 }
 
-/// Case C96: the largest token comes through JSON exactly, also through a parser that knows only doubles.
+/// The largest token comes through JSON exactly, also through a parser that knows only doubles.
 #[test]
 fn the_largest_token_is_exact_in_doubles_and_larger_ones_are_refused() {
     let largest = Revision::MAX.get();

@@ -76,7 +76,7 @@ fn requests_are_read_as_the_grammar_has_them() {
     assert_eq!(parse("P").unwrap(), Line { request: Request::Ping, tag: None });
 }
 
-/// Case C99: `0` and `try` are two things.
+/// `0` and `try` are two things.
 #[test]
 fn a_wait_of_zero_has_no_limit_of_its_own_and_try_means_once() {
     for (text, wait) in [
@@ -253,7 +253,7 @@ fn a_refusal_has_its_own_result_where_there_is_one_and_is_read_as_http_has_it() 
     }
 }
 
-/// HTTP and this protocol know a field by two names; a code of a later release is a refusal all the same.
+/// HTTP and this protocol know a field by two names; a code of a later release is an error response all the same.
 #[test]
 fn what_a_refusal_is_about_is_read_by_its_name_over_http() {
     let line =

@@ -1,6 +1,6 @@
 //! The boot clock of a process: it goes on during suspend, and a time daemon can make it faster, never slower.
 //!
-//! Owns: whose boot clock is read, the machine's or a simulated process's. Never: goes back.
+//! It is the machine's clock or that of a simulated process, and it never goes back.
 
 pub(crate) mod system;
 

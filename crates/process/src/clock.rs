@@ -1,7 +1,7 @@
 //! The clocks of a simulated process.
 //!
-//! Owns: their difference from the world's clock: the rate error, the slew of a time daemon, the time spent
-//! suspended or frozen, and the steps of the wall clock. Never: lets another clock than the wall clock go back.
+//! They differ from the simulation's clock by a rate error, the slew of a time daemon, the time spent suspended or
+//! frozen, and the steps of the wall clock. Only the wall clock can go back.
 
 use std::time::{Duration, SystemTime};
 use tokio::time::Instant;
@@ -32,7 +32,7 @@ pub(crate) enum MachineState {
     Frozen,
 }
 
-/// The clocks as they were at one instant of the world, and how fast they go since.
+/// The clocks as they were at one instant of the simulation, and how fast they go since.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Clocks {
     fixture: Instant,
@@ -42,7 +42,7 @@ pub(crate) struct Clocks {
     wall: Instant,
     /// An instant of `wall`, and the date that it stands for.
     date: (Instant, SystemTime),
-    /// How much faster than the world the machine's quartz goes, in millionths.
+    /// How much faster than the simulation the machine's quartz goes, in millionths.
     rate_ppm: i32,
     /// How much faster than that a time daemon lets the clocks go that it can reach.
     slew_ppm: i32,
@@ -52,7 +52,7 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    /// Clocks that begin at the world's time and run at its rate. The wall clock shows `date`.
+    /// Clocks that begin at the simulation's time and run at its rate. The wall clock shows `date`.
     pub(crate) fn start(fixture: Instant, date: SystemTime) -> Self {
         Self {
             fixture,
@@ -68,7 +68,7 @@ impl Clocks {
         }
     }
 
-    /// What the clock shows at the world's time `fixture`.
+    /// What the clock shows at the simulation's time `fixture`.
     pub(crate) fn at(&self, fixture: Instant, which: ClockKind) -> Instant {
         if self.stands_still(which) {
             return self.marked(which);
@@ -77,8 +77,8 @@ impl Clocks {
         self.marked(which) + duration(passed * self.rate(which) / MILLION).unwrap_or(Duration::MAX)
     }
 
-    /// The world's time at which the clock will show `local`, if its rate stays and no suspend follows. `None` when
-    /// that is too far away to be represented.
+    /// The simulation's time at which the clock will show `local`, if its rate stays and no suspend follows. `None`
+    /// when that is too far away to be represented.
     pub(crate) fn when(&self, fixture: Instant, local: Instant, which: ClockKind) -> Option<Instant> {
         let from = if self.stands_still(which) { fixture } else { self.fixture };
         let wait = nanos(local.saturating_duration_since(self.marked(which))) * MILLION;
@@ -103,7 +103,7 @@ impl Clocks {
         self.state = state;
     }
 
-    /// What the wall clock shows at the world's time `fixture`.
+    /// What the wall clock shows at the simulation's time `fixture`.
     pub(crate) fn date_at(&self, fixture: Instant) -> SystemTime {
         let (since, date) = self.date;
         date.checked_add(self.at(fixture, ClockKind::Wall).saturating_duration_since(since)).unwrap_or(date)
@@ -142,7 +142,7 @@ impl Clocks {
         }
     }
 
-    /// How far the clock moves while the world's moves a million: at least one, since no rate stops a clock.
+    /// How far the clock moves while the simulation's moves a million: at least one, since no rate stops a clock.
     fn rate(&self, which: ClockKind) -> i128 {
         let slew_ppm = match which {
             ClockKind::Monotonic | ClockKind::Wall => self.slew_ppm,

@@ -1,6 +1,6 @@
-//! The process that runs on this thread.
+//! Tracks which simulated process runs on this thread.
 //!
-//! Owns: the answer, for each thread. Never: touches the thread's memory in a program that simulates nothing.
+//! A program that simulates nothing never touches the thread-local variable.
 
 use crate::process::Process;
 use std::cell::RefCell;

@@ -1,7 +1,7 @@
 //! The files of a process: those of the system, or those of a simulated disk.
 //!
-//! Owns: the few file operations that a data folder needs, and whose files they reach. Never: the content of a file, or
-//! the order of write, sync and rename; the owner of each file decides that.
+//! These are the few file operations that a data directory needs. The owner of each file decides the order of
+//! write, sync and rename.
 //!
 //! Only syncs take time. The system's files block their thread for it, so such work runs on other threads (`work`); on
 //! a simulated disk the task waits, and simulated time passes.
@@ -40,128 +40,130 @@ pub async fn using<T>(files: impl Files + 'static, open: impl Future<Output = T>
 /// A future sync. Once it succeeds, everything written before its start is on disk.
 pub type Synced = BoxFuture<'static, io::Result<()>>;
 
-/// The files of one disk. Every operation but the syncs is done when it returns, as far as the page cache.
+/// The files of one disk. When an operation returns, its effect is in the page cache; only the syncs make it
+/// durable.
 pub trait Files: fmt::Debug + Send + Sync {
     /// Whether a sync blocks the thread instead of letting the task wait.
     fn blocks(&self) -> bool;
     /// Whether anything has this name.
     fn exists(&self, path: &Path) -> bool;
-    /// Whether there is a folder of this name.
+    /// Whether there is a directory of this name.
     fn is_folder(&self, path: &Path) -> bool;
-    /// Makes a folder in one that is there.
+    /// Creates a directory. Its parent must exist.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn make_folder(&self, path: &Path) -> io::Result<()>;
-    /// What is in a folder, in no order.
+    /// Lists the entries of a directory, in no order.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>>;
     /// All bytes of a file.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn read(&self, path: &Path) -> io::Result<Vec<u8>>;
     /// Opens a file.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn OpenFile>>;
-    /// Gives a file another name, in place of a file that has that name.
+    /// Renames a file, replacing any file that has the new name.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Takes a file's name away. Who has it open keeps it.
+    /// Removes a file. Handles that are open stay usable.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn remove(&self, path: &Path) -> io::Result<()>;
-    /// Makes new, changed and removed names of a folder durable.
+    /// Makes new, changed and removed names of a directory durable.
     fn sync_folder(&self, folder: &Path) -> Synced;
-    /// Makes the folder's own name durable, and those of all folders above it, even if another process made them.
+    /// Makes the directory's own name durable, and those of all directories above it, even if another process made
+    /// them.
     fn sync_way_to(&self, folder: &Path) -> Synced;
-    /// Takes a file, made if it is missing, for this process alone.
+    /// Locks a file for this process alone, and creates it if it is missing.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system. A lock that another process holds is no error, but [`FileLock::Taken`].
     fn lock(&self, path: &Path) -> io::Result<FileLock>;
-    /// Takes the rights of every other account away from a file or folder, and says whether there were any. A disk
-    /// without accounts has none.
+    /// Removes all permissions of other accounts from a file or directory, and returns whether there were any. A
+    /// disk without accounts has none.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn make_private(&self, path: &Path) -> io::Result<bool> {
         let _ = path;
         Ok(false)
     }
-    /// Bytes that may still be written to the disk under a folder.
+    /// Bytes that may still be written to the disk under a directory.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn free_bytes(&self, folder: &Path) -> io::Result<u64>;
 }
 
 /// How a file is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// To read what is there.
+    /// Reads an existing file.
     Read,
-    /// To write behind what is there, or to cut it.
+    /// Appends to an existing file, or truncates it.
     Append,
-    /// As a new file; an error if the name is taken.
+    /// Creates a new file; an error if it exists.
     New,
-    /// As an empty file, whatever was there.
+    /// Creates a file, or empties an existing one.
     Replace,
-    /// To write over what is there; made if it is missing.
+    /// Overwrites a file in place, and creates it if it is missing.
     Over,
 }
 
-/// One open file. It stays usable when its name is taken away.
+/// One open file. It stays usable after it is removed.
 pub trait OpenFile: fmt::Debug + Send + Sync {
-    /// How long it is.
+    /// The length of the file in bytes.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn bytes(&self) -> io::Result<u64>;
-    /// Reads from an offset; says how much it was, 0 at the end.
+    /// Reads from an offset, and returns the number of bytes read; 0 at the end.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize>;
-    /// Writes all of it behind what is there, but over the zeros of [`Self::pad`].
+    /// Appends all of `bytes`, overwriting the zeros that [`Self::pad`] added.
     ///
     /// # Errors
-    /// As the system's; a part of it may be there then.
+    /// The I/O error of the file system. A part of the bytes may have been written.
     fn append(&self, bytes: &[u8]) -> io::Result<()>;
-    /// Makes it longer, with zeros that the next appends through this handle write over. Their syncs are then cheaper,
-    /// since the length stays the same.
+    /// Extends the file to `bytes`, with zeros that the next appends through this handle write over. Their syncs
+    /// are then cheaper, since the length stays the same.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn pad(&self, bytes: u64) -> io::Result<()>;
-    /// Writes over its first bytes, which are few: after a crash there are these or those before.
+    /// Overwrites the first few bytes of the file. After a crash the file has either the new or the old ones.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn write_at_start(&self, bytes: &[u8]) -> io::Result<()>;
-    /// Writes bytes that it has at `offset` once more, so that the next sync takes them to the disk.
+    /// Rewrites bytes that the file already has at `offset`, so that the next sync writes them to the disk.
     ///
     /// # Errors
-    /// As the system's; `Unsupported` if these files don't implement it.
+    /// The I/O error of the file system, or `Unsupported` if these files don't implement it.
     fn write_again(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let _ = (bytes, offset);
         Err(io::ErrorKind::Unsupported.into())
     }
-    /// Cuts it to a length.
+    /// Truncates the file to this length.
     ///
     /// # Errors
-    /// As the system's.
+    /// The I/O error of the file system.
     fn cut(&self, bytes: u64) -> io::Result<()>;
     /// Makes content and length durable.
     fn sync_data(&self) -> Synced;
-    /// Makes content, length and what else the system keeps of a file durable.
+    /// Makes content, length and all other metadata durable.
     fn sync_all(&self) -> Synced;
 }
 
@@ -195,7 +197,7 @@ impl fmt::Debug for FileLockGuard {
 /// Does work with files without holding up other tasks.
 ///
 /// # Errors
-/// Those of the work, and when it panicked.
+/// The errors of `work`, and an I/O error if it panicked.
 pub async fn work<T: Send + 'static>(
     files: &Arc<dyn Files>,
     work: impl Future<Output = io::Result<T>> + Send + 'static,
@@ -212,7 +214,7 @@ const BACKGROUND_NICE: i32 = 10;
 /// As [`work`], for long work that no call waits for: other threads of the node, and of other programs, go first.
 ///
 /// # Errors
-/// Those of the work, and when it panicked or got no thread.
+/// The errors of `work`, and an I/O error if it panicked or no thread could be started.
 pub async fn background_work<T: Send + 'static>(
     files: &Arc<dyn Files>,
     work: impl Future<Output = io::Result<T>> + Send + 'static,
@@ -234,7 +236,8 @@ pub async fn background_work<T: Send + 'static>(
     outcome.await.map_err(|_| io::Error::other("the work panicked; the reason is on stderr"))?
 }
 
-/// Does work with the system's files, which never lets anybody wait: it blocks the thread instead.
+/// Runs `work` to its end on this thread. Use it only with the system's files, whose futures block instead of
+/// waiting.
 pub fn at_once<T>(work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
     loop {

@@ -1,6 +1,4 @@
-//! The machine that a simulated process runs on.
-//!
-//! Owns: which parts of the outside are simulated for a process. Never: implements one of them.
+//! The machine that a simulated process runs on: its files, its network and its randomness.
 
 use crate::files::Files;
 use crate::network::{Network, SimulatedNetwork};

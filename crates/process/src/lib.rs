@@ -1,11 +1,10 @@
-//! The process that a task belongs to, and its one seam to the outside: tasks, time, network, randomness and files.
+//! Tasks, time, network, randomness and files for kunci, either real or simulated.
 //!
-//! Owns: starting tasks, whether and on which thread a task runs, what its process reaches outside, and the share of a process's
-//! resources that one client may take. Never: decides when a process dies or is paused; a simulated world does.
+//! In a real program, everything here calls tokio or the system, at the cost of one branch. A simulation runs many
+//! processes on one thread, each with its own clocks and its [`Host`], and the simulator decides when one is paused
+//! or killed. The tasks that a task starts belong to its process.
 //!
-//! A program is one process: there everything here is tokio's or the system's own, at the cost of a branch. A simulated world
-//! has many processes on one thread, each with its own clocks and its [`Host`]. The tasks that a task starts belong to its
-//! process.
+//! The crate also limits the share of a process's resources that one client may take: see [`SharedSlots`].
 
 pub mod files;
 pub mod text_file;

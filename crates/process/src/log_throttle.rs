@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// From one line of a kind to the next.
+/// The time between two lines of one kind.
 const EVERY: Duration = Duration::from_secs(10);
 
 /// Lets one line of each kind through every 10 seconds. Kinds are constants of the program, so there are few.

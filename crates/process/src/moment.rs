@@ -1,6 +1,4 @@
-//! Instants of a boot clock.
-//!
-//! Owns: counting with them, without overflow. Never: a wall clock; an instant never leaves its process.
+//! Instants of a boot clock, with arithmetic that doesn't overflow. An instant never leaves its process.
 
 use std::fmt;
 use std::time::Duration;

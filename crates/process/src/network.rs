@@ -1,7 +1,4 @@
-//! The network of a process.
-//!
-//! Owns: listening and connecting, over TCP or on a simulated network. Never: looks at a byte, or bounds the time of a
-//! connect.
+//! Listens and connects, over TCP or on a simulated network. The caller limits the time of a connect.
 
 mod dial;
 mod host_names;
@@ -24,7 +21,7 @@ pub use stream::{BoxedStream, ByteStream, Keepalive, Readiness, SimulatedStream,
 /// Listens at `address` on the network of the caller's process. Call it inside a runtime.
 ///
 /// # Errors
-/// When the address can't be listened at.
+/// The I/O error of binding the address, such as `AddrInUse`.
 pub fn listen(address: SocketAddr) -> io::Result<Listener> {
     Network::current().listen(address)
 }
@@ -45,12 +42,17 @@ pub trait SimulatedNetwork: Send + Sync + 'static {
     /// Takes connections at `address` until the result is dropped.
     ///
     /// # Errors
-    /// When the address can't be listened at. By default that is so: the host only connects.
+    /// An I/O error if the host can't listen at the address. The default implementation always returns
+    /// `AddrNotAvailable`.
     fn listen(&self, address: SocketAddr) -> io::Result<Arrivals> {
         Err(io::Error::new(io::ErrorKind::AddrNotAvailable, format!("this host can't listen at {address}")))
     }
 
     /// Connects to `address`, a `host:port`.
+    ///
+    /// # Errors
+    ///
+    /// An I/O error if the connection can't be made.
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>>;
 }
 
@@ -83,7 +85,7 @@ impl Network {
     /// Listens at `address`. Call it inside a runtime.
     ///
     /// # Errors
-    /// When the address can't be listened at.
+    /// The I/O error of binding the address, such as `AddrInUse`.
     pub fn listen(&self, address: SocketAddr) -> io::Result<Listener> {
         match &self.0 {
             NetworkKind::System(_) => Listener::bind(self.clone(), address),
@@ -97,7 +99,8 @@ impl Network {
     /// addresses, the first one that answers is used. The caller bounds the time.
     ///
     /// # Errors
-    /// When the name has no address, or none of them takes the connection.
+    /// An I/O error if the name has no address, its lookup takes more than 10 s, or no address accepts the
+    /// connection.
     pub async fn connect(&self, address: &str) -> io::Result<Stream> {
         let addresses = match &self.0 {
             NetworkKind::Simulated(network) => return network.connect(address).await,

@@ -1,7 +1,7 @@
-//! A simulated process.
+//! A simulated process, with its state, its tasks and its clocks.
 //!
-//! Owns: its state, its tasks and its clocks. Never: what its host does; the simulator cuts disk and network before it kills
-//! a process, so that destructors of its tasks have no effect outside.
+//! The simulator cuts off disk and network before it kills a process, so that destructors of its tasks have no
+//! effect outside.
 
 use crate::clock::{ClockKind, Clocks, MachineState};
 use crate::current::{self, Scope};
@@ -36,7 +36,7 @@ impl std::error::Error for Killed {}
 
 /// A simulated process: its tasks, and the tasks that they start, run only while it runs.
 ///
-/// All of a world's processes live on one thread, in one runtime with a paused clock.
+/// All processes of a simulation run live on one thread, in one runtime with a paused clock.
 #[derive(Clone)]
 pub struct Process {
     inner: Arc<ProcessState>,
@@ -114,7 +114,8 @@ impl Process {
     /// Runs a future in it, as a task that ends when this call is dropped.
     ///
     /// # Errors
-    /// When the process is killed before the future is done, or the future panics, which kills its process.
+    /// [`Killed`] if the process is killed before the future is done, or the future panics, which kills its
+    /// process.
     pub async fn run<F>(&self, future: F) -> Result<F::Output, Killed>
     where
         F: Future<Output: Send + 'static> + Send + 'static,
@@ -131,8 +132,8 @@ impl Process {
         work()
     }
 
-    /// Stops it as SIGSTOP would: none of its tasks is polled until the resume, while its clocks and the world go on. A
-    /// task that is being polled runs to its next wait.
+    /// Stops it as SIGSTOP would: none of its tasks is polled until the resume, while its clocks and the simulation
+    /// go on. A task that is being polled runs to its next wait.
     pub fn pause(&self) {
         let mut tasks = self.tasks();
         if self.inner.life.load(Ordering::Relaxed) == RUNS {
@@ -217,8 +218,8 @@ impl Process {
         }
     }
 
-    /// Makes its clocks run faster than the world's by `rate_ppm` millionths from now on; slower when negative. A
-    /// running timer follows the new rate, but never rings earlier than the old rate would have let it.
+    /// Makes its clocks run faster than the simulation's by `rate_ppm` millionths from now on; slower when
+    /// negative. A running timer follows the new rate, but never rings earlier than the old rate would have let it.
     pub fn set_rate(&self, rate_ppm: i32) {
         self.clocks().set_rate(Instant::now(), rate_ppm);
     }

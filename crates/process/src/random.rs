@@ -1,7 +1,6 @@
-//! The random bits of the caller's process.
+//! Draws random bits from the system's secure source, or from a simulated host.
 //!
-//! Owns: drawing them from the system's source for secrets, or from a simulated host. Never: a generator with a state in
-//! a program; a fork or a cloned machine would repeat it.
+//! A real program has no generator with a state, because a fork or a cloned machine would repeat it.
 
 use crate::current;
 use std::io;
@@ -15,7 +14,7 @@ pub trait Randomness: Send + Sync + 'static {
 /// Fills `bytes` with random bits, which in a program are fit for secrets.
 ///
 /// # Errors
-/// When the system gives no randomness.
+/// An I/O error if the system's random source fails.
 pub fn fill_random(bytes: &mut [u8]) -> io::Result<()> {
     let simulated =
         current::look(|process| process.host().randomness.as_ref().map(|source| source.fill(bytes)));
@@ -29,7 +28,7 @@ pub fn fill_random(bytes: &mut [u8]) -> io::Result<()> {
 /// 64 random bits, as of [`fill_random`].
 ///
 /// # Errors
-/// When the system gives no randomness.
+/// An I/O error if the system's random source fails.
 pub fn random_u64() -> io::Result<u64> {
     let mut bytes = [0; 8];
     fill_random(&mut bytes)?;

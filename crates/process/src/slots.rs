@@ -1,6 +1,4 @@
-//! Limits on what the clients of a process share: connections of a protocol, streams of events.
-//!
-//! Owns: how many are taken, and how many of them one client address may have. Never: what a place is for.
+//! Shares a limited number of slots, such as connections or event streams, among the clients of a process.
 
 use kunci_types::{ClientAddress, ClientNetwork};
 use std::collections::HashMap;
@@ -62,10 +60,10 @@ impl SharedSlots {
         self.lock().total
     }
 
-    /// Takes a place for a client, without waiting for one.
+    /// Takes a slot for a client, without waiting for one.
     ///
     /// # Errors
-    /// [`NoSlot`], when all are taken, or this client has its share.
+    /// [`NoSlot::Full`] if all are taken, and [`NoSlot::Share`] if this client's address has its share.
     pub fn take(self: &Arc<Self>, client: Option<ClientAddress>) -> Result<Slot, NoSlot> {
         let source = client.filter(|client| !client.ip().is_loopback()).map(ClientNetwork::of);
         let mut taken = self.lock();
@@ -106,7 +104,7 @@ impl Drop for Slot {
 }
 
 impl NoSlot {
-    /// What happened, for places of this kind, in the plural.
+    /// A message for the client. `what` names the slots in the plural, such as "connections".
     pub fn detail(self, what: impl fmt::Display) -> String {
         match self {
             Self::Full { max } => format!("all {max} {what} are taken"),

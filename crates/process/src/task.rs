@@ -1,6 +1,4 @@
-//! Tasks that belong to a process.
-//!
-//! Owns: starting a task, and whether it is polled. Never: polls a task of a process that is dead or paused.
+//! Starts tasks that belong to a process. A task of a killed or paused process isn't polled.
 
 use crate::current::{self, Scope};
 use crate::process::{Parked, Process};
@@ -50,7 +48,7 @@ pub(crate) fn spawn_as<T: Send + 'static>(
 /// work takes no simulated time.
 ///
 /// # Errors
-/// When the work panicked, or the runtime ended before it began.
+/// [`JoinError`] if the work panicked, or the runtime shut down before it began.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, JoinError> {
     match current::look(|_| ()) {
         Some(()) => Ok(work()),

@@ -10,7 +10,7 @@ const BYTES_MAX: u64 = 4 << 20;
 /// Reads a file of UTF-8, without its byte order mark.
 ///
 /// # Errors
-/// When it can't be read, has more than 4 MiB, or is in another encoding.
+/// The I/O error of reading the file, `FileTooLarge` above 4 MiB, and `InvalidData` if it isn't UTF-8.
 pub fn read(path: &Path) -> io::Result<String> {
     read_from(File::open(path)?)
 }
@@ -32,7 +32,7 @@ pub fn read_from(source: impl Read) -> io::Result<String> {
 /// byte order mark.
 ///
 /// # Errors
-/// When it can't be read, has more than 4 MiB, or is UTF-16.
+/// The I/O error of reading the file, `FileTooLarge` above 4 MiB, and `InvalidData` if it is UTF-16.
 pub fn read_pem(path: &Path) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&bytes_of(File::open(path)?)?).replace('\u{feff}', ""))
 }

@@ -1,7 +1,6 @@
-//! The time of the caller's process.
+//! The clocks of the caller's process, and timers that follow them.
 //!
-//! Owns: reading the process's clock, and timers that follow it. Never: compares instants of two processes; their
-//! clocks are independent.
+//! The clocks of two processes are independent, so their instants must not be compared.
 
 use crate::boot::system;
 use crate::clock::ClockKind;
@@ -129,7 +128,7 @@ impl Sleep {
     }
 }
 
-/// The world's time when the clock will show `deadline`.
+/// The simulation's time when the clock will show `deadline`.
 fn in_fixture(by: Option<&(Process, ClockKind)>, deadline: Instant) -> Instant {
     let Some((process, which)) = by else { return deadline };
     let fixture = Instant::now();

@@ -31,7 +31,7 @@ impl EventLog {
     }
 }
 
-/// Says in the book when it is dropped, and in which process.
+/// Records in the event log when it is dropped, and in which process.
 struct Witness(EventLog, &'static str);
 
 impl Drop for Witness {
@@ -85,7 +85,7 @@ async fn each_of_many_processes_stays_itself_across_waits() {
     }
 }
 
-/// Case C36: a stopped process does nothing, and time goes on for everybody.
+/// A stopped process does nothing, and time goes on for everybody.
 #[tokio::test(start_paused = true)]
 async fn a_paused_process_does_nothing_and_sees_at_the_resume_what_became_of_time() {
     let (process, book) = (Process::new("one"), EventLog::default());
@@ -120,13 +120,13 @@ async fn tasks_run_after_a_pause_in_the_order_in_which_they_were_woken() {
     let (process, book) = (Process::new("one"), EventLog::default());
     let mut wakers = Vec::new();
     for number in 0..20 {
-        let (tell, told) = oneshot::channel::<()>();
+        let (notify, notified) = oneshot::channel::<()>();
         let book = book.clone();
         process.spawn(async move {
-            let _ = told.await;
+            let _ = notified.await;
             book.write(number.to_string());
         });
-        wakers.push(Some(tell));
+        wakers.push(Some(notify));
     }
     settle().await;
     let order = [7, 3, 19, 0, 11, 5, 18, 1, 2, 4, 6, 8, 9, 10, 12, 13, 14, 15, 16, 17];
@@ -178,7 +178,7 @@ async fn a_task_that_starts_during_a_pause_begins_at_the_resume() {
     assert_eq!(task.await.unwrap(), 7);
 }
 
-/// Case C38: whoever was killed does nothing any more, not even in its destructors.
+/// Whoever was killed does nothing any more, not even in its destructors.
 #[tokio::test(start_paused = true)]
 async fn a_killed_process_is_never_polled_again_and_what_it_held_is_dropped_in_its_name() {
     let (process, book) = (Process::new("one"), EventLog::default());

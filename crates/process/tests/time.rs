@@ -14,7 +14,7 @@ fn near(found: Duration, expected: Duration) -> bool {
     found.abs_diff(expected) <= Duration::from_millis(2)
 }
 
-/// Case C29: two machines' clocks drift apart, and each one's timers go by its own.
+/// Two machines' clocks drift apart, and each one's timers follow its own.
 #[tokio::test(start_paused = true)]
 async fn a_process_sees_and_sleeps_by_its_own_clock() {
     let fixture = Instant::now();
@@ -60,7 +60,7 @@ async fn a_timer_never_rings_early_when_the_clock_slows_down() {
     assert!(slept.await.unwrap());
 }
 
-/// Case C31: what was suspended doesn't count as time that passed, except by the clock that the leases go by.
+/// A suspend counts as time that passed only on the boot clock, which times leases.
 #[tokio::test(start_paused = true)]
 async fn a_suspend_stops_one_clock_and_its_timers_and_not_the_other() {
     let process = Process::new("one");

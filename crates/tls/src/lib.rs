@@ -1,6 +1,6 @@
-//! Certificates and keys from files, and what is wrong with them in words for people.
+//! Reads TLS certificates and keys from PEM files for kunci, and explains what is wrong with them.
 //!
-//! Owns: reading PEM, whom a certificate names, and when it ends. Never: a connection, or a key in a form that can be printed.
+//! No error message contains any part of a key.
 #![forbid(unsafe_code)]
 
 use rustls::pki_types::pem::{self, PemObject as _};
@@ -10,37 +10,37 @@ use std::io;
 use std::path::{Path, PathBuf};
 use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
-/// Why a file of TLS can't be used.
+/// Why a TLS file can't be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// A file can't be read.
     #[error("read {what} {}: {error}", file.display())]
     Read {
-        /// What it should be.
+        /// The purpose of the file, such as "peer certificate".
         what: &'static str,
-        /// Where it is.
+        /// The path of the file.
         file: PathBuf,
-        /// What the system says.
+        /// The system's error.
         error: io::Error,
     },
-    /// A file isn't what it should be.
+    /// A file doesn't have the expected content.
     #[error("{what} {}: {found}", file.display())]
     Unfit {
-        /// What it should be.
+        /// The purpose of the file, such as "peer certificate".
         what: &'static str,
-        /// Where it is.
+        /// The path of the file.
         file: PathBuf,
         /// What is wrong with it, what is expected, and what to do.
         found: String,
     },
 }
 
-/// A file of PEM, and what it should be, for the words about it.
+/// A PEM file and its purpose, which error messages name.
 #[derive(Clone, Copy, Debug)]
 pub struct PemFile<'a> {
-    /// Such as "peer certificate".
+    /// The purpose of the file, such as "peer certificate".
     pub what: &'static str,
-    /// Where it is.
+    /// The path of the file.
     pub file: &'a Path,
 }
 
@@ -48,7 +48,8 @@ impl PemFile<'_> {
     /// Reads certificates, at least one.
     ///
     /// # Errors
-    /// When the file can't be read, isn't PEM, or holds no certificate.
+    /// [`TlsError::Read`] if the file can't be read, and [`TlsError::Unfit`] if it isn't PEM or holds no
+    /// certificate.
     pub fn certificates(self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let found = CertificateDer::pem_slice_iter(self.text()?.as_bytes()).collect::<Result<Vec<_>, _>>();
         let found = found.map_err(|error| self.not_pem(&error))?;
@@ -61,7 +62,7 @@ impl PemFile<'_> {
     /// Reads the certificates of authorities, at least one.
     ///
     /// # Errors
-    /// As [`Self::certificates`], and when one of them can't vouch for others.
+    /// As [`Self::certificates`]. Also [`TlsError::Unfit`] if one of them can't be used as an authority.
     pub fn authorities(self) -> Result<RootCertStore, TlsError> {
         let mut roots = RootCertStore::empty();
         for certificate in self.certificates()? {
@@ -75,7 +76,8 @@ impl PemFile<'_> {
     /// Reads a private key.
     ///
     /// # Errors
-    /// When the file can't be read, isn't PEM, or holds no key without a passphrase.
+    /// [`TlsError::Read`] if the file can't be read, and [`TlsError::Unfit`] if it isn't PEM or holds no key
+    /// without a passphrase.
     pub fn private_key(self) -> Result<PrivateKeyDer<'static>, TlsError> {
         PrivateKeyDer::from_pem_slice(self.text()?.as_bytes()).map_err(|error| match error {
             pem::Error::NoItemsFound => {
@@ -85,12 +87,12 @@ impl PemFile<'_> {
         })
     }
 
-    /// What is said of a file without a certificate.
+    /// The error for a file that holds no certificate.
     pub fn without_certificate(self) -> TlsError {
         self.unfit("it holds no certificate: expected PEM, `-----BEGIN CERTIFICATE-----`".to_owned())
     }
 
-    /// That the file can't be used, and why.
+    /// The error for a file that can't be used, with `found` as the reason.
     pub fn unfit(self, found: String) -> TlsError {
         TlsError::Unfit { what: self.what, file: self.file.to_owned(), found }
     }
@@ -115,14 +117,15 @@ impl PemFile<'_> {
     }
 }
 
-/// The last second at which a certificate is good, since 1970. None for one that can't be read.
+/// When a certificate expires, in seconds since 1970; `None` if it can't be parsed.
 pub fn ends_at(certificate: &CertificateDer<'_>) -> Option<u64> {
     let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
     u64::try_from(parsed.validity().not_after.timestamp()).ok()
 }
 
-/// Whom a certificate names: its alternative names, each with its kind, such as `dns:db1.corp`, `uri:spiffe://corp/report`
-/// and `email:ops@corp`. The common name is left out, since authorities sign any text there.
+/// The subject alternative names of a certificate, each with its kind, such as `dns:db1.corp`,
+/// `uri:spiffe://corp/report` and `email:ops@corp`. The common name is left out, since authorities sign any text
+/// there.
 pub fn identities(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok((_, parsed)) = X509Certificate::from_der(certificate) else { return Vec::new() };
     let Ok(Some(names)) = parsed.subject_alternative_name() else { return Vec::new() };
@@ -135,7 +138,7 @@ pub fn identities(certificate: &CertificateDer<'_>) -> Vec<String> {
     named.collect()
 }
 
-/// What is wrong with a certificate, without whose it is.
+/// Describes what is wrong with a certificate, as a phrase without a subject, such as "can't be read".
 pub fn fault(error: &CertificateError) -> String {
     match error {
         CertificateError::ExpiredContext { time, not_after } => {
@@ -154,7 +157,7 @@ pub fn fault(error: &CertificateError) -> String {
     }
 }
 
-/// A time in its largest unit: nobody renews a certificate by the second.
+/// Formats a duration roughly, in one unit: seconds, minutes, hours or days.
 pub fn lasting(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds} s"),

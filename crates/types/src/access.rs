@@ -1,6 +1,4 @@
-//! The words of access: callers, roles, rules, access tokens and identities.
-//!
-//! Owns: what each of them may be, and what a rule covers. Never: who has which; that is state of the cluster.
+//! The types of access control: callers, roles, rules, access tokens and identities.
 
 use crate::name::{InvalidText, check, shown_as_text};
 use crate::scope::ResourceScope;
@@ -24,7 +22,7 @@ pub struct RoleName(Arc<str>);
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Identity(Arc<str>);
 
-/// What people note about a caller or an access token. 1 to 256 bytes.
+/// A note for people about a caller or an access token. 1 to 256 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccessNote(Arc<str>);
 
@@ -34,7 +32,7 @@ macro_rules! access_text {
             /// The most bytes it may have.
             pub const BYTES_MAX: usize = $bytes_max;
 
-            /// Takes a text from the log, where it was checked when it entered.
+            /// Wraps a text from the replicated log without checking it. It was checked before it entered the log.
             pub fn from_log(text: &str) -> Self {
                 Self(text.into())
             }
@@ -49,7 +47,12 @@ macro_rules! access_text {
         access_text!($name, $what, $bytes_max);
 
         impl $name {
-            /// Takes it from outside, or says at which byte it is at fault.
+            /// Checks and wraps a text.
+            ///
+            /// # Errors
+            ///
+            /// [`InvalidText`] if it is empty or too long, has a control character or white space at an end, or
+            /// isn't in Unicode NFC.
             pub fn parse(text: &str) -> Result<Self, InvalidText> {
                 check($what, text, Self::BYTES_MAX)?;
                 Ok(Self(text.into()))
@@ -73,7 +76,13 @@ impl Identity {
     /// The kinds of names that count. The common name of a certificate never does: any authority signs any text there.
     const KINDS: [&str; 3] = ["dns:", "uri:", "email:"];
 
-    /// Takes it from outside, or says what is wrong with it.
+    /// Checks and wraps an identity.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidText::NotAnIdentity`] unless it is `dns:`, `uri:` or `email:` followed by a name. Another
+    /// [`InvalidText`] if it is empty or too long, has a control character or white space at an end, or isn't in
+    /// Unicode NFC.
     pub fn parse(text: &str) -> Result<Self, InvalidText> {
         check("identity", text, Self::BYTES_MAX)?;
         let is_named = Self::KINDS.iter().any(|kind| text.len() > kind.len() && text.starts_with(kind));
@@ -81,7 +90,7 @@ impl Identity {
     }
 }
 
-/// The number of an access token: 8 random bytes, shown as 16 hexadecimal digits. It is no secret.
+/// The id of an access token: 8 random bytes, shown as 16 hexadecimal digits. It is no secret.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccessTokenId([u8; 8]);
 
@@ -97,6 +106,10 @@ impl AccessTokenId {
     }
 
     /// Reads 16 lower-case hexadecimal digits.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidText::NotHex`] for any other text.
     pub fn parse(text: &str) -> Result<Self, InvalidText> {
         hex(text).map(Self).ok_or(InvalidText::NotHex { what: "access token id", digits: 16 })
     }
@@ -141,12 +154,16 @@ impl AccessTokenHash {
     }
 
     /// Reads 64 lower-case hexadecimal digits.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidText::NotHex`] for any other text.
     pub fn parse(text: &str) -> Result<Self, InvalidText> {
         hex(text).map(Self).ok_or(InvalidText::NotHex { what: "sha256", digits: 64 })
     }
 }
 
-/// Compares all bytes, however early two differ, so that the time tells nothing.
+/// Compares all bytes even after a difference, so that the time taken reveals nothing.
 impl PartialEq for AccessTokenHash {
     fn eq(&self, other: &Self) -> bool {
         self.0.iter().zip(&other.0).fold(0, |differing, (a, b)| differing | (a ^ b)) == 0
@@ -173,7 +190,7 @@ fn hex<const N: usize>(text: &str) -> Option<[u8; N]> {
     Some(bytes)
 }
 
-/// Whether clients have to prove who they are.
+/// Whether clients must authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessMode {
     /// Nobody is refused.
@@ -197,7 +214,7 @@ macro_rules! rights {
             /// All of them.
             pub const ALL: &[Self] = &[$(Self::$name),*];
 
-            /// Its word.
+            /// Its name, as the protocols spell it.
             pub const fn as_str(self) -> &'static str {
                 match self { $(Self::$name => $text,)* }
             }
@@ -234,7 +251,7 @@ rights! {
 }
 
 impl AccessRight {
-    /// The right with this word.
+    /// The right with this name; `None` if there is none.
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|right| right.as_str() == text)
     }
@@ -298,35 +315,35 @@ impl AccessRule {
     }
 }
 
-/// What a client showed to prove who it is. It proves nothing until the cluster's state is asked.
+/// The credentials that a client presented. They prove nothing until they are checked against the cluster's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Credentials {
     /// The access token.
     pub token: Option<ShownToken>,
     /// The names in its certificate, whose authority and key were checked in the handshake.
     pub identities: Vec<Identity>,
-    /// Whether the client needs a caller and a rule even while the cluster's mode is open: it came to a node that other
-    /// machines can reach.
+    /// Whether the client must authenticate even while the access mode is `open`, because it came to a node that
+    /// other machines can reach.
     pub must_prove: bool,
 }
 
-/// An access token that a client showed.
+/// An access token that a client presented.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ShownToken {
-    /// One of the cluster's form.
+    /// A token in the form of the cluster's access tokens.
     Cluster {
-        /// Its number.
+        /// Its id.
         id: AccessTokenId,
         /// The hash of its text.
         hash: AccessTokenHash,
     },
-    /// The node token of the node that the client came to. A user who can read that file may do everything with the node, so
-    /// it opens access itself, and nothing else.
+    /// The node token of the node that the client came to. A user who can read that file may do everything with the
+    /// node, so this token allows managing access, and nothing else.
     Node {
         /// The caller that the audit log names.
         caller: CallerName,
     },
-    /// Something else.
+    /// A token in no known form.
     Unknown,
 }
 

@@ -1,4 +1,4 @@
-//! What a cluster knows of a caller, and of an access token.
+//! The records that a cluster keeps of callers and access tokens.
 
 use crate::access::{AccessNote, AccessTokenHash, AccessTokenId, CallerName, Identity, RoleName};
 use crate::time::ClusterTime;
@@ -7,39 +7,39 @@ use alloc::vec::Vec;
 /// A caller: a program or a person.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CallerRecord {
-    /// Its roles. Each allows what it allows by itself.
+    /// Its roles. It has the rights of all of them.
     pub roles: Vec<RoleName>,
-    /// The names in certificates that prove it.
+    /// The certificate names that authenticate it.
     pub identities: Vec<Identity>,
     /// Its own limits.
     pub limits: CallerLimits,
-    /// What people noted.
+    /// A note for people to read.
     pub note: Option<AccessNote>,
 }
 
-/// The limits of one caller; where nothing is said, those of the policy.
+/// The limits of one caller. For a limit that is `None`, the policy's applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CallerLimits {
-    /// Held leases.
+    /// The most leases that it may hold.
     pub leases_max: Option<u64>,
-    /// Waiters.
+    /// The most requests that it may have waiting.
     pub waiters_max: Option<u64>,
-    /// Acquires and reads in a second; 0 is no limit.
+    /// The most acquires and reads per second; 0 is no limit.
     pub requests_per_second_max: Option<u64>,
 }
 
 /// An access token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessTokenRecord {
-    /// The caller that it proves.
+    /// The caller that it authenticates.
     pub caller: CallerName,
     /// The hash of its text.
     pub hash: AccessTokenHash,
     /// Where it is from.
     pub kind: AccessTokenKind,
-    /// When it ends.
+    /// When it expires; `None` if it doesn't.
     pub ends_at: Option<ClusterTime>,
-    /// What people noted.
+    /// A note for people to read.
     pub note: Option<AccessNote>,
 }
 

@@ -1,6 +1,4 @@
-//! Hosts, as callers name the machine that they ask.
-//!
-//! Owns: which names mean this machine, whatever a name server says. Never: looks a name up.
+//! Parses host names, and recognizes those that always mean this machine. No name is looked up.
 
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -19,7 +19,8 @@ pub struct RequestId(Arc<str>);
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Reason(Arc<str>);
 
-/// The name that an operator gave to a closure, to change or end it by. 1 to 128 bytes.
+/// The id of a closure, which is a maintenance block that stops new grants. An operator chooses it, and changes or
+/// ends the closure by it. 1 to 128 bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClosureId(Arc<str>);
 
@@ -29,13 +30,18 @@ macro_rules! short_text {
             /// The most bytes it may have.
             pub const BYTES_MAX: usize = $bytes_max;
 
-            /// Takes it from outside, or says at which byte it is at fault.
+            /// Checks and wraps a text.
+            ///
+            /// # Errors
+            ///
+            /// [`InvalidText`] if it is empty or too long, has a control character or white space at an end, or
+            /// isn't in Unicode NFC.
             pub fn parse(text: &str) -> Result<Self, InvalidText> {
                 check($what, text, Self::BYTES_MAX)?;
                 Ok(Self(text.into()))
             }
 
-            /// Takes a text from the log, where it was checked when it entered.
+            /// Wraps a text from the replicated log without checking it. It was checked before it entered the log.
             pub fn from_log(text: &str) -> Self {
                 Self(text.into())
             }
@@ -58,7 +64,7 @@ shown_as_text!(Owner, RequestId, Reason, ClosureId);
 pub enum Caller {
     /// No authentication: the owner named in the request stands for the caller.
     Unproven(Owner),
-    /// The name that authentication gave.
+    /// The name of the authenticated caller.
     Proven(CallerName),
 }
 
@@ -79,7 +85,7 @@ impl Caller {
         }
     }
 
-    /// The name that authentication gave.
+    /// The name of the authenticated caller.
     pub fn proven(&self) -> Option<&CallerName> {
         match self {
             Self::Unproven(_) => None,

@@ -1,6 +1,6 @@
-//! The value of a key, and the name of a session.
+//! The value of a key and the id of a session, for the Redis and etcd protocols.
 //!
-//! Owns: their bounds, and that neither shows up in a log line. Never: what the bytes of a value mean.
+//! `Debug` never shows the bytes of a value.
 
 use crate::name::InvalidText;
 use alloc::sync::Arc;
@@ -14,7 +14,7 @@ pub struct KeyValue {
     form: ValueForm,
 }
 
-/// How the bytes of a value are to be read. Only the Redis door makes other forms than [`ValueForm::Plain`].
+/// How the bytes of a value are to be read. Only the Redis protocol makes other forms than [`ValueForm::Plain`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ValueForm {
     /// The bytes that the client sent.
@@ -41,10 +41,10 @@ impl KeyValue {
     /// The most bytes a value may have.
     pub const BYTES_MAX: usize = 1024;
 
-    /// Takes a value from outside.
+    /// Checks and wraps a value.
     ///
     /// # Errors
-    /// When it is too long.
+    /// [`InvalidText::TooLong`] if it has more than [`KeyValue::BYTES_MAX`] bytes.
     pub fn new(form: ValueForm, bytes: &[u8]) -> Result<Self, InvalidText> {
         if bytes.len() > Self::BYTES_MAX {
             return Err(InvalidText::TooLong { what: "value", bytes: bytes.len(), max: Self::BYTES_MAX });
@@ -52,7 +52,7 @@ impl KeyValue {
         Ok(Self::from_log(form, bytes))
     }
 
-    /// Takes a value from the log, where it was checked when it entered.
+    /// Wraps a value from the replicated log without checking it. It was checked before it entered the log.
     pub fn from_log(form: ValueForm, bytes: &[u8]) -> Self {
         Self { bytes: bytes.into(), form }
     }

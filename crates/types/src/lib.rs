@@ -1,7 +1,7 @@
-//! kunci's vocabulary: names, ids, tokens, times and limits.
+//! The basic types of kunci, a distributed lock service: names, ids, fencing tokens, times and limits.
 //!
-//! Owns: what each word of the contract may be, and the only functions that make one of a raw value.
-//! Never: a protocol, a storage format, a clock, randomness.
+//! Each type has functions that check a raw value and wrap it. The crate is `no_std`, and has no protocol, storage
+//! format, clock or randomness.
 #![no_std]
 #![forbid(unsafe_code)]
 

@@ -57,11 +57,21 @@ impl LockSet {
     }
 
     /// Exclusive locks on 1 to [`LockSet::RESOURCES_MAX`] different resources, given in any order.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidLockSet::Count`] if there are none or too many, and [`InvalidLockSet::Twice`] if one is named
+    /// twice.
     pub fn several(resources: Vec<ResourceName>) -> Result<Self, InvalidLockSet> {
         Self::new(resources, LockMode::Exclusive)
     }
 
-    /// Takes resources and a mode from outside, or says why they don't go together.
+    /// Locks on these resources in this mode.
+    ///
+    /// # Errors
+    ///
+    /// As [`LockSet::several`]. Also [`InvalidLockSet::Mode`] if there are several resources and the mode isn't
+    /// exclusive.
     pub fn new(mut resources: Vec<ResourceName>, mode: LockMode) -> Result<Self, InvalidLockSet> {
         if !(1..=Self::RESOURCES_MAX).contains(&resources.len()) {
             return Err(InvalidLockSet::Count { count: resources.len() });

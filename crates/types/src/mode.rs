@@ -58,7 +58,12 @@ impl Permits {
     /// The most permits that a resource may have.
     pub const TOTAL_MAX: u32 = 1_000_000;
 
-    /// Takes the two numbers from outside, or says which is at fault.
+    /// `count` of `total` permits.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidPermits::Total`] unless `total` is 1 to [`Permits::TOTAL_MAX`], and [`InvalidPermits::Count`]
+    /// unless `count` is 1 to `total`.
     pub fn new(count: u64, total: u64) -> Result<Self, InvalidPermits> {
         let up_to = |number, max| u32::try_from(number).ok().filter(|number| (1..=max).contains(number));
         let checked = up_to(total, Self::TOTAL_MAX).ok_or(InvalidPermits::Total { total })?;
@@ -67,6 +72,10 @@ impl Permits {
     }
 
     /// Reads the form `2/10`.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidPermits::Malformed`] for any other form; otherwise as [`Permits::new`].
     pub fn parse(text: &str) -> Result<Self, InvalidPermits> {
         let number = |text: &str| text.parse().ok().filter(|_| !text.starts_with('+'));
         let numbers = text.split_once('/').and_then(|(count, total)| number(count).zip(number(total)));

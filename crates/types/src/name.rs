@@ -1,6 +1,6 @@
-//! Text that people choose: resource names, metadata, and the rules they share with ids.
+//! Resource names and metadata, and the rules for text that they share with ids.
 //!
-//! Owns: which bytes a name may have. Never: rewrites what it was given; a name is taken or refused.
+//! A name is accepted as it is or refused. It is never rewritten.
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
@@ -15,7 +15,7 @@ pub enum InvalidText {
     /// Nothing was given.
     #[error("{what} is empty: expected 1 to {max} bytes")]
     Empty {
-        /// What the text was meant to be.
+        /// The kind of text, such as `resource name`.
         what: &'static str,
         /// The most bytes it may have.
         max: usize,
@@ -23,7 +23,7 @@ pub enum InvalidText {
     /// Too many bytes.
     #[error("{what} has {bytes} bytes: expected at most {max}")]
     TooLong {
-        /// What the text was meant to be.
+        /// The kind of text, such as `resource name`.
         what: &'static str,
         /// How many bytes were found.
         bytes: usize,
@@ -33,7 +33,7 @@ pub enum InvalidText {
     /// A control character.
     #[error("{what} has a control character at byte {at}: remove it")]
     Control {
-        /// What the text was meant to be.
+        /// The kind of text, such as `resource name`.
         what: &'static str,
         /// The byte at which the character begins.
         at: usize,
@@ -41,7 +41,7 @@ pub enum InvalidText {
     /// White space at an end.
     #[error("{what} begins or ends with white space at byte {at}: trim it")]
     EdgeSpace {
-        /// What the text was meant to be.
+        /// The kind of text, such as `resource name`.
         what: &'static str,
         /// The byte at which the white space begins.
         at: usize,
@@ -49,7 +49,7 @@ pub enum InvalidText {
     /// Not in Unicode normalization form C.
     #[error("{what} is not in Unicode NFC at byte {at}: normalize it before sending")]
     NotNfc {
-        /// What the text was meant to be.
+        /// The kind of text, such as `resource name`.
         what: &'static str,
         /// The first byte at which the normalized text would differ.
         at: usize,
@@ -57,13 +57,13 @@ pub enum InvalidText {
     /// Text where 22 characters of unpadded base64url were expected.
     #[error("lease id is malformed: expected 22 characters of unpadded base64url as given with the grant")]
     NotALeaseId,
-    /// A name of no kind that a certificate proves.
+    /// An identity that doesn't begin with `dns:`, `uri:` or `email:`.
     #[error("identity has no kind: expected dns:, uri: or email: and a name, as in dns:report.jobs.corp")]
     NotAnIdentity,
     /// Something else than hexadecimal digits.
     #[error("{what} is malformed: expected {digits} hexadecimal digits in lower case")]
     NotHex {
-        /// What the text was meant to be.
+        /// The kind of text, such as `resource name`.
         what: &'static str,
         /// How many digits it has.
         digits: usize,
@@ -130,15 +130,20 @@ impl ResourceName {
     /// The most bytes a name may have.
     pub const BYTES_MAX: usize = 256;
 
-    /// Takes a name from outside, or says at which byte it is at fault.
+    /// Checks and wraps a name.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidText`] if it is empty or too long, has a control character or white space at an end, or isn't in
+    /// Unicode NFC.
     pub fn parse(text: &str) -> Result<Self, InvalidText> {
         check("resource name", text, Self::BYTES_MAX)?;
         Ok(Self(text.into()))
     }
 
-    /// Takes a name from the log, where it was checked when it entered.
+    /// Wraps a name from the replicated log without checking it. It was checked before it entered the log.
     ///
-    /// Unicode's tables grow, so a name that one release accepted must not be judged again by another.
+    /// Unicode's tables grow, so a name that one release accepted must not be checked again by another.
     pub fn from_log(text: &str) -> Self {
         Self(text.into())
     }
@@ -191,7 +196,11 @@ impl Metadata {
     /// The most bytes metadata may have.
     pub const BYTES_MAX: usize = 1024;
 
-    /// Takes metadata from outside, or refuses it for its length.
+    /// Checks and wraps metadata.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidText::TooLong`] if it has more than [`Metadata::BYTES_MAX`] bytes.
     pub fn parse(text: &str) -> Result<Self, InvalidText> {
         if text.len() > Self::BYTES_MAX {
             return Err(InvalidText::TooLong { what: "metadata", bytes: text.len(), max: Self::BYTES_MAX });
@@ -199,7 +208,7 @@ impl Metadata {
         Ok(Self(text.into()))
     }
 
-    /// Takes metadata from the log, where it was checked when it entered.
+    /// Wraps metadata from the replicated log without checking it. It was checked before it entered the log.
     pub fn from_log(text: &str) -> Self {
         Self(text.into())
     }

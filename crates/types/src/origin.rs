@@ -1,6 +1,4 @@
-//! The origin of a command: for the audit log, and for the share of the limits that one client may use.
-//!
-//! Never: a proof of identity.
+//! Where a command came from, for the audit log and for per-client limits. An address is no proof of identity.
 
 use crate::access::CallerName;
 use core::fmt;
@@ -79,7 +77,7 @@ impl ClientNetwork {
 /// The origin of a command, as far as it is known.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Origin {
-    /// The name that authentication gave.
+    /// The name of the authenticated caller.
     pub caller: Option<CallerName>,
     /// The address of the client.
     pub address: Option<ClientAddress>,

@@ -1,6 +1,4 @@
-//! The replicated limits, and the errors for values outside of them.
-//!
-//! Owns: each limit's default, and which policies make sense. Never: a node's own setting.
+//! The policy, which is the cluster's replicated limits, with its defaults and the errors for values outside it.
 
 use crate::time::{CloseFor, LockDelay, Ttl, Wait};
 
@@ -31,11 +29,11 @@ pub struct Policy {
     pub waiters_per_resource_max: u64,
     /// Waiters of one namespace.
     pub waiters_per_namespace_max: u64,
-    /// Waiters in all.
+    /// Waiters in the whole cluster.
     pub waiters_max: u64,
     /// Held leases of one namespace.
     pub leases_per_namespace_max: u64,
-    /// Held leases in all.
+    /// Held leases in the whole cluster.
     pub leases_max: u64,
     /// Held leases of one caller that authentication proved, unless its own limit says otherwise.
     pub leases_per_caller_max: u64,
@@ -43,7 +41,7 @@ pub struct Policy {
     pub waiters_per_caller_max: u64,
     /// Acquires and reads of such a caller in a second; 0 is no limit.
     pub requests_per_second_per_caller_max: u64,
-    /// How long a detached waiter keeps its place, and an unseen grant its lease, in ms.
+    /// How long a waiter without an open call keeps its place, and an undelivered grant its lease, in ms.
     pub waiter_grace_ms: u64,
     /// The least time that a new leader gives a lease, in ms (or the lease's TTL, when that is smaller).
     pub failover_grace_ms: u64,
@@ -51,9 +49,9 @@ pub struct Policy {
     pub key_life_ms_max: u64,
     /// How long one key or session may be extended, counted from its beginning, in ms; 0 is no limit.
     pub key_hold_ms_max: u64,
-    /// Sessions in all.
+    /// Sessions in the whole cluster.
     pub sessions_max: u64,
-    /// Whether a key may have no end. Otherwise a Redis client that names no life gets the longest.
+    /// Whether a key may have no expiry. Otherwise a Redis key without one gets the longest life.
     pub keys_without_end: bool,
     /// Whether owner and token prove ownership too; for trusted networks only.
     pub owner_token_proof: bool,
@@ -133,11 +131,19 @@ pub struct InvalidPolicy {
 
 impl Policy {
     /// Checks a lease's TTL.
+    ///
+    /// # Errors
+    ///
+    /// [`OutOfPolicy`] unless it is `ttl_ms_min` to `ttl_ms_max`.
     pub fn check_ttl(&self, ttl: Ttl) -> Result<(), OutOfPolicy> {
         within("lease duration", ttl.as_ms(), self.ttl_ms_min, self.ttl_ms_max)
     }
 
     /// Checks how long a request would wait.
+    ///
+    /// # Errors
+    ///
+    /// [`OutOfPolicy`] unless it is [`Wait::Try`], or 1 ms to `wait_ms_max`.
     pub fn check_wait(&self, wait: Wait) -> Result<(), OutOfPolicy> {
         match wait {
             Wait::Try => Ok(()),
@@ -146,26 +152,46 @@ impl Policy {
     }
 
     /// Checks a lock-delay.
+    ///
+    /// # Errors
+    ///
+    /// [`OutOfPolicy`] if it is above `lock_delay_ms_max`.
     pub fn check_lock_delay(&self, delay: LockDelay) -> Result<(), OutOfPolicy> {
         within("lock-delay", delay.as_ms(), 0, self.lock_delay_ms_max)
     }
 
     /// Checks how long a release would keep its resource closed.
+    ///
+    /// # Errors
+    ///
+    /// [`OutOfPolicy`] if it is above `close_ms_max`.
     pub fn check_close(&self, close: CloseFor) -> Result<(), OutOfPolicy> {
         within("closing time", close.as_ms(), 0, self.close_ms_max)
     }
 
     /// Checks how long a closure would last. Every policy allows the same, since a closure may also have no end.
+    ///
+    /// # Errors
+    ///
+    /// [`OutOfPolicy`] unless it is 1 ms to 366 days.
     pub fn check_closure(close: CloseFor) -> Result<(), OutOfPolicy> {
         within("closure", close.as_ms(), 1, INTERVAL_MS_MAX)
     }
 
     /// Checks the life of a key.
+    ///
+    /// # Errors
+    ///
+    /// [`OutOfPolicy`] unless it is 1 ms to `key_life_ms_max`.
     pub fn check_key_life(&self, life: Ttl) -> Result<(), OutOfPolicy> {
         within("life of a key", life.as_ms(), 1, self.key_life_ms_max)
     }
 
     /// Checks that a key or a session that began `held_ms` ago may last for `life` more.
+    ///
+    /// # Errors
+    ///
+    /// [`OutOfPolicy`] if `key_hold_ms_max` isn't 0 and the sum is above it.
     pub fn check_key_hold(&self, held_ms: u64, life: Ttl) -> Result<(), OutOfPolicy> {
         within("total hold of a key", held_ms.saturating_add(life.as_ms()), 0, self.key_hold_limit_ms())
     }
@@ -185,6 +211,10 @@ impl Policy {
     }
 
     /// Checks that the limits can work together.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidPolicy`] for the first field that is outside its range.
     pub fn check(&self) -> Result<(), InvalidPolicy> {
         let intervals = [
             ("ttl_ms_min", self.ttl_ms_min, 1, INTERVAL_MS_MAX),
@@ -245,7 +275,7 @@ mod tests {
         assert_eq!(policy.check().unwrap_err().field, "ttl_ms_max");
     }
 
-    /// Case C95: no value, however large, wraps or panics.
+    /// No value, however large, wraps or panics.
     #[test]
     fn values_at_the_type_limits_are_refused() {
         let policy = Policy::default();

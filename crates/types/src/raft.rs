@@ -1,6 +1,6 @@
-//! What consensus counts: nodes, terms, and entries of the log.
+//! The numbers of Raft: node ids, terms and log indexes.
 //!
-//! Never: a rule of consensus. With the feature `serde` each is written as its bare number.
+//! With the feature `serde`, each is written as a bare number.
 
 use core::fmt;
 use core::num::ParseIntError;

@@ -19,7 +19,12 @@ impl ResourceScope {
         Self::Prefix("".into())
     }
 
-    /// All resources whose names begin with `text`, or says what is wrong with it.
+    /// All resources whose names begin with `text`.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidText::TooLong`] if it is longer than a resource name may be, and [`InvalidText::Control`] if it has
+    /// a control character.
     pub fn prefix(text: &str) -> Result<Self, InvalidText> {
         if text.len() > ResourceName::BYTES_MAX {
             let (bytes, max) = (text.len(), ResourceName::BYTES_MAX);

@@ -1,6 +1,6 @@
 //! Cluster time, and the intervals that callers choose. All in whole milliseconds.
 //!
-//! Never: a wall clock or a local instant; those don't leave the process that read them.
+//! Wall clocks and local instants aren't here: they never leave the process that read them.
 
 use core::fmt;
 
@@ -47,7 +47,7 @@ macro_rules! milliseconds {
         pub struct $name(u64);
 
         impl $name {
-            /// Wraps milliseconds; the policy decides at apply whether it is allowed.
+            /// Wraps milliseconds. The value is checked against the policy when its command is applied.
             pub const fn from_ms(ms: u64) -> Self {
                 Self(ms)
             }
@@ -71,9 +71,9 @@ milliseconds!(
 /// What an acquire does when it can't have the resource at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Wait {
-    /// Is refused.
+    /// The acquire is refused.
     Try,
-    /// Queues for this many milliseconds, at least 1.
+    /// The acquire queues for this many milliseconds, at least 1.
     UpToMs(u64),
 }
 

@@ -14,7 +14,7 @@ impl Revision {
     /// The highest floor for a cluster's tokens: 2^52. The revisions above it last for 140 years at a million a second.
     pub const FLOOR_MAX: Self = Self(1 << 52);
 
-    /// Takes a revision from outside; `None` beyond [`Revision::MAX`].
+    /// Wraps a revision; `None` above [`Revision::MAX`].
     pub const fn new(number: u64) -> Option<Self> {
         if number <= Self::MAX.0 { Some(Self(number)) } else { None }
     }
@@ -29,13 +29,14 @@ impl Revision {
         Self::new(self.0 + 1)
     }
 
-    /// The token of a grant that is this revision's event; only a grant may ask.
+    /// The fencing token of the grant that has this revision. Call it only for the revision of a grant.
     pub const fn token(self) -> FencingToken {
         FencingToken(self.0)
     }
 }
 
-/// Proof of how recent a grant is: larger is newer, across all resources and for the cluster's whole life.
+/// A fencing token: a number that orders grants. A larger token is newer, across all resources and for the
+/// cluster's whole life.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FencingToken(u64);
 
@@ -48,7 +49,11 @@ pub struct InvalidToken {
 }
 
 impl FencingToken {
-    /// Takes a token that a caller presents, to compare it.
+    /// Wraps a token that a caller presents, to compare it.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidToken`] unless it is 1 to 2^53 − 1.
     pub const fn presented(number: u64) -> Result<Self, InvalidToken> {
         if number == 0 || number > Revision::MAX.0 {
             return Err(InvalidToken { number });

@@ -1,6 +1,6 @@
 //! Text from clients and other programs, made safe to show in a terminal or log.
 //!
-//! Owns: which characters are hidden, and how each is shown. Never: changes a text that a program reads.
+//! These forms are for display only. A text that a program reads keeps its value.
 
 use core::fmt::{self, Display, Formatter, Write as _};
 
@@ -118,14 +118,14 @@ mod tests {
     use super::*;
     use alloc::string::ToString as _;
 
-    /// C147: no escape sequence, bell or line break of a client reaches the terminal.
+    /// No escape sequence, bell or line break of a client reaches the terminal.
     #[test]
     fn nothing_that_drives_a_terminal_comes_through() {
         assert_eq!(Visible("a\u{1b}]0;title\u{7}b").to_string(), "a⟨U+001B⟩]0;title⟨U+0007⟩b");
         assert_eq!(Visible("a\u{9b}2Jb\r\n\u{7f}").to_string(), "a⟨U+009B⟩2Jb⟨U+000D⟩⟨U+000A⟩⟨U+007F⟩");
     }
 
-    /// C147: two names that look the same are the same.
+    /// Two names that look the same are the same.
     #[test]
     fn what_hides_or_turns_letters_is_shown() {
         assert_eq!(Visible("nightly\u{202e}gpj.exe\u{200b}").to_string(), "nightly⟨U+202E⟩gpj.exe⟨U+200B⟩");
@@ -145,7 +145,7 @@ mod tests {
         }
     }
 
-    /// C147: a name can't forge the columns behind it.
+    /// A name can't forge the columns behind it.
     #[test]
     fn a_name_with_spaces_stands_in_quotes() {
         assert_eq!(Quoted("a  worker-9  99").to_string(), "\"a  worker-9  99\"");

@@ -1,7 +1,6 @@
-//! The words for events, endings, roles and limits, as the protocols, the metrics and the audit log have them.
+//! The names of events, endings, roles and limits, as the protocols, the metrics and the audit log spell them.
 //!
-//! Owns: their spelling. Never: the type of a field on the wire; that is text, so that a client can read a later
-//! release's words.
+//! On the wire they are plain text, so that a client can read names that a later release adds.
 
 macro_rules! words {
     ($(#[$docs:meta])+ $name:ident { $($(#[$doc:meta])+ $variant:ident = $word:expr,)+ }) => {
@@ -15,7 +14,7 @@ macro_rules! words {
             /// All values; `value as usize` is the index of each.
             pub const ALL: [Self; [$($name::$variant),+].len()] = [$(Self::$variant),+];
 
-            /// Its word.
+            /// Its name, as the protocols spell it.
             pub const fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $word,)+ }
             }
@@ -45,7 +44,7 @@ words! {
         Forced = "forced",
         /// The leader ended a lease whose grant was never delivered.
         Abandoned = "abandoned",
-        /// The holder passed a lease on; the grant of the new one follows.
+        /// The holder transferred a lease; the grant of the new one follows.
         Transferred = "transferred",
         /// A wait was over.
         TimedOut = "timed_out",
@@ -133,7 +132,7 @@ words! {
         Forced = EventName::Forced.as_str(),
         /// The leader ended a lease whose grant was never delivered.
         Abandoned = EventName::Abandoned.as_str(),
-        /// The holder passed a lease on.
+        /// The holder transferred a lease.
         Transferred = EventName::Transferred.as_str(),
         /// An operator closed resources.
         Closed = EventName::Closed.as_str(),
@@ -220,11 +219,11 @@ mod tests {
 }
 
 words! {
-    /// How the nodes of a cluster agree on the locks.
+    /// The replication mode of a cluster.
     AgreementName {
         /// A majority has every change on disk before it is acknowledged.
         Quorum = "quorum",
-        /// The first node that lives answers alone. Best effort: a crash or a partition can give a lock two holders.
+        /// The first live node answers alone. Best effort: a crash or a partition can give a lock two holders.
         Priority = "priority",
     }
 }

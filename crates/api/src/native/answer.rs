@@ -1,6 +1,4 @@
-//! What clients are answered.
-//!
-//! Owns: the results. Never: writes or reads a line; `write` and `read` do.
+//! The responses of the native protocol.
 
 use super::request::{Subject, Tag};
 use crate::grant::{CancelBody, GrantBody, ReleaseBody, RenewBody};
@@ -10,7 +8,7 @@ use crate::view::StatusBody;
 /// One answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// What it answers. None to a line of which so much couldn't be read.
+    /// The request that it answers; `None` if the operation and key of that line couldn't be read.
     pub subject: Option<Subject>,
     /// What it says.
     pub outcome: Outcome,
@@ -34,9 +32,9 @@ pub struct At {
 pub enum Outcome {
     /// `A`: the resource is the caller's.
     Granted(GrantBody),
-    /// `R`: the lease is over by the holder's wish.
+    /// `R`: the holder released the lease.
     Released(ReleaseBody),
-    /// `N`: the lease has its time again.
+    /// `N`: the lease was renewed.
     Renewed(RenewBody),
     /// `C`, to a cancel: no grant follows.
     Cancelled {
@@ -45,7 +43,7 @@ pub enum Outcome {
         /// The answer.
         body: CancelBody,
     },
-    /// `Q`: how the resource stands.
+    /// `Q`: the status of the resource.
     Status(Box<StatusBody>),
     /// `T`, `C` and `H` of an acquire whose wait is over, that was cancelled, or that didn't want to wait; else `E`.
     Refused(Box<Problem>),
@@ -60,7 +58,7 @@ pub enum Outcome {
     Welcome(Welcome),
     /// `P`: the answer to a ping.
     Pong,
-    /// `L`: no answer, but news: a lease that this connection has has ended, and not by a release.
+    /// `L`: a notification that a lease of this connection has ended without a release.
     Ended(Ended),
 }
 
@@ -71,14 +69,14 @@ pub struct Ended {
     pub key: String,
     /// The fencing token of the lease.
     pub token: u64,
-    /// How it ended, as a renewal would be told: `forced`, `expired`, `abandoned` or `transferred`.
+    /// How it ended, as a renewal would report it: `forced`, `expired`, `abandoned` or `transferred`.
     pub reason: String,
 }
 
-/// Who is there.
+/// The response to a hello.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Welcome {
-    /// The version that is spoken from now on.
+    /// The protocol version that is used from now on.
     pub version: u32,
     /// The cluster's id; none while the node belongs to no cluster.
     pub cluster: Option<String>,
@@ -86,7 +84,7 @@ pub struct Welcome {
     pub leader: Option<String>,
     /// The caller that the client's credentials prove, where the node knows it.
     pub caller: Option<String>,
-    /// How the nodes agree; left out for a quorum.
+    /// The replication mode; left out for a quorum.
     pub agreement: Option<String>,
 }
 

@@ -1,6 +1,4 @@
 //! Percent-coding of keys and values.
-//!
-//! Owns: which bytes stand for themselves. Never: what a text means.
 
 use super::fault::CodingFault;
 use std::borrow::Cow;
@@ -24,7 +22,7 @@ pub(super) fn encode(text: &str, out: &mut Vec<u8>) {
     }
 }
 
-/// Takes the text back. Nothing is copied when nothing is coded.
+/// Decodes a field. Nothing is copied if it has no `%XX`.
 pub(super) fn decode(field: &str) -> Result<Cow<'_, str>, CodingFault> {
     let bytes = field.as_bytes();
     let Some(first) = bytes.iter().position(|byte| !is_plain(*byte)) else { return Ok(Cow::Borrowed(field)) };

@@ -3,7 +3,7 @@
 use super::request::{Op, Subject, Tag};
 use kunci_types::{InvalidText, InvalidToken};
 
-/// A request line that can't be read, and what of it can: an answer to it echoes that.
+/// A request line that can't be read, with the parts that could be read, which the response echoes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{why}")]
 pub struct BadLine {
@@ -107,13 +107,13 @@ pub enum CodingFault {
     /// A `%` that isn't followed by two hexadecimal digits.
     #[error("expected two hexadecimal digits after the % at byte {at}")]
     Percent {
-        /// Where.
+        /// The byte offset.
         at: usize,
     },
     /// A byte that stands for something else.
     #[error("the byte at {at} has to be percent-encoded here")]
     Reserved {
-        /// Where.
+        /// The byte offset.
         at: usize,
     },
     /// The decoded bytes are no text.
@@ -128,7 +128,7 @@ impl LineFault {
         !matches!(self, Self::Text { .. } | Self::Value { .. } | Self::Token { .. })
     }
 
-    /// Whether nothing more from this peer may be taken. A web page can make a browser send HTTP with a body of any lines to
+    /// Whether the connection must be closed. A web page can make a browser send HTTP with a body of any lines to
     /// any port, so nothing of what comes behind such a head is a request.
     pub fn ends_connection(&self) -> bool {
         matches!(self, Self::Http)

@@ -1,6 +1,4 @@
-//! The fields of a line, one space between them.
-//!
-//! Owns: how a field is taken and what a value in it may be. Never: which fields a request has.
+//! Splits a line into its fields, which have one space between them, and parses their values.
 
 use super::coding;
 use super::fault::LineFault;

@@ -1,7 +1,6 @@
-//! From a line's bytes to a request.
+//! Parses a request line.
 //!
-//! Owns: the grammar of requests. Never: fails without saying which field is at fault, or allocates for a field that
-//! isn't coded.
+//! Every error names the field at fault. Percent-decoding allocates only for a field that is encoded.
 
 use super::LINE_BYTES_MAX;
 use super::fault::{BadLine, LineFault};
@@ -20,7 +19,8 @@ impl Line {
     /// Reads a line without its `\n`; a `\r` before that is left out here.
     ///
     /// # Errors
-    /// Says what is wrong, and as much as could be read for the answer to echo.
+    /// [`BadLine`] if the line is too long, empty, not UTF-8, or has a missing or malformed field. It holds the
+    /// fault, and the parts that the response echoes.
     pub fn parse(bytes: &[u8]) -> Result<Self, BadLine> {
         let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
         let at_fault = |why| BadLine { subject: None, tag: None, why };

@@ -1,6 +1,4 @@
-//! From a line's bytes to an answer: a client's side.
-//!
-//! Owns: what has to be in an answer. Never: minds a field that it doesn't know; a later release may have more.
+//! Parses a response line, for clients. Unknown fields are ignored, because a later release may add some.
 
 use super::LINE_BYTES_MAX;
 use super::answer::{Answer, At, Ended, Outcome, Welcome};
@@ -32,7 +30,7 @@ impl Answer {
     /// Reads a line without its `\n`; a `\r` before that is left out here.
     ///
     /// # Errors
-    /// Says what is missing or malformed.
+    /// [`BadAnswer`] if the line is too long or not UTF-8, or a part of it is missing or malformed.
     pub fn parse(bytes: &[u8]) -> Result<Self, BadAnswer> {
         let bytes = bytes.strip_suffix(b"\r").unwrap_or(bytes);
         if bytes.len() > LINE_BYTES_MAX {
@@ -120,7 +118,7 @@ fn outcome(letter: &str, subject: Option<&Subject>, named: &Named<'_>) -> Result
         "E" => of_operation(op, named.refused()?).into(),
         _ => return Err(bad("the result")),
     };
-    // Each outcome of an operation has one result: nobody is told that a release timed out.
+    // Each outcome of an operation has one result: for example, a release can't time out.
     if outcome.letter(op) == letter { Ok(outcome) } else { Err(bad("the result")) }
 }
 

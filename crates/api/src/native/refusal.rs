@@ -1,6 +1,5 @@
-//! Refusals in the words of the native protocol.
-//!
-//! Owns: what is called otherwise there than over HTTP. Never: a refusal that only one of the protocols knows.
+//! Translates error responses between the names of HTTP and those of the native protocol. Both have the same
+//! errors.
 
 use super::request::Op;
 use crate::code::{Applied, Code};
@@ -22,9 +21,10 @@ const FIELDS: [(&str, &str); 6] = [
     ("close", "closeMs"),
 ];
 
-/// The code and the reason that a line has for this refusal.
+/// The code and the reason that a line has for this error response.
 pub(super) fn code_and_reason(op: Option<Op>, problem: &Problem) -> (&str, Option<&str>) {
-    // A repeated transfer may be told that the new lease has ended, with its token. That is no news of the lease in the request.
+    // A repeated transfer may report that the new lease has ended, with its token. That says nothing about the
+    // lease in the request.
     let is_of_a_lease = matches!(
         (op, problem.fencing_token),
         (Some(Op::Renew | Op::Release), _) | (Some(Op::Transfer), None)
@@ -35,8 +35,8 @@ pub(super) fn code_and_reason(op: Option<Op>, problem: &Problem) -> (&str, Optio
     }
 }
 
-/// The refusal whose line has this code. One that a later release made up becomes the reason: that the request was refused
-/// is all that is known of it.
+/// The error for this code. An unknown code of a later release becomes the reason, because all that is known is
+/// that the request was refused.
 pub(super) fn of_code(word: String, detail: String) -> Problem {
     if let Some(code) = Code::read(&word) {
         return Problem::new(code, detail);
@@ -51,7 +51,7 @@ fn code_of_reason(reason: &str) -> Option<Code> {
     ended.or_else(|| ProofFault::parse(reason).map(|_| Code::NotHolder))
 }
 
-/// What HTTP adds to a refusal of this operation, and a line doesn't need.
+/// What HTTP adds to an error response of this operation, and a line doesn't need.
 pub(super) fn of_operation(op: Option<Op>, problem: Problem) -> Problem {
     let no = (problem.applied == Applied::No).then_some(false);
     match op {
@@ -71,7 +71,7 @@ pub(super) fn field_here(field: &str) -> &str {
     FIELDS.iter().find(|(_, there)| *there == field).map_or(field, |(here, _)| here)
 }
 
-/// The other way round.
+/// A field's name in the JSON, for its name in the grammar.
 pub(super) fn field_there(field: String) -> String {
     FIELDS.iter().find(|(here, _)| *here == field).map_or(field, |(_, there)| (*there).to_owned())
 }

@@ -1,6 +1,4 @@
-//! What clients ask, and how they write it.
-//!
-//! Owns: the operations and their fields. Never: reads a line; `parse` does.
+//! The requests of the native protocol, and how a client writes them.
 
 use super::{coding, seconds};
 use crate::lease_id::lease_id_text;
@@ -11,7 +9,7 @@ use kunci_types::{
 };
 use std::fmt;
 
-/// What a line asks for.
+/// The operation of a request line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Op {
     /// Acquire.
@@ -95,12 +93,12 @@ pub struct Subject {
     pub key: Option<ResourceName>,
 }
 
-/// The number that a client gave a request, to know its answer by.
+/// The number that a client gives a request, to match the response to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tag(u64);
 
 impl Tag {
-    /// Any number.
+    /// Wraps a number.
     pub const fn new(number: u64) -> Self {
         Self(number)
     }
@@ -111,7 +109,7 @@ impl Tag {
     }
 }
 
-/// One line.
+/// One request line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
     /// What is asked.
@@ -120,7 +118,7 @@ pub struct Line {
     pub tag: Option<Tag>,
 }
 
-/// What a client asks.
+/// A request of the native protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Take a resource, or queue for it.
@@ -131,16 +129,16 @@ pub enum Request {
         key: ResourceName,
         /// The lease.
         lease_id: LeaseId,
-        /// Its TTL from now on; as before when nothing is said.
+        /// Its TTL from now on; `None` keeps the current one.
         ttl: Option<Ttl>,
     },
     /// End a lease.
     Release {
         /// The resource.
         key: ResourceName,
-        /// That the lease is one's own.
+        /// The proof that the caller holds the lease.
         proof: Proof,
-        /// Until how long after the grant the resource stays closed.
+        /// How long the resource stays closed to new grants, counted from the grant.
         close_for: Option<CloseFor>,
     },
     /// Leave the queue, or never enter it.
@@ -149,19 +147,19 @@ pub enum Request {
         key: ResourceName,
         /// The request that is meant.
         request_id: RequestId,
-        /// Who asked; this connection's own name when nothing is said.
+        /// The owner that asked; `None` means this connection's own name.
         owner: Option<Owner>,
     },
     /// End a lease, and grant what it holds to another owner.
     Transfer(TransferArguments),
-    /// How a resource stands.
+    /// Read the status of a resource.
     Status {
         /// The resource.
         key: ResourceName,
     },
-    /// Who is there, and what is spoken?
+    /// A hello: agrees on the protocol version, and authenticates the client.
     Hello(Hello),
-    /// Is anybody there?
+    /// Check that the server answers.
     Ping,
 }
 
@@ -172,13 +170,13 @@ pub struct Acquire {
     pub key: ResourceName,
     /// All of its resources, and their mode.
     pub locks: LockSet,
-    /// How long the lease lasts without renewal; `-`, the policy's default, without one.
+    /// How long the lease lasts without renewal; `None`, written as `-`, means the policy's default.
     pub ttl: Option<Ttl>,
     /// What to do when it isn't free.
     pub wait: WaitFor,
-    /// The request id; made by the server when nothing is said.
+    /// The request id; with `None` the server generates one.
     pub request_id: Option<RequestId>,
-    /// Who asks; this connection's own name when nothing is said.
+    /// The owner; `None` means this connection's own name.
     pub owner: Option<Owner>,
     /// How long the resource stays closed when the lease expires or is forced.
     pub lock_delay: LockDelay,
@@ -195,21 +193,21 @@ pub enum WaitFor {
     UpToMs(u64),
 }
 
-/// Who is there, and what is spoken?
+/// A hello: agrees on the protocol version, and authenticates the client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The newest version that the client speaks, from 1.
     pub version: u32,
-    /// What proves who the client is.
+    /// The client's access token.
     pub token: Option<Secret>,
 }
 
-/// A text that is never shown.
+/// A secret text, which `Debug` hides.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// Takes it.
+    /// Wraps a secret.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }

@@ -1,6 +1,4 @@
-//! Decimal seconds: `30`, `0.5`.
-//!
-//! Owns: the way between them and whole milliseconds. Never: a bound of the policy.
+//! Converts between decimal seconds, such as `30` and `0.5`, and whole milliseconds.
 
 /// Reads seconds with at most three decimals, as milliseconds. What is too large for any policy stays too large.
 pub(super) fn parse(text: &str) -> Option<u64> {
@@ -46,7 +44,7 @@ mod tests {
         }
     }
 
-    /// Case C95: no value, however large, wraps.
+    /// No value, however large, wraps.
     #[test]
     fn what_is_too_large_stays_too_large() {
         for text in ["18446744073709551615", "99999999999999999999999999", "18446744073709551.616"] {

@@ -1,6 +1,4 @@
-//! From an answer to its line: a server's side.
-//!
-//! Owns: the order of fields, the same each time. Never: decides what is answered.
+//! Writes a response line, for servers. The order of the fields is always the same.
 
 use super::answer::{Answer, Outcome};
 use super::coding;
@@ -188,7 +186,7 @@ fn number_if(out: &mut Vec<u8>, field: &str, value: Option<u64>) {
     }
 }
 
-/// A flag is there, or not.
+/// Writes a flag only if it is set.
 fn flag(out: &mut Vec<u8>, field: &str, is_set: bool) {
     if is_set {
         name(out, field);

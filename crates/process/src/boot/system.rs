@@ -1,7 +1,6 @@
 //! The machine's clock since boot. It includes suspended time, and no time daemon can slow it down.
 //!
-//! Owns: the choice between the machine's clocks, and a timer for them. Never: fails; without a timer of the system it
-//! reads the clock at intervals instead.
+//! If the system gives no timer, an alarm reads the clock at intervals instead, so it never fails.
 
 use crate::moment::Moment;
 use rustix::time::{

@@ -1,7 +1,6 @@
-//! The files of the system.
+//! Implements the file operations with system calls.
 //!
-//! Owns: the system call of each operation, and that no other account may read new files, whatever the umask. Never:
-//! async: a sync blocks its thread, and is done when it returns.
+//! No other account may read new files, whatever the umask. A sync blocks its thread, and is done when it returns.
 
 use super::{Access, FileLock, FileLockGuard, Files, OpenFile, Synced};
 use std::collections::BTreeSet;
@@ -12,7 +11,7 @@ use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _, P
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The rights of files and folders with lease ids: a reader could release the locks of others with these.
+/// The rights of files and directories with lease ids: a reader could release the locks of others with these.
 const FILE_MODE: u32 = 0o600;
 const FOLDER_MODE: u32 = 0o700;
 /// The rights of every other account.
@@ -140,14 +139,14 @@ fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-/// The folders above this one, by the names that it was called with, and where symbolic links lead.
+/// The directories above this one, by the names that it was called with, and where symbolic links lead.
 fn folders_above(folder: &Path) -> io::Result<BTreeSet<PathBuf>> {
     let (named, real) = (std::path::absolute(folder)?, fs::canonicalize(folder)?);
     Ok(named.ancestors().skip(1).chain(real.ancestors().skip(1)).map(Path::to_owned).collect())
 }
 
-/// Syncs a folder above the data folder. This account may not have the right to, and some file systems can't sync
-/// folders; only a failing disk is an error.
+/// Syncs a directory above the data directory. This account may not have the right to, and some file systems can't
+/// sync directories; only a failing disk is an error.
 fn sync_shared(folder: &Path) -> io::Result<()> {
     use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
     match sync_folder(folder) {

@@ -1,7 +1,4 @@
-//! Connecting to a host that has several addresses.
-//!
-//! Owns: the order of the addresses, and that a silent one doesn't delay the others (RFC 8305). Never: looks a name up,
-//! or bounds the whole time.
+//! Connects to a host that has several addresses, so that a silent address doesn't delay the others (RFC 8305).
 
 use crate::sleep;
 use futures::stream::{FuturesUnordered, StreamExt as _};
@@ -123,7 +120,7 @@ mod tests {
         assert_eq!(race(VecDeque::new(), refuse).await.unwrap_err().kind(), io::ErrorKind::NotFound);
     }
 
-    /// C146: with real sockets. A full backlog drops connection attempts.
+    /// With real sockets. A full backlog drops connection attempts.
     #[tokio::test]
     async fn a_black_hole_before_the_living_address_costs_a_moment() {
         let hole = TcpSocket::new_v4().unwrap();

@@ -1,7 +1,7 @@
-//! From the name of a host to its addresses.
+//! Resolves host names, and remembers the last good answer for each.
 //!
-//! Owns: that a name server that is gone, or answers late, neither cuts members off that were reached before nor
-//! takes up a thread for each try. Never: keeps an address for longer than until the next good answer.
+//! A name server that is down or slow then neither cuts off members that were reached before, nor uses a thread for
+//! each attempt. The next good answer replaces the remembered addresses.
 
 use crate::timeout;
 use futures::FutureExt as _;
@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::net::lookup_host;
 
-/// After so long the addresses of last time will do: a part of the second that a whole connect has.
+/// After this time the remembered addresses are used. It is a part of the second that a whole connect may take.
 const ANSWER_WITHIN: Duration = Duration::from_millis(300);
 /// The most names that are remembered or looked up at a time; each look-up may hold a thread for many seconds.
 const NAMES_MAX: usize = 64;

@@ -1,6 +1,4 @@
-//! An address at which a process takes connections.
-//!
-//! Owns: the listening socket, and the connections that wait in it. Never: pauses after a failed accept; its caller does.
+//! Accepts connections at an address. After a failed accept, the caller has to pause.
 
 use super::Network;
 use super::stream::Stream;
@@ -71,7 +69,7 @@ impl Listener {
     /// Waits for the next connection. Safe to drop while it waits.
     ///
     /// # Errors
-    /// As the network says; the next one may come all the same.
+    /// The I/O error of the network. The listener stays usable.
     pub async fn accept(&mut self) -> io::Result<Stream> {
         match &mut self.kind {
             ListenerKind::Tcp(listener) => {

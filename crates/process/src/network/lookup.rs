@@ -42,7 +42,7 @@ pub(super) async fn look_up(
 /// As [`timeout`], but `limit` begins anew when a lookup of a host name in `work` ends. A lookup takes at most 10 seconds.
 ///
 /// # Errors
-/// When `work` isn't done in time.
+/// [`Elapsed`] if `work` isn't done in time.
 pub async fn timeout_after_lookup<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Elapsed> {
     let (mut work, mut timer) = (pin!(work), pin!(Some(sleep(limit))));
     poll_fn(|context| {

@@ -1,6 +1,4 @@
-//! One end of a connection.
-//!
-//! Owns: the options of its socket, and that a TCP stream costs a branch and no more. Never: holds a byte.
+//! One end of a TCP connection or a simulated one. It buffers nothing.
 
 use rustix::net::{Shutdown, shutdown, sockopt};
 use std::fmt;
@@ -34,17 +32,37 @@ impl SimulatedStream for DuplexStream {}
 /// The calls of a simulated stream that don't wait.
 pub trait Readiness: Sync {
     /// As [`Stream::poll_readable`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Stream::poll_readable`].
     fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
 
+    /// As [`Stream::poll_writable`].
+    ///
+    /// # Errors
+    ///
     /// As [`Stream::poll_writable`].
     fn poll_writable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
 
     /// As [`Stream::try_read`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Stream::try_read`].
     fn try_read(&self, bytes: &mut [u8]) -> io::Result<usize>;
 
     /// As [`Stream::try_write`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Stream::try_write`].
     fn try_write(&self, bytes: &[u8]) -> io::Result<usize>;
 
+    /// As [`Stream::end_writing`].
+    ///
+    /// # Errors
+    ///
     /// As [`Stream::end_writing`].
     fn end_writing(&self) -> io::Result<()>;
 
@@ -52,14 +70,14 @@ pub trait Readiness: Sync {
     fn poll_closed_by_peer(&self, cx: &mut Context<'_>) -> Poll<()>;
 }
 
-/// When a peer that has vanished without a word counts as gone.
+/// The TCP keepalive settings, which detect a peer that has vanished.
 #[derive(Clone, Copy, Debug)]
 pub struct Keepalive {
-    /// A silent peer is asked after this time whether it is there.
+    /// The idle time before the first probe.
     pub after: Duration,
-    /// Time from one such question to the next.
+    /// The time between two probes.
     pub every: Duration,
-    /// The stream breaks when bytes or questions weren't acknowledged for this long, in ms.
+    /// The stream breaks when bytes or probes weren't acknowledged for this long, in ms.
     pub unacknowledged_ms: u32,
 }
 
@@ -94,13 +112,13 @@ impl Stream {
     /// Lets the stream break when its peer has vanished. A simulated network has times of its own for that.
     ///
     /// # Errors
-    /// When the stream is gone already.
+    /// The I/O error of setting a socket option, as when the stream is already closed.
     pub fn set_keepalive(&self, keepalive: Keepalive) -> io::Result<()> {
         if let StreamKind::Tcp(stream) = &self.kind {
             sockopt::set_socket_keepalive(stream, true)?;
             sockopt::set_tcp_keepidle(stream, keepalive.after)?;
             sockopt::set_tcp_keepintvl(stream, keepalive.every)?;
-            // With this option Linux judges the questions by their time, and not by their count.
+            // With this option Linux limits the probes by their time, and not by their count.
             sockopt::set_tcp_user_timeout(stream, keepalive.unacknowledged_ms)?;
         }
         Ok(())
@@ -109,7 +127,7 @@ impl Stream {
     /// Whether there may be something to read: bytes, the end, or an error.
     ///
     /// # Errors
-    /// When the stream can't be waited for.
+    /// The runtime's I/O error, or `Unsupported` for a simulated stream without [`Readiness`].
     pub fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &self.kind {
             StreamKind::Tcp(stream) => stream.poll_read_ready(cx),
@@ -120,7 +138,7 @@ impl Stream {
     /// Whether something may be written.
     ///
     /// # Errors
-    /// When the stream can't be waited for.
+    /// The runtime's I/O error, or `Unsupported` for a simulated stream without [`Readiness`].
     pub fn poll_writable(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &self.kind {
             StreamKind::Tcp(stream) => stream.poll_write_ready(cx),
@@ -131,7 +149,7 @@ impl Stream {
     /// Reads what is there; 0 is the end.
     ///
     /// # Errors
-    /// With `WouldBlock` when nothing is there, and when the stream is broken.
+    /// `WouldBlock` if there is nothing to read, and another I/O error if the stream is broken.
     pub fn try_read(&self, bytes: &mut [u8]) -> io::Result<usize> {
         match &self.kind {
             StreamKind::Tcp(stream) => stream.try_read(bytes),
@@ -142,7 +160,7 @@ impl Stream {
     /// Writes as much as there is room for, at least a byte.
     ///
     /// # Errors
-    /// With `WouldBlock` when there is no room, and when the stream is broken.
+    /// `WouldBlock` if there is no room, and another I/O error if the stream is broken.
     pub fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
         match &self.kind {
             StreamKind::Tcp(stream) => stream.try_write(bytes),
@@ -150,10 +168,10 @@ impl Stream {
         }
     }
 
-    /// Says to the peer that nothing more comes. What it sends can still be read.
+    /// Shuts down the writing side. What the peer sends can still be read.
     ///
     /// # Errors
-    /// When the stream is broken.
+    /// An I/O error if the stream is broken.
     pub fn end_writing(&self) -> io::Result<()> {
         match &self.kind {
             StreamKind::Tcp(stream) => Ok(shutdown(stream, Shutdown::Write)?),
@@ -161,7 +179,7 @@ impl Stream {
         }
     }
 
-    /// Writes from several places.
+    /// As [`Stream::try_write`], from several buffers.
     ///
     /// # Errors
     /// As [`Stream::try_write`].
