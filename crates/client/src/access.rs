@@ -1,4 +1,4 @@
-//! The calls about who may do what.
+//! The calls that read and change access control: callers, roles, access tokens and the access mode.
 
 use crate::calls::Calls;
 use crate::error::Error;
@@ -18,40 +18,44 @@ pub enum LeasesOfCaller {
     End,
 }
 
-/// A question: may this caller do that? Without a resource and a prefix: everywhere?
+/// A question for [`Calls::check_access`]: does this caller have this right? Without a resource and a prefix, it
+/// asks about all resources.
 #[derive(Clone, Debug, Default)]
 pub struct AskedRight {
     /// The caller.
     pub caller: String,
-    /// What it wants to do.
+    /// The name of the right, such as `lock`.
     pub right: String,
-    /// With this resource.
+    /// The resource to check.
     pub resource: Option<String>,
-    /// With all resources whose names begin so.
+    /// The prefix to check: all resources whose names begin with it.
     pub prefix: Option<String>,
 }
 
 impl Calls {
-    /// Who the cluster takes this client for.
+    /// Returns the caller that this client is authenticated as, with its roles and rules.
     ///
     /// # Errors
-    /// When it knows nobody by what the client shows, or nobody answers.
+    /// [`Refused`](crate::ErrorKind::Refused) with [`Unauthenticated`](crate::Code::Unauthenticated) if the cluster
+    /// doesn't accept the client's credentials, and the [common errors](crate::Error#common-errors).
     pub async fn who_am_i(&self) -> Result<WhoAmIBody, Error> {
         self.get("/whoami", &[]).await
     }
 
-    /// Who may do what.
+    /// Returns the access mode, and all callers, roles and access tokens.
     ///
     /// # Errors
-    /// When the client may not know it, or nobody answers.
+    /// [`Refused`](crate::ErrorKind::Refused) with [`Forbidden`](crate::Code::Forbidden) if the client's caller may
+    /// not read this, and the [common errors](crate::Error#common-errors).
     pub async fn access(&self) -> Result<AccessBody, Error> {
         self.get("/access", &[]).await
     }
 
-    /// Whether a caller may do something.
+    /// Checks whether a caller has a right.
     ///
     /// # Errors
-    /// When the client may not know it, or nobody answers.
+    /// [`Refused`](crate::ErrorKind::Refused) with [`Forbidden`](crate::Code::Forbidden) if the client's caller may
+    /// not read this, and the [common errors](crate::Error#common-errors).
     pub async fn check_access(&self, asked: &AskedRight) -> Result<AccessCheckBody, Error> {
         let AskedRight { caller, right, resource, prefix } = asked.clone();
         let query =
@@ -59,10 +63,14 @@ impl Calls {
         self.get("/access/check", &query).await
     }
 
-    /// Makes a caller, or replaces what is known of it.
+    /// Creates a caller, or replaces its roles, identities, limits and note.
     ///
     /// # Errors
-    /// When it can't be so, or nobody decides; as with all changes of access.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if a name or a field is invalid.
+    /// - [`Refused`](crate::ErrorKind::Refused) with [`AccessChanged`](crate::Code::AccessChanged) if the request
+    ///   names a revision that is no longer current, or with [`LastAdmin`](crate::Code::LastAdmin) if no caller
+    ///   could change access afterwards.
+    /// - The [common errors](crate::Error#common-errors).
     pub async fn put_caller(&self, name: &str, caller: &CallerRequest) -> Result<AccessChangeBody, Error> {
         self.call(HttpCall::put(format!("/access/callers/{}", encode(name)), caller)).await
     }
@@ -77,7 +85,7 @@ impl Calls {
         self.call(HttpCall::delete(with_query(&path, &[("endLeases", end)]))).await
     }
 
-    /// Makes a role, or replaces its rules.
+    /// Creates a role, or replaces its rules.
     ///
     /// # Errors
     /// As [`Calls::put_caller`].
@@ -93,7 +101,7 @@ impl Calls {
         self.call(HttpCall::delete(format!("/access/roles/{}", encode(name)))).await
     }
 
-    /// Puts an access token in force, by its hash.
+    /// Registers an access token by its hash.
     ///
     /// # Errors
     /// As [`Calls::put_caller`].
@@ -113,7 +121,7 @@ impl Calls {
         self.call(HttpCall::delete(format!("/access/tokens/{}", encode(id)))).await
     }
 
-    /// Says whether clients have to prove who they are.
+    /// Sets the access mode, which decides whether clients must authenticate.
     ///
     /// # Errors
     /// As [`Calls::put_caller`].

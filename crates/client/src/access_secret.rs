@@ -1,36 +1,36 @@
-//! The access token that a client shows.
+//! Holds the client's access token, and reads its file again when a node refuses it.
 //!
-//! Owns: where it is from, and that a newer one in its file is found. Never: shows it in an error, a log line or `Debug`.
+//! The token never appears in an error, a log line or `Debug` output.
 
 use kunci_api::native::Secret;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
-/// No secret is longer: a file that was named by mistake isn't sent to a server.
+/// The longest token. The limit keeps a file that was named by mistake from being sent to a server.
 const BYTES_MAX: usize = 1_024;
 
-/// What a client proves itself with, if it does. A clone is another handle to the same.
+/// The client's access token, if it has one. A clone is another handle to the same token.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AccessSecret(Option<Arc<KeptSecret>>);
 
 #[derive(Debug)]
 struct KeptSecret {
-    /// Where a newer one would be.
+    /// The file to read a newer token from.
     file: Option<PathBuf>,
     current: RwLock<Secret>,
 }
 
 impl AccessSecret {
-    /// One that stays.
+    /// A fixed token.
     ///
     /// # Errors
-    /// When the text can't be one. It isn't repeated.
+    /// If the text can't be a token. The message doesn't include the text.
     pub(crate) fn given(text: &str) -> Result<Self, String> {
         let secret = check(text).map_err(|why| format!("the access token {why}"))?;
         Ok(Self(Some(Arc::new(KeptSecret { file: None, current: RwLock::new(secret) }))))
     }
 
-    /// The one in a file, which may be replaced.
+    /// The token in a file, which may be replaced later.
     ///
     /// # Errors
     /// When the file can't be read, or holds none.
@@ -39,13 +39,13 @@ impl AccessSecret {
         Ok(Self(Some(Arc::new(KeptSecret { file: Some(file), current }))))
     }
 
-    /// The one to show now.
+    /// The token to send now.
     pub(crate) fn current(&self) -> Option<Secret> {
         let kept = self.0.as_ref()?;
         Some(kept.current.read().unwrap_or_else(PoisonError::into_inner).clone())
     }
 
-    /// Whether there is a newer one than that which was refused. Looks into the file.
+    /// Reads the file again, and returns whether the token now differs from the refused one.
     pub(crate) fn has_replaced(&self, refused: Option<&Secret>) -> bool {
         let (Some(kept), Some(refused)) = (&self.0, refused) else { return false };
         if let Some(file) = &kept.file {

@@ -1,7 +1,7 @@
-//! One acquire, from the first try to a lock that the caller can rely on.
+//! Runs one acquire, from the first attempt to a lock that the caller can rely on.
 //!
-//! Owns: request ids, repeating until the outcome is known, and the exact deadline after a wait. Never: leaves a
-//! request behind; when its caller stops waiting, the request is cancelled.
+//! The request is repeated under its request id until the outcome is known. If the caller stops waiting, it is
+//! cancelled.
 
 use crate::client::Core;
 use crate::decide;
@@ -218,7 +218,7 @@ impl<'a> AcquireLoop<'a> {
         }
     }
 
-    /// Goes on under the next request id, unless the refusal is about the wait as a whole.
+    /// Prepares to go on under a new request id, unless the error ends the whole wait.
     async fn begin_anew(&mut self, refused: Error) -> Result<(), Error> {
         if self.wanted.request_id.is_some() || !may_begin_anew(self.wanted.wait, &refused) {
             return Err(refused);
@@ -247,7 +247,7 @@ impl<'a> AcquireLoop<'a> {
     }
 }
 
-/// Whether a refusal ends only its request id, and not the wait as a whole.
+/// Whether an error response ends only its request id, and not the wait as a whole.
 fn may_begin_anew(wait: Wait, refused: &Error) -> bool {
     use crate::error::ErrorKind::{LeaseEnded, TimedOut};
     match (wait, refused.kind()) {
@@ -288,7 +288,7 @@ async fn hand_out(
     HeldLock::keep(core, wanted.owner.clone(), lease, timing, time).map(Ok)
 }
 
-/// Renews at once, and repeats this for as long as the client's patience and the lease last.
+/// Renews at once, and repeats this for as long as the client's retry timeout and the lease last.
 async fn sharpen(
     core: &Core,
     lease: &LeaseNames,

@@ -1,7 +1,6 @@
-//! Taking over a lease that was transferred.
+//! Takes over a lease that was transferred.
 //!
-//! Owns: the value that goes from the old holder to the new one. Never: hands out a lock before it was renewed, because
-//! nobody knows how long that value was under way.
+//! The lease is renewed before the caller gets the lock, because nobody knows how long the transfer was under way.
 
 use crate::acquire::{as_ms, until_closed};
 use crate::client::Client;
@@ -20,7 +19,8 @@ use std::time::Duration;
 
 /// A lease on its way from [`HeldLock::transfer`] to [`Client::adopt`]. Nobody renews it meanwhile.
 ///
-/// Send it in any format of serde, and to one holder only. Keep it secret: `Debug` hides the lease id, and serde doesn't.
+/// Send it in any serde format, and to one holder only. Keep it secret: `Debug` hides the lease id, but the
+/// serialized form contains it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "PlainTransferred", try_from = "PlainTransferred")]
 #[must_use = "the lease expires unless it is adopted"]
@@ -29,9 +29,9 @@ pub struct Transferred {
     pub resources: Vec<ResourceName>,
     /// The id of the new lease.
     pub lease_id: LeaseId,
-    /// As [`HeldLock::grant_token`].
+    /// The token of the new lease; see [`HeldLock::grant_token`].
     pub grant_token: FencingToken,
-    /// As [`HeldLock::token`].
+    /// The fencing token to send with each write; see [`HeldLock::token`].
     pub token: FencingToken,
     /// How long the new lease lasts without renewal.
     pub ttl: Duration,
@@ -42,8 +42,13 @@ impl Client {
     /// [`HeldLock::transfer`] for an example.
     ///
     /// # Errors
-    /// [`ErrorKind::LeaseEnded`](crate::ErrorKind::LeaseEnded) when it is too late. After any other error, or if this is
-    /// dropped, the lease isn't released, and can still be adopted until it expires.
+    /// - [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the lease has expired or was ended in the meantime.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if the resources or the TTL in `transferred` are invalid.
+    /// - [`Closed`](crate::ErrorKind::Closed) if the client is closed.
+    /// - The [common errors](crate::Error#common-errors).
+    ///
+    /// After any error but `LeaseEnded`, or if this future is dropped, the lease isn't released, and can still be
+    /// adopted until it expires.
     pub async fn adopt(&self, transferred: Transferred) -> Result<HeldLock, Error> {
         let core = self.core();
         let Transferred { resources, lease_id, grant_token, token, ttl } = transferred;

@@ -1,6 +1,4 @@
-//! Fetches a backup.
-//!
-//! Owns: finding a server that sends one. Never: reads its bytes, or goes on with one that broke off.
+//! Finds a server that sends a backup, and streams it. A download that broke off is never resumed.
 
 use crate::client::Core;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
@@ -17,7 +15,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub struct BackupStream(StreamedBody);
 
 impl BackupStream {
-    /// Asks each server in turn, and again for as long as the client repeats any request.
+    /// Asks each server in turn, and repeats this until the client's retry timeout.
     pub(crate) async fn begin(core: &Core) -> Result<Self, Error> {
         let (call, began_at) = (HttpCall::get("/backup"), core.clock.now());
         loop {
@@ -42,7 +40,8 @@ impl BackupStream {
     /// The next bytes; `None` after the last.
     ///
     /// # Errors
-    /// When the backup breaks off.
+    /// [`Unreachable`](crate::ErrorKind::Unreachable) if the download breaks off. The bytes so far aren't a
+    /// complete backup.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         self.0.next().await.map_err(|why| unreachable(format!("the backup isn't whole: {why}")))
     }

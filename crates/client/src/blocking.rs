@@ -66,15 +66,16 @@ impl BlockingClient {
     /// Connects to a cluster, as [`Client::connect`] does.
     ///
     /// # Errors
-    /// When none of the addresses answers, or one isn't an address.
+    /// As [`Client::connect`].
     pub fn connect(addresses: impl IntoIterator<Item = impl Into<String>>) -> Result<Self, Error> {
         Self::connect_with(Client::builder(), addresses)
     }
 
-    /// The same, with the builder's options.
+    /// Connects to a cluster with the options of `builder`.
     ///
     /// # Errors
-    /// As [`ClientBuilder::connect`].
+    /// As [`ClientBuilder::connect`]. Also [`Unreachable`](crate::ErrorKind::Unreachable) if the thread that renews
+    /// locks can't be started.
     pub fn connect_with(
         builder: ClientBuilder,
         addresses: impl IntoIterator<Item = impl Into<String>>,
@@ -89,12 +90,12 @@ impl BlockingClient {
         Ok(Self(Arc::new(Driver { client, runtime: Some(runtime) })))
     }
 
-    /// Begins to ask for a lock on `resource`: choose, then [`acquire`](Self::acquire) it.
+    /// Prepares a request for a lock on `resource`. Set its options, then pass it to [`acquire`](Self::acquire).
     pub fn lock(&self, resource: impl AsRef<str>) -> LockRequest {
         self.0.client.lock(resource)
     }
 
-    /// The same for several resources, as [`Client::locks`] describes.
+    /// Prepares one request for several resources, as [`Client::locks`] describes.
     pub fn locks(&self, resources: impl IntoIterator<Item = impl Into<String>>) -> LockRequest {
         self.0.client.locks(resources)
     }
@@ -123,8 +124,8 @@ impl BlockingClient {
         self.held(self.0.client.adopt(transferred))
     }
 
-    /// Prepares an election: choose, then [`campaign`](Self::campaign). There is no `run` here, because nothing can stop
-    /// a thread's work: the leader calls [`HeldLock::check`] before each step.
+    /// Prepares an election. Set its options, then pass it to [`campaign`](Self::campaign). There is no `run` here,
+    /// because nothing can stop a thread's work: the leader calls [`HeldLock::check`] before each step.
     pub fn election(&self, resource: impl AsRef<str>) -> Election {
         self.0.client.election(resource)
     }
@@ -137,7 +138,7 @@ impl BlockingClient {
         self.held(election.campaign())
     }
 
-    /// Who leads; `None` when nobody does.
+    /// Returns the current leader; `None` if there is none.
     ///
     /// # Errors
     /// As [`Election::leader`].
@@ -184,7 +185,8 @@ impl BlockingLock {
         self.end(HeldLock::release)
     }
 
-    /// Releases the lock, and keeps the resource closed until so long after the grant.
+    /// Releases the lock, and keeps the resource closed to new grants until `after_grant` has passed since the
+    /// grant.
     ///
     /// # Errors
     /// As [`HeldLock::release_and_stay_closed`].
@@ -192,7 +194,7 @@ impl BlockingLock {
         self.end(async |lock| lock.release_and_stay_closed(after_grant).await)
     }
 
-    /// Passes the lock on to another holder.
+    /// Transfers the lock to another holder.
     ///
     /// # Errors
     /// As [`HeldLock::transfer`].

@@ -1,6 +1,4 @@
-//! Single calls, with the server's answers.
-//!
-//! Owns: one typed function for each call that a server has. Never: keeps a lease.
+//! One typed function for each call of the server's API. None of them renews a lease in the background.
 
 use crate::acquire::{self, as_ms};
 use crate::backup::BackupStream;
@@ -28,12 +26,12 @@ use serde::de::DeserializeOwned;
 use std::time::Duration;
 use tokio::sync::watch::Receiver;
 
-/// The calls of a client. Each call is repeated for as long as the client's patience lasts while no server can decide
-/// it. A refusal is an error with the server's text.
+/// The low-level calls of a client, which return the server's response bodies. While no server can decide a call,
+/// it is repeated until the client's retry timeout.
 #[derive(Clone, Debug)]
 pub struct Calls(Client);
 
-/// A page of resources.
+/// Selects a page of [`Calls::list`].
 #[derive(Clone, Debug, Default)]
 pub struct PageRequest {
     /// The prefix of the names.
@@ -79,15 +77,15 @@ impl Calls {
     /// outcome isn't cancelled, and the error has its id.
     ///
     /// # Errors
-    /// When there is no grant.
+    /// As [`LockRequest::acquire`].
     pub async fn grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
         acquire::grant(self.core(), &lock.wanted()?).await
     }
 
-    /// The same for a resource that is free.
+    /// As [`Calls::grant`], but doesn't wait if the resource isn't free.
     ///
     /// # Errors
-    /// As [`Calls::grant`].
+    /// As [`LockRequest::try_acquire`].
     pub async fn try_grant(&self, lock: LockRequest) -> Result<GrantBody, Error> {
         acquire::grant(self.core(), &lock.wanted_at_once()?).await
     }
@@ -95,31 +93,35 @@ impl Calls {
     /// Sends one acquire. If this is dropped, the request isn't cancelled.
     ///
     /// # Errors
-    /// When there is no grant.
+    /// As [`LockRequest::acquire`] if the request waits, and as [`LockRequest::try_acquire`] if it doesn't.
     pub async fn acquire(&self, acquire: AcquireOne) -> Result<GrantBody, Error> {
         self.ask(&Request::Acquire(acquire), Decision::granted).await
     }
 
-    /// Sets a lease back to its full time.
+    /// Renews a lease once.
     ///
     /// # Errors
-    /// When the lease isn't the caller's, or no server can decide.
+    /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the lease has ended or the proof names no current lease, and
+    /// the [common errors](crate::Error#common-errors).
     pub async fn renew(&self, renewed: Renewed) -> Result<RenewBody, Error> {
         self.ask(&Request::Renew(renewed), Decision::renewed).await
     }
 
-    /// Ends a lease.
+    /// Releases a lease.
     ///
     /// # Errors
-    /// When the lease isn't the caller's, or no server can decide.
+    /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the lease has ended or the proof names no current lease, and
+    /// the [common errors](crate::Error#common-errors).
     pub async fn release(&self, resource: ResourceName, proof: Proof) -> Result<ReleaseBody, Error> {
         self.ask(&Request::Release { resource, proof, close: None }, Decision::released).await
     }
 
-    /// The same, and the resource stays closed until so long after the grant.
+    /// Releases a lease, and keeps the resource closed to new grants until `after_grant` has passed since the
+    /// grant.
     ///
     /// # Errors
-    /// As [`Calls::release`]. When the time is beyond the policy, the lease goes on.
+    /// As [`Calls::release`]. Also [`Invalid`](crate::ErrorKind::Invalid) if the policy doesn't allow
+    /// `after_grant`; the lease then goes on.
     pub async fn release_and_stay_closed(
         &self,
         resource: ResourceName,
@@ -130,10 +132,12 @@ impl Calls {
         self.ask(&Request::Release { resource, proof, close }, Decision::released).await
     }
 
-    /// Ends a lease for a new one of another holder, which nobody renews.
+    /// Transfers a lease to another holder. Nobody renews the new lease.
     ///
     /// # Errors
-    /// When it is refused; then the old lease goes on. When no server decides; then the error has the request id.
+    /// - [`Invalid`](crate::ErrorKind::Invalid), [`LeaseEnded`](crate::ErrorKind::LeaseEnded) or
+    ///   [`Refused`](crate::ErrorKind::Refused) if the transfer is refused. That doesn't end the old lease.
+    /// - The [common errors](crate::Error#common-errors). If no server decided, the error has the request id.
     pub async fn transfer_to(
         &self,
         resource: ResourceName,
@@ -149,7 +153,7 @@ impl Calls {
     /// Takes a request out of the queue, or returns the grant that came first.
     ///
     /// # Errors
-    /// When nobody decides.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn cancel(&self, resource: ResourceName, cancelled: Cancelled) -> Result<CancelAnswer, Error> {
         let answer = |decision| match decision {
             Decision::Cancelled(body) => Some(CancelAnswer::Cancelled(body)),
@@ -162,7 +166,7 @@ impl Calls {
     /// The status of a resource.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn status(&self, resource: ResourceName) -> Result<StatusBody, Error> {
         let body = |decision| if let Decision::Status(body) = decision { Some(*body) } else { None };
         self.ask(&Request::Status { resource }, body).await
@@ -171,7 +175,7 @@ impl Calls {
     /// The status of a resource, with the fields that only HTTP has.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn whole_status(&self, resource: &ResourceName) -> Result<StatusBody, Error> {
         self.get(&lock_path(resource), &[]).await
     }
@@ -179,7 +183,7 @@ impl Calls {
     /// Resources that are held, closed or waited for, in the order of their names.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn list(&self, page: &PageRequest) -> Result<ListBody, Error> {
         let PageRequest { prefix, after, limit } = page.clone();
         let limit = limit.map(|limit| limit.to_string());
@@ -189,7 +193,7 @@ impl Calls {
     /// The resources with the longest queues.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn hot(&self, limit: usize) -> Result<ListBody, Error> {
         self.get("/hot", &[("limit", Some(limit.to_string()))]).await
     }
@@ -197,7 +201,7 @@ impl Calls {
     /// The resources whose leases or lock-delays end next.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn expiring(&self, limit: usize) -> Result<ListBody, Error> {
         self.get("/expiring", &[("limit", Some(limit.to_string()))]).await
     }
@@ -205,7 +209,7 @@ impl Calls {
     /// The waiters of a resource, in order.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn queue(&self, resource: &ResourceName) -> Result<QueueBody, Error> {
         self.get(&format!("{}/queue", lock_path(resource)), &[]).await
     }
@@ -213,7 +217,7 @@ impl Calls {
     /// The events of a resource, as far back as they are kept.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn history(&self, resource: &ResourceName) -> Result<HistoryBody, Error> {
         self.get(&format!("{}/history", lock_path(resource)), &[]).await
     }
@@ -226,7 +230,8 @@ impl Calls {
     /// Ends another client's lease.
     ///
     /// # Errors
-    /// When another lease or none is current, or no server can decide.
+    /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the token isn't that of a current lease, and the [common
+    /// errors](crate::Error#common-errors).
     pub async fn force_release(
         &self,
         resource: &ResourceName,
@@ -236,10 +241,13 @@ impl Calls {
         self.call(HttpCall::post(path, &ForceReleaseRequest::from(forced))).await
     }
 
-    /// Closes resources for new grants, or replaces the reason and the end of the closure with this id.
+    /// Creates a closure: a maintenance block that stops new grants of a resource or a prefix. If a closure with
+    /// this id exists, its reason and its end are replaced.
     ///
     /// # Errors
-    /// When it is refused, or no server can decide.
+    /// [`Invalid`](crate::ErrorKind::Invalid) if a field is invalid, [`Refused`](crate::ErrorKind::Refused) with
+    /// [`ClosureIdTaken`](crate::Code::ClosureIdTaken) if the id belongs to a closure of other resources, and the
+    /// [common errors](crate::Error#common-errors).
     pub async fn close(&self, id: &str, closure: &CloseRequest) -> Result<ClosedBody, Error> {
         self.call(HttpCall::put(format!("/closures/{}", encode(id)), closure)).await
     }
@@ -247,7 +255,7 @@ impl Calls {
     /// Ends a closure.
     ///
     /// # Errors
-    /// As [`Calls::close`].
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn open(&self, id: &str) -> Result<OpenedBody, Error> {
         self.call(HttpCall::delete(format!("/closures/{}", encode(id)))).await
     }
@@ -255,7 +263,7 @@ impl Calls {
     /// Opens a resource that releases have left closed. Closures and lock-delays go on.
     ///
     /// # Errors
-    /// As [`Calls::close`].
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn open_resource(&self, resource: &ResourceName) -> Result<OpenedBody, Error> {
         self.call(HttpCall::post(format!("{}/open", lock_path(resource)), &serde_json::Map::new())).await
     }
@@ -263,15 +271,16 @@ impl Calls {
     /// The closures in force.
     ///
     /// # Errors
-    /// When nobody answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn closures(&self) -> Result<ClosuresBody, Error> {
         self.get("/closures", &[]).await
     }
 
-    /// Tells a node that a protected resource refused a stale token.
+    /// Reports to a node that a protected resource rejected a stale token.
     ///
     /// # Errors
-    /// When no node takes it.
+    /// [`Invalid`](crate::ErrorKind::Invalid) if the rejected token isn't smaller than the current one, and the
+    /// [common errors](crate::Error#common-errors).
     pub async fn report_rejection(
         &self,
         rejection: &FencingRejection,
@@ -279,10 +288,12 @@ impl Calls {
         self.call(HttpCall::post("/fencing-rejections", &FencingRejectionRequest::from(rejection))).await
     }
 
-    /// Changes the limits, where those that the change names are still in force.
+    /// Changes the policy, if the revision that the change names is still current.
     ///
     /// # Errors
-    /// When others are, the new ones can't work, or nobody decides.
+    /// [`Refused`](crate::ErrorKind::Refused) with [`PolicyChanged`](crate::Code::PolicyChanged) if it isn't,
+    /// [`Invalid`](crate::ErrorKind::Invalid) if the new limits are invalid, and the [common
+    /// errors](crate::Error#common-errors).
     pub async fn change_policy(&self, change: &PolicyChangeRequest) -> Result<PolicyAnswer, Error> {
         self.call(HttpCall::put("/policy", change)).await
     }
@@ -290,7 +301,8 @@ impl Calls {
     /// Begins to fetch a backup of the cluster.
     ///
     /// # Errors
-    /// When it is refused, or no server can send one.
+    /// [`Refused`](crate::ErrorKind::Refused) with the server's code if it refuses or no server can send a backup,
+    /// and [`Unreachable`](crate::ErrorKind::Unreachable) if no server can be reached.
     pub async fn backup(&self) -> Result<BackupStream, Error> {
         BackupStream::begin(self.core()).await
     }
@@ -303,7 +315,8 @@ impl Calls {
     /// Whether the node answers requests about locks.
     ///
     /// # Errors
-    /// When it doesn't.
+    /// [`Unavailable`](crate::ErrorKind::Unavailable) if the node isn't ready, and the [common
+    /// errors](crate::Error#common-errors).
     pub async fn ready(&self) -> Result<ReadyBody, Error> {
         self.get("/readyz", &[]).await
     }
@@ -311,7 +324,7 @@ impl Calls {
     /// Whether the node's process works.
     ///
     /// # Errors
-    /// When it doesn't answer.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn live(&self) -> Result<LiveBody, Error> {
         self.get("/livez", &[]).await
     }
@@ -319,7 +332,7 @@ impl Calls {
     /// The node's metrics, in the text format of Prometheus.
     ///
     /// # Errors
-    /// When no node answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn metrics(&self) -> Result<String, Error> {
         let text = self.bytes(HttpCall::get("/metrics")).await?;
         Ok(String::from_utf8_lossy(&text).into_owned())

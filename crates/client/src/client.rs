@@ -1,6 +1,4 @@
-//! The client and its builder.
-//!
-//! Owns: the parts of a client, and their options. Never: anything about one lock.
+//! The client, its builder, and the state that all its locks share.
 
 use crate::access_secret::AccessSecret;
 use crate::acquire::WAITING_MAX;
@@ -99,7 +97,8 @@ impl Client {
     /// address is enough to find the leader; several survive the loss of one.
     ///
     /// # Errors
-    /// When none of them answers, or an address isn't one.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if there is no address, or one is malformed.
+    /// - [`Unreachable`](crate::ErrorKind::Unreachable) if no address answers.
     pub async fn connect(addresses: impl IntoIterator<Item = impl Into<String>>) -> Result<Self, Error> {
         Self::builder().connect(addresses).await
     }
@@ -132,7 +131,8 @@ impl Client {
     /// The status of a resource: its holder and its queue.
     ///
     /// # Errors
-    /// When no server answers within 5 s.
+    /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
+    /// errors](crate::Error#common-errors). The request is repeated for 5 s at most.
     pub async fn status(&self, resource: impl AsRef<str>) -> Result<Status, Error> {
         let resource = ResourceName::parse(resource.as_ref()).map_err(Error::invalid)?;
         let decision = insist(&self.core.links, &Request::Status { resource }).await?;
@@ -215,8 +215,8 @@ impl ClientBuilder {
         self
     }
 
-    /// How long an acquire is repeated while servers answer that they can't decide, as during an election or without a
-    /// quorum. The default is 5 s.
+    /// Sets the retry timeout: how long a request is repeated while servers answer that they can't decide, as
+    /// during an election or without a quorum. The default is 5 s.
     pub fn patience(mut self, patience: Duration) -> Self {
         self.patience = patience;
         self
@@ -236,8 +236,9 @@ impl ClientBuilder {
         self
     }
 
-    /// Also takes locks from a priority cluster, where a lock may get two holders: for locks that only save work, or whose
-    /// data a fence protects. Without it such a cluster's locks are refused with [`Code::BestEffort`](crate::Code).
+    /// Accepts locks from a priority cluster, where a lock may get two holders. Use it for locks that only save
+    /// work, or whose data a fence protects. Without it such a cluster's locks are refused with
+    /// [`Code::BestEffort`](crate::Code).
     pub fn best_effort(mut self, is_taken: bool) -> Self {
         self.takes_best_effort = is_taken;
         self
@@ -251,19 +252,20 @@ impl ClientBuilder {
         self
     }
 
-    /// Shows nodes this certificate: PEM files, read again for each connection.
+    /// Sets the client certificate and its key for TLS. Both are PEM files, and are read again for each connection.
     pub fn certificate(mut self, cert: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
         self.tls.cert = Some((cert.into(), key.into()));
         self
     }
 
-    /// Shows nodes this access token. [`Self::access_token_file`] lets it be replaced while the program runs.
+    /// Authenticates with this access token. To replace the token while the program runs, use
+    /// [`Self::access_token_file`].
     pub fn access_token(mut self, token: impl Into<String>) -> Self {
         self.secret = SecretSource::Given(Secret::new(token));
         self
     }
 
-    /// Shows nodes the access token in this file, which is read again when a node refuses it.
+    /// Authenticates with the access token in this file. The file is read again when a node refuses the token.
     pub fn access_token_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.secret = SecretSource::File(file.into());
         self
@@ -276,10 +278,12 @@ impl ClientBuilder {
         self
     }
 
-    /// Connects, inside a tokio runtime whose I/O and time are on. Locks are renewed by that runtime.
+    /// Connects to the cluster. Call it inside a tokio runtime with I/O and time enabled; that runtime renews the
+    /// locks.
     ///
     /// # Errors
-    /// When no address answers, or an option is invalid.
+    /// The errors of [`ClientBuilder::build`], and [`Unreachable`](crate::ErrorKind::Unreachable) if no address
+    /// answers.
     pub async fn connect(
         self,
         addresses: impl IntoIterator<Item = impl Into<String>>,
@@ -295,10 +299,11 @@ impl ClientBuilder {
         Ok(client)
     }
 
-    /// The same without connecting: the first request connects.
+    /// Creates the client without connecting: the first request connects.
     ///
     /// # Errors
-    /// When an option is invalid.
+    /// [`Invalid`](crate::ErrorKind::Invalid) if an address or the owner is invalid, the access token or a TLS file
+    /// can't be read or used, or the TLS options contradict the addresses.
     pub fn build(self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Result<Client, Error> {
         let addresses = addresses.into_iter().map(Into::into);
         let endpoints = Endpoints::new(addresses).map_err(Error::invalid)?;

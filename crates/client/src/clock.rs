@@ -1,6 +1,5 @@
-//! The client's clock, by which it counts its leases.
-//!
-//! Owns: the choice between the boot clock of the client's process and a clock that a test moves. Never: a wall clock.
+//! The clock by which a client times its leases: the boot clock, or a clock that a test moves. It is never a wall
+//! clock.
 
 mod movable;
 

@@ -1,6 +1,6 @@
-//! The members and the policy of a cluster, for programs that operate one.
+//! Reads and changes the members and the policy of a cluster, for programs that operate one.
 //!
-//! Owns: the calls that change them. Never: decides whether a change is safe; the leader does.
+//! The leader checks whether a change is safe.
 
 mod answers;
 
@@ -13,7 +13,7 @@ pub use answers::{AddedMember, ChangeEffect, ClusterMember, ClusterStatus, Forme
 pub use kunci_api::AccessToken;
 pub use kunci_types::{LogIndex, NodeId, NodeRole, Policy};
 
-/// The members and the policy of a cluster.
+/// A handle to read and change the members and the policy of a cluster. [`Client::cluster`] returns it.
 ///
 /// ```
 /// # include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/doc/node.inc"));
@@ -41,7 +41,7 @@ impl Cluster {
     /// The members and the leader, as one node knows them. This needs no quorum.
     ///
     /// # Errors
-    /// When no node answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn status(&self) -> Result<ClusterStatus, Error> {
         self.0.cluster().status().await.map(ClusterStatus::read)
     }
@@ -51,7 +51,9 @@ impl Cluster {
     /// start, and this token belongs to the first administrator.
     ///
     /// # Errors
-    /// When the node belongs to a cluster already, or doesn't answer.
+    /// [`Refused`](crate::ErrorKind::Refused) with [`AlreadyFormed`](crate::Code::AlreadyFormed) if the node
+    /// belongs to a cluster already, [`Invalid`](crate::ErrorKind::Invalid) if `token_floor` is above 2^52, and the
+    /// [common errors](crate::Error#common-errors).
     pub async fn form(
         &self,
         token_floor: Option<u64>,
@@ -64,7 +66,13 @@ impl Cluster {
     /// [`Cluster::status`] shows this.
     ///
     /// # Errors
-    /// When there is no new node at the address, another change is under way, or no server can decide.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if `peer` isn't a `host:port`.
+    /// - [`Unavailable`](crate::ErrorKind::Unavailable) with [`PeerUnreachable`](crate::Code::PeerUnreachable) if
+    ///   no node answers there.
+    /// - [`Refused`](crate::ErrorKind::Refused) if that node can't join, for example with
+    ///   [`AlreadyFormed`](crate::Code::AlreadyFormed), or with [`ChangeInProgress`](crate::Code::ChangeInProgress)
+    ///   while another change is under way.
+    /// - The [common errors](crate::Error#common-errors).
     pub async fn add(&self, peer: impl Into<String>) -> Result<AddedMember, Error> {
         self.0.cluster().add(peer).await.map(|body| AddedMember::read(&body))
     }
@@ -73,7 +81,8 @@ impl Cluster {
     /// Returns the id of the new node.
     ///
     /// # Errors
-    /// As [`Cluster::add`], and when there is no such member.
+    /// As [`Cluster::add`]. Also [`Refused`](crate::ErrorKind::Refused) with
+    /// [`UnknownNode`](crate::Code::UnknownNode) if there is no such member.
     pub async fn replace(&self, node_id: NodeId, peer: impl Into<String>) -> Result<NodeId, Error> {
         self.0.cluster().replace(node_id, peer).await.map(|body| NodeId::new(body.node_id))
     }
@@ -81,7 +90,10 @@ impl Cluster {
     /// Removes a member, unless the others would have no quorum.
     ///
     /// # Errors
-    /// When there is no such member, the others have no quorum, another change is under way, or no server can decide.
+    /// - [`Refused`](crate::ErrorKind::Refused) with [`UnknownNode`](crate::Code::UnknownNode) if there is no such
+    ///   member, with [`UnsafeChange`](crate::Code::UnsafeChange) if the others would have no quorum, or with
+    ///   [`ChangeInProgress`](crate::Code::ChangeInProgress) while another change is under way.
+    /// - The [common errors](crate::Error#common-errors).
     pub async fn remove(&self, node_id: NodeId) -> Result<ChangeEffect, Error> {
         self.0.cluster().remove(node_id).await.map(|body| ChangeEffect::read(&body))
     }
@@ -89,7 +101,7 @@ impl Cluster {
     /// Removes a member even if the others aren't known to have a quorum.
     ///
     /// # Errors
-    /// When there is no such member, another change is under way, or no server can decide.
+    /// As [`Cluster::remove`], without the check of the quorum. The last voter still can't be removed.
     pub async fn remove_by_force(&self, node_id: NodeId) -> Result<ChangeEffect, Error> {
         self.0.cluster().remove_by_force(node_id).await.map(|body| ChangeEffect::read(&body))
     }
@@ -97,7 +109,9 @@ impl Cluster {
     /// Hands leadership over to the member `to`, or to the most suitable one. Returns the new leader.
     ///
     /// # Errors
-    /// When no such member can take over, or no server can decide.
+    /// [`Refused`](crate::ErrorKind::Refused) with [`UnknownNode`](crate::Code::UnknownNode) if there is no such
+    /// member, or with [`NotReady`](crate::Code::NotReady) if it can't take over yet, and the [common
+    /// errors](crate::Error#common-errors).
     pub async fn transfer(&self, to: Option<NodeId>) -> Result<NodeId, Error> {
         self.0.cluster().transfer(to).await.map(|body| NodeId::new(body.leader))
     }
@@ -105,7 +119,11 @@ impl Cluster {
     /// Raises the feature level to `level`, and returns the level in force. No node can go back to a release below it afterwards.
     ///
     /// # Errors
-    /// When a member doesn't answer or doesn't know the level, or no server can decide.
+    /// - [`Refused`](crate::ErrorKind::Refused) with [`VersionTooOld`](crate::Code::VersionTooOld) if a member
+    ///   doesn't know the level.
+    /// - [`Unavailable`](crate::ErrorKind::Unavailable) with [`PeerUnreachable`](crate::Code::PeerUnreachable) if a
+    ///   member doesn't answer.
+    /// - The [common errors](crate::Error#common-errors).
     pub async fn raise_level(&self, level: u32) -> Result<u32, Error> {
         self.0.cluster().raise_level(level).await.map(|body| body.feature_level)
     }
@@ -113,7 +131,7 @@ impl Cluster {
     /// The limits in force, and the revision at which they were set.
     ///
     /// # Errors
-    /// When no server answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn policy(&self) -> Result<PolicyInForce, Error> {
         self.0.cluster().policy().await.map(|body| PolicyInForce::read(&body))
     }
@@ -121,7 +139,10 @@ impl Cluster {
     /// Reads the limits in force, lets `change` edit them, and sets the result. Held leases and waiters aren't affected.
     ///
     /// # Errors
-    /// When another client changed the limits in between, the new ones are invalid, or no server can decide.
+    /// - [`Refused`](crate::ErrorKind::Refused) with [`PolicyChanged`](crate::Code::PolicyChanged) if another
+    ///   client changed the limits in between.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if the new limits are invalid.
+    /// - The [common errors](crate::Error#common-errors).
     pub async fn change_policy(&self, change: impl FnOnce(&mut Policy)) -> Result<PolicyInForce, Error> {
         let PolicyInForce { mut policy, set_at_revision } = self.policy().await?;
         change(&mut policy);

@@ -1,6 +1,4 @@
-//! The calls about members and the policy, with the server's answers.
-//!
-//! Owns: their paths and time limits. Never: the types that programs get; see `cluster`.
+//! The HTTP calls about members and the policy, which return the server's response bodies.
 
 use crate::calls::Calls;
 use crate::error::Error;
@@ -22,12 +20,20 @@ const CHANGED_WITHIN: Duration = Duration::from_secs(15);
 pub struct ClusterCalls(pub(crate) Calls);
 
 impl ClusterCalls {
-    /// See [`crate::Cluster::status`].
+    /// As [`crate::Cluster::status`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::status`].
     pub async fn status(&self) -> Result<ClusterBody, Error> {
         self.0.get("/cluster", &[]).await
     }
 
-    /// See [`crate::Cluster::form`].
+    /// As [`crate::Cluster::form`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::form`].
     pub async fn form(
         &self,
         token_floor: Option<u64>,
@@ -36,37 +42,65 @@ impl ClusterCalls {
         self.change("init", &InitRequest::new(token_floor, admin_token)).await
     }
 
-    /// See [`crate::Cluster::add`].
+    /// As [`crate::Cluster::add`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::add`].
     pub async fn add(&self, peer: impl Into<String>) -> Result<AddBody, Error> {
         self.change("add", &AddRequest::new(peer)).await
     }
 
-    /// See [`crate::Cluster::replace`].
+    /// As [`crate::Cluster::replace`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::replace`].
     pub async fn replace(&self, node_id: NodeId, peer: impl Into<String>) -> Result<ReplaceBody, Error> {
         self.change("replace", &ReplaceRequest::new(node_id.get(), peer)).await
     }
 
-    /// See [`crate::Cluster::remove`].
+    /// As [`crate::Cluster::remove`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::remove`].
     pub async fn remove(&self, node_id: NodeId) -> Result<RemoveBody, Error> {
         self.change("remove", &RemoveRequest::new(node_id.get())).await
     }
 
-    /// See [`crate::Cluster::remove_by_force`].
+    /// As [`crate::Cluster::remove_by_force`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::remove_by_force`].
     pub async fn remove_by_force(&self, node_id: NodeId) -> Result<RemoveBody, Error> {
         self.change("remove", &RemoveRequest::by_force(node_id.get())).await
     }
 
-    /// See [`crate::Cluster::transfer`].
+    /// As [`crate::Cluster::transfer`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::transfer`].
     pub async fn transfer(&self, to: Option<NodeId>) -> Result<TransferBody, Error> {
         self.change("transfer", &TransferRequest::new(to.map(NodeId::get))).await
     }
 
-    /// See [`crate::Cluster::raise_level`].
+    /// As [`crate::Cluster::raise_level`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::raise_level`].
     pub async fn raise_level(&self, level: u32) -> Result<RaiseLevelBody, Error> {
         self.change("raise-level", &RaiseLevelRequest::new(level)).await
     }
 
-    /// See [`crate::Cluster::policy`].
+    /// As [`crate::Cluster::policy`], but returns the response body.
+    ///
+    /// # Errors
+    ///
+    /// As [`crate::Cluster::policy`].
     pub async fn policy(&self) -> Result<PolicyAnswer, Error> {
         self.0.get("/policy", &[]).await
     }

@@ -1,6 +1,4 @@
-//! Connections to servers.
-//!
-//! Owns: a connection on the client's network, and TLS over it. Never: looks into the bytes.
+//! Opens connections to servers, with TLS where the cluster uses it.
 
 use crate::access_secret::AccessSecret;
 use crate::tls::Tls;
@@ -14,7 +12,7 @@ pub(crate) struct NodeConnector {
     network: Network,
     /// None where the cluster speaks plain text.
     tls: Option<Arc<Tls>>,
-    /// What the client shows them first.
+    /// The client's access token.
     pub(crate) secret: AccessSecret,
     /// Whether the client takes locks from nodes that serve without a quorum.
     pub(crate) takes_best_effort: bool,

@@ -1,7 +1,6 @@
-//! One request, repeated until a server has decided it.
+//! Repeats one request until a server has decided it, or the retry timeout is over.
 //!
-//! Owns: how long a request is repeated, and the error when no server decided it. Never: applies a request twice; each
-//! one has a request id or a lease, so that repeating it is safe.
+//! Repeating is safe: each change names a request id or a lease, so it is applied only once.
 
 use crate::client::Core;
 use crate::decision::Decision;
@@ -59,7 +58,8 @@ pub(crate) async fn repeat(
                 core.trouble.is_over();
                 if patience.certainty() == Certainty::Unknown {
                     forestall(core, request, &decision, unclaimed);
-                    // This refusal came before any node looked for the request id, so it says nothing about earlier tries.
+                    // This error response came before any node looked for the request id, so it says nothing about
+                    // earlier tries.
                     if let Decision::Refused(problem) = &mut decision
                         && problem.code == Code::BestEffort
                     {

@@ -1,6 +1,4 @@
-//! The decisions of servers.
-//!
-//! Owns: one form of each answer for both protocols. Never: the consequences for a lock.
+//! A server's responses, in one form for both protocols.
 
 use crate::error::Error;
 use crate::request::Request;
@@ -107,7 +105,7 @@ pub(crate) fn json<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
         .map_err(|error| format!("the answer is another than expected ({error}); is this a kunci server?"))
 }
 
-/// A refusal. Without a body of kunci's form, it comes from a proxy or from another kind of server.
+/// An error response. Without a body of kunci's form, it comes from a proxy or from another kind of server.
 fn refusal(status: StatusCode, body: &[u8]) -> Problem {
     serde_json::from_slice(body).unwrap_or_else(|_| {
         let code = match status {
@@ -123,7 +121,7 @@ fn refusal(status: StatusCode, body: &[u8]) -> Problem {
     })
 }
 
-/// How a lease ended, when a refusal says that it has.
+/// How a lease ended, when an error response says that it has.
 pub(crate) fn ending(problem: &Problem) -> Option<Ending> {
     match problem.code {
         Code::LeaseEnded => Some(Ending::read(problem.reason.as_deref())),

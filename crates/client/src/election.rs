@@ -1,7 +1,6 @@
-//! Elections: of all candidates for a resource, the holder of its lock leads.
+//! Leader election: among all candidates for a resource, the holder of its lock leads.
 //!
-//! Owns: campaigning through errors, and campaigning again after a loss. Never: resumes a leader's work after its lock
-//! is lost.
+//! A leader's work is never resumed after its lock is lost.
 
 use crate::client::Client;
 use crate::error::{Error, Retry};
@@ -37,8 +36,8 @@ impl Election {
         Self { client: client.clone(), resource: resource.to_owned(), ttl: TTL_DEFAULT }
     }
 
-    /// The TTL of the leader's lock: the longest time that nobody leads after a leader has died. Within the cluster's
-    /// policy, 1 s to 1 h by default. Without it 30 s.
+    /// The TTL of the leader's lock: the longest time that nobody leads after a leader has died. The default is 30
+    /// s. It must be within the cluster's policy, which by default allows 1 s to 1 h.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.ttl = ttl;
         self
@@ -48,8 +47,12 @@ impl Election {
     /// resigns. If this is dropped, the candidate leaves the queue.
     ///
     /// # Errors
-    /// Only those with [`Retry::Never`]: an option is invalid, access is refused, the cluster is best effort and
-    /// the client doesn't accept that, or the client is closed.
+    /// Only errors with [`Retry::Never`]:
+    ///
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if the name or the TTL is invalid.
+    /// - [`Refused`](crate::ErrorKind::Refused) if access is denied, or the cluster is best effort and the client
+    ///   doesn't accept that.
+    /// - [`Closed`](crate::ErrorKind::Closed) if the client is closed.
     pub async fn campaign(&self) -> Result<HeldLock, Error> {
         loop {
             let error = match self.client.lock(&self.resource).ttl(self.ttl).acquire().await {
@@ -67,8 +70,8 @@ impl Election {
         }
     }
 
-    /// Who leads; `None` when nobody does. The answer may be out of date when it arrives, so only a held lock says that
-    /// this candidate leads.
+    /// Returns the current leader; `None` if there is none. The answer may be out of date when it arrives, so only
+    /// a held lock says that this candidate leads.
     ///
     /// # Errors
     /// As [`Client::status`].

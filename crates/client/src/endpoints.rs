@@ -1,6 +1,4 @@
-//! The addresses of a cluster.
-//!
-//! Owns: the form of an address, and which protocol it asks for. Never: connects.
+//! Parses the addresses of a cluster. Their form decides which protocol the client uses.
 
 use http::uri::PathAndQuery;
 use kunci_types::host_of;
@@ -29,7 +27,8 @@ impl Endpoints {
     /// stands in brackets.
     ///
     /// # Errors
-    /// When there is none, one can't be, or forms are mixed.
+    /// [`InvalidEndpoints`] if the list is empty, an address is malformed, or the addresses don't all have the same
+    /// form.
     pub fn new(addresses: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Self, InvalidEndpoints> {
         // A list that a script made often ends in a comma.
         let there = addresses.into_iter().map(|address| address.as_ref().trim().to_owned());
@@ -66,7 +65,7 @@ impl Endpoints {
         self.scheme
     }
 
-    /// The same addresses for calls that only HTTP has. Those without a scheme speak TLS or don't.
+    /// The addresses as URLs, for calls that only HTTP has. `is_tls` chooses the scheme where an address has none.
     pub(crate) fn urls(&self, is_tls: bool) -> Vec<String> {
         let url = |address: &String| match (self.scheme, is_tls) {
             (Some(_), _) => address.clone(),

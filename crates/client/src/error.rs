@@ -1,6 +1,6 @@
-//! Errors. Each one answers two questions: did it happen, and may I try again?
+//! The client's errors. Each says whether the request took effect, and whether to try again.
 //!
-//! Owns: the kinds of errors. Never: reports an unknown outcome as a failure.
+//! An unknown outcome is never reported as a failure.
 
 use crate::decision::ending;
 use crate::state::{Ending, Loss};
@@ -37,7 +37,7 @@ pub enum Retry {
 pub enum ErrorKind {
     /// A name, a time or an address is invalid.
     Invalid,
-    /// Another client holds the resource or waits for it, and the request wasn't to wait.
+    /// Another client holds the resource or waits for it, and the request didn't ask to wait.
     Held {
         /// The owner of the oldest current lease.
         holder: String,
@@ -48,11 +48,12 @@ pub enum ErrorKind {
         /// How many wait.
         queue_length: u64,
     },
-    /// A lock-delay, or a release that stays closed, keeps the resource closed for this much longer.
+    /// A lock-delay, or [`HeldLock::release_and_stay_closed`](crate::HeldLock::release_and_stay_closed), keeps the
+    /// resource closed for this much longer.
     LockDelay(Duration),
     /// An operator has closed the resource.
     ResourceClosed {
-        /// Why.
+        /// The operator's reason.
         reason: String,
         /// How much longer; `None` until it is opened.
         remaining: Option<Duration>,
@@ -72,7 +73,7 @@ pub enum ErrorKind {
     Lost(Loss),
     /// No server could be reached: as many tries as there are connections failed in a row.
     Unreachable,
-    /// Servers were reached, but none could decide within the client's patience.
+    /// Servers were reached, but none could decide within the client's retry timeout.
     Unavailable(Code),
     /// A server refused for another reason; its codes are in `docs/errors.md`.
     Refused(Code),
@@ -83,6 +84,19 @@ pub enum ErrorKind {
 }
 
 /// An error of a request or a lock.
+///
+/// [`Error::kind`] says what went wrong, [`Error::certainty`] whether the request took effect, and [`Error::retry`]
+/// whether to try again.
+///
+/// # Common errors
+///
+/// Every request to a server can fail with these kinds:
+///
+/// - [`ErrorKind::Unreachable`] if no server can be reached.
+/// - [`ErrorKind::Unavailable`] if servers answer but none can decide in time, as during an election or without a
+///   quorum.
+/// - [`ErrorKind::Refused`] if a server refuses the request, for example with [`Code::Unauthenticated`],
+///   [`Code::Forbidden`] or [`Code::RateLimited`].
 #[derive(Clone)]
 pub struct Error(Box<ErrorDetails>);
 
@@ -92,7 +106,7 @@ struct ErrorDetails {
     certainty: Certainty,
     retry: Retry,
     detail: String,
-    /// The refusal that it comes from.
+    /// The error response that it comes from.
     problem: Option<Box<Problem>>,
     /// The acquire or transfer that failed.
     request_id: Option<RequestId>,
@@ -125,7 +139,7 @@ impl Error {
         self
     }
 
-    /// Marks the refusal of a request of which an earlier try may have taken effect.
+    /// Marks the error of a request of which an earlier try may have taken effect.
     pub(crate) fn unknown(mut self) -> Self {
         self.0.certainty = Certainty::Unknown;
         self
@@ -144,13 +158,14 @@ impl Error {
         &self.0.kind
     }
 
-    /// Whether the resource is held, closed or waited for: what a try is refused for, and a wait waits out.
+    /// Whether the request failed because the resource is held, closed or waited for. An acquire that waits would
+    /// have queued instead.
     pub fn is_not_free(&self) -> bool {
         use ErrorKind::{Held, LockDelay, ResourceClosed, WaitersAhead};
         matches!(self.kind(), Held { .. } | LockDelay(_) | ResourceClosed { .. } | WaitersAhead { .. })
     }
 
-    /// The code of the server's refusal, as in `docs/errors.md`; `None` when the error doesn't come from one.
+    /// The server's error code, as in `docs/errors.md`; `None` if the error doesn't come from a server.
     pub fn code(&self) -> Option<Code> {
         self.problem().map(|problem| problem.code)
     }
@@ -189,7 +204,7 @@ impl Error {
         Self::new(ErrorKind::LeaseEnded(ending), Certainty::NotApplied, Retry::Anytime, detail)
     }
 
-    /// A server's refusal.
+    /// A server's error response.
     pub(crate) fn refused(problem: Problem) -> Self {
         let certainty = match problem.applied {
             Applied::No => Certainty::NotApplied,

@@ -1,6 +1,4 @@
-//! A lease as its grant describes it.
-//!
-//! Owns: its id and its two tokens. Never: its time; see `renewer`.
+//! The parts of a grant that stay the same for the whole lease: its resources, its id and its two tokens.
 
 use crate::error::Error;
 use crate::keeper::LeaseNames;
@@ -14,7 +12,7 @@ pub(crate) struct GrantedLease {
     pub(crate) lease_id: LeaseId,
     /// The lease's own token, by which a server reports its end.
     pub(crate) grant_token: FencingToken,
-    /// What a fence is shown.
+    /// The token that the holder sends to a fence.
     pub(crate) epoch: FencingToken,
 }
 

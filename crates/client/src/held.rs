@@ -1,6 +1,4 @@
-//! A held lock.
-//!
-//! Owns: the holder's methods, and the release of a lock that is dropped. Never: renews; the keeper does.
+//! A held lock, and its release when it is dropped. The keeper task renews it.
 
 use crate::acquire::as_ms;
 use crate::adopt::Transferred;
@@ -108,7 +106,8 @@ impl HeldLock {
         self.lease.lease_id
     }
 
-    /// The owner, as other clients see it. For an adopted lock it is this client's, whichever the transfer named.
+    /// The owner, as other clients see it. For an adopted lock this returns this client's owner, even if the
+    /// transfer named another.
     pub fn owner(&self) -> &Owner {
         &self.owner
     }
@@ -128,8 +127,8 @@ impl HeldLock {
         self.lease.grant_token
     }
 
-    /// How many waited at the last renewal, so that a holder can give way; 0 before the first one. Of several resources,
-    /// the longest queue counts.
+    /// How many requests waited at the last renewal, so that a holder can release early for them; 0 before the
+    /// first one. Of several resources, the longest queue counts.
     pub fn queue_length(&self) -> u64 {
         self.shared.queue_length()
     }
@@ -148,10 +147,10 @@ impl HeldLock {
         self.shared.remaining()
     }
 
-    /// Whether new work may start.
+    /// Checks that the lock is still held, so that new work may start.
     ///
     /// # Errors
-    /// When renewals don't get through, or the lock is lost.
+    /// [`InDoubt::Uncertain`] if renewals don't get through, and [`InDoubt::Lost`] if the lock is lost.
     pub fn check(&self) -> Result<(), InDoubt> {
         match (self.shared.state(), self.shared.loss()) {
             (State::Held, None) => Ok(()),
@@ -184,14 +183,14 @@ impl HeldLock {
     /// Waits until [`HeldLock::is_final`] is true, so that the work can end in good order.
     ///
     /// # Errors
-    /// When the lock is lost.
+    /// The [`Loss`] if the lock is lost.
     pub async fn until_final(&self) -> Result<(), Loss> {
         // The wait can't fail, because this lock keeps the sender.
         let _ = self.shared.changes().wait_for(|facts| facts.is_final || facts.lost.is_some()).await;
         self.shared.loss().map_or(Ok(()), Err)
     }
 
-    /// Each change of state, from now on.
+    /// Returns a stream of the lock's state changes, starting with the current state.
     pub fn states(&self) -> States {
         States { shared: self.shared.clone(), changes: self.shared.changes(), last: None }
     }
@@ -200,13 +199,15 @@ impl HeldLock {
     /// isn't renewed any more. If this is dropped, the release goes on in the background.
     ///
     /// # Errors
-    /// When the lock had been lost before, or no server confirmed the release; then the lease expires.
+    /// - [`Lost`](crate::ErrorKind::Lost) if the lock had been lost before.
+    /// - The [common errors](crate::Error#common-errors), if no server confirmed the release. The lease then
+    ///   expires.
     pub async fn release(self) -> Result<(), Error> {
         self.end(None).await
     }
 
-    /// Releases the lock, and keeps the resource closed until so long after the *grant*: for a job that must not run
-    /// again too soon. If that time is over, this is a plain release.
+    /// Releases the lock, and keeps the resource closed to new grants until `after_grant` has passed since the
+    /// *grant*. Use it for a job that must not run again too soon. If that time is over, this is a plain release.
     ///
     /// # Errors
     /// As [`HeldLock::release`]. When the time is beyond the policy (24 h by default), the lock is released plainly, and
@@ -215,9 +216,9 @@ impl HeldLock {
         self.end(Some(CloseFor::from_ms(as_ms(after_grant)))).await
     }
 
-    /// Passes the lock on to another holder, past the queue, under a new lease id and a larger grant token. This lock is
-    /// lost before the request is sent. The request is repeated as a release is. If this is dropped, the new lease is
-    /// released.
+    /// Transfers the lock to another holder, ahead of the queue, under a new lease id and a larger grant token.
+    /// This lock is lost before the request is sent. The request is repeated as a release is. If this is dropped,
+    /// the new lease is released.
     ///
     /// ```
     /// # include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/doc/node.inc"));
@@ -234,8 +235,11 @@ impl HeldLock {
     /// ```
     ///
     /// # Errors
-    /// When the lock had been lost before. When an option is invalid or the transfer is refused; then the lock is
-    /// released. When no server decided; then the old or the new lease expires.
+    /// - [`Lost`](crate::ErrorKind::Lost) if the lock had been lost before.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) or [`Refused`](crate::ErrorKind::Refused) if an option is invalid
+    ///   or the transfer is refused. The lock is then released.
+    /// - [`Unreachable`](crate::ErrorKind::Unreachable) or [`Unavailable`](crate::ErrorKind::Unavailable) if no
+    ///   server decided. The old or the new lease then expires.
     pub async fn transfer(mut self, to: impl Into<NextHolder>) -> Result<Transferred, Error> {
         self.not_lost()?;
         let to = to.into();

@@ -1,7 +1,6 @@
-//! One server over HTTP.
+//! Sends HTTP calls to one server over pooled connections, and notices when the server falls silent.
 //!
-//! Owns: the kept connections, one call and its answer, how long a server may be silent, and whether an unanswered call
-//! may have been applied. Never: repeats a call whose outcome is unknown.
+//! A call with an unknown outcome is never repeated here. The error says whether it may have been applied.
 
 mod events;
 mod stream;
@@ -44,7 +43,7 @@ const ASK_EVERY_MAX: Duration = Duration::from_secs(10);
 const ALIVE_WITHIN: Duration = Duration::from_secs(4);
 /// The largest page of a list is far below this.
 const BODY_BYTES_MAX: usize = 64 << 20;
-/// The wait to ask for when the caller sets no limit. If the policy allows less, its refusal says how much.
+/// The wait to ask for when the caller sets no limit. If the policy allows less, its error response says how much.
 const LONGEST_WAIT_MS: u64 = 3_600_000;
 
 /// The server behind one URL. A clone is another handle to the same connections.
@@ -164,7 +163,7 @@ impl HttpServer {
         Ok((response.status(), self.body(response).await?))
     }
 
-    /// Sends a call whose answer comes bit by bit, such as the events after this id, or returns the refusal.
+    /// Sends a call whose answer comes bit by bit, such as the events after this id, or returns the error response.
     pub(crate) async fn stream(
         &self,
         call: &HttpCall,
@@ -185,7 +184,7 @@ impl HttpServer {
 
     /// Whether the server answers that it is alive.
     pub(crate) async fn lives(&self) -> bool {
-        // A refusal is a sign of life too, and a dead server's connections break.
+        // An error response is a sign of life too, and a dead server's connections break.
         timeout_after_lookup(ALIVE_WITHIN, self.exchange(&HttpCall::get("/livez"), None))
             .await
             .is_ok_and(|answered| answered.is_ok())

@@ -1,7 +1,7 @@
 //! The one task that keeps all locks of a client: it renews, releases and transfers leases, and cancels requests whose
 //! callers have gone.
 //!
-//! Owns: the work in the background. Never: decides when to renew; the renewer does.
+//! The renewer decides when each lease is renewed.
 
 use crate::clock::LeaseClock;
 use crate::error::Error;
@@ -148,8 +148,8 @@ impl Keeper {
             tokio::select! {
                 biased;
                 () = alarm.ring_at(wake_at.unwrap_or_default()), if wake_at.is_some() => {}
-                Some(renewal) = self.renewals.next() => self.told(renewal, Renewer::told),
-                Some(renewal) = self.late.next() => self.told(renewal, Renewer::told_late),
+                Some(renewal) = self.renewals.next() => self.record(renewal, Renewer::record),
+                Some(renewal) = self.late.next() => self.record(renewal, Renewer::record_late),
                 Some(()) = self.others.next() => {}
                 Some(ended) = ended.recv() => self.ended(ended),
                 Some(ended) = self.ends.next() => if let Some((key, how)) = ended {
@@ -258,13 +258,13 @@ impl Keeper {
     }
 
     /// Passes the result of a renewal to the renewer, and waits for late answers of the same round.
-    fn told(
+    fn record(
         &mut self,
         renewal: Option<(Key, Renewal, Round)>,
-        tell: fn(&mut Renewer, Key, Renewal, Moment) -> Option<LeaseFacts>,
+        record: fn(&mut Renewer, Key, Renewal, Moment) -> Option<LeaseFacts>,
     ) {
         let Some((key, renewal, mut round)) = renewal else { return };
-        if let Some(facts) = tell(&mut self.renewer, key, renewal, self.clock.now()) {
+        if let Some(facts) = record(&mut self.renewer, key, renewal, self.clock.now()) {
             self.publish(key, facts);
         }
         let Some(kept) = self.kept.get(&key).filter(|_| round.awaits_more()) else { return };
@@ -306,7 +306,7 @@ impl Keeper {
     }
 }
 
-/// The leases aren't renewed any more, so callers on other runtimes that wait for a loss are told now.
+/// The leases aren't renewed any more, so callers on other runtimes that wait for a loss are notified now.
 impl Drop for Keeper {
     fn drop(&mut self) {
         for (key, facts) in self.renewer.give_up() {

@@ -1,7 +1,4 @@
-//! The connections of one client, and the choice among them for each request.
-//!
-//! Owns: the addresses, redirects, and when every connection was tried. Never: the consequences of an answer for a
-//! lock.
+//! Chooses a connection for each attempt of a request, and follows redirects to the leader.
 
 mod choice;
 mod cluster_view;
@@ -82,7 +79,7 @@ pub(crate) struct Round {
     tried: Vec<LinkId>,
     /// Slow tries that may still be answered.
     late: FuturesUnordered<BoxFuture<'static, Option<Timed>>>,
-    /// A late refusal, which counts if no later try has another answer.
+    /// A late error response, which counts if no later try has another answer.
     refused: Option<Timed>,
 }
 
@@ -97,7 +94,7 @@ impl Round {
         self.refused.is_some() || !self.late.is_empty()
     }
 
-    /// The next late decision, including refusals; `None` when no more can come.
+    /// The next late decision, including error responses; `None` when no more can come.
     pub(crate) async fn late(&mut self) -> Option<Timed> {
         if self.refused.is_some() {
             return self.refused.take();

@@ -1,6 +1,4 @@
-//! Requests for a lock.
-//!
-//! Owns: the options of a lock, and their defaults. Never: sends anything before the caller acquires the lock.
+//! The options of a lock request, and their defaults. Nothing is sent before the caller acquires the lock.
 
 use crate::acquire::{self, LockSpec, Wait};
 use crate::client::{Client, Core};
@@ -21,7 +19,7 @@ pub(crate) const TTL_DEFAULT: Duration = Duration::from_secs(30);
 pub struct LockRequest {
     core: Arc<Core>,
     names: AskedNames,
-    /// Numbers that can't work are reported by the acquire, as those of all other options are.
+    /// Invalid permits are reported by the acquire, like all other invalid options.
     mode: Result<LockMode, InvalidPermits>,
     options: Options,
 }
@@ -117,14 +115,14 @@ impl LockRequest {
         self
     }
 
-    /// The mode as a value, in place of the one chosen before. The default is exclusive.
+    /// Sets the mode, replacing any that was chosen before. The default is exclusive.
     pub fn mode(mut self, mode: LockMode) -> Self {
         self.mode = Ok(mode);
         self
     }
 
-    /// How long the lease lasts without renewal: the longest time that others wait for a holder that died. Within
-    /// the cluster's policy, 1 s to 1 h by default. Without it 30 s.
+    /// How long the lease lasts without renewal: the longest time that others wait for a holder that died. The
+    /// default is 30 s. It must be within the cluster's policy, which by default allows 1 s to 1 h.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         self.options.ttl = Some(ttl);
         self
@@ -154,7 +152,8 @@ impl LockRequest {
         self
     }
 
-    /// How often the lease is renewed, up to a tenth earlier. At most half of the TTL; the default is a third.
+    /// How often the lease is renewed; a renewal may come up to a tenth of this earlier. At most half of the TTL;
+    /// the default is a third.
     pub fn renew_every(mut self, renew_every: Duration) -> Self {
         self.options.renew_every = Some(renew_every);
         self
@@ -175,7 +174,18 @@ impl LockRequest {
     /// released.
     ///
     /// # Errors
-    /// When the wait is over, no server can decide, or an option is invalid. No error leaves a lock behind.
+    /// - [`TimedOut`](crate::ErrorKind::TimedOut) if the wait ends before the resource is free.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if a name or an option is invalid, or outside the cluster's policy.
+    /// - [`Refused`](crate::ErrorKind::Refused) with [`OverLimit`](crate::Code::OverLimit),
+    ///   [`OtherMode`](crate::Code::OtherMode) or [`BestEffort`](crate::Code::BestEffort) if a limit is reached,
+    ///   the resource is used in another mode, or the cluster is best effort and the client doesn't accept that.
+    /// - [`Cancelled`](crate::ErrorKind::Cancelled) if the request was cancelled, or dropped from the queue.
+    /// - [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if the lease ended before the lock could be returned.
+    /// - [`Closed`](crate::ErrorKind::Closed) if the client is closed, and
+    ///   [`NoRandomness`](crate::ErrorKind::NoRandomness) if no request id can be generated.
+    /// - The [common errors](crate::Error#common-errors).
+    ///
+    /// No error leaves a lock behind.
     pub async fn acquire(self) -> Result<HeldLock, Error> {
         acquire::acquire(&self.core, &self.wanted()?).await
     }
@@ -197,7 +207,9 @@ impl LockRequest {
     /// ```
     ///
     /// # Errors
-    /// When it isn't free, which [`Error::is_not_free`] says; otherwise as [`LockRequest::acquire`].
+    /// [`Held`](crate::ErrorKind::Held), [`LockDelay`](crate::ErrorKind::LockDelay),
+    /// [`ResourceClosed`](crate::ErrorKind::ResourceClosed) or [`WaitersAhead`](crate::ErrorKind::WaitersAhead) if
+    /// the resource isn't free; [`Error::is_not_free`] is true for all four. Otherwise as [`LockRequest::acquire`].
     pub async fn try_acquire(self) -> Result<HeldLock, Error> {
         acquire::acquire(&self.core, &self.wanted_at_once()?).await
     }
@@ -217,8 +229,8 @@ impl LockRequest {
     /// failed release is logged, and doesn't change the result.
     ///
     /// # Errors
-    /// When the lock wasn't acquired; then `body` didn't run. [`ErrorKind::Lost`](crate::ErrorKind::Lost) when `body`
-    /// was stopped.
+    /// The errors of [`LockRequest::acquire`]; then `body` didn't run. [`Lost`](crate::ErrorKind::Lost) if the lock
+    /// was lost and `body` was stopped.
     pub async fn with<T>(self, body: impl AsyncFnOnce(&HeldLock) -> T) -> Result<T, Error> {
         let lock = self.acquire().await?;
         let value =

@@ -1,6 +1,4 @@
-//! The calls of an observer or an operator: lists, queues, history, events and forced releases.
-//!
-//! Owns: the types of their answers. Never: a call that a holder needs.
+//! The calls for observers and operators: lists, queues, history, events and forced releases.
 
 use crate::calls::{Calls, PageRequest};
 use crate::client::Client;
@@ -80,7 +78,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// When no server answers.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn list(&self, prefix: impl Into<String>) -> Result<Vec<ListedResource>, Error> {
         let prefix = Some(prefix.into()).filter(|prefix| !prefix.is_empty());
         let mut page = PageRequest { prefix, after: None, limit: None };
@@ -101,7 +99,8 @@ impl Client {
     /// The waiters of a resource, in order.
     ///
     /// # Errors
-    /// When no server answers.
+    /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
+    /// errors](crate::Error#common-errors).
     pub async fn queue(&self, resource: impl AsRef<str>) -> Result<Vec<QueuedOwner>, Error> {
         let waiter = |waiter: WaiterBody| QueuedOwner {
             owner: waiter.owner,
@@ -115,7 +114,8 @@ impl Client {
     /// The events of a resource, the oldest first, as far back as the cluster keeps them.
     ///
     /// # Errors
-    /// When no server answers.
+    /// [`Invalid`](crate::ErrorKind::Invalid) if the name is invalid, and the [common
+    /// errors](crate::Error#common-errors).
     pub async fn history(&self, resource: impl AsRef<str>) -> Result<Vec<LockEvent>, Error> {
         let body = Calls::of(self).history(&name(resource)?).await?;
         Ok(body.events.into_iter().map(LockEvent::from).collect())
@@ -139,12 +139,13 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// When no server answers, or the watch is refused.
+    /// Only the [common errors](crate::Error#common-errors).
     pub async fn watch(&self, prefix: impl Into<String>) -> Result<LockEvents, Error> {
         LockEvents::begin(self, prefix.into(), None).await
     }
 
-    /// The same for the events after `revision`, such as the [`LockEvent::revision`] that a program handled last.
+    /// As [`Client::watch`], for the events after `revision`, such as the [`LockEvent::revision`] that a program
+    /// handled last.
     ///
     /// # Errors
     /// As [`Client::watch`]. Refused with [`Code::Compacted`] when those events aren't kept any more, and with
@@ -157,7 +158,9 @@ impl Client {
     /// the history show `reason`.
     ///
     /// # Errors
-    /// When that lease isn't current, or no server can decide.
+    /// [`LeaseEnded`](crate::ErrorKind::LeaseEnded) if that lease isn't current,
+    /// [`Invalid`](crate::ErrorKind::Invalid) if the name or the reason is invalid, and the [common
+    /// errors](crate::Error#common-errors).
     pub async fn force_release(
         &self,
         resource: impl AsRef<str>,
@@ -190,8 +193,11 @@ impl LockEvents {
     /// Waits for the next event without a time limit. If this is dropped, no event is lost.
     ///
     /// # Errors
-    /// When events were dropped before they could be read, or the watch is refused. Once another cluster answers at the
-    /// same addresses, every call is refused with [`Code::OtherHistory`].
+    /// [`Refused`](crate::ErrorKind::Refused) with one of these codes:
+    ///
+    /// - [`Code::Compacted`] if the cluster discarded events before they were read.
+    /// - [`Code::Unauthenticated`] or [`Code::Forbidden`] if the client may no longer watch.
+    /// - [`Code::OtherHistory`] at every call, once another cluster answers at the same addresses.
     pub async fn next(&mut self) -> Result<LockEvent, Error> {
         while let Some(watch) = &mut self.watch {
             match watch.next().await? {

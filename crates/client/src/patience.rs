@@ -1,6 +1,6 @@
-//! How long a request is repeated, and the error at the end.
+//! Applies the retry timeout: decides how long a request is repeated, and builds the final error.
 //!
-//! Owns: turning failed tries into an error. Never: sleeps or sends; its caller reports each try and its time.
+//! It neither sleeps nor sends. Its caller reports each attempt and its time.
 
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use crate::links::CallError;
@@ -12,7 +12,7 @@ use std::time::Duration;
 /// A try that took this long has reached a server.
 pub(crate) const WAITED_LONG: Duration = Duration::from_secs(1);
 
-/// The longest pause from a refusal to the next try.
+/// The longest pause from an error response to the next try.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// The tries of one request that no server has decided yet.
@@ -27,7 +27,7 @@ pub(crate) struct Patience {
 }
 
 impl Patience {
-    /// Gives up after `limit` with nothing but passing refusals.
+    /// Gives up after `limit` with nothing but transient errors.
     pub(crate) fn new(limit: Duration) -> Self {
         Self {
             limit,
@@ -56,7 +56,7 @@ impl Patience {
         }
     }
 
-    /// A passing refusal.
+    /// Notes a transient error.
     pub(crate) fn refused(&mut self, passing: Passing) {
         if passing.problem.applied == Applied::Unknown {
             self.certainty = Certainty::Unknown;
@@ -65,7 +65,7 @@ impl Patience {
         self.last = Some(passing);
     }
 
-    /// A passing refusal. Returns how long to pause, or the error when the client's patience is over.
+    /// Notes a transient error. Returns how long to pause, or the final error when the retry timeout is over.
     pub(crate) fn passing(&mut self, passing: Passing, now: Moment) -> Result<Duration, Error> {
         let since = *self.failing_since.get_or_insert(now);
         // The pause grows with the outage, so that a thousand clients don't disturb the election of a leader with their
@@ -121,7 +121,7 @@ mod tests {
         Moment::at(Duration::from_millis(ms))
     }
 
-    /// C73, C57: an unknown outcome is never reported as a failure.
+    /// An unknown outcome is never reported as a failure.
     #[test]
     fn a_request_that_may_have_been_sent_stays_unknown_whatever_came_later() {
         let mut patience = Patience::new(Duration::from_secs(5));
@@ -151,7 +151,7 @@ mod tests {
         assert_eq!((error.kind(), error.certainty()), (&ErrorKind::Unreachable, Certainty::NotApplied));
     }
 
-    /// C122: during a long outage a client asks less often, and still notices the end soon.
+    /// During a long outage a client asks less often, and still notices the end soon.
     #[test]
     fn the_pause_grows_with_the_time_that_nobody_could_decide() {
         let mut patience = Patience::new(Duration::from_secs(60));

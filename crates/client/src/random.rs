@@ -1,6 +1,4 @@
-//! Random bits.
-//!
-//! Owns: request ids and jitter. Never: a generator with a state, which a fork would copy.
+//! Draws request ids and jitter from the system. There is no generator with a state, which a fork would copy.
 
 use crate::error::{Certainty, Error, ErrorKind, Retry};
 use kunci_process::fill_random;

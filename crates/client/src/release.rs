@@ -1,6 +1,4 @@
-//! Releases leases, and cancels requests that may have been granted.
-//!
-//! Owns: how often and how long this is tried. Never: takes longer than its time limit.
+//! Releases leases, and cancels requests that may have been granted, each within a time limit.
 
 use crate::decision::{Decision, ending};
 use crate::error::{Certainty, Error, ErrorKind};
@@ -21,8 +19,8 @@ pub(crate) const BUDGET: Duration = Duration::from_secs(5);
 /// How long the answer to one may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// Releases a lease for its holder. When the resource may not stay closed for so long, the lease is released plainly,
-/// because its holder has let go of it.
+/// Releases a lease for its holder. When the resource may not stay closed for `close`, the lease is released
+/// plainly, because its holder has let go of it.
 pub(crate) async fn give_back(
     links: &Links,
     lease: &LeaseNames,

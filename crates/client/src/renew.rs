@@ -1,6 +1,4 @@
 //! Sends one renewal, and waits for the end of a lease.
-//!
-//! Owns: the meaning of the answers. Never: decides when to renew.
 
 use crate::decision::{Decision, ending};
 use crate::http::HttpCall;

@@ -1,7 +1,6 @@
 //! Decides when to renew which lease, and knows the state of each, without a clock or a network.
 //!
-//! Owns: the deadlines of a client's leases, the order of renewals, and the states from held to lost. Never: reads the
-//! time or sends anything; callers pass the time in, and get back the renewals to send and the changes.
+//! Callers pass the time in, and get back the renewals to send and the changes of state.
 
 mod lease;
 
@@ -61,7 +60,7 @@ pub(crate) enum Renewal {
 /// Why a try has no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// One of this number of connections gave no answer, or none yet: see [`Renewer::told_late`].
+    /// One of this number of connections gave no answer, or none yet: see [`Renewer::record_late`].
     NoAnswer { connections: u32 },
     /// A server can't decide now. Asking the others at once would only add load.
     Refused { connections: u32 },
@@ -70,7 +69,7 @@ pub(crate) enum Failure {
 /// The renewals and changes that are due.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Due {
-    /// Send a renewal for each, in this order; tell each result with [`Renewer::told`].
+    /// Send a renewal for each, in this order; report each result with [`Renewer::record`].
     pub(crate) renew: Vec<Key>,
     /// Leases with new facts.
     pub(crate) changed: Vec<(Key, LeaseFacts)>,
@@ -163,14 +162,14 @@ impl Renewer {
     }
 
     /// Notes the result of a renewal, and returns the new facts if they have changed.
-    pub(crate) fn told(&mut self, key: Key, renewal: Renewal, now: Moment) -> Option<LeaseFacts> {
+    pub(crate) fn record(&mut self, key: Key, renewal: Renewal, now: Moment) -> Option<LeaseFacts> {
         // An answer for a lease that isn't kept any more changes nothing.
         if !self.leases.get(&key).is_some_and(|lease| lease.is_on_its_way) {
             return None;
         }
         self.on_their_way -= 1;
         let mut changed = Vec::new();
-        self.change(key, &mut changed, |lease| lease.told(renewal, now));
+        self.change(key, &mut changed, |lease| lease.record(renewal, now));
         changed.pop().map(|(_, facts)| facts)
     }
 
@@ -183,7 +182,7 @@ impl Renewer {
 
     /// Notes a late answer to a try that counted as failed. Like any answer, it counts from when its request was sent,
     /// and changes nothing after the deadline.
-    pub(crate) fn told_late(&mut self, key: Key, renewal: Renewal, now: Moment) -> Option<LeaseFacts> {
+    pub(crate) fn record_late(&mut self, key: Key, renewal: Renewal, now: Moment) -> Option<LeaseFacts> {
         let mut changed = Vec::new();
         self.change(key, &mut changed, |lease| lease.answered(renewal, now));
         changed.pop().map(|(_, facts)| facts)
@@ -230,7 +229,7 @@ impl Renewer {
             debug_assert!(was_planned, "lease {key} would never have been renewed");
         }
         let was_watched = self.turns.remove(&(lease.turns_at(), key));
-        debug_assert!(was_watched, "the loss of lease {key} would never have been told");
+        debug_assert!(was_watched, "the loss of lease {key} would never have been reported");
         Some(lease)
     }
 

@@ -1,6 +1,4 @@
-//! The requests of a client.
-//!
-//! Owns: one form of each request, and its native line and HTTP call. Never: sends one.
+//! The requests of a client, and their conversion to native lines and HTTP calls.
 
 use crate::error::Error;
 use crate::http::HttpCall;
@@ -91,7 +89,8 @@ impl Request {
         }
     }
 
-    /// Refuses names that are too long for one line: a node would close the connection, under all its other requests.
+    /// Refuses names that are too long for one line: a node would close the connection, and so fail all other
+    /// requests on it.
     pub(crate) fn check_line_length(&self) -> Result<(), Error> {
         let is_several = matches!(self, Self::Acquire(acquire) if acquire.locks.is_several());
         let mut line = Vec::new();

@@ -1,6 +1,4 @@
-//! The facts about a lease that its keeper and its holder share.
-//!
-//! Owns: publishing them. Never: decides them; the renewer does.
+//! The state of a lease, which the keeper task publishes and the holder reads.
 
 use crate::clock::LeaseClock;
 use crate::state::{LeaseFacts, Loss, State};
@@ -24,7 +22,7 @@ impl Shared {
 
     pub(crate) fn publish(&self, facts: LeaseFacts) {
         let before = self.facts.send_replace(facts);
-        debug_assert!(before.lost.is_none(), "a loss is final, and told once");
+        debug_assert!(before.lost.is_none(), "a loss is final, and reported once");
         if facts.lost.is_some() {
             self.over.cancel();
         }

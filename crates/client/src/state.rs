@@ -1,6 +1,4 @@
-//! The state of a lock at its holder.
-//!
-//! Owns: the three states, and the reasons of a loss. Never: decides them; see `renewer`.
+//! The three states of a lock at its holder, and the reasons for a loss.
 
 use kunci_process::Moment;
 use kunci_types::LeaseEnd;
@@ -39,14 +37,14 @@ pub enum Ending {
     Forced,
     /// The server ended it, because its grant reached no client in time.
     Abandoned,
-    /// It was passed on to another holder.
+    /// It was transferred to another holder.
     Transferred,
     /// The server doesn't know it: it ended long ago, or belongs to another cluster.
     Unknown,
 }
 
 impl Ending {
-    /// Reads the reason that comes with a refusal.
+    /// Reads the reason that comes with an error response.
     pub(crate) fn read(reason: Option<&str>) -> Self {
         match reason.and_then(LeaseEnd::parse) {
             Some(LeaseEnd::Released) => Self::Released,

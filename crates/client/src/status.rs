@@ -15,7 +15,8 @@ pub enum Status {
     Free {
         /// How long a lock-delay, or a release that stays closed, still keeps it closed.
         lock_delay: Option<Duration>,
-        /// How many wait: until it is open, for other resources too, or detached.
+        /// How many requests wait: for the resource to open, for other resources too, or without an open
+        /// connection.
         queue_length: u64,
         /// Whether an operator has closed it.
         is_closed: bool,

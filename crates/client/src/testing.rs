@@ -1,7 +1,7 @@
 //! A server for the tests of programs that use locks: `kunci test-server`, as a child process.
 //!
-//! Owns: the commands of a test, and one clock for all of its clients. Never: imitates a server; the process is the
-//! product itself. The crate's README has a whole test.
+//! The process is the real server, not an imitation. All clients of a test share one clock. The crate's README has
+//! a complete test.
 
 mod journal;
 mod process;
@@ -23,8 +23,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio::sync::Mutex;
 
-/// One node on loopback, with a clock that can be moved and faults that can be ordered. It ends when this is dropped,
-/// or when the test's process ends. It needs real time, so don't pause tokio's clock.
+/// One node on loopback, with a clock that can be moved and faults that can be injected. It ends when this is
+/// dropped, or when the test's process ends. It needs real time, so don't pause tokio's clock.
 ///
 /// Every command fails with a [`TestServerError`] when the server refuses it, or doesn't answer within a minute.
 #[derive(Debug)]
@@ -63,7 +63,7 @@ impl TestServerBuilder {
     /// Starts the server, and waits until it serves.
     ///
     /// # Errors
-    /// When the program isn't found, ends, or doesn't serve within a minute.
+    /// [`TestServerError`] if the program isn't found, exits, or doesn't serve within a minute.
     pub async fn start(self) -> Result<TestServer, TestServerError> {
         let process = ServerProcess::start(self).await?;
         Ok(TestServer { process, clock: MovableClock::default(), clients: Mutex::default() })
@@ -94,7 +94,7 @@ impl TestServer {
         Some(self.process.access_token.as_ref()?.reveal())
     }
 
-    /// Connects a client whose clock moves with the server's, and which shows the server's access token.
+    /// Connects a client whose clock moves with the server's, and which sends the server's access token.
     ///
     /// # Errors
     /// As [`ClientBuilder::connect`].
@@ -102,7 +102,7 @@ impl TestServer {
         self.client_with(|builder| builder).await
     }
 
-    /// The same with more options: `client_with(|client| client.owner("worker-7"))`.
+    /// As [`Self::client`], with more options: `client_with(|client| client.owner("worker-7"))`.
     ///
     /// # Errors
     /// As [`ClientBuilder::connect`].
@@ -119,8 +119,12 @@ impl TestServer {
         Ok(client)
     }
 
-    /// Moves the clocks of the clients and of the server ahead, by whole milliseconds. Nothing is renewed during that
-    /// time, as if the clients were suspended: a lock with less time left is lost, at its holder first.
+    /// Moves the clocks of the clients and of the server ahead, by whole milliseconds. Nothing is renewed during
+    /// that time, as if the clients were suspended: a lock with less time left is lost, at its holder first.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn advance(&self, by: Duration) -> Result<(), TestServerError> {
         let ms = as_ms(by);
         // Otherwise a renewal could be sent at the new time and applied at the old one, and its holder would rely on
@@ -130,8 +134,12 @@ impl TestServer {
         self.process.post("clock", json!({ "advanceMs": ms })).await
     }
 
-    /// Stops the clocks of the server and of the clients. Only [`Self::advance`] then makes a renewal due, or ends a
-    /// lease, a wait or a client's patience.
+    /// Stops the clocks of the server and of the clients. Only [`Self::advance`] then makes a renewal due, or ends
+    /// a lease, a wait or a retry timeout.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn freeze(&self) -> Result<(), TestServerError> {
         // The clients' clock stops last and starts first, so that it is never behind.
         self.process.post("clock", json!({ "frozen": true })).await?;
@@ -140,17 +148,30 @@ impl TestServer {
     }
 
     /// Lets the clocks run again.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn unfreeze(&self) -> Result<(), TestServerError> {
         self.clock.unfreeze();
         self.process.post("clock", json!({ "frozen": false })).await
     }
 
     /// Lets the lease of this lock expire now, and returns when its holder knows.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::lose_as`].
     pub async fn lose(&self, lock: &HeldLock) -> Result<(), TestServerError> {
         self.lose_as(lock, Ending::Expired).await
     }
 
-    /// The same with another ending: expired, forced or abandoned. A lock that is lost already is an error, because the
+    /// As [`Self::lose`], with another ending: expired, forced or abandoned.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if `how` is another ending, the holder doesn't learn of the loss within a minute, or the
+    /// server refuses the command or doesn't answer. A lock that is already lost is an error too, because the
     /// resource may have another holder.
     pub async fn lose_as(&self, lock: &HeldLock, how: Ending) -> Result<(), TestServerError> {
         let resource = lock.resource().as_str();
@@ -164,7 +185,12 @@ impl TestServer {
         })
     }
 
-    /// Ends the lease on a held resource as expired, forced or abandoned. Its holder may learn of it after this returns.
+    /// Ends the lease on a held resource as expired, forced or abandoned. Its holder may learn of it after this
+    /// returns.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if `how` is another ending, or the server refuses the command or doesn't answer.
     pub async fn lose_resource(&self, resource: &str, how: Ending) -> Result<(), TestServerError> {
         self.end_lease(json!({ "resource": resource }), how).await
     }
@@ -184,18 +210,30 @@ impl TestServer {
         self.process.post("lose", order).await
     }
 
-    /// These requests take effect, and their answers never come.
+    /// Drops the responses to these requests. The requests still take effect.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn drop_answers(&self, to: NextRequests) -> Result<(), TestServerError> {
         self.answers(to, json!({ "do": "drop" })).await
     }
 
-    /// These requests take effect, and their answers come late by this much real time.
+    /// Delays the responses to these requests by this much real time. The requests still take effect.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn delay_answers(&self, to: NextRequests, by: Duration) -> Result<(), TestServerError> {
         self.answers(to, json!({ "do": "delay", "ms": as_ms(by) })).await
     }
 
-    /// These requests take no effect, and are refused with this code. For the codes about a lease, such as `held`, use
+    /// Refuses these requests with this code; they take no effect. For the codes about a lease, such as `held`, use
     /// [`Self::hold`] and [`Self::lose`].
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn refuse_answers(&self, to: NextRequests, code: Code) -> Result<(), TestServerError> {
         self.answers(to, json!({ "do": "refuse", "code": code })).await
     }
@@ -208,26 +246,46 @@ impl TestServer {
     }
 
     /// Breaks the open connections. Clients can connect again at once.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn cut_links(&self) -> Result<(), TestServerError> {
         self.process.post("links", json!({ "do": "cut" })).await
     }
 
     /// Connections stay open and carry nothing, until [`Self::restore_links`].
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn silence_links(&self) -> Result<(), TestServerError> {
         self.process.post("links", json!({ "do": "silent" })).await
     }
 
     /// Ends the silence.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn restore_links(&self) -> Result<(), TestServerError> {
         self.process.post("links", json!({ "do": "back" })).await
     }
 
-    /// Somebody else, the owner `other`, takes a free resource for an hour.
+    /// Acquires a free resource for an hour under the owner `other`, as a competing client would.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the resource isn't free, or the server doesn't answer.
     pub async fn hold(&self, resource: &str) -> Result<(), TestServerError> {
         self.process.post("hold", json!({ "resource": resource })).await
     }
 
-    /// The same with this owner and TTL. Nobody renews the lease.
+    /// As [`Self::hold`], with this owner and TTL. Nobody renews the lease.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::hold`].
     pub async fn hold_as(&self, resource: &str, owner: &Owner, ttl: Duration) -> Result<(), TestServerError> {
         self.process
             .post("hold", json!({ "resource": resource, "owner": owner.as_str(), "ttlMs": as_ms(ttl) }))
@@ -235,27 +293,48 @@ impl TestServer {
     }
 
     /// Releases what [`Self::hold`] has taken.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn release(&self, resource: &str) -> Result<(), TestServerError> {
         self.process.post("hold", json!({ "release": resource })).await
     }
 
     /// The cluster has no leader for this much real time. This returns at once.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn no_leader(&self, lasts: Duration) -> Result<(), TestServerError> {
         self.process.post("leader", json!({ "do": "none", "ms": as_ms(lasts) })).await
     }
 
     /// Ends [`Self::no_leader`] early.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn restore_leader(&self) -> Result<(), TestServerError> {
         self.process.post("leader", json!({ "do": "back" })).await
     }
 
-    /// Ends all leases, waits and faults, empties the journal, and lets the clocks run. Fencing tokens go on growing.
+    /// Ends all leases, waits and faults, empties the journal, and lets the clocks run. Fencing tokens go on
+    /// growing.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn reset(&self) -> Result<(), TestServerError> {
         self.clock.unfreeze();
         self.process.post("reset", json!({})).await
     }
 
     /// The requests about locks and their answers, oldest first.
+    ///
+    /// # Errors
+    ///
+    /// [`TestServerError`] if the server refuses the command or doesn't answer.
     pub async fn journal(&self) -> Result<RequestJournal, TestServerError> {
         self.process.get("journal").await
     }

@@ -1,6 +1,5 @@
-//! The time limits of one lease.
-//!
-//! Owns: the times derived from a TTL, and which options can work together. Never: reads a clock.
+//! Derives the renewal interval, the response timeout and the safety margin from a TTL, and checks that they fit
+//! together.
 
 use std::time::Duration;
 
@@ -81,7 +80,8 @@ impl Timing {
     }
 }
 
-/// 1 % of the TTL and 20 ms, because two machines' clocks run at different rates, and stopping takes a moment.
+/// The time that a client subtracts from each lease: 1 % of the TTL plus 20 ms. Two machines' clocks run at
+/// different rates, and stopping work takes a moment.
 pub fn safety_margin(ttl: Duration) -> Duration {
     ttl / 100 + Duration::from_millis(20)
 }
@@ -92,7 +92,7 @@ mod tests {
 
     const S: fn(u64) -> Duration = Duration::from_secs;
 
-    /// C70: times that can't work together are refused at once, and the error names both values.
+    /// Times that can't work together are refused at once, and the error names both values.
     #[test]
     fn times_that_cannot_work_together_are_refused_by_their_values() {
         let refused = |ttl, renew_every, answer_within| {
@@ -111,7 +111,7 @@ mod tests {
         refused(S(10), Some(S(5)), Some(S(4)));
     }
 
-    /// C30: the largest values neither wrap nor panic.
+    /// The largest values neither wrap nor panic.
     #[test]
     fn the_longest_ttl_there_is_can_be_counted_with() {
         let timing = Timing::new(Duration::MAX, None, None).unwrap();

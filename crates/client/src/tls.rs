@@ -1,6 +1,4 @@
-//! TLS with the nodes.
-//!
-//! Owns: whom the client believes, which certificate it shows, and errors that say what to do. Never: what is said inside.
+//! Sets up TLS with the nodes, and turns TLS errors into messages that say what to do.
 
 use kunci_process::BoxedStream;
 use kunci_tls::{PemFile, fault};
@@ -21,7 +19,7 @@ use tokio_rustls::client::TlsStream;
 /// The PEM files by which a client and the nodes know each other.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TlsFiles {
-    /// The authorities of the nodes' certificates. Without it, those that the system believes.
+    /// The authorities of the nodes' certificates. Without it, those that the system trusts.
     pub(crate) ca: Option<PathBuf>,
     /// The client's certificate, and its key.
     pub(crate) cert: Option<(PathBuf, PathBuf)>,
@@ -40,7 +38,7 @@ pub(crate) struct Tls {
 enum Authorities {
     /// Those in a file.
     File(PathBuf),
-    /// Those that the system believes. They are read once: they change with its updates only.
+    /// Those that the system trusts. They are read once: they change with its updates only.
     System(Arc<RootCertStore>),
 }
 
@@ -73,7 +71,7 @@ impl Tls {
         Ok(Box::new(SecuredStream(connecting.await.map_err(in_words)?)))
     }
 
-    /// As the files are now, so that a program that runs for long shows certificates that were renewed meanwhile.
+    /// The configuration from the files as they are now, so that a long-running program uses renewed certificates.
     fn config(&self) -> Arc<ClientConfig> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         match config(&self.authorities, self.cert.as_ref(), self.protocol) {
@@ -123,14 +121,13 @@ fn config(
             })?
         }
     };
-    // Nodes resume no session: each connection shows certificates of now.
+    // Sessions aren't resumed, so each connection presents the current certificates.
     config.resumption = Resumption::disabled();
     config.alpn_protocols = vec![protocol.to_vec()];
     Ok(config)
 }
 
-/// A stream over TLS, whose errors are in words for people. What a node thinks of the client's certificate comes with the
-/// first read.
+/// A TLS stream with readable error messages. If a node rejects the client's certificate, the first read fails.
 struct SecuredStream(TlsStream<BoxedStream>);
 
 impl AsyncRead for SecuredStream {

@@ -1,6 +1,4 @@
-//! Passing a lease on to another holder.
-//!
-//! Owns: who the next holder is, and what becomes of a lease whose transfer fails. Never: lets the old holder go on.
+//! Transfers a lease to another holder. The old holder loses the lock even if the transfer fails.
 
 use crate::acquire::as_ms;
 use crate::decision::{Decision, ending};

@@ -1,6 +1,4 @@
-//! The reason why requests aren't decided at the moment.
-//!
-//! Owns: when it began, and the last reason. Never: ends a request.
+//! Records since when and why a client's requests aren't decided, so that a program can show it.
 
 use kunci_process::Moment;
 use std::fmt::Display;
@@ -11,7 +9,7 @@ use tokio::sync::watch;
 pub struct Trouble {
     /// When it began.
     pub since: Moment,
-    /// The last error, in words.
+    /// The last error, as text.
     pub why: String,
 }
 

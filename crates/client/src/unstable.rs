@@ -17,7 +17,7 @@ use crate::error::Error;
 use kunci_api::Problem;
 use kunci_types::RequestId;
 
-/// The server's refusal, if there was one.
+/// The server's error response, if there was one.
 pub fn problem(error: &Error) -> Option<&Problem> {
     error.problem()
 }

@@ -1,6 +1,4 @@
-//! Follows events.
-//!
-//! Owns: continuing a broken stream at the next server, from the last event. Never: ends because a server is gone.
+//! Follows the cluster's events. A broken stream goes on at the next server, after the last event.
 
 use crate::client::Core;
 use crate::error::{Certainty, Error, ErrorKind, Retry};
@@ -67,7 +65,7 @@ impl Watch {
         self.last_seen
     }
 
-    /// Opens the first stream. Each server is tried once, and again for as long as the client repeats any request.
+    /// Opens the first stream. Each server is tried once, and again until the client's retry timeout.
     pub(crate) async fn begin(&mut self, core: &Core) -> Result<(), Error> {
         let began_at = core.clock.now();
         loop {
@@ -109,7 +107,8 @@ impl Watch {
     /// Waits for the next message. May be dropped and called again.
     ///
     /// # Errors
-    /// When the events after the last one aren't kept any more, or the watch is refused.
+    /// [`Refused`](crate::ErrorKind::Refused) with [`Code::Compacted`] if the events after the last one aren't kept
+    /// any more, or with the server's code if it refuses the watch.
     pub async fn next(&mut self) -> Result<Watched, Error> {
         loop {
             while let Some(event) = self.arrived.pop_front() {
@@ -131,7 +130,7 @@ impl Watch {
             return Ok(None);
         }
         match event.kind.as_deref().and_then(Code::read) {
-            // The access token was removed. The next stream shows a newer one from its file, or is refused.
+            // The access token was removed. The next stream sends a newer one from its file, or is refused.
             Some(Code::Unauthenticated) => {
                 (self.stream, self.is_interrupted) = (None, true);
                 Ok(None)

@@ -1,7 +1,4 @@
-//! The meaning of native answers for a request.
-//!
-//! Owns: which refusals are passing ones, and the text of a refusal for people. Never: the form of a line; see
-//! `kunci_api::native`.
+//! Interprets the server's responses: which errors are transient, and their messages for people.
 
 use crate::decision::Decision;
 use crate::state::{Ending, LeaseEnded};
@@ -29,7 +26,7 @@ pub(crate) fn write(request: Request, tag: u64, out: &mut Vec<u8>) {
     Line { request, tag: Some(Tag::new(tag)) }.write(out);
 }
 
-/// Reads an answer and the tag of its request; `None` for a result of a later version, which is passed over.
+/// Reads an answer and the tag of its request; `None` for a result of a later version, which is skipped.
 pub(crate) fn read(line: &[u8]) -> Result<Option<(Option<u64>, Outcome)>, String> {
     match (Answer::parse(line), line) {
         (Ok(answer), _) => Ok(Some((answer.tag.map(Tag::get), answer.outcome))),
@@ -38,12 +35,12 @@ pub(crate) fn read(line: &[u8]) -> Result<Option<(Option<u64>, Outcome)>, String
     }
 }
 
-/// A lease that ended without its holder's wish.
+/// A lease that ended without a release by its holder.
 pub(crate) fn ended(ended: &native::Ended) -> LeaseEnded {
     LeaseEnded { token: ended.token, how: Ending::read(Some(&ended.reason)) }
 }
 
-/// A passing refusal: the same request may succeed in a moment, at this node or another.
+/// A transient error: the same request may succeed in a moment, at this node or another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Passing {
     pub(crate) problem: Box<Problem>,
@@ -83,7 +80,7 @@ impl Passing {
     }
 }
 
-/// The text of a refusal.
+/// The text of an error response.
 pub(crate) fn detail(problem: &Problem) -> String {
     match problem.code {
         Code::TlsRequired => {

@@ -34,7 +34,7 @@ fn waits(client: &Client, wait: Duration) -> JoinHandle<Result<HeldLock, Error>>
     tokio::spawn(client.lock("r").ttl(s(10)).wait(wait).acquire())
 }
 
-/// C01: a lease begins with its grant; after a wait it is renewed at once, so that its deadline is sharp.
+/// A lease begins with its grant; after a wait it is renewed at once, so that its deadline is exact.
 #[tokio::test(start_paused = true)]
 async fn a_lock_that_was_waited_for_is_handed_out_with_all_of_its_time() {
     let fake = Fake::three();
@@ -48,7 +48,7 @@ async fn a_lock_that_was_waited_for_is_handed_out_with_all_of_its_time() {
     assert_eq!(lock.state(), State::Held);
 }
 
-/// C01: the answer to the acquire took long, so that most of the lease may be over.
+/// The answer to the acquire took long, so that most of the lease may be over.
 #[tokio::test(start_paused = true)]
 async fn a_grant_whose_answer_was_slow_is_renewed_before_it_is_handed_out() {
     let fake = Fake::three();
@@ -78,7 +78,7 @@ async fn a_grant_with_little_left_is_renewed_before_it_is_handed_out() {
     assert!(lock.remaining() > s(9), "{:?}", lock.remaining());
 }
 
-/// C57: the wait ends when it should, with an error that can't be taken for a lock.
+/// The wait ends when it should, with an error that can't be taken for a lock.
 #[tokio::test(start_paused = true)]
 async fn a_wait_ends_in_time_with_an_error() {
     let fake = Fake::three();
@@ -94,7 +94,7 @@ async fn a_wait_ends_in_time_with_an_error() {
     assert_eq!(fake.waiters("r"), [""; 0]);
 }
 
-/// C57: a wait above the policy's is refused, not cut.
+/// A wait above the policy's is refused, not cut.
 #[tokio::test(start_paused = true)]
 async fn a_wait_out_of_policy_is_refused() {
     let fake = Fake::three();
@@ -104,7 +104,7 @@ async fn a_wait_out_of_policy_is_refused() {
     assert_eq!((error.kind(), error.retry()), (&ErrorKind::Invalid, Retry::Never));
 }
 
-/// C99: to try once, to wait for some time and to wait without limit are three things, and none is a magic number.
+/// To try once, to wait for some time and to wait without limit are three things, and none is a magic number.
 #[tokio::test(start_paused = true)]
 async fn trying_waiting_and_waiting_without_limit_are_three_things() {
     let fake = Fake::three();
@@ -128,7 +128,7 @@ async fn trying_waiting_and_waiting_without_limit_are_three_things() {
     assert_eq!(request_ids(&fake).len(), 6, "each has its own");
 }
 
-/// C98, C59, C62: the connection of a waiter breaks; it comes back with the same request id and keeps its place.
+/// The connection of a waiter breaks; it comes back with the same request id and keeps its place.
 #[tokio::test(start_paused = true)]
 async fn a_waiter_whose_connection_breaks_keeps_its_place() {
     let fake = Fake::three();
@@ -155,7 +155,7 @@ async fn a_waiter_whose_connection_breaks_keeps_its_place() {
     assert_eq!(request_ids(&fake).len(), 2);
 }
 
-/// C59: the node hangs while a request waits through it; the same request goes on through another.
+/// The node hangs while a request waits through it; the same request goes on through another.
 #[tokio::test(start_paused = true)]
 async fn a_waiter_leaves_a_node_that_has_fallen_silent() {
     let fake = Fake::three();
@@ -172,7 +172,7 @@ async fn a_waiter_leaves_a_node_that_has_fallen_silent() {
     assert_eq!(request_ids(&fake).len(), 1);
 }
 
-/// A lost answer is no failure: the same request id brings the same grant. Like C04.
+/// A lost answer is no failure: the same request id brings the same grant.
 #[tokio::test(start_paused = true)]
 async fn an_unknown_outcome_is_resolved_by_the_same_request_id() {
     for fate in [
@@ -221,7 +221,7 @@ async fn a_refusal_after_a_try_without_an_answer_is_made_sure_of() {
     fake.until("the request is cancelled", |fake| fake.count(Op::Cancel) == 1).await;
 }
 
-/// C63, C98: a caller that stops waiting leaves no grant behind.
+/// A caller that stops waiting leaves no grant behind.
 #[tokio::test(start_paused = true)]
 async fn a_dropped_acquire_leaves_the_queue() {
     let fake = Fake::three();
@@ -253,7 +253,7 @@ async fn a_grant_that_nobody_waits_for_any_more_is_released() {
     assert_eq!(fake.count(Op::Release), 2);
 }
 
-/// C72: two waits for one key on one connection: each task gets its own answer.
+/// Two waits for one key on one connection: each task gets its own answer.
 #[tokio::test(start_paused = true)]
 async fn two_waits_for_one_key_on_one_connection_get_their_own_answers() {
     for freed_after_ms in [990, 1_000, 1_010] {
@@ -280,7 +280,7 @@ async fn two_waits_for_one_key_on_one_connection_get_their_own_answers() {
     }
 }
 
-/// C72: cancelling one wait doesn't affect the other.
+/// Cancelling one wait doesn't affect the other.
 #[tokio::test(start_paused = true)]
 async fn giving_up_one_of_two_waits_leaves_the_other() {
     let fake = Fake::one();
@@ -294,7 +294,7 @@ async fn giving_up_one_of_two_waits_leaves_the_other() {
     assert_eq!(lock.token().get(), 2, "the first grant went to the one who waited");
 }
 
-/// C73: after any failure of the acquire, the body doesn't run, and the caller gets the error.
+/// After any failure of the acquire, the body doesn't run, and the caller gets the error.
 #[tokio::test(start_paused = true)]
 async fn the_body_is_not_entered_without_the_lock() {
     let fake = Fake::three();
@@ -318,7 +318,7 @@ async fn the_body_is_not_entered_without_the_lock() {
     }
 }
 
-/// C73: for an unknown name or a server that refuses every client, the error says so, and the body doesn't run.
+/// For an unknown name or a server that refuses every client, the error says so, and the body doesn't run.
 #[tokio::test(start_paused = true)]
 async fn whoever_is_not_let_in_is_told_why_and_enters_nothing() {
     for (weather, why) in
@@ -360,7 +360,7 @@ async fn whoever_is_not_let_in_is_told_why_and_enters_nothing() {
     }
 }
 
-/// C73: the real resolver fails, too.
+/// The real resolver fails, too.
 #[tokio::test]
 async fn a_name_that_is_in_no_dns_is_an_error_soon() {
     let began_at = Instant::now();
@@ -370,7 +370,7 @@ async fn a_name_that_is_in_no_dns_is_an_error_soon() {
     assert!(began_at.elapsed() < s(10), "{:?}", began_at.elapsed());
 }
 
-/// C73: the connection breaks in mid-acquire, and no other answers.
+/// The connection breaks in mid-acquire, and no other answers.
 #[tokio::test(start_paused = true)]
 async fn an_acquire_that_may_have_been_applied_is_never_called_failed() {
     let fake = Fake::one();
@@ -403,7 +403,7 @@ async fn an_acquire_is_unreachable_only_after_as_many_tries_as_connections() {
     drop(client.lock("r").acquire().await.unwrap());
 }
 
-/// C73: every server hangs. An acquire that may have been sent still ends, with an unknown outcome.
+/// Every server hangs. An acquire that may have been sent still ends, with an unknown outcome.
 #[tokio::test(start_paused = true)]
 async fn an_acquire_ends_when_every_server_hangs() {
     for weather in [NodeCondition::Mute, NodeCondition::Blackhole] {
@@ -419,8 +419,8 @@ async fn an_acquire_ends_when_every_server_hangs() {
     }
 }
 
-/// C79, C122: an unreachable server is tried a few times a second at most, however many callers there are, and all of
-/// them get an error.
+/// An unreachable server is tried a few times a second at most, however many callers there are, and all of them get
+/// an error.
 #[tokio::test(start_paused = true)]
 async fn many_who_ask_in_vain_are_told_and_make_no_storm() {
     for weather in [NodeCondition::Refused, NodeCondition::Blackhole, NodeCondition::Mute] {
@@ -441,7 +441,7 @@ async fn many_who_ask_in_vain_are_told_and_make_no_storm() {
     }
 }
 
-/// Like C18: the client waits for an election, and keeps its request id.
+/// The client waits for an election, and keeps its request id.
 #[tokio::test(start_paused = true)]
 async fn an_election_is_waited_for() {
     let fake = Fake::three();
@@ -452,7 +452,7 @@ async fn an_election_is_waited_for() {
     fake.lead(C);
     drop(acquiring.await.unwrap().unwrap());
     assert_eq!(request_ids(&fake).len(), 1);
-    // And with patience over, it says so.
+    // After the retry timeout it returns an error.
     fake.all(&NodeCondition::Refuses("no_leader"));
     let began_at = Instant::now();
     let error = client.lock("q").acquire().await.unwrap_err();
@@ -482,7 +482,7 @@ async fn slow_refusals_do_not_keep_an_acquire_for_ever() {
     }
 }
 
-/// C18: the leader has died, and the others still redirect to it. They were reached, so the client waits for the next
+/// The leader has died, and the others still redirect to it. They were reached, so the client waits for the next
 /// leader.
 #[tokio::test(start_paused = true)]
 async fn a_redirect_to_a_dead_leader_is_an_election_that_is_waited_for() {
@@ -498,7 +498,7 @@ async fn a_redirect_to_a_dead_leader_is_an_election_that_is_waited_for() {
     assert!(request_ids(&fake).len() <= 2, "the same request went on");
 }
 
-/// C140: redirects are followed to any address, and never in a circle.
+/// Redirects are followed to any address, and never in a circle.
 #[tokio::test(start_paused = true)]
 async fn a_leader_is_found_by_redirects_and_a_circle_is_left() {
     let fake = Fake::three();
@@ -538,7 +538,7 @@ async fn connecting_to_nobody_fails_and_says_where() {
     }
 }
 
-/// C70: times that can't work together are refused before anything is asked.
+/// Times that can't work together are refused before anything is asked.
 #[tokio::test(start_paused = true)]
 async fn times_that_cannot_work_are_refused_before_anything_is_asked() {
     let fake = Fake::one();
@@ -570,7 +570,7 @@ async fn status_shows_what_everybody_may_see() {
     assert!(matches!(status, Status::Held { holder, queue_length: 0, .. } if holder == "another"));
 }
 
-/// C57: the last of twenty-one who hold for 2 s each waits its 40 s, and no less.
+/// The last of twenty-one who hold for 2 s each waits its 40 s, and no less.
 #[tokio::test(start_paused = true)]
 async fn a_long_wait_behind_many_others_is_waited_out() {
     let fake = Fake::three();
@@ -594,7 +594,7 @@ async fn a_long_wait_behind_many_others_is_waited_out() {
     assert_eq!(last.duration_since(began_at).as_secs(), 40);
 }
 
-/// C79: a node that accepts and says nothing costs an acquire two seconds, not its whole wait.
+/// A node that accepts and says nothing costs an acquire two seconds, not its whole wait.
 #[tokio::test(start_paused = true)]
 async fn an_acquire_leaves_a_mute_node_soon() {
     let fake = Fake::three();

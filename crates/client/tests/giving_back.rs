@@ -17,7 +17,7 @@ async fn hold(client: &Client, ttl: Duration) -> HeldLock {
     client.lock("r").ttl(ttl).acquire().await.unwrap()
 }
 
-/// C64: after a release there is no renewal of that lease on the wire, whatever was under way.
+/// After a release there is no renewal of that lease on the wire, whatever was under way.
 #[tokio::test(start_paused = true)]
 async fn no_renewal_follows_a_release() {
     let fake = Fake::three();
@@ -55,7 +55,7 @@ fn lease_of(proof: &kunci_api::Proof) -> &[u8; 16] {
     }
 }
 
-/// C64: nothing is left running when everything was given back.
+/// Nothing is left running when everything was given back.
 #[tokio::test(start_paused = true)]
 async fn nothing_is_left_running_when_the_last_handle_is_gone() {
     let before = tokio::runtime::Handle::current().metrics().num_alive_tasks();
@@ -79,7 +79,7 @@ async fn nothing_is_left_running_when_the_last_handle_is_gone() {
     assert_eq!(tokio::runtime::Handle::current().metrics().num_alive_tasks(), before);
 }
 
-/// C68: a dead server costs a release 5 s and no more; a known loss costs nothing.
+/// A dead server costs a release 5 s and no more; a known loss costs nothing.
 #[tokio::test(start_paused = true)]
 async fn a_release_ends_within_its_budget_whatever_the_server_does() {
     for weather in [
@@ -114,7 +114,7 @@ async fn a_release_ends_within_its_budget_whatever_the_server_does() {
     }
 }
 
-/// C68: with a renewal stuck on its way, too.
+/// With a renewal stuck on its way, too.
 #[tokio::test(start_paused = true)]
 async fn a_renewal_that_is_stuck_holds_up_no_release() {
     let fake = Fake::three();
@@ -180,7 +180,7 @@ async fn a_release_is_repeated_until_it_is_confirmed() {
     }
 }
 
-/// C03: a late release is refused, and doesn't touch the next holder's lock.
+/// A late release is refused, and doesn't touch the next holder's lock.
 #[tokio::test(start_paused = true)]
 async fn a_late_release_changes_nothing_and_says_so() {
     let fake = Fake::three();
@@ -193,7 +193,7 @@ async fn a_late_release_changes_nothing_and_says_so() {
     assert_eq!(fake.holder("r").as_deref(), Some("another"));
 }
 
-/// C77: the lock is renewed until the body has ended, and only then released, however long that takes.
+/// The lock is renewed until the body has ended, and only then released, however long that takes.
 #[tokio::test(start_paused = true)]
 async fn the_lock_is_kept_until_the_work_under_it_has_ended() {
     let fake = Fake::three();
@@ -237,7 +237,7 @@ async fn a_failed_release_does_not_hide_what_the_work_returned() {
     assert_eq!(returned, Err("the work's own error"));
 }
 
-/// C81: dropped in a runtime, by aborting its task, and by a panic: released, and the next acquire is served.
+/// Dropped in a runtime, by aborting its task, and by a panic: released, and the next acquire is served.
 #[tokio::test(start_paused = true)]
 async fn a_dropped_lock_is_released_in_the_background() {
     let fake = Fake::three();
@@ -270,7 +270,7 @@ async fn a_dropped_lock_is_released_in_the_background() {
     }
 }
 
-/// C81: on a plain thread, outside every runtime, unwinding too.
+/// On a plain thread, outside every runtime, unwinding too.
 #[test]
 fn a_lock_may_be_dropped_on_any_thread() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
@@ -289,7 +289,7 @@ fn a_lock_may_be_dropped_on_any_thread() {
     runtime.block_on(fake.until("released", |fake| fake.holder("r").is_none()));
 }
 
-/// C81: after the runtime is gone nothing can be sent: the lock is known to be lost, and dropping it is quiet.
+/// After the runtime is gone nothing can be sent: the lock is known to be lost, and dropping it is quiet.
 #[test]
 fn a_lock_may_outlive_its_runtime() {
     let renewing =

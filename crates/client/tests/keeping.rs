@@ -27,7 +27,7 @@ async fn kept(lock: &HeldLock, time: Duration) {
     assert_ne!(lock.state(), State::Lost);
 }
 
-/// C82, C65: a lock is held for as long as its holder wants.
+/// A lock is held for as long as its holder wants.
 #[tokio::test(start_paused = true)]
 async fn a_lock_is_renewed_for_as_long_as_it_is_held() {
     let fake = Fake::three();
@@ -41,7 +41,7 @@ async fn a_lock_is_renewed_for_as_long_as_it_is_held() {
     assert_eq!(fake.holder("r"), None);
 }
 
-/// C65: drop-outs of half a TTL, a refusal and a reset end nothing, and the next lock is renewed as well.
+/// Drop-outs of half a TTL, an error response and a reset end nothing, and the next lock is renewed as well.
 #[tokio::test(start_paused = true)]
 async fn renewals_go_on_after_every_kind_of_hiccup_and_for_later_locks_too() {
     let fake = Fake::three();
@@ -70,7 +70,7 @@ async fn renewals_go_on_after_every_kind_of_hiccup_and_for_later_locks_too() {
     kept(&again, s(30)).await;
 }
 
-/// C67: refused, muted or swallowed: the loss comes by the lock's own deadline, before the server's.
+/// Refused, muted or swallowed: the loss comes by the lock's own deadline, before the server's.
 #[tokio::test(start_paused = true)]
 async fn the_loss_is_pushed_when_no_server_answers() {
     for weather in [NodeCondition::Refused, NodeCondition::Blackhole, NodeCondition::Mute] {
@@ -133,7 +133,7 @@ async fn a_lock_is_kept_while_every_answer_is_slow() {
     }
 }
 
-/// C83: no lock is lost before its deadline.
+/// No lock is lost before its deadline.
 #[tokio::test(start_paused = true)]
 async fn one_hiccup_is_neither_a_loss_nor_a_doubt() {
     let fake = Fake::three();
@@ -157,7 +157,7 @@ async fn one_hiccup_is_neither_a_loss_nor_a_doubt() {
     assert_eq!(lock.state(), State::Held);
 }
 
-/// C18, C79: the leader dies or hangs, and the lease is kept by the others in time.
+/// The leader dies or hangs, and the lease is kept by the others in time.
 #[tokio::test(start_paused = true)]
 async fn a_lock_outlives_the_node_that_served_it() {
     for weather in [NodeCondition::Refused, NodeCondition::Mute, NodeCondition::Blackhole] {
@@ -178,7 +178,7 @@ async fn a_lock_outlives_the_node_that_served_it() {
         assert!(turned_at.elapsed() <= s(4), "renewed after {:?}", turned_at.elapsed());
         kept(&lock, s(60)).await;
         assert_eq!(lock.state(), State::Held);
-        // C79: the hung node is tried again every 3 s, not before each request.
+        // The hung node is tried again every 3 s, not before each request.
         let before = fake.fixture().connects[A];
         sleep(s(30)).await;
         let tries = fake.fixture().connects[A] - before;
@@ -186,7 +186,7 @@ async fn a_lock_outlives_the_node_that_served_it() {
     }
 }
 
-/// C79 (b): a node that answers and can't serve is left for another one.
+/// A node that answers and can't serve is left for another one.
 #[tokio::test(start_paused = true)]
 async fn a_node_without_quorum_is_left_for_the_others() {
     let fake = Fake::three();
@@ -200,7 +200,7 @@ async fn a_node_without_quorum_is_left_for_the_others() {
     assert!(of(A) < 5, "asked A {} times", of(A));
 }
 
-/// C82: a lease doesn't depend on connections.
+/// A lease doesn't depend on connections.
 #[tokio::test(start_paused = true)]
 async fn a_lock_outlives_every_one_of_its_connections() {
     for fake in [Fake::three(), Fake::one()] {
@@ -213,7 +213,7 @@ async fn a_lock_outlives_every_one_of_its_connections() {
     }
 }
 
-/// C86: the cluster was rebuilt under the same addresses: a loss, and a new lock can be had.
+/// The cluster was rebuilt under the same addresses: a loss, and a new lock can be had.
 #[tokio::test(start_paused = true)]
 async fn a_rebuilt_cluster_is_a_loss_and_then_a_new_beginning() {
     let fake = Fake::three();
@@ -283,7 +283,7 @@ async fn two_thousand_locks_outlive_a_leader_without_a_storm() {
     assert!((20_000..45_000).contains(&renewals), "{renewals} renewals");
 }
 
-/// K11, C20, C77: a holder that is cut off knows of its loss before the next lease begins.
+/// A holder that is cut off knows of its loss before the next lease begins.
 #[tokio::test(start_paused = true)]
 async fn a_holder_knows_of_its_loss_before_the_next_one_begins() {
     for ttl in [s(1), s(5), s(30), s(600)] {
@@ -311,7 +311,7 @@ async fn a_holder_knows_of_its_loss_before_the_next_one_begins() {
     }
 }
 
-/// C31: the machine was suspended for longer than a lease lasts. The holder knows this before it does anything else.
+/// The machine was suspended for longer than a lease lasts. The holder knows this before it does anything else.
 #[tokio::test(start_paused = true)]
 async fn after_a_suspend_the_lock_is_known_to_be_lost_at_once() {
     let fake = Fake::three();

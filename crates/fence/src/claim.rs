@@ -1,6 +1,5 @@
-//! The headers by which an HTTP request names its lock, and the answers to refused requests.
-//!
-//! Owns: the headers `X-Kunci-Resource` and `X-Kunci-Token`, the codes, the form of a problem. Never: waits.
+//! The headers by which an HTTP request names its lock, `X-Kunci-Resource` and `X-Kunci-Token`, and the error
+//! responses of a fence.
 
 use crate::gate::{AdmitError, Rejected};
 use crate::passage::PassError;
@@ -103,7 +102,7 @@ fn token_of(value: &[u8]) -> Result<FencingToken, Problem> {
     })
 }
 
-/// The answer to a refused request: `application/problem+json`, in the form of kunci's own refusals.
+/// The answer to a refused request: `application/problem+json`, in the form of kunci's own error responses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     status: StatusCode,
@@ -133,7 +132,7 @@ struct ProblemBody {
 }
 
 impl Problem {
-    /// A refusal of a request that had no effect and will have none.
+    /// The error for a request that had no effect and will have none.
     pub(crate) fn new(
         status: StatusCode,
         code: &'static str,

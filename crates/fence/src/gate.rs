@@ -1,7 +1,7 @@
 //! The gate keeps the largest admitted token of each resource and compares new ones with it.
 //!
-//! Owns: compare and keep in one step, in memory here and on disk in [`FileGate`]. Never: a clock, or a way to take a
-//! kept token back.
+//! Comparing and keeping are one step, in memory here and on disk in [`FileGate`]. A gate uses no clock, and a kept
+//! token is never lowered.
 
 mod file;
 mod kept;
@@ -12,7 +12,7 @@ use kept::{KeptTokens, Verdict};
 use kunci_types::{FencingToken, ResourceName};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// How many resources a gate keeps unless it is told otherwise: about 150 bytes of memory each.
+/// How many resources a gate keeps by default: about 150 bytes of memory each.
 pub const RESOURCES_MAX: usize = 1_000_000;
 
 /// How a token was admitted.
@@ -24,7 +24,7 @@ pub enum Admitted {
     Newer,
 }
 
-/// The refusal of a token because a larger one was admitted before. It is final for the token's holder: the lease has
+/// A token was rejected because a larger one was admitted before. It is final for the token's holder: the lease has
 /// ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -113,7 +113,8 @@ impl Gate {
     /// Compares the token with the kept one, and keeps it if it is larger, in one step.
     ///
     /// # Errors
-    /// [`AdmitError::Rejected`] for an older token, [`AdmitError::Full`] for a new resource without room for it.
+    /// [`AdmitError::Rejected`] if the token is smaller than the kept one, and [`AdmitError::Full`] if the resource
+    /// is new and the gate is full.
     pub fn admit(&self, resource: &ResourceName, token: FencingToken) -> Result<Admitted, AdmitError> {
         let mut kept = self.kept();
         match kept.weigh(resource, token) {

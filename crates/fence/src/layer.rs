@@ -1,7 +1,6 @@
 //! The fence inside a Rust service: a layer for axum and other tower services.
 //!
-//! Owns: which requests need a token, and when a request has ended. Never: the decision, which `passage` makes for
-//! layer and proxy.
+//! `passage` decides which requests may run, for both this layer and the proxy.
 
 use crate::claim::{Claim, Problem, is_safe, log};
 use crate::gate::{AdmitError, Rejected};
@@ -25,9 +24,9 @@ const DRAIN: Duration = Duration::from_secs(30);
 /// How long the rest of a response may take once a newer request waits, so that a slow reader doesn't block it.
 const SENT_WITHIN: Duration = Duration::from_secs(10);
 
-/// Asks every request that isn't by GET, HEAD, OPTIONS or TRACE for `X-Kunci-Resource` and `X-Kunci-Token`, refuses late
-/// ones, and lets a newer one wait until every older one for the same resource has ended. The handler finds the
-/// [`Claim`] in the request's extensions.
+/// A tower layer that requires `X-Kunci-Resource` and `X-Kunci-Token` on every request but GET, HEAD, OPTIONS and
+/// TRACE. It refuses stale tokens, and makes a newer request wait until every older one for the same resource has
+/// ended. The handler finds the [`Claim`] in the request's extensions.
 ///
 /// A request has ended once its response's body is sent or dropped, or its handler was dropped: when the client goes
 /// away, axum drops the handler at its next `await`. Once a newer request waits, what is left of the body has 10 s,
@@ -75,12 +74,12 @@ impl FenceLayer {
     /// Calls this for each late request that is refused, besides writing a log line: to count it, or to report it with
     /// `kunci_fence::report`. It must not block.
     #[must_use]
-    pub fn on_rejected(mut self, told: impl Fn(&Rejected) + Send + Sync + 'static) -> Self {
-        self.on_rejected = Some(Arc::new(told));
+    pub fn on_rejected(mut self, callback: impl Fn(&Rejected) + Send + Sync + 'static) -> Self {
+        self.on_rejected = Some(Arc::new(callback));
         self
     }
 
-    /// The passages, for metrics.
+    /// The layer's [`Passages`], for metrics.
     pub fn passages(&self) -> &Passages {
         &self.passages
     }
@@ -137,17 +136,17 @@ where
 }
 
 impl FenceLayer {
-    /// Waits until a request with these headers may run, or returns the refusal.
+    /// Waits until a request with these headers may run, or returns the error response.
     async fn admitted(&self, headers: &http::HeaderMap) -> Result<(Claim, Pass), Problem> {
         let claim = Claim::of(headers)?;
         match self.passages.enter(&claim.resource, claim.token).await {
             Ok(pass) => Ok((claim, pass)),
             Err(error) => {
                 log(&error);
-                if let (PassError::Gate(AdmitError::Rejected(rejected)), Some(told)) =
+                if let (PassError::Gate(AdmitError::Rejected(rejected)), Some(callback)) =
                     (&error, &self.on_rejected)
                 {
-                    told(rejected);
+                    callback(rejected);
                 }
                 Err(Problem::from(&error))
             }

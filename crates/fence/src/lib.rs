@@ -35,10 +35,8 @@
 //! | requests of any other kind, in the order of their tokens | `passage::Passages` | `tower` |
 //! | an HTTP service that you can't change | `proxy::Proxy`, which is also `kunci fence proxy` | `proxy` |
 //!
-//! With the feature `report`, `report::reporter` tells a kunci cluster of refused tokens, which counts and logs them.
-//!
-//! Owns: the gate, and fences for common stores. Never: asks a lock service to decide; it needs only the token and the
-//! tokens that were admitted before.
+//! With the feature `report`, `report::reporter` reports rejected tokens to a kunci cluster, which counts and logs
+//! them.
 
 #[cfg(feature = "tower")]
 pub mod claim;

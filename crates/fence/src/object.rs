@@ -1,8 +1,7 @@
 //! Objects that late writers can't change, in stores with conditional writes: S3 and compatible stores, Google Cloud
 //! Storage and Azure, by the crate `object_store`.
 //!
-//! Owns: where a token is kept in an object, and the way from a token to a write or a rejection. Never: a connection to a
-//! store, or its credentials.
+//! The caller provides the connection to the store, and its credentials.
 //!
 //! The token is kept in the object itself, in a line before its value, and each write replaces exactly the version that was
 //! read before it. It has to be in the content: an S3 ETag is a digest of the content alone, so a token in the metadata
@@ -133,7 +132,7 @@ enum Before {
     Object { header: Header, value: Bytes, version: UpdateVersion, history: History },
 }
 
-/// What it does to make a change a second time.
+/// Whether it is safe to make a change a second time.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Repeat {
     IsHarmless,
@@ -149,7 +148,8 @@ impl FencedObject {
     /// Reads the object; `None` when nobody has written it yet.
     ///
     /// # Errors
-    /// When the store can't be asked, or the object wasn't written through a fence.
+    /// [`ReadError::Store`] if the store refuses or doesn't answer, and [`ReadError::NotFenced`] if the object
+    /// wasn't written through a fence.
     pub async fn get(&self) -> Result<Option<Current>, ReadError> {
         Ok(match self.find().await? {
             Before::Nothing => None,
@@ -163,7 +163,12 @@ impl FencedObject {
     /// Writes a value under a token. May be repeated when its outcome isn't known.
     ///
     /// # Errors
-    /// [`WriteError::Rejected`] when a larger token was admitted before; the lease of this one has ended.
+    /// - [`WriteError::Rejected`] if a larger token was admitted before: the lease of this one has ended.
+    /// - [`WriteError::NotFenced`] if the object wasn't written through a fence.
+    /// - [`WriteError::TooLarge`] if the value is larger than [`VALUE_BYTES_MAX`].
+    /// - [`WriteError::Contended`] if other writers came first at every attempt.
+    /// - [`WriteError::Store`] if the store refuses or doesn't answer. The write may have happened.
+    /// - [`WriteError::Random`] if the system's random source fails.
     pub async fn put(&self, token: FencingToken, value: impl Into<Bytes>) -> Result<Admitted, WriteError> {
         let value = value.into();
         self.write(token, |_| Some(value.clone()), Repeat::IsHarmless).await

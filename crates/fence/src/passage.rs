@@ -1,7 +1,4 @@
-//! Lets the requests for a resource through in the order of their tokens.
-//!
-//! Owns: which requests are being handled, and which wait for them. Never: compares tokens (the gate does that), or
-//! knows what a request is.
+//! Ordered admission: lets the requests for a resource run in the order of their tokens.
 //!
 //! Comparing tokens isn't enough where requests take time: an older request that was admitted may still be running
 //! when a newer one is admitted, and write last. So a newer request waits until every older one has certainly ended.
@@ -29,7 +26,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// use up the memory.
 const WAITING_MAX: usize = 128;
 
-/// The time limits of a passage.
+/// The time limits of [`Passages`].
 #[derive(Clone, Copy, Debug)]
 pub struct PassageTimes {
     /// How long a newer request waits for older ones. After that it is refused and may be repeated.
@@ -104,7 +101,9 @@ impl Passages {
     /// Waits until a request may run. It counts as running until its [`Pass`] is settled or dropped.
     ///
     /// # Errors
-    /// [`PassError`]. Nothing may be done then.
+    /// [`PassError::Gate`] if the gate doesn't admit the token. [`PassError::Undrained`] if an older request may
+    /// still have an effect after the drain time, or too many requests wait for the resource. After an error the
+    /// request must not run.
     pub async fn enter(&self, resource: &ResourceName, token: FencingToken) -> Result<Pass, PassError> {
         self.doubt(resource);
         if let Err(error) = self.0.gate.admit(resource, token).await {

@@ -1,6 +1,6 @@
-//! The fence in PostgreSQL: one SQL file.
+//! The fence in PostgreSQL: one SQL file, its SQLSTATEs, and a parser for its rejections.
 //!
-//! Owns: the SQL, its version, its SQLSTATEs, and what a refusal says. Never: a connection; any client can run it.
+//! This module opens no connection. Any PostgreSQL client can run the SQL.
 
 use crate::gate::Rejected;
 use kunci_types::{FencingToken, ResourceName};

@@ -1,6 +1,7 @@
 //! A reverse proxy that compares fencing tokens in front of any HTTP service.
 //!
-//! Owns: start and stop: gate, listeners, connections. Never: the decision, which `passage` makes for layer and proxy.
+//! This module starts and stops the gate, the listeners and the connections. `passage` decides which requests may
+//! run.
 
 mod admin;
 mod body;
@@ -36,7 +37,7 @@ use traffic::Traffic;
 
 /// The pause after the system refused to accept a connection.
 const ACCEPT_REST: Duration = Duration::from_millis(50);
-/// The most surplus connections that get a refusal at the same time; others are closed without one.
+/// The most surplus connections that get an error response at the same time; others are closed without one.
 const REFUSALS_AT_A_TIME: usize = 64;
 
 /// Why a proxy didn't start.
@@ -86,7 +87,10 @@ impl Proxy {
     /// Opens the gate and begins to listen.
     ///
     /// # Errors
-    /// [`StartError`].
+    /// - [`StartError::Gate`] or [`StartError::Floor`] if the gate can't be opened, or its floor can't be raised.
+    /// - [`StartError::Listen`] if an address can't be bound.
+    /// - [`StartError::Note`] if the file that marks a running proxy can't be written.
+    /// - [`StartError::Report`] if the settings of `report_to` are invalid.
     pub async fn start(settings: ProxySettings) -> Result<Self, StartError> {
         let was_open = std::fs::metadata(&settings.gate).is_ok_and(|folder| folder.mode() & 0o077 != 0);
         let gate = FileGate::open_keeping(&settings.gate, settings.limits.resources_max)?;
@@ -126,15 +130,15 @@ impl Proxy {
         Ok(Self { front, listener, admin, doubt, reports })
     }
 
-    /// Where it listens.
+    /// The address that the proxy listens at.
     ///
     /// # Errors
-    /// When the system doesn't say.
+    /// An I/O error if the system can't report the socket's address.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
     }
 
-    /// Where its metrics are, if there is such a place.
+    /// The address of its metrics and health checks, if the settings have one.
     pub fn admin_address(&self) -> Option<SocketAddr> {
         self.admin.as_ref().and_then(|admin| admin.local_addr().ok())
     }

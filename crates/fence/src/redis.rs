@@ -1,6 +1,6 @@
 //! The fence in Redis 7: a function library, and the same as one script.
 //!
-//! Owns: the Lua, the names of fence keys, and what a refusal says. Never: a connection; any Redis client can call it.
+//! This module opens no connection. Any Redis client can call the Lua code.
 
 use crate::gate::Rejected;
 use kunci_types::{FencingToken, ResourceName};

@@ -1,7 +1,7 @@
 //! Reports rejected tokens to a kunci cluster: `POST /fencing-rejections`.
 //!
-//! Owns: a bounded queue of reports, and sending them to any node. Never: delays or changes a rejection. A report that
-//! can't be sent is only counted.
+//! Reports wait in a bounded queue, so they never delay or change a rejection. A report that can't be sent is only
+//! counted.
 
 use crate::gate::Rejected;
 use kunci_client::unstable::Calls;
@@ -49,7 +49,8 @@ pub struct Counts {
 /// One report is sent at a time.
 ///
 /// # Errors
-/// When there is no address, one isn't an address, or the client's certificates can't be used.
+/// A client error of the kind `Invalid` if there is no address, one is malformed, or the client's certificates or
+/// access token can't be used.
 pub fn reporter<A: AsRef<str>>(
     client: ClientBuilder,
     addresses: &[A],

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// Where a process of these tests finds its folder and what it is to do.
+/// Where a process of these tests finds its directory and what it is to do.
 const WORK: &str = "GATE_WORK";
 
 fn name(text: &str) -> ResourceName {
@@ -59,7 +59,7 @@ fn the_other_process() {
     }
 }
 
-/// S9 across crashes: the next process compares with every token that a killed one was told is admitted.
+/// S9 across crashes: the next process compares with every token that a killed one had reported as admitted.
 #[test]
 fn whatever_was_admitted_is_kept_when_the_process_is_killed_under_load() {
     let folder = tempfile::tempdir().unwrap();

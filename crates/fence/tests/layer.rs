@@ -73,11 +73,11 @@ async fn text<B: http_body::Body<Data = bytes::Bytes, Error: std::fmt::Debug>>(
 async fn a_handler_sees_only_claims_that_were_admitted() {
     let folder = tempfile::tempdir().unwrap();
     let store = Store::default();
-    let told = Arc::new(Mutex::new(Vec::new()));
-    let telling = Arc::clone(&told);
+    let reported = Arc::new(Mutex::new(Vec::new()));
+    let reporting = Arc::clone(&reported);
     let fence = FenceLayer::new(FileGate::open(folder.path()).unwrap());
     let fence =
-        fence.on_rejected(move |late| telling.lock().unwrap().push((late.found.get(), late.kept.get())));
+        fence.on_rejected(move |late| reporting.lock().unwrap().push((late.found.get(), late.kept.get())));
     let service = store.service(fence);
     let status = async |request: Request<Body>| service.clone().oneshot(request).await.unwrap().status();
     let answer = service.clone().oneshot(ask("PUT", "/quick", 7)).await.unwrap();
@@ -93,7 +93,7 @@ async fn a_handler_sees_only_claims_that_were_admitted() {
     let read = Request::get("/quick").body(Body::empty()).unwrap();
     assert_eq!(status(read).await, StatusCode::OK);
     assert_eq!(store.written(), [7, 7]);
-    assert_eq!(*told.lock().unwrap(), [(6, 7)]);
+    assert_eq!(*reported.lock().unwrap(), [(6, 7)]);
 }
 
 #[tokio::test]

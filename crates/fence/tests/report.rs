@@ -28,14 +28,14 @@ async fn request(stream: &mut TcpStream) -> String {
     String::from_utf8(text).unwrap()
 }
 
-/// A node that answers each request with a status, and passes the request on to the test.
+/// A node that answers each request with a status, and forwards the request to the test.
 async fn node(status: &'static str) -> (String, mpsc::UnboundedReceiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let (tell, told) = mpsc::unbounded_channel();
+    let (sender, received) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
-            tell.send(request(&mut stream).await).unwrap();
+            sender.send(request(&mut stream).await).unwrap();
             let body = r#"{"recorded":true,"revision":1}"#;
             let length = body.len();
             let answer =
@@ -43,7 +43,7 @@ async fn node(status: &'static str) -> (String, mpsc::UnboundedReceiver<String>)
             stream.write_all(answer.as_bytes()).await.unwrap();
         }
     });
-    (url, told)
+    (url, received)
 }
 
 #[tokio::test]

@@ -1,6 +1,4 @@
-//! The machine's clock, which a test can move ahead and freeze.
-//!
-//! Owns: the difference from the machine's clock, and ringing the alarms that a move makes due. Never: goes back.
+//! A clock that a test can move ahead and freeze. It never goes back.
 
 use kunci_process::{Alarm, BootClock, Moment};
 use std::time::Duration;

@@ -1,6 +1,4 @@
-//! The answers about members and the policy.
-//!
-//! Owns: their types, and reading them from the bodies of the HTTP API. Never: sends a request.
+//! The types that the calls about members and the policy return.
 
 use kunci_api::{AddBody, ClusterBody, InitBody, NodeBody, PolicyAnswer, RemoveBody};
 use kunci_types::{LogIndex, NodeId, NodeRole, Policy};
@@ -64,9 +62,9 @@ pub struct ClusterMember {
     pub zone: Option<String>,
     /// Leadership moves to the healthy member with the largest priority.
     pub priority: u8,
-    /// Whether it speaks TLS with clients.
+    /// Whether it uses TLS with clients.
     pub tls: bool,
-    /// Whether clients have to prove to it who they are while the access mode is `open`.
+    /// Whether it requires clients to authenticate even while the access mode is `open`.
     pub must_prove: bool,
     /// The version of kunci that it ran when it was last heard.
     pub version: Option<String>,

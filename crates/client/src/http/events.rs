@@ -1,6 +1,4 @@
-//! Server-Sent Events, in the form that kunci sends.
-//!
-//! Owns: reading events from a byte stream. Never: the meaning of an event.
+//! Parses Server-Sent Events, in the form that kunci sends.
 
 use super::StreamedBody;
 

@@ -1,6 +1,4 @@
-//! Connections for HTTP.
-//!
-//! Owns: the use of the client's own connector and tasks for HTTP. Never: looks into the bytes.
+//! Makes the HTTP library use the client's own connector and tasks.
 
 use crate::connector::NodeConnector;
 use futures::future::BoxFuture;

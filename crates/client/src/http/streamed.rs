@@ -1,6 +1,4 @@
-//! The body of an answer that comes bit by bit.
-//!
-//! Owns: when it counts as dead. Never: the meaning of its bytes.
+//! Reads a streamed response body, and ends it when the server is silent for too long.
 
 use super::HttpServer;
 use bytes::Bytes;

@@ -1,6 +1,4 @@
-//! Which connection the next request takes.
-//!
-//! Owns: the order of preference. Never: connects, or counts tries.
+//! Ranks the connections, to choose one for the next request.
 
 /// The id of a connection within one client.
 pub(crate) type LinkId = u32;
@@ -60,7 +58,7 @@ mod tests {
         assert_ne!(choose(&links, &[1], 0), Some(1), "but not a second time");
     }
 
-    /// C79: a broken connection isn't tried before every request.
+    /// A broken connection isn't tried before every request.
     #[test]
     fn a_broken_connection_is_left_out_while_another_is_up() {
         let mut links = links(&[Health::Down, Health::Connecting, Health::Up]);

@@ -1,7 +1,6 @@
-//! The knowledge that all connections of one client share.
+//! What all connections of one client know about the cluster: its id and its leader.
 //!
-//! Owns: the id of the cluster, and its leader as far as it is known. Never: accepts a server of another cluster while
-//! one of its own is connected.
+//! A server of another cluster is refused while a server of the client's own cluster is connected.
 
 use super::conversation::Welcome;
 use crate::state::LeaseEnded;
@@ -135,7 +134,7 @@ mod tests {
         Welcome { cluster: Some(cluster.to_owned()), leader: Some("b:1".to_owned()) }
     }
 
-    /// C86: a rebuilt cluster under the same addresses counts as a new one, and two clusters are never mixed.
+    /// A rebuilt cluster under the same addresses counts as a new one, and two clusters are never mixed.
     #[test]
     fn a_server_of_another_cluster_is_left_out_while_one_of_ours_is_connected() {
         let cluster_view = ClusterView::default();

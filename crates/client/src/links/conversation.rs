@@ -1,6 +1,4 @@
-//! One connection, from its welcome to its end.
-//!
-//! Owns: tags, which answer belongs to which request, and noticing a silent server. Never: makes a connection.
+//! Runs one native connection: matches responses to requests by their tags, and notices a silent server.
 
 use super::choice::Health;
 use super::cluster_view::ClusterView;
@@ -160,8 +158,8 @@ impl Conversation {
         Ok((this, welcome.flatten()))
     }
 
-    /// Carries requests and answers until the connection ends or falls silent. Then every caller without an answer is
-    /// told. A silent connection may go on.
+    /// Carries requests and answers until the connection ends or falls silent. Then every caller without an answer
+    /// is notified. A silent connection may go on.
     pub(super) async fn run(
         &mut self,
         first: Option<LinkRequest>,
@@ -194,8 +192,8 @@ impl Conversation {
         }
     }
 
-    /// Takes no more requests, and passes late answers on, so that a slow network doesn't cost a lock that the server
-    /// has renewed.
+    /// Takes no more requests, and forwards late answers, so that a slow network doesn't cost a lock that the
+    /// server has renewed.
     pub(super) fn listen_on(mut self, why: &Arc<str>) {
         self.not_yet(why);
         let listening = async move {
@@ -304,7 +302,7 @@ impl Conversation {
         lines.take_all(|line| {
             let Some(answer) = wire::read(line).map_err(End::broken)? else { return Ok(()) };
             match answer {
-                // Nothing was applied, and a new connection shows the newer one.
+                // Nothing was applied, and a new connection sends the newer access token.
                 (_, Outcome::Refused(problem))
                     if problem.code == Code::Unauthenticated && secret.has_replaced(shown.as_ref()) =>
                 {
@@ -317,7 +315,7 @@ impl Conversation {
                     }
                 }
                 (None, Outcome::Ended(ended)) => cluster_view.has_ended(wire::ended(&ended)),
-                // A refusal without a tag is about the whole connection, which is closed then.
+                // An error response without a tag is about the whole connection, which is closed then.
                 (None, Outcome::Refused(problem)) => return Err(End::broken(wire::detail(&problem))),
                 (None, _) => {}
             }

@@ -1,6 +1,4 @@
 //! Splits received bytes into lines.
-//!
-//! Owns: the end of an answer, and its greatest length. Never: its meaning.
 
 use kunci_api::native::LINE_BYTES_MAX;
 

@@ -1,6 +1,4 @@
-//! Keeps one address connected for as long as the client lives.
-//!
-//! Owns: when to connect and reconnect, and the requests that wait meanwhile. Never: chooses which requests it gets.
+//! Keeps one address connected for as long as the client lives, and queues requests while it reconnects.
 
 use super::choice::{Health, LinkId};
 use super::cluster_view::ClusterView;
@@ -206,7 +204,7 @@ impl Link {
         self.health()
     }
 
-    /// The reason for the last failure, in words.
+    /// The reason for the last failure, as text.
     pub(super) fn why(&self) -> Option<Arc<str>> {
         self.status.why.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

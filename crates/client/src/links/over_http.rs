@@ -1,6 +1,6 @@
 //! A link over HTTP: each request is a call of its own.
 //!
-//! Owns: the state of the server, derived from the results of its calls. Never: repeats a call.
+//! The server's health is derived from the results of the calls. No call is repeated here.
 
 use super::choice::Health;
 use super::cluster_view::ClusterView;
@@ -126,8 +126,8 @@ mod tests {
         let renewed = Renewed { resource: ResourceName::parse("r").unwrap(), proof, ttl: None };
         let sent_at = kunci_process::now();
 
-        let told = link.call(Request::Renew(renewed), Some(Duration::from_secs(2))).await;
-        let LinkOutcome::NotYet { late, .. } = told else { panic!("{told:?}") };
+        let response = link.call(Request::Renew(renewed), Some(Duration::from_secs(2))).await;
+        let LinkOutcome::NotYet { late, .. } = response else { panic!("{response:?}") };
         assert_eq!(link.health(), Health::Down);
 
         let answer = late.answer().await;

@@ -1,6 +1,4 @@
-//! The state of one lease at its holder.
-//!
-//! Owns: the effect of each event on the lease. Never: another lease.
+//! The state of one lease at its holder, and how each event changes it.
 
 use super::{Failure, Granted, LeaseTime, Renewal};
 use crate::state::{LeaseFacts, Loss};
@@ -68,7 +66,7 @@ impl Lease {
         self.is_on_its_way = true;
     }
 
-    pub(super) fn told(&mut self, renewal: Renewal, now: Moment) {
+    pub(super) fn record(&mut self, renewal: Renewal, now: Moment) {
         self.is_on_its_way = false;
         match renewal {
             Renewal::Failed(failure) => self.failed(failure, now),

@@ -1,4 +1,4 @@
-//! Plays `docs/renewer.txt`, whose head explains the steps.
+//! Runs the scenarios of `docs/renewer.txt`, whose head explains the steps.
 
 use super::*;
 use crate::state::State;
@@ -34,7 +34,7 @@ fn the_times_of_a_lease_follow_from_its_options() {
     }
 }
 
-/// When all leases that were due were sorted again after each answer, 6,000 of them took seconds.
+/// Sorting all due leases again after each answer would take seconds for 6,000 of them.
 #[test]
 fn leases_that_wait_for_room_are_looked_at_once_and_go_by_their_deadline() {
     let (ttl, keys) = (Duration::from_secs(30), 0..ON_THEIR_WAY_MAX as Key + 100);
@@ -50,7 +50,7 @@ fn leases_that_wait_for_room_are_looked_at_once_and_go_by_their_deadline() {
     let mut sent = renewer.due(now).renew;
     assert_eq!(renewer.near(now).count(), 0, "the next call would look at these again");
     for answered in 0..100 {
-        renewer.told(sent[answered], Renewal::Renewed(time(now)), now);
+        renewer.record(sent[answered], Renewal::Renewed(time(now)), now);
         assert!(renewer.wake_at().is_some_and(|at| at <= now));
         sent.extend(renewer.due(now).renew);
     }
@@ -106,8 +106,8 @@ impl Stage {
         let facts = match line.words[1] {
             "keep" => Some(self.renewer.keep(key, &line.granted(self.now))),
             _ if line.has("unasked") => self.renewer.ended(key, Ending::read(line.value("how"))),
-            _ if line.has("late") => self.renewer.told_late(key, line.renewal(), self.now),
-            _ => self.renewer.told(key, line.renewal(), self.now),
+            _ if line.has("late") => self.renewer.record_late(key, line.renewal(), self.now),
+            _ => self.renewer.record(key, line.renewal(), self.now),
         };
         self.reported.extend(facts.map(|facts| (key, facts)));
     }

@@ -1,6 +1,6 @@
-//! What a test server was asked, and what it answered.
+//! The journal of a test server: the requests that it received, and its responses.
 //!
-//! Owns: the form of its journal. Never: shows a line in `Debug`, because lines hold lease ids.
+//! `Debug` hides the lines, because they contain lease ids.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -27,7 +27,7 @@ pub struct JournalEntry {
     pub request: String,
     /// The line of its answer, even if that was dropped; `None` while there is none.
     pub answer: Option<String>,
-    /// The fault that the test had ordered for it.
+    /// The fault that the test injected for it.
     pub fault: Option<AnswerFault>,
 }
 
@@ -42,7 +42,7 @@ pub enum RequestKind {
     Renew,
     /// End a lease.
     Release,
-    /// Pass a lease on.
+    /// Transfer a lease.
     Transfer,
     /// Leave the queue.
     Cancel,
@@ -50,16 +50,16 @@ pub enum RequestKind {
     Status,
 }
 
-/// What a test had ordered for the answer to a request.
+/// A fault that a test injected into the response to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum AnswerFault {
-    /// It never came.
+    /// The response never came.
     Drop,
-    /// It came late.
+    /// The response came late.
     Delay,
-    /// It was a refusal, and the request took no effect.
+    /// The request was refused, and took no effect.
     Refuse,
 }
 

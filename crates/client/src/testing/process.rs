@@ -1,6 +1,5 @@
-//! The process of a test server.
-//!
-//! Owns: finding the program, its first line, calls to its control address, and its end. Never: repeats a call.
+//! Starts and stops the process of a test server, and sends commands to its control address. No command is
+//! repeated.
 
 use super::{TestServerBuilder, TestServerError};
 use crate::access_secret::AccessSecret;

@@ -1,4 +1,4 @@
-//! Plays `docs/wire.txt`, whose head explains the records.
+//! Runs the records of `docs/wire.txt`, whose head explains them.
 
 use super::*;
 use crate::error::{Certainty, Error, ErrorKind, Retry};

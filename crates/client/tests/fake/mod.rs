@@ -81,7 +81,7 @@ pub(crate) struct Fixture {
     pub(crate) fates: VecDeque<(Op, RequestFault)>,
     pub(crate) seen: Vec<ReceivedRequest>,
     pub(crate) cluster: String,
-    /// What a welcome says about the agreement.
+    /// The replication mode that a welcome names.
     pub(crate) agreement: Option<String>,
     /// Connections are closed by their server after this much time.
     pub(crate) closes_after: Option<Duration>,

@@ -131,11 +131,11 @@ fn apply(fake: &Fake, request: Request, mut reply: Reply, fate: Option<RequestFa
         }
         Some(RequestFault::AnswerSwallowed) => Table::handle(&fake.0, request, Reply::to_nobody()),
         Some(RequestFault::ForcedAtOnce) => {
-            let (held_back, mut told) = mpsc::unbounded_channel();
+            let (held_back, mut responses) = mpsc::unbounded_channel();
             let answers = std::mem::replace(&mut reply.answers, held_back);
             let key = request.subject().key.unwrap().to_string();
             Table::handle(&fake.0, request, reply);
-            let answer = told.try_recv().unwrap();
+            let answer = responses.try_recv().unwrap();
             let Outcome::Granted(grant) = &answer.outcome else { panic!("{key} wasn't free") };
             fake.end(&key, "forced");
             let outcome =
@@ -144,10 +144,10 @@ fn apply(fake: &Fake, request: Request, mut reply: Reply, fate: Option<RequestFa
             answers.send(answer).unwrap();
         }
         Some(RequestFault::Slow(by)) => {
-            let (late, mut told) = mpsc::unbounded_channel();
+            let (late, mut responses) = mpsc::unbounded_channel();
             let in_time = std::mem::replace(&mut reply.answers, late);
             tokio::spawn(async move {
-                while let Some(answer) = told.recv().await {
+                while let Some(answer) = responses.recv().await {
                     sleep(by).await;
                     let _ = in_time.send(answer);
                 }
@@ -158,7 +158,7 @@ fn apply(fake: &Fake, request: Request, mut reply: Reply, fate: Option<RequestFa
     true
 }
 
-/// A refusal by its code, as a server would write it.
+/// An error response by its code, as a server would write it.
 pub(super) fn refused(code: &str) -> Outcome {
     let line = format!("E ? code={code} applied=no detail={code}%20says%20the%20fake at=1.0");
     let Outcome::Refused(problem) = Answer::parse(line.as_bytes()).unwrap().outcome else { panic!("{line}") };

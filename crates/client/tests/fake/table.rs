@@ -1,4 +1,4 @@
-//! The locks of the fake: just enough of the contract for a client to be right or wrong about.
+//! The lock table of the fake: just enough of a server's behaviour to test a client.
 
 use super::Fixture;
 use super::node::refused;

@@ -25,8 +25,8 @@ async fn no_acquire_is_sent_to_a_node_that_is_best_effort_unless_the_client_was_
     client.status("r").await.unwrap();
     assert!(fake.fixture().seen.iter().all(|seen| matches!(seen.request, Request::Status { .. })));
 
-    let told = fake.builder().best_effort(true).connect([A]).await.unwrap();
-    told.lock("r").acquire().await.unwrap().release().await.unwrap();
+    let accepting = fake.builder().best_effort(true).connect([A]).await.unwrap();
+    accepting.lock("r").acquire().await.unwrap().release().await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

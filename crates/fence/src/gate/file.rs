@@ -1,6 +1,4 @@
-//! A gate that outlives its process.
-//!
-//! Owns: what callers see. Never: admits a larger token before it is on disk.
+//! A gate that keeps its tokens on disk. A larger token is admitted only after it was synced.
 
 mod folder;
 mod frame;
@@ -23,7 +21,7 @@ use std::thread::{JoinHandle, Thread};
 use tokio::sync::oneshot;
 use writer::{Job, Shared};
 
-/// Why a folder can't be opened as a gate.
+/// Why a directory can't be opened as a gate.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// A file operation failed.
@@ -31,19 +29,19 @@ pub enum OpenError {
     Io {
         /// The operation.
         doing: &'static str,
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// The system's error.
         source: io::Error,
     },
-    /// Another process uses the folder.
+    /// Another process uses the directory.
     #[error(
         "the gate in {} is in use by process {process}: end that one, or take another folder; two that compare alone \
          would each let in what the other has refused",
         folder.display()
     )]
     InUse {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
         /// Its process id; empty when it couldn't be read.
         process: String,
@@ -72,10 +70,11 @@ pub enum OpenError {
     },
 }
 
-/// A gate in a folder of its own. A larger token is admitted only after it was written to disk, so the gate still
-/// knows it after a crash. Tokens that arrive at the same time share one sync. Equal and smaller tokens need no disk.
+/// A gate in a directory of its own. A larger token is admitted only after it was written to disk, so the gate
+/// still knows it after a crash. Tokens that arrive at the same time share one sync. Equal and smaller tokens need
+/// no disk.
 ///
-/// Only one process can use a folder at a time. The number of resources is limited as for [`Gate`](super::Gate).
+/// Only one process can use a directory at a time. The number of resources is limited as for [`Gate`](super::Gate).
 /// Dropping the gate waits for the disk.
 ///
 /// # Example
@@ -101,11 +100,14 @@ pub struct FileGate {
 }
 
 impl FileGate {
-    /// Opens the gate in this folder, which is made if it isn't there. Reads the whole file. An unfinished record at
-    /// its end, which a crash left, was never admitted and is dropped.
+    /// Opens the gate in this directory, which is made if it isn't there. Reads the whole file. An unfinished
+    /// record at its end, which a crash left, was never admitted and is dropped.
     ///
     /// # Errors
-    /// [`OpenError`]; damage is never repaired silently.
+    /// - [`OpenError::InUse`] if another process uses the directory.
+    /// - [`OpenError::Damaged`] if synced data has changed. Damage is never repaired silently.
+    /// - [`OpenError::Later`] if a later version of kunci wrote the file.
+    /// - [`OpenError::Io`] if a file operation fails.
     pub fn open(folder: &Path) -> Result<Self, OpenError> {
         Self::open_keeping(folder, RESOURCES_MAX)
     }
@@ -130,11 +132,15 @@ impl FileGate {
 
     /// Compares the token with the kept one, and keeps it if it is larger, in one step; returns once it is on disk.
     ///
-    /// A future that is dropped may still have moved the resource up: then older tokens are rejected, as they will be
+    /// A future that is dropped may still have stored the token: then older tokens are rejected, as they will be
     /// anyway when the same token comes again.
     ///
     /// # Errors
-    /// [`AdmitError`].
+    /// - [`AdmitError::Rejected`] if the token is smaller than the kept one.
+    /// - [`AdmitError::Full`] if the resource is new and the gate is full.
+    /// - [`AdmitError::Busy`] if too many tokens wait for the disk.
+    /// - [`AdmitError::NotKept`] if the disk is full.
+    /// - [`AdmitError::Stopped`] after any other disk failure.
     pub async fn admit(&self, resource: &ResourceName, token: FencingToken) -> Result<Admitted, AdmitError> {
         match self.begin(resource, token) {
             Begun::Now(answer) => answer,
@@ -142,10 +148,10 @@ impl FileGate {
         }
     }
 
-    /// [`FileGate::admit`] for threads that may wait.
+    /// As [`FileGate::admit`], but blocks the thread.
     ///
     /// # Errors
-    /// [`AdmitError`].
+    /// As [`FileGate::admit`].
     pub fn admit_blocking(
         &self,
         resource: &ResourceName,
@@ -162,10 +168,10 @@ impl FileGate {
         self.shared.state().kept.of(resource)
     }
 
-    /// As [`Gate::raise_floor`](super::Gate::raise_floor); returns once the floor is on disk. For threads that may wait.
+    /// As [`Gate::raise_floor`](super::Gate::raise_floor); returns once the floor is on disk. It blocks the thread.
     ///
     /// # Errors
-    /// [`AdmitError`], but never as rejected.
+    /// [`AdmitError::Busy`], [`AdmitError::NotKept`] or [`AdmitError::Stopped`], as for [`FileGate::admit`].
     pub fn raise_floor(&self, floor: FencingToken) -> Result<usize, AdmitError> {
         let (answer, answered) = oneshot::channel();
         let mut state = self.shared.state();
@@ -182,10 +188,10 @@ impl FileGate {
         self.shared.state().kept.len()
     }
 
-    /// Whether it still admits newer tokens.
+    /// Checks that the gate still admits tokens.
     ///
     /// # Errors
-    /// [`AdmitError::Stopped`] after a disk that failed.
+    /// [`AdmitError::Stopped`] if the gate has stopped after a disk failure.
     pub fn check(&self) -> Result<(), AdmitError> {
         self.shared.state().check()
     }

@@ -1,6 +1,4 @@
-//! The kept tokens of a gate.
-//!
-//! Owns: the comparison, the floor, the bound. Never: locks, disks.
+//! The table of a gate's kept tokens, with its floor and its size limit.
 
 use super::{AdmitError, Rejected};
 use kunci_types::{FencingToken, ResourceName};

@@ -1,6 +1,4 @@
-//! The first line of a fenced object: `kunci-fence 1 token=42 write=00d1c0ffee00d1c0 value`.
-//!
-//! Owns: its bytes, both ways. Never: what comes after it.
+//! Reads and writes the first line of a fenced object: `kunci-fence 1 token=42 write=00d1c0ffee00d1c0 value`.
 
 use kunci_types::FencingToken;
 use std::fmt;

@@ -1,6 +1,6 @@
 //! Tests whether a store honours the conditions that a fence relies on.
 //!
-//! Owns: the test. Never: touches another object than the given one.
+//! The test touches only the object that it is given.
 
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode, UpdateVersion};
@@ -32,7 +32,9 @@ pub enum Unfit {
 /// The test finds a condition that is always ignored, not one that is ignored only for concurrent requests.
 ///
 /// # Errors
-/// Names the condition that the store doesn't honour.
+/// - [`Unfit::NotSupported`] if the store has no conditional writes.
+/// - [`Unfit::Ignores`] if it accepts a condition and ignores it.
+/// - [`Unfit::Store`] if the test itself fails.
 pub async fn probe(store: &dyn ObjectStore, scratch: &Path) -> Result<(), Unfit> {
     remove(store, scratch).await?;
     let tried = try_conditions(store, scratch).await;

@@ -1,6 +1,4 @@
-//! The gate of a passage: in memory or on disk.
-//!
-//! Owns: the choice. Never: a comparison of its own.
+//! A gate that is either in memory or on disk.
 
 use crate::gate::{AdmitError, Admitted, FileGate, Gate};
 use kunci_types::{FencingToken, ResourceName};
@@ -53,10 +51,10 @@ impl AnyGate {
         }
     }
 
-    /// Whether newer tokens are still admitted.
+    /// Checks that the gate still admits tokens.
     ///
     /// # Errors
-    /// [`AdmitError::Stopped`] after a disk that failed.
+    /// [`AdmitError::Stopped`] if the gate has stopped after a disk failure.
     pub fn check(&self) -> Result<(), AdmitError> {
         match self {
             Self::Memory(_) => Ok(()),

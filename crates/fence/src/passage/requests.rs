@@ -1,6 +1,4 @@
 //! The running requests of each resource, those with an unknown outcome, and those that wait.
-//!
-//! Owns: these records. Never: waits, or reads a clock.
 
 use kunci_types::{FencingToken, ResourceName};
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};

@@ -1,6 +1,4 @@
-//! The proxy's own address: `/metrics`, `/livez`, `/readyz`.
-//!
-//! Owns: their answers. Never: passes anything on, or changes anything.
+//! Serves the proxy's admin address: `/metrics`, `/livez` and `/readyz`. It forwards nothing and changes nothing.
 
 use super::connection::ProxyParts;
 use super::traffic;

@@ -1,7 +1,6 @@
-//! A body that is passed on from one connection to another.
+//! Forwards a body from one connection to another, one piece at a time.
 //!
-//! Owns: marking an unfinished body as broken, so that nobody takes it for a whole one. Never: holds more than one
-//! piece.
+//! An unfinished body is marked as broken, so that nobody takes it for a whole one.
 
 use bytes::Bytes;
 use http_body::Frame;

@@ -1,6 +1,4 @@
-//! One connection of a client, and what is decided about each of its requests.
-//!
-//! Owns: protocol limits, the order of the checks. Never: compares tokens, or talks to the upstream itself.
+//! Serves one client connection, and checks each of its requests before it is forwarded.
 
 use super::exchange::{self, OutBody, Upstream};
 use super::head;
@@ -31,7 +29,7 @@ use tokio_util::task::TaskTracker;
 /// How long a connection that has no request may still send one when the proxy stops.
 const LINGER: Duration = Duration::from_millis(100);
 
-/// The time limit for a surplus connection to send a request and to read the refusal.
+/// The time limit for a surplus connection to send a request and to read the error response.
 const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 
 /// What all connections share.
@@ -209,7 +207,7 @@ fn outcome_of(error: &PassError, front: &ProxyParts) -> RequestOutcome {
     }
 }
 
-/// A refusal of a request that may have had an effect.
+/// The error for a request that may have had an effect.
 pub(super) fn broken(status: StatusCode, code: &'static str, title: &'static str, detail: &str) -> Problem {
     Problem::new(status, code, title, detail).unknown()
 }

@@ -1,7 +1,7 @@
-//! Whether the previous proxy process left requests running.
+//! Detects whether the previous proxy process may have left requests running.
 //!
-//! Owns: the file `running` in the gate's folder: it exists while a proxy runs, and stays after one that didn't stop
-//! cleanly. Never: decides what that means.
+//! The file `running` in the gate's directory exists while a proxy runs, and stays after one that didn't stop
+//! cleanly.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};

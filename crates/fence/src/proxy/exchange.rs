@@ -1,7 +1,5 @@
-//! One request at the upstream, from its first byte to the last of its response.
-//!
-//! Owns: streaming both ways, the times, and knowing whether a request has ended for certain. Never: decides whether it may
-//! begin.
+//! Forwards one request to the upstream and its response to the client, and finds out whether the request has
+//! certainly ended.
 //!
 //! A fenced request runs in a task of its own: its client may go away, and it has an effect all the same. It has ended
 //! once the upstream's response was received whole. After any other end (a time limit, a broken connection on either
@@ -61,7 +59,7 @@ pub(super) fn upstream(connect_within: Duration) -> Upstream {
         .build(connector)
 }
 
-/// Sends a request to the upstream. Returns its response, or a refusal in its place.
+/// Sends a request to the upstream. Returns its response, or an error response in its place.
 pub(super) async fn run(
     front: &Arc<ProxyParts>,
     head: Parts,
@@ -251,8 +249,8 @@ impl Exchange {
         }
     }
 
-    /// Passes the response's body on, piece by piece. When the client doesn't take it, the rest is read all the same if the
-    /// request is fenced: only its end tells that the request has ended.
+    /// Forwards the response's body, piece by piece. When the client doesn't take it, the rest is read all the same
+    /// if the request is fenced: only its end tells that the request has ended.
     async fn download(&mut self, mut body: Incoming, pieces: Pieces) -> Result<(), ()> {
         let mut pieces = Some(pieces);
         loop {

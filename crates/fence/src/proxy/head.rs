@@ -1,7 +1,5 @@
-//! The heads of requests and responses on their way through.
-//!
-//! Owns: what is refused before anything else, which headers are for one hop only, and what the upstream is told of the
-//! client. Never: a body.
+//! Checks and rewrites the heads of forwarded requests and responses: removes hop-by-hop headers, and adds
+//! `X-Forwarded-*`.
 
 use crate::claim::{Problem, RESOURCE, TOKEN};
 use crate::passage::Pass;
@@ -31,7 +29,7 @@ const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
-/// Refuses what can't be passed on as one request with one answer.
+/// Refuses what can't be forwarded as one request with one answer.
 pub(super) fn check<B>(request: &Request<B>) -> Result<(), Problem> {
     let refused = |status, title, detail: &str| Err(Problem::new(status, "invalid", title, detail));
     let headers = request.headers();

@@ -31,7 +31,7 @@ impl BodyPatience {
     }
 }
 
-/// The patience with the client and with the upstream.
+/// The time limits for the client and for the upstream.
 pub(super) struct Patiences {
     pub(super) client: BodyPatience,
     pub(super) upstream: BodyPatience,

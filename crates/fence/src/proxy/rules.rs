@@ -1,6 +1,4 @@
-//! Which requests need a token, and for which resource.
-//!
-//! Owns: patterns of paths, and the decision. Never: reads a token.
+//! Matches requests against path patterns, to decide which need a token, and for which resource.
 
 use crate::claim::{Problem, decoded, is_safe};
 use http::{Method, StatusCode};
@@ -13,7 +11,7 @@ pub(super) enum Action {
     /// The request needs a token.
     #[default]
     Fence,
-    /// The request is passed on without a token.
+    /// The request is forwarded without a token.
     Open,
     /// The request is refused.
     Refuse,
@@ -22,7 +20,7 @@ pub(super) enum Action {
 /// The decision for a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Decision {
-    /// Pass it on without a token.
+    /// Forward it without a token.
     Open,
     /// Require a token, and for this resource if a rule names one.
     Fence(Option<String>),

@@ -1,6 +1,4 @@
-//! The proxy's settings: a TOML file.
-//!
-//! Owns: their names, defaults and bounds. Never: acts on one.
+//! Reads the proxy's settings from a TOML file, with their defaults and bounds.
 
 use super::rules::{Action, Rule, Rules};
 use super::table::{table, tables};
@@ -72,7 +70,7 @@ pub struct ProxySettings {
     log_format: LogFormat,
 }
 
-/// The cluster that is told of rejections: the options and variables of `kunci` have the same names.
+/// The cluster that rejections are reported to. The options and variables of `kunci` have the same names.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReportedTo {
@@ -84,7 +82,7 @@ pub(super) struct ReportedTo {
 }
 
 impl ReportedTo {
-    /// Begins the client that tells it.
+    /// Prepares the client that sends the reports.
     pub(super) fn client(&self) -> ClientBuilder {
         let mut client = Client::builder();
         if let Some(ca) = &self.ca {
@@ -213,10 +211,12 @@ impl Default for FileTimes {
 }
 
 impl ProxySettings {
-    /// Reads a file.
+    /// Reads the settings from a TOML file.
     ///
     /// # Errors
-    /// [`SettingsError`], with the key at fault and what was expected.
+    /// - [`SettingsError::Unreadable`] if the file can't be read.
+    /// - [`SettingsError::Malformed`] if it isn't TOML, or has an unknown key or a value of the wrong type.
+    /// - [`SettingsError::Unusable`] if a value is out of its bounds.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
         let text = kunci_process::text_file::read(path)
             .map_err(|source| SettingsError::Unreadable { path: path.to_owned(), source })?;
@@ -229,7 +229,7 @@ impl ProxySettings {
         file.check().map_err(|what| SettingsError::Unusable { path: path.to_owned(), what })
     }
 
-    /// How log lines are to look.
+    /// The format of log lines.
     pub fn log_format(&self) -> LogFormat {
         self.log_format
     }

@@ -1,7 +1,6 @@
-//! Tables of the settings file.
+//! Accepts only a TOML table where the settings expect a struct.
 //!
-//! Owns: accepting nothing but a table where a struct is expected. By default, serde also accepts an array, and takes
-//! its values in order.
+//! By default, serde also accepts an array, and takes its values in order.
 
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};

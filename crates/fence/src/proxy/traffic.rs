@@ -1,6 +1,4 @@
-//! Counts of requests by outcome.
-//!
-//! Owns: the counters and their text for Prometheus. Never: a label that grows with resources or peers.
+//! Counts requests by outcome, for Prometheus. No label grows with the number of resources or peers.
 
 use super::connection::ProxyParts;
 use std::fmt::{self, Write as _};
@@ -9,9 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The outcome of a request in this proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RequestOutcome {
-    /// Passed on with a token.
+    /// Forwarded with a token.
     Fenced,
-    /// Passed on; it needed no token.
+    /// Forwarded; it needed no token.
     Open,
     /// Refused: a larger token was admitted before.
     Rejected,

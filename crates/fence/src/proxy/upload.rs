@@ -18,7 +18,7 @@ pub(super) enum UploadFault {
     UpstreamStalled,
 }
 
-/// Passes a request's body on, piece by piece.
+/// Forwards a request's body, piece by piece.
 pub(super) async fn upload(
     mut body: Incoming,
     mut pieces: Pieces,

@@ -1,7 +1,6 @@
-//! The folder of a durable gate.
+//! The directory of a durable gate, with its files `tokens` and `lock`.
 //!
-//! Owns: its layout (`FOLDER/tokens`, `FOLDER/lock`), its permissions, one process per folder, and replacing a file as
-//! a whole. Never: the meaning of the bytes, or the repair of damage.
+//! Only one process uses it at a time, only its owner has access, and a file is replaced as a whole.
 
 use super::OpenError;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError};
@@ -9,7 +8,7 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// A folder that this process has for itself until this is dropped.
+/// A directory that this process has for itself until this is dropped.
 #[derive(Debug)]
 pub(super) struct Folder {
     path: PathBuf,
@@ -17,8 +16,8 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    /// Locks the folder at `path` for this process. Makes it if it doesn't exist; otherwise takes other users' access
-    /// away.
+    /// Locks the directory at `path` for this process. Makes it if it doesn't exist; otherwise takes other users'
+    /// access away.
     pub(super) fn take(path: &Path) -> Result<Self, OpenError> {
         make(path)?;
         File::open(path).and_then(|folder| close(&folder, 0o700)).map_err(doing("open folder", path))?;
@@ -81,7 +80,7 @@ impl Folder {
         }
     }
 
-    /// Replaces the current file with a prepared one. After a crash the folder has one of the two.
+    /// Replaces the current file with a prepared one. After a crash the directory has one of the two.
     pub(super) fn put_in_place(&self, prepared: Prepared) -> io::Result<File> {
         fs::rename(&prepared.path, self.tokens())?;
         sync(&self.path)?;
@@ -120,8 +119,8 @@ fn close(file: &File, mode: u32) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes `folder` and all missing folders above it. When this returns, their names and those in `folder` are on disk,
-/// even if an earlier process made them and was killed before it synced them.
+/// Makes `folder` and all missing directories above it. When this returns, their names and those in `folder` are on
+/// disk, even if an earlier process made them and was killed before it synced them.
 fn make(folder: &Path) -> Result<(), OpenError> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(doing("make folder", folder))?;
     sync(folder).map_err(doing("sync folder", folder))?;
@@ -130,8 +129,8 @@ fn make(folder: &Path) -> Result<(), OpenError> {
     real.ancestors().skip(1).chain(named.ancestors().skip(1)).try_for_each(sync_shared)
 }
 
-/// Syncs a folder above the gate's. This needs the right to read that folder, and some file systems can't sync folders;
-/// only a disk error is a reason to stop.
+/// Syncs a directory above the gate's. This needs the right to read that directory, and some file systems can't
+/// sync directories; only a disk error is a reason to stop.
 fn sync_shared(folder: &Path) -> Result<(), OpenError> {
     use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
     match sync(folder) {

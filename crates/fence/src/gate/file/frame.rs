@@ -1,6 +1,4 @@
-//! The bytes of a gate's file.
-//!
-//! Owns: header, frames, records, and telling an unfinished end from damage. Never: touches a file.
+//! The format of a gate's file. Reading it tells an unfinished end from damage.
 //!
 //! ```text
 //! header  "kuncigat", version u32, length of the base u64, zeros u64, CRC-32 of these
@@ -8,7 +6,8 @@
 //! body    records: kind u8, token u64, length of the name u16, name
 //! ```
 //! Integers are little endian. Behind the header is the base, frames that were synced before the file got its name;
-//! then one frame for each sync. The offset is in the sum, so that bytes of an older life of the file are no frame.
+//! then one frame for each sync. The offset is in the sum, so that leftover bytes of an earlier file aren't taken
+//! for a frame.
 
 use crate::gate::kept::KeptTokens;
 use kunci_types::{FencingToken, ResourceName};

@@ -1,7 +1,4 @@
-//! Appends to the file of a durable gate.
-//!
-//! Owns: how much is certainly on disk, the consequences of a failed write, and when the file is rewritten. Never:
-//! compares tokens.
+//! Appends to the file of a durable gate, handles failed writes, and rewrites the file when it has grown long.
 
 use super::OpenError;
 use super::folder::{Folder, doing};
@@ -58,7 +55,7 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Reads what the folder holds into `kept`, and gets ready to append.
+    /// Reads what the directory holds into `kept`, and gets ready to append.
     pub(super) fn open(folder: Folder, kept: &mut KeptTokens) -> Result<Self, OpenError> {
         let bytes = folder.read()?;
         let path = folder.tokens();

@@ -1,7 +1,6 @@
 //! The thread that puts tokens on disk.
 //!
-//! Owns: the queue; all tokens that arrive during one sync share the next one. Never: admits a token that isn't on
-//! disk.
+//! All tokens that arrive during one sync share the next one. No token is admitted before it is on disk.
 
 use super::frame::{self, Body};
 use super::log::{AppendError, Log};
