@@ -15,7 +15,7 @@ use crate::holding::Holding;
 use crate::key::record::{KeyRecord, SessionRecord};
 use crate::outcome::OutcomeQueue;
 use crate::request::Waiter;
-use crate::store::{BookRecords, RecordStore};
+use crate::store::{RecordStore, StoredRecords};
 use crate::table::LockTable;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -42,7 +42,7 @@ const KEYS: u8 = 8;
 pub struct Snapshot {
     pub(crate) head: Head,
     pub(crate) access: AccessState,
-    pub(crate) records: BookRecords,
+    pub(crate) records: StoredRecords,
     counts: RecordCounts,
 }
 
@@ -87,7 +87,7 @@ impl Snapshot {
         let mut access = Box::new(changes_of(&self.access));
         let mut holdings = self.records.all_holdings();
         // The record of a granted request follows from its lease.
-        let mut waiters = once(&self.records).flat_map(BookRecords::all_waiters);
+        let mut waiters = once(&self.records).flat_map(StoredRecords::all_waiters);
         let mut outcomes = self.records.outcomes.iter();
         let mut sessions = Box::new(self.records.sessions.into_iter().map(|(_, session)| session));
         let mut keys = self.records.all_keys();

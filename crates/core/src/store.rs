@@ -36,7 +36,7 @@ const OUTCOMES_CACHED_MAX: usize = 8_192;
 /// Records and indexes. Other modules can only read them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecordStore {
-    records: BookRecords,
+    records: StoredRecords,
     slots: Slots,
     index: Index,
     outcome_index: OutcomeIndex,
@@ -44,7 +44,7 @@ pub(crate) struct RecordStore {
 
 /// The part of the store that is in a snapshot. A clone shares all parts that aren't changed later.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct BookRecords {
+pub(crate) struct StoredRecords {
     resources: SharedVec<(NearName, Occupants)>,
     /// The slots of `resources` in order of name, for lists and snapshots.
     names: NameTrie<ResourceName, u32>,
@@ -171,8 +171,8 @@ impl RecordStore {
 
 impl RecordStore {
     /// Builds a store from a snapshot's records, without their outcomes.
-    pub(crate) fn without_outcomes(records: &BookRecords) -> Self {
-        let records = BookRecords { outcomes: OutcomeQueue::default(), ..records.clone() };
+    pub(crate) fn without_outcomes(records: &StoredRecords) -> Self {
+        let records = StoredRecords { outcomes: OutcomeQueue::default(), ..records.clone() };
         let (slots, index) = (Slots::of(&records), records.derive_index());
         Self { records, slots, index, outcome_index: OutcomeIndex::default() }
     }
@@ -184,7 +184,7 @@ impl RecordStore {
             && self.outcome_index.is_of(&self.records.outcomes)
     }
 
-    pub(crate) fn records(&self) -> &BookRecords {
+    pub(crate) fn records(&self) -> &StoredRecords {
         &self.records
     }
 
@@ -274,7 +274,7 @@ impl RecordStore {
     }
 }
 
-impl BookRecords {
+impl StoredRecords {
     /// The resources whose names are `from` or later, in order, with what occupies them.
     pub(crate) fn occupied_from(
         &self,

@@ -145,16 +145,15 @@ impl Priority {
     fn start_tasks(self: &Arc<Self>, promotion: Promotion, log: LogStore, incoming: IncomingConnections) {
         let (node, of_blocks) = (Arc::clone(self), log.clone());
         let serving = incoming.dispatch(move |connection| Arc::clone(&node).serve(connection));
-        self.parts.tasks.take_up("serving other members", serving);
-        self.take_up(
-            "deciding who leads",
-            |node| async move { PriorityLoop::new(&node, promotion).run().await },
-        );
-        self.take_up("exchanging entries", |node| async move { node.keep_exchanging().await });
-        self.take_up("tending this node", |node| async move { node.tend().await });
+        self.parts.tasks.spawn("serving other members", serving);
+        self.spawn_task("deciding who leads", |node| async move {
+            PriorityLoop::new(&node, promotion).run().await
+        });
+        self.spawn_task("exchanging entries", |node| async move { node.keep_exchanging().await });
+        self.spawn_task("tending this node", |node| async move { node.tend().await });
         for (id, address) in self.settings.peers.iter().filter(|(id, _)| *id != self.parts.me.node_id) {
             let address = address.to_owned();
-            self.take_up(
+            self.spawn_task(
                 "listening to another node",
                 |node| async move { node.listen_to(id, &address).await },
             );
@@ -165,12 +164,12 @@ impl Priority {
     }
 
     /// Starts a background task that is dropped when the replica stops.
-    fn take_up<F>(self: &Arc<Self>, task: &'static str, work: impl FnOnce(Arc<Self>) -> F)
+    fn spawn_task<F>(self: &Arc<Self>, task: &'static str, work: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let (node, work) = (Arc::clone(self), work(Arc::clone(self)));
-        self.parts.tasks.take_up(task, async move { node.until_stopped(work).await.unwrap_or_default() });
+        self.parts.tasks.spawn(task, async move { node.until_stopped(work).await.unwrap_or_default() });
     }
 
     /// Starts a background task that uses the disk. It ends by itself when the replica stops, and its failure is the
@@ -180,7 +179,7 @@ impl Priority {
         F: Future<Output = io::Result<()>> + Send + 'static,
     {
         let (parts, work) = (Arc::clone(&self.parts), work(Arc::clone(self)));
-        let task = self.parts.tasks.take_up(task, async move {
+        let task = self.parts.tasks.spawn(task, async move {
             if let Err(error) = work.await {
                 parts.tasks.fail(error.to_string());
             }

@@ -89,17 +89,16 @@ impl Quorum {
             digest: watch::Sender::new(None),
         });
         let parts = &quorum.parts;
-        parts.tasks.take_up(
+        parts.tasks.spawn(
             "serving other members",
             incoming.dispatch(move |connection| serve_raft(host.clone(), connection)),
         );
-        parts.tasks.take_up("following who leads", leader::watch(Arc::clone(&quorum)));
-        parts.tasks.take_up("tending the members", members::tend(Arc::clone(&quorum)));
-        parts.tasks.take_up("telling how this node is", reports::report_regularly(Arc::clone(&quorum)));
-        parts.tasks.take_up(
-            "computing digests",
-            digests::compute_regularly(Arc::clone(&quorum), config.digest_every),
-        );
+        parts.tasks.spawn("following who leads", leader::watch(Arc::clone(&quorum)));
+        parts.tasks.spawn("tending the members", members::tend(Arc::clone(&quorum)));
+        parts.tasks.spawn("telling how this node is", reports::report_regularly(Arc::clone(&quorum)));
+        parts
+            .tasks
+            .spawn("computing digests", digests::compute_regularly(Arc::clone(&quorum), config.digest_every));
         let (abstaining, stopped) = (Arc::clone(&quorum), parts.tasks.stopped.clone());
         kunci_process::spawn(async move {
             stopped.run_until_cancelled(abstention::abstain(&abstaining, &abstention)).await

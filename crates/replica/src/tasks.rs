@@ -16,7 +16,7 @@ pub(crate) struct BackgroundTasks {
 
 impl BackgroundTasks {
     /// Starts a background task. If it ends before the replica stops, the replica fails.
-    pub(crate) fn take_up(
+    pub(crate) fn spawn(
         self: &Arc<Self>,
         task: &'static str,
         work: impl Future<Output = ()> + Send + 'static,

@@ -1,6 +1,6 @@
 //! The slots of the records of resources and of current requests: found by a hash, and kept without gaps.
 
-use super::{BookRecords, RecordStore};
+use super::{RecordStore, StoredRecords};
 use crate::holding::Occupants;
 use crate::maps::{TagIndex, Tagged};
 use crate::request::RequestRecord;
@@ -47,7 +47,7 @@ impl Tagged for ResourceName {
 }
 
 impl Slots {
-    pub(super) fn of(records: &BookRecords) -> Self {
+    pub(super) fn of(records: &StoredRecords) -> Self {
         let mut slots = Self::default();
         records.resources.iter().for_each(|(slot, (near, _))| slots.resources.insert(&near.name, slot));
         records
@@ -70,7 +70,7 @@ impl RecordStore {
     }
 
     pub(super) fn remove_resource(&mut self, slot: u32) {
-        let BookRecords { resources, names, .. } = &mut self.records;
+        let StoredRecords { resources, names, .. } = &mut self.records;
         let ((NearName { name, .. }, _), last) = resources.swap_remove(slot);
         self.slots.resources.remove(&name, slot);
         names.update(name.as_str(), |_| false);
@@ -113,7 +113,7 @@ impl RecordStore {
 
     /// Whether each record is found in its slot, by its hash and by its name, and nothing else is.
     pub(super) fn are_slots_consistent(&self) -> bool {
-        let BookRecords { resources, names, requests, .. } = &self.records;
+        let StoredRecords { resources, names, requests, .. } = &self.records;
         let counts = [self.slots.resources.len(), names.iter_from("").count(), self.slots.requests.len()];
         counts == [resources.len(), resources.len(), requests.len()]
             && resources.iter().all(|(slot, (NearName { name, .. }, _))| {
