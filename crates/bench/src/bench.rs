@@ -1,6 +1,4 @@
-//! One bench from connecting to its report.
-//!
-//! Owns: the phases and their order. Never: what a client does in its turn.
+//! Runs one benchmark, from connecting to the cluster to the report.
 
 use crate::caller::{BenchContext, Caller, Failed, hex};
 use crate::phases::{FinishedRun, OnProgress, Phases};
@@ -18,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// A bench that is connected and has done nothing yet.
+/// A benchmark that is connected and hasn't started yet.
 #[derive(Debug)]
 pub struct Bench {
     plan: Plan,
@@ -31,9 +29,9 @@ pub struct Bench {
 /// The cluster that a bench loads.
 #[derive(Clone, Debug)]
 pub struct BenchedCluster {
-    /// Where it is.
+    /// Its addresses.
     pub endpoints: Endpoints,
-    /// What its clients are made of.
+    /// The builder of its clients.
     pub builder: ClientBuilder,
 }
 
@@ -153,7 +151,7 @@ impl Bench {
     async fn phases<P: Worker>(&self, workers: Vec<P>, tell: OnProgress<'_>) -> Result<Report, BenchError> {
         let mut phases = Phases { plan: self.plan, common: self.common.clone(), tell };
         let finished = phases.run(workers).await;
-        // Ends the work in the background.
+        // Stops the clients' background tasks.
         join_all(self.clients.iter().map(Client::close)).await;
         finished.map(|finished| self.report(&finished))
     }
@@ -194,7 +192,7 @@ impl Bench {
     }
 }
 
-/// To a thousandth.
+/// Rounded to a thousandth.
 fn in_seconds(duration: Duration) -> f64 {
     (duration.as_secs_f64() * 1_000.0).round() / 1_000.0
 }

@@ -1,6 +1,4 @@
-//! The requests of one client.
-//!
-//! Owns: the content of the requests, and the certainty about failed ones. Never: measures, or decides what comes next.
+//! Sends the requests of one benchmark client, and says whether a failed one may have taken effect.
 
 use crate::recorder::FailureCode;
 use kunci_client::ResourceName;
@@ -44,7 +42,7 @@ pub(crate) struct Failed {
     pub(crate) detail: String,
 }
 
-/// The certainty about a failed request.
+/// What is known about the effect of a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FailureCertainty {
     /// A server has decided against it.
@@ -55,7 +53,7 @@ pub(crate) enum FailureCertainty {
     Nothing,
 }
 
-/// One client of a bench.
+/// One client of a benchmark.
 #[derive(Clone, Debug)]
 pub(crate) struct Caller {
     calls: Calls,
@@ -163,7 +161,7 @@ impl Failed {
         self.known != FailureCertainty::Decided
     }
 
-    /// A fault of the bench itself; nothing was sent.
+    /// An error in the benchmark itself; nothing was sent.
     pub(crate) fn here(detail: String) -> Self {
         Self { code: "not_sent", known: FailureCertainty::NotApplied, detail }
     }

@@ -1,14 +1,11 @@
 //! Puts load on a cluster and measures it: the library behind `kunci bench`.
 //!
-//! It uses `kunci-client`, as any program would. Each request is sent alone, so that it has its own latency. One
-//! workload measures renewals.
+//! It uses `kunci-client`, as any program would, and only takes locks under `bench/<random>/`. Each request is sent alone, so
+//! that it has its own latency. One workload measures renewals.
 //!
-//! In a closed loop, each client waits for its answer before it goes on. This finds the highest throughput, and hides
-//! the length of stalls. In an open loop, each operation has a start time, and its latency counts from then, even if no
-//! client was free. So a slow cluster can't hide operations.
-//!
-//! Owns: when an operation starts, what is counted, and the report. Never: a private interface to a server, or a lock
-//! outside `bench/<random>/`.
+//! In a closed loop, each client waits for its answer before it goes on. This finds the highest throughput, and hides the length
+//! of stalls. In an open loop, each operation has a start time, and its latency counts from then, even if no client was free. So
+//! the latencies include the time that operations waited for a slow cluster.
 #![forbid(unsafe_code)]
 
 mod bench;

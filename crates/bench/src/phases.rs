@@ -1,6 +1,4 @@
-//! All workers of a run, phase by phase.
-//!
-//! Owns: the order of the phases, and the progress of each second. Never: the work of a worker.
+//! Takes all workers of a run through its phases, and reports the progress once a second.
 
 use crate::bench::BenchError;
 use crate::caller::BenchContext;
@@ -77,7 +75,7 @@ impl Phases<'_> {
         tokio::join!(self.all(running, progress), timeline.end()).0
     }
 
-    /// Returns how many locks couldn't be given back.
+    /// Returns how many locks couldn't be released.
     async fn give_back<P: Worker>(&mut self, workers: Vec<P>) -> u64 {
         let giving_back: JoinSet<u64> = workers.into_iter().map(Worker::give_back).collect();
         self.all(giving_back, |elapsed, _| quiet(Phase::GivingBack, elapsed)).await.into_iter().sum()
@@ -91,7 +89,7 @@ impl Phases<'_> {
         progress: impl Fn(Duration, Duration) -> Progress,
     ) -> Vec<T> {
         let began_at = Instant::now();
-        let mut last_told_at = began_at;
+        let mut last_reported_at = began_at;
         let mut ticks = interval_at(began_at + EVERY, EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut done = Vec::with_capacity(tasks.len());
@@ -99,8 +97,8 @@ impl Phases<'_> {
             tokio::select! {
                 biased;
                 now = ticks.tick() => {
-                    (self.tell)(&progress(now.duration_since(began_at), now.duration_since(last_told_at)));
-                    last_told_at = now;
+                    (self.tell)(&progress(now.duration_since(began_at), now.duration_since(last_reported_at)));
+                    last_reported_at = now;
                 }
                 task = tasks.join_next() => match task {
                     Some(Ok(value)) => done.push(value),

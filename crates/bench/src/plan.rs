@@ -1,12 +1,10 @@
-//! The plan of a bench: its workload, its rate and its duration.
-//!
-//! Owns: the choices, their defaults, and which choices exclude each other. Never: talks to a cluster.
+//! The plan of a benchmark (workload, rate and duration), with its defaults and its checks.
 
 use kunci_types::LockMode;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-/// The most clients: each is a task with at most one request under way.
+/// The most clients: each is a task with at most one request in progress.
 const CLIENTS_MAX: u32 = 65_536;
 /// The most connections. A node accepts 20,000 by default.
 const CONNECTIONS_MAX: u32 = 1_024;
@@ -24,8 +22,8 @@ const TTL_MIN: Duration = Duration::from_secs(2);
 pub enum Workload {
     /// Each client acquires and releases a resource of its own, again and again.
     AcquireRelease,
-    /// Locks are held; in turn one more is acquired, the oldest lease is renewed, and the next oldest released. So each
-    /// lock is acquired, renewed once, and released, and as many stay held.
+    /// A fixed number of locks stay held. In turn, one more is acquired, the oldest lease is renewed, and the next oldest is
+    /// released. So each lock is acquired, renewed once, and released.
     Mix {
         /// The number of held locks, over all clients.
         held: u32,
@@ -70,7 +68,7 @@ pub struct Plan {
     pub mode: LockMode,
     /// The pace.
     pub pace: Pace,
-    /// How many operations may be under way at once, from 1 (2 for hand-off) to 65,536.
+    /// How many operations may be in progress at once, from 1 (2 for hand-off) to 65,536.
     pub clients: u32,
     /// How many `kunci-client` objects the clients share, each with a connection to every address, or two to a single
     /// one; 1 to 1,024.
@@ -200,7 +198,7 @@ impl Plan {
         }
     }
 
-    /// Whether every lease has its next operation in time, with a third of it to spare.
+    /// Checks that every lease gets its next operation in time, with a third of its TTL to spare.
     fn check_turns(&self, per_second: u32) -> Result<(), InvalidPlan> {
         let (found, what, operations) = match self.workload {
             Workload::AcquireRelease => (self.clients, "clients", u64::from(self.clients)),

@@ -1,6 +1,4 @@
-//! The progress of a running bench.
-//!
-//! Owns: the phases, and the line of each second. Never: writes it anywhere.
+//! The phases of a running benchmark, and the progress line that is shown each second.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,7 +12,7 @@ pub enum Phase {
     WarmingUp,
     /// Operations are counted.
     Measuring,
-    /// No more operations start; answers that are under way are waited for.
+    /// No more operations start; answers that are in progress are waited for.
     Ending,
     /// Locks are released.
     GivingBack,
@@ -27,13 +25,13 @@ pub struct Progress {
     pub phase: Phase,
     /// The time since the phase began.
     pub elapsed: Duration,
-    /// Operations a second, since the last time.
+    /// Operations per second since the last progress report.
     pub per_second: f64,
-    /// Errors since the last time.
+    /// Errors since the last progress report.
     pub errors: u64,
-    /// Half of the operations since the last time were at most this slow; nothing when there were none.
+    /// The median latency since the last progress report; zero when there were no operations.
     pub p50: Duration,
-    /// 99 % of them were at most this slow.
+    /// The 99th percentile of these latencies.
     pub p99: Duration,
     /// Operations so far that began late; of an open loop only.
     pub late: Option<u64>,

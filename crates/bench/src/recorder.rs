@@ -1,6 +1,4 @@
-//! The outcomes and latencies of all operations.
-//!
-//! Owns: counting, and histograms whose memory doesn't grow with time. Never: decides what is counted; see `timeline`.
+//! Records the outcomes and latencies of all operations, in histograms whose memory doesn't grow with time.
 
 use crate::report::{KindReport, Latency};
 use crate::timeline::Timeline;
@@ -48,13 +46,13 @@ impl Kind {
     }
 }
 
-/// An operation that went wrong: a code of `docs/errors.md`, or a word of the client's or this bench's.
+/// The code of a failed operation: one from `docs/errors.md`, or one that the client or the benchmark defines.
 pub(crate) type FailureCode = &'static str;
 
 #[derive(Debug)]
 struct KindRecord {
     micros: Histogram<u64>,
-    /// The map stays small, because each code is a word of this program.
+    /// The map stays small, because all codes are constants of this program.
     errors: BTreeMap<FailureCode, u64>,
 }
 

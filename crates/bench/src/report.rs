@@ -1,6 +1,4 @@
-//! The results of a bench.
-//!
-//! Owns: the figures, for programs as JSON and for people as a table of the same. Never: measures.
+//! The results of a benchmark, which are printed as JSON or as a table.
 
 mod table;
 
@@ -19,7 +17,7 @@ pub struct Report {
     pub pace: &'static str,
     /// The planned operations per second; only for an open loop.
     pub rate: Option<u32>,
-    /// Operations that could be under way at once.
+    /// Operations that could be in progress at once.
     pub clients: u32,
     /// Client objects that they shared; over HTTP there is a connection for each client.
     pub connections: u32,
@@ -41,7 +39,7 @@ pub struct Report {
     pub ended_by: EndedBy,
     /// Requests that succeeded.
     pub operations: u64,
-    /// Of these, for each second counted.
+    /// Successful requests per second of the counted time.
     pub per_second: f64,
     /// Failed operations, by code. They count in no latency.
     pub errors: BTreeMap<String, u64>,
@@ -73,7 +71,7 @@ pub struct KindReport {
     pub kind: &'static str,
     /// Operations that succeeded.
     pub operations: u64,
-    /// Of these, for each second counted.
+    /// Successful operations per second of the counted time.
     pub per_second: f64,
     /// Failed operations, by code.
     pub errors: BTreeMap<String, u64>,
@@ -84,18 +82,18 @@ pub struct KindReport {
     pub(crate) is_request: bool,
 }
 
-/// Latencies in microseconds, each right to one in a thousand.
+/// Latencies in microseconds, each accurate to one in a thousand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Latency {
     /// The shortest.
     pub min: u64,
-    /// Half are at most this.
+    /// The median.
     pub p50: u64,
-    /// 90 % are.
+    /// The 90th percentile.
     pub p90: u64,
-    /// 99 % are.
+    /// The 99th percentile.
     pub p99: u64,
-    /// 99.9 % are.
+    /// The 99.9th percentile.
     pub p999: u64,
     /// The longest.
     pub max: u64,

@@ -1,6 +1,4 @@
-//! When the operations of an open loop are to start.
-//!
-//! Owns: the arithmetic of a fixed rate. Never: reads a clock, or moves a start.
+//! Computes the start times of the operations of an open loop, at a fixed rate.
 
 use kunci_process::Moment;
 use std::num::NonZeroU32;
@@ -31,8 +29,8 @@ impl Schedule {
 
     /// The number of starts before `end`.
     pub(crate) fn starts_before(&self, end: Moment) -> u64 {
-        // Starts are rounded down to whole nanoseconds, and `end` is one: a start lies before it exactly when it did
-        // unrounded.
+        // Starts are rounded down to whole nanoseconds, and `end` is a whole number of them. So a start is before `end` exactly
+        // when its unrounded value is.
         let numbers = (end.since(self.begins).as_nanos() * self.rate()).div_ceil(NANOS);
         u64::try_from(numbers).unwrap_or(u64::MAX)
     }

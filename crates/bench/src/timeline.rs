@@ -1,6 +1,4 @@
 //! The time of one run: which operations are counted, when the next one starts, and when the run ends.
-//!
-//! Owns: the time that is counted, and the start times of operations. Never: runs an operation.
 
 use crate::plan::{Pace, Plan};
 use crate::schedule::Schedule;
@@ -121,7 +119,7 @@ impl Timeline {
         })
     }
 
-    /// The starts of one client.
+    /// The start times for one client.
     pub(crate) fn turns(self: &Arc<Self>) -> Turns {
         let alarm = self.schedule.is_some().then(|| self.clock.alarm());
         Turns { timeline: self.clone(), alarm }
@@ -138,7 +136,7 @@ impl Timeline {
     }
 }
 
-/// Hands a client one start after another.
+/// Gives a client the start time of one operation after another.
 pub(crate) struct Turns {
     timeline: Arc<Timeline>,
     alarm: Option<Alarm>,

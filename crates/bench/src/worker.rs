@@ -1,6 +1,4 @@
-//! The loop of one client: one operation after another.
-//!
-//! Owns: the loop of one client. Never: when a turn starts, or what is counted.
+//! The loop of one benchmark client, which runs one operation after another.
 
 mod acquire_release;
 mod hand_off;
@@ -20,7 +18,7 @@ use std::future::Future;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// In a closed loop, a client waits this long after a failure, because a refusal may come at once each time.
+/// In a closed loop, a client waits this long after a failure, because an error may come at once each time.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(50);
 
 /// One client of a workload. It releases its locks at the end.

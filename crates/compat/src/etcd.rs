@@ -1,7 +1,7 @@
-//! The etcd door: kunci's keys and sessions for the lock clients of etcd, by gRPC and by etcd's JSON gateway.
+//! Serves kunci's keys and sessions to the lock clients of etcd, over gRPC and etcd's JSON gateway.
 //!
-//! `docs/etcd.md` says what is served. Owns: etcd's protocol, and the queue of its lock and election services. Never: a rule
-//! about keys or access; the node decides each request.
+//! `docs/etcd.md` lists what is served. This module translates the protocol and keeps the queues of etcd's lock and election
+//! services. The node decides each request, including access.
 
 mod call;
 mod cluster;
@@ -37,14 +37,14 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
-/// The etcd door of one node.
+/// Serves the etcd protocol for one node.
 #[derive(Clone)]
 pub struct EtcdDoor {
     node: Arc<dyn DoorNode>,
 }
 
 impl EtcdDoor {
-    /// A door to this node.
+    /// Creates the etcd server of this node.
     pub fn new(node: Arc<dyn DoorNode>) -> Self {
         Self { node }
     }

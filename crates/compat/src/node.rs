@@ -1,7 +1,7 @@
-//! What the Redis door and the etcd door need from their node.
+//! The traits through which the Redis and etcd protocols use their node.
 //!
-//! Owns: the seam between a foreign protocol and the node. A door runs on the node that its client reached, leader or
-//! not, and the node passes each request on. Never: a protocol, or a rule about keys; those are in `kunci_core::key`.
+//! A protocol is served by the node that its client reached, leader or not, and that node forwards each request to the leader.
+//! The rules about keys are in `kunci_core::key`.
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -10,9 +10,9 @@ use kunci_core::key::{KeyEvent, KeyReply, KeyRequest, KeySelection, KeyView};
 use kunci_types::{ClientAddress, NodeId, RaftTerm, ResourceName, Revision};
 use std::sync::Arc;
 
-/// The node behind a door.
+/// The node that serves a Redis or etcd client.
 pub trait DoorNode: Send + Sync + 'static {
-    /// The keys as one client may use them. `access_token` is the text that the client showed, whatever it is.
+    /// The keys as one client may use them. `access_token` is the unchecked text that the client presented.
     fn keys_for(&self, client: &DoorClient, access_token: Option<&str>) -> Arc<dyn Keys>;
 
     /// Ends once this node has known no leader for longer than an election takes.
@@ -28,7 +28,7 @@ pub struct DoorClient {
     pub identities: Vec<String>,
 }
 
-/// A value, or the refusal that kunci's own protocols would give. Its `applied` says whether anything may have happened.
+/// A value, or the error that kunci's own protocols would give. Its `applied` says whether anything may have happened.
 pub type DoorResult<T> = Result<T, Box<Problem>>;
 
 /// The keys of the cluster, for one client. Each call is decided by the leader, under the rules of access in force.
@@ -48,17 +48,17 @@ pub trait Keys: Send + Sync {
     /// Watches the changes of keys after a revision, or from now on.
     ///
     /// # Errors
-    /// When the client may not, or the events are no longer kept (`compacted`, with `oldest`). The stream ends with the
-    /// same refusals, and without one when the node stops.
+    /// When the client may not, or the events are no longer kept (`compacted`, with `oldest`). The stream ends with the same
+    /// errors, and without one when the node stops.
     fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>>;
 
-    /// Checks that what the client showed proves a caller, unless access is off.
+    /// Checks that the client's credentials belong to a caller, unless access control is off.
     ///
     /// # Errors
-    /// `unauthenticated` when it doesn't.
+    /// `unauthenticated` when they don't.
     fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>>;
 
-    /// Whether the client proves a caller, or needn't, by this node's state. No denial is counted or recorded.
+    /// Whether the client is authenticated, or needn't be, according to this node's state. No denial is counted or recorded.
     fn is_admitted(&self) -> bool {
         self.cluster().is_ok()
     }
@@ -66,7 +66,7 @@ pub trait Keys: Send + Sync {
     /// The cluster as this node knows it.
     ///
     /// # Errors
-    /// When access is required and the client proves no caller, or the node belongs to no cluster.
+    /// When access is required and the client isn't authenticated, or the node belongs to no cluster.
     fn cluster(&self) -> DoorResult<ClusterFacts>;
 }
 
@@ -89,7 +89,7 @@ pub struct KeyWatch {
     pub progress: BoxStream<'static, Revision>,
 }
 
-/// What protocols tell of the cluster beside their answers.
+/// Facts about the cluster that the protocols report.
 #[derive(Clone, Debug)]
 pub struct ClusterFacts {
     /// 64 bits of the cluster's id; never 0.

@@ -1,9 +1,7 @@
-//! The door for lock clients of Redis: `docs/redis.md`.
+//! Serves kunci's keys to the lock clients of Redis, as `docs/redis.md` describes.
 //!
-//! Owns: RESP, and the commands and scripts as functions over keys. Never: a socket, or a rule about keys.
-//!
-//! A command's way: `frame` reads it, `connection` makes a `job` of it, `command` or `script` runs that on a `draft` of
-//! the keys, and `decide` turns the draft into a transaction.
+//! `frame` reads a command, `connection` makes a `job` of it, `command` or `script` runs that on a `draft` of the keys, and
+//! `decide` turns the draft into a transaction.
 
 mod answer;
 mod command;
@@ -30,14 +28,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio_util::sync::CancellationToken;
 
-/// What a node's operator chooses about the Redis door.
+/// The operator's settings for the Redis protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RedisSettings {
     /// Whether `KEYS`, `FLUSHDB` and `FLUSHALL` are served. Test suites need them; they end other clients' locks.
     pub flush: bool,
 }
 
-/// The Redis door of one node. Its clones share the scripts that clients have loaded.
+/// Serves the Redis protocol for one node. Its clones share the scripts that clients have loaded.
 #[derive(Clone)]
 pub struct RedisDoor {
     node: Arc<dyn DoorNode>,
@@ -48,7 +46,7 @@ pub struct RedisDoor {
 }
 
 impl RedisDoor {
-    /// A door to the keys of `node`.
+    /// Creates the Redis server for the keys of `node`.
     pub fn new(node: Arc<dyn DoorNode>, settings: RedisSettings) -> Self {
         Self {
             node,

@@ -1,11 +1,10 @@
 //! The audit log: who acquired, renewed, released and was denied which lock, as JSON lines in files of this node.
 //!
-//! Owns: what is recorded, where, and how much of it is kept. It is a projection of the committed log, and besides it of
-//! what this node refused by itself. Never: holds up a lock, or writes a lease id, a request id or metadata; what can't be
-//! recorded leaves a gap that says so.
+//! The records come from the committed log, and from the requests that this node refused by itself. The audit log never delays a
+//! lock, and never contains a lease id, a request id or metadata. Where records are missing, a gap record says so.
 //!
-//! The way of a record: `Audit` is shown what was applied, and puts it in the `queue`; the `writer`, a thread of its own,
-//! lets `project` make lines of it, and puts those in the `files`. `read` and `search` are for those who ask.
+//! `Audit` receives each applied entry and puts it in the `queue`. The `writer` thread lets `project` make lines of it, and
+//! appends those to the `files`. `read` and `search` serve queries.
 
 mod dates;
 mod denial_budget;
@@ -53,24 +52,24 @@ pub(crate) use outcome::Action;
 /// How the audit log is kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditSettings {
-    /// The folder that the files are in.
+    /// The directory that the files are in.
     pub folder: PathBuf,
-    /// The data folder, for which room is left if it is on the same disk.
+    /// The data directory, for which room is left if it is on the same disk.
     pub data: PathBuf,
     /// Whether renewals are recorded.
     pub renewals: Renewals,
     /// Whether a follower records the entries too.
     pub leaders: Leaders,
-    /// A file is put aside once it has this many bytes.
+    /// A file is rotated once it has this many bytes.
     pub file_bytes_max: u64,
     /// And once it is this old.
     pub file_age_max: Duration,
-    /// All files together have at most this many bytes; the oldest go.
+    /// All files together have at most this many bytes; the oldest are deleted.
     pub total_bytes_max: u64,
 }
 
 impl AuditSettings {
-    /// How much is kept of the files that go. It is written anew whenever one goes, so it has to be less than a file.
+    /// How much is kept of deleted files. The reduced file is rewritten at each deletion, so it has to be smaller than a file.
     fn reduced_bytes_max(&self) -> u64 {
         self.file_bytes_max / 2
     }
@@ -107,13 +106,13 @@ pub struct AuditCounts {
     pub failures: u64,
 }
 
-/// One node's audit log. A clone is another handle to the same.
+/// One node's audit log. Clones share their state.
 #[derive(Clone)]
 pub struct Audit {
     queue: Arc<Queue>,
     settings: watch::Sender<AuditSettings>,
     leaders: Leaders,
-    /// Whether the last entry was left out, so that its gap stands for the next one too.
+    /// Whether the last entry was left out, so that its gap record covers the next one too.
     is_in_gap: Arc<AtomicBool>,
 }
 
@@ -134,7 +133,7 @@ impl Audit {
         Ok(audit)
     }
 
-    /// Takes the limits of the files from `new`. Files that are too many go when the next one is put aside.
+    /// Takes the limits of the files from `new`. Surplus files are deleted at the next rotation.
     pub(crate) fn change_limits(&self, new: &AuditSettings) {
         self.settings.send_modify(|settings| {
             settings.file_bytes_max = new.file_bytes_max;
@@ -148,7 +147,7 @@ impl Audit {
         self.queue_denied(Some(denied));
     }
 
-    /// Records a request for a lock that can't be had now. Clients poll, so not all of them are recorded.
+    /// Records a request for a lock that isn't available now. Clients poll, so not all of them are recorded.
     pub(crate) fn refused_try(&self, denied: Denied) {
         self.queue.push_refused_try(denied);
     }
@@ -164,11 +163,11 @@ impl Audit {
         }
     }
 
-    /// Lets the writer write what it has, for at most `within`. Nothing is taken after that.
+    /// Waits at most `within` for the writer to write what is queued. Nothing is accepted after that.
     pub async fn stop(&self, within: Duration) {
         self.queue.close();
         let queue = Arc::clone(&self.queue);
-        // Polling: the writer is no task.
+        // Polls, because the writer is a thread and not a task.
         drop(
             kunci_process::timeout(within, async move {
                 while !queue.is_over() {
@@ -179,7 +178,7 @@ impl Audit {
         );
     }
 
-    /// The folder that the files are in.
+    /// The directory that the files are in.
     pub fn folder(&self) -> PathBuf {
         self.settings.borrow().folder.clone()
     }

@@ -1,6 +1,5 @@
-//! The certificates of a node: the one for its clients, and the one for the other members.
-//!
-//! Owns: taking up new files while the node runs, and saying when they can't be. Never: makes one.
+//! Reloads a node's certificates, for clients and for the other members, when their files change, and logs files that can't be
+//! used.
 
 use crate::clients::ClientTls;
 use kunci_process::{blocking, sleep};
@@ -10,11 +9,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tracing::{error, info};
 
-/// How often the files are looked at. What they say counts, and not their times: a link that is turned to another folder, as
-/// Kubernetes does it, changes none.
+/// How often the files are checked. Their content is compared, not their modification times, which don't change when Kubernetes
+/// points a link to another directory.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// The certificates of a node. A clone is another handle to the same.
+/// The certificates of a node. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct Certificates(Arc<WatchedFiles>);
 
@@ -24,33 +23,33 @@ struct WatchedFiles {
     members: PeerSecurity,
     taken_up: AtomicU64,
     refused: AtomicU64,
-    /// What was said of files that can't be used: once is enough.
+    /// The last error logged about unusable files, so that it is logged only once.
     complaint: Mutex<String>,
 }
 
 impl Certificates {
-    /// Those of a node that talks like this.
+    /// The certificates of a node with these TLS settings.
     pub fn new(clients: Option<ClientTls>, members: PeerSecurity) -> Self {
         let (taken_up, refused) = (AtomicU64::new(0), AtomicU64::new(0));
         Self(Arc::new(WatchedFiles { clients, members, taken_up, refused, complaint: Mutex::default() }))
     }
 
-    /// How clients are talked to.
+    /// The TLS settings for clients.
     pub(crate) fn clients(&self) -> Option<ClientTls> {
         self.0.clients.clone()
     }
 
-    /// The last second at which each certificate is good, since 1970; none where there is no certificate.
+    /// The last second at which each certificate is valid, since 1970; `None` where there is no certificate.
     pub(crate) fn ends(&self) -> [Option<u64>; 2] {
         [self.0.clients.as_ref().and_then(ClientTls::ends_at), self.0.members.ends_at()]
     }
 
-    /// How often changed files were taken up, and how often they couldn't be.
+    /// How often changed files were loaded, and how often they couldn't be.
     pub(crate) fn reloads(&self) -> [u64; 2] {
         [&self.0.taken_up, &self.0.refused].map(|count| count.load(Ordering::Relaxed))
     }
 
-    /// Looks at the files for as long as the node runs, if it has any.
+    /// Checks the files, if there are any, for as long as the node runs.
     pub(crate) async fn keep_up(self) {
         if self.0.clients.is_none() && matches!(self.0.members, PeerSecurity::Plain) {
             return;
@@ -63,7 +62,7 @@ impl Certificates {
         }
     }
 
-    /// Reads the files, and takes up what has changed. New connections go by it.
+    /// Reads the files, and loads what has changed. New connections use it.
     pub(crate) fn read_again(&self) {
         let clients = self.0.clients.as_ref().map_or(Ok(false), ClientTls::read_again);
         let members = self.0.members.read_again();

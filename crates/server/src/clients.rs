@@ -1,7 +1,4 @@
-//! The one address for clients of every protocol.
-//!
-//! Owns: taking connections, and that each goes to the server for the protocol of its first bytes. Never: reads a
-//! request.
+//! Accepts the connections on the client address, and hands each to the server for the protocol that its first bytes show.
 
 mod recognized;
 mod secured;
@@ -30,17 +27,17 @@ use tokio_util::task::TaskTracker;
 
 pub use tls::{ClientTls, ClientTlsFiles};
 
-/// How long a connection that is open when the node stops may take to say what it speaks.
+/// How long a connection that is open when the node stops may take to send its first bytes.
 const LAST_BYTES_WITHIN: Duration = Duration::from_millis(100);
-/// How long a peer whose protocol isn't spoken here has to read that.
+/// How long a peer with an unsupported protocol has to read the error.
 const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 /// Connections that a server hasn't taken yet. It takes them at once.
 const HANDED_MAX: usize = 64;
 
-/// Serves the open doors at one address until `stop`, and a moment longer if nobody called [`HttpServer::drain`] before;
-/// then sends the answers that are under way, for a limited time. To be called once for each server.
+/// Serves the enabled protocols at one address until `stop`, and a moment longer if nobody called [`HttpServer::drain`] before.
+/// Then it sends the responses that are in progress, for a limited time. Call it once for each server.
 ///
-/// Calls that wait are ended with a retriable refusal, and streams of events end. With `tls` clients speak TLS alone.
+/// Calls that wait are ended with a retriable error, and streams of events end. With `tls`, clients must use TLS.
 pub fn serve(
     listener: Listener,
     tls: Option<ClientTls>,
@@ -85,24 +82,24 @@ struct Dispatcher<S> {
     redis: mpsc::Sender<Recognized<S>>,
     etcd: mpsc::Sender<Recognized<S>>,
     open: OpenDoors,
-    /// How long a connection may take to say what it speaks.
+    /// How long a connection may take to send the bytes that identify its protocol.
     first_bytes_within: Duration,
-    /// The node stops: who says nothing isn't waited for.
+    /// Cancelled when the node stops, after which silent connections aren't waited for.
     stopping: CancellationToken,
-    /// One for each connection of which it isn't known yet what it speaks; a handshake of TLS is part of that. So silent
-    /// peers of one address leave places to others.
+    /// One slot for each connection whose protocol isn't known yet, including during its TLS handshake. So the silent peers of
+    /// one address leave slots for others.
     places: Arc<SharedSlots>,
     tls: Option<ClientTls>,
     failed_handshakes: LogThrottle,
 }
 
-/// Takes connections until the servers stop, and those that had come by then.
+/// Accepts connections until the servers stop, including those that had arrived by then.
 async fn accept(listener: Listener, dispatcher: Dispatcher<Stream>, stop: CancellationToken) {
     let dispatcher = Arc::new(dispatcher);
     let tasks = TaskTracker::new();
     let take = |stream: Stream| {
         let client = stream.peer_address().map(ClientAddress::from);
-        // Without a place it is closed without a word: it isn't known in which language.
+        // Without a slot the connection is closed without an error message, because its protocol isn't known.
         if let Ok(place) = dispatcher.places.take(client) {
             let dispatcher = Arc::clone(&dispatcher);
             kunci_process::spawn(tasks.track_future(async move {
@@ -129,7 +126,7 @@ async fn accept(listener: Listener, dispatcher: Dispatcher<Stream>, stop: Cancel
 }
 
 impl<S: ClientStream> Dispatcher<S> {
-    /// Waits until a connection has said what it speaks. None when it doesn't in time, or goes.
+    /// Waits until a connection's protocol is known. `None` when that takes too long, or the peer closes it.
     async fn recognize(&self, stream: S) -> Option<(Protocol, Recognized<S>)> {
         let stopped = async {
             self.stopping.cancelled().await;
@@ -187,7 +184,7 @@ impl<S: ClientStream> Dispatcher<S> {
 
     async fn hand_over(&self, protocol: Protocol, stream: Recognized<S>) {
         let (door, server) = match protocol {
-            // Some paths stay when this door is closed, so its server decides.
+            // Some paths are served even when HTTP is off, so the HTTP server decides.
             Protocol::Http => (None, &self.http),
             Protocol::Native => (Some(Door::Native), &self.native),
             Protocol::Redis => (Some(Door::Redis), &self.redis),
@@ -202,9 +199,9 @@ impl<S: ClientStream> Dispatcher<S> {
     }
 }
 
-/// Tells a connection why it isn't served, and ends it.
+/// Sends a connection the reason why it isn't served, and closes it.
 async fn refuse(words: &[u8], stream: &impl ClientStream) {
-    // An empty socket takes this much at once.
+    // An empty socket buffer accepts this much without blocking.
     if stream.try_write(words).is_ok() {
         drop(timeout(REFUSAL_WITHIN, end(stream)).await);
     }

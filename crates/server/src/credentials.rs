@@ -1,6 +1,6 @@
-//! What a client shows to prove who it is, whichever protocol carries it.
+//! Collects the credentials that a client presents, for every protocol, and checks the node token.
 //!
-//! Owns: the node's own settings about that, and the node token. Never: whom something proves; the cluster's state knows.
+//! The cluster's state decides which caller any other credential belongs to.
 
 use kunci_api::AccessToken;
 use kunci_types::{CallerName, Credentials, Identity, ShownToken};
@@ -24,17 +24,17 @@ pub(crate) fn read_node_token(file: &Path) -> io::Result<String> {
     }
 }
 
-/// How a node knows its clients.
+/// How a node authenticates its clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProofSettings {
-    /// Whether every client has to prove who it is, even while the cluster is open: other machines can reach this node.
+    /// Whether every client has to authenticate, even while the cluster is open: other machines can reach this node.
     pub must_prove: bool,
     /// The file with the node token. Its bearer may form a cluster with this node, and change access through it.
     pub node_token_file: Option<PathBuf>,
 }
 
 impl ProofSettings {
-    /// What a client showed: an access token, and the names in its certificate.
+    /// A client's credentials: an access token, and the names in its certificate.
     pub(crate) fn credentials(&self, token: Option<&str>, identities: &[String]) -> Credentials {
         let token = token.map(|text| match AccessToken::parse(text) {
             Ok(token) => ShownToken::Cluster { id: token.id(), hash: token.hash() },
@@ -64,7 +64,8 @@ impl ProofSettings {
         is_it
     }
 
-    /// Warns when every account can read or change the node token. It counts all the same: Kubernetes mounts secrets so.
+    /// Warns when every account can read or change the node token. The token is still accepted, because Kubernetes mounts secrets
+    /// that way.
     pub(crate) async fn look_at_node_token(&self) {
         let Some(file) = self.node_token_file.clone() else { return };
         let name = file.display().to_string();

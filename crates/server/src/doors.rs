@@ -1,7 +1,4 @@
-//! The doors of a node: which protocols it serves, and the servers for clients of Redis and etcd.
-//!
-//! Owns: the names of the doors, the connections of the two foreign ones, and the node as those see it. Never: a byte
-//! of their protocols; `kunci_redis` and `kunci_etcd` have those.
+//! Connects the Redis and etcd protocols of `kunci_compat` to a node. In the code, a "door" is a client protocol.
 
 mod keys;
 mod servers;

@@ -1,8 +1,6 @@
-//! The HTTP server: JSON over HTTP/1.1, section by section what `docs/http.md` says.
+//! The HTTP server: JSON over HTTP/1.1, as `docs/http.md` describes.
 //!
-//! Owns: connections, their limits and times, and the way from a request's bytes to a call of [`Service`] and back,
-//! also when the member that decides is another one. Never: decides anything about a lock, or lets one peer's
-//! slowness hold up another.
+//! It turns each request into a call of [`Service`], or forwards it to the leader. A slow client must not delay another one.
 
 mod accept;
 mod access;
@@ -66,7 +64,7 @@ use tokio_util::sync::CancellationToken;
 pub struct HttpLimits {
     /// Names that lead to this node, beside `localhost` and its own address: a proxy's, for example.
     pub hosts: Vec<String>,
-    /// How the node knows its clients.
+    /// How the node authenticates its clients.
     pub proof: ProofSettings,
     /// How long an acquire is held open before it is answered 202. Proxies close what is silent for 30 s.
     pub hold: Duration,
@@ -78,9 +76,9 @@ pub struct HttpLimits {
     pub idle_within: Duration,
     /// For a peer that reads nothing of what is sent to it.
     pub write_within: Duration,
-    /// From one sign of life to the next in a stream of events.
+    /// The interval between keep-alives in a stream of events.
     pub alive_every: Duration,
-    /// How long a stop waits for answers that are under way.
+    /// How long a stop waits for answers that are in progress.
     pub drain_within: Duration,
     /// Bytes of a request's head. One name of 256 bytes, percent-encoded, is 768.
     pub head_bytes_max: usize,
@@ -90,7 +88,7 @@ pub struct HttpLimits {
     pub body_bytes_max: usize,
     /// Bytes of a body that renews many leases.
     pub renew_many_bytes_max: usize,
-    /// Open connections; also how many calls another member may have passed on to this node at a time.
+    /// Open connections; also how many calls another member may have forwarded to this node at a time.
     pub connections_max: usize,
     /// Open streams of events, those of other members' clients included.
     pub streams_max: usize,
@@ -121,7 +119,7 @@ impl Default for HttpLimits {
     }
 }
 
-/// One node's HTTP server, for as long as its process lives. A clone is another handle to the same.
+/// One node's HTTP server, for as long as its process lives. Clones share their state.
 ///
 /// It needs no cluster to open: until [`HttpServer::enter`] it answers for a node that belongs to none.
 #[derive(Clone)]
@@ -132,8 +130,8 @@ pub struct HttpServer {
 }
 
 impl HttpServer {
-    /// A server that isn't running yet. `me` says how this node is reached: `GET /cluster` and the header `Kunci-Leader`
-    /// show it. The agreement comes from the settings, so that a node without a cluster says it too.
+    /// A server that isn't running yet. `me` says how this node is reached: `GET /cluster` and the header `Kunci-Leader` show it.
+    /// The replication mode comes from the settings, so that a node without a cluster reports it too.
     pub fn new(limits: HttpLimits, me: Member, agreement: AgreementName) -> Self {
         let (shared, forming) = HttpConnections::new(limits, me, agreement);
         Self { shared, forming: Arc::new(Mutex::new(forming)) }
@@ -148,21 +146,21 @@ impl HttpServer {
         }
     }
 
-    /// From now on this server serves the cluster that the service stands before: to its clients, those with open
-    /// connections too, and to the members that pass calls on to this node. The first call counts.
+    /// Starts serving the service's cluster: to clients, including those with open connections, and to the members that forward
+    /// calls to this node. Only the first call has an effect.
     pub fn enter(&self, service: Service) {
         self.shared.enter(service);
     }
 
-    /// From now on `/metrics` shows the numbers of the native protocol and of the certificates too. The first call counts.
+    /// Adds the metrics of the native protocol and of the certificates to `/metrics`. Only the first call has an effect.
     pub fn shows(&self, native: &NativeServer, certificates: Certificates) {
-        // Once said is enough.
+        // Only the first call has an effect.
         self.shared.certificates.set(certificates).ok();
         self.shared.native.set(native.measures()).ok();
     }
 
-    /// Says by `/readyz` that this node is about to stop, and by `Connection: close` on every answer, so that requests
-    /// go elsewhere. Everything else goes on.
+    /// Announces that this node is about to stop, through `/readyz` and `Connection: close` on every response, so that requests
+    /// go elsewhere. The server keeps serving.
     pub fn drain(&self) {
         self.shared.drain();
     }
@@ -182,13 +180,13 @@ impl HttpServer {
         self.shared.stop.clone()
     }
 
-    /// The way to the leader for the doors whose requests are about keys.
+    /// The route to the leader for requests about keys, which the Redis and etcd protocols use.
     pub(crate) fn key_route(&self) -> KeyRoute {
         KeyRoute(self.shared.clone())
     }
 
-    /// Serves the connections that come through `streams`, until it ends, for which `stop` is the sign; then lets the
-    /// answers that are under way out. [`crate::clients::serve`] says the rest.
+    /// Serves the connections from `streams` until it ends, which `stop` announces. Then it sends the responses that are in
+    /// progress. See [`crate::clients::serve`].
     pub(crate) async fn serve(
         self,
         streams: mpsc::Receiver<impl ClientStream>,
@@ -196,7 +194,7 @@ impl HttpServer {
         (gateway, measures): (Option<Arc<kunci_compat::etcd::EtcdDoor>>, crate::metrics::DoorMeasures),
         stop: CancellationToken,
     ) {
-        // Once said is enough.
+        // Only the first call has an effect.
         self.shared.foreign.set(measures).ok();
         let doors = HttpDoors { shared: self.shared.clone(), open, gateway };
         let stopped = async {

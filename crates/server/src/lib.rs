@@ -1,7 +1,4 @@
-//! The node: a replica and the servers for its clients.
-//!
-//! Owns: settings, the servers, start and stop of a process. Never: a rule of the locks, or a server that calls
-//! the other one.
+//! A kunci node: its settings, its replica, the servers for its clients, and how the process starts and stops.
 
 #![cfg_attr(
     test,

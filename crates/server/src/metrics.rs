@@ -1,7 +1,6 @@
-//! The numbers that a node shows, and their names.
+//! A node's metrics. One table yields both the text of `/metrics` and `docs/metrics.md`.
 //!
-//! Owns: `docs/metrics.md` and the text of `/metrics`, both from one table. Never: a label that grows with resources,
-//! owners or clients; a number that decides anything.
+//! No label may grow with the number of resources, owners or clients, and no decision may depend on a metric.
 
 mod page;
 mod process;
@@ -21,12 +20,12 @@ use prometheus::{TEXT_FORMAT, TextEncoder};
 /// The type of [`text`].
 pub(crate) const CONTENT_TYPE: &str = TEXT_FORMAT;
 
-/// All that there is to show, in Prometheus' text format.
+/// All metrics, in Prometheus' text format.
 pub(crate) fn text(sources: &Sources<'_>) -> String {
     let rows = tables::ALL.iter().flat_map(|section| section.rows);
     let families: Vec<_> = rows.filter_map(|row| row.family(sources)).collect();
     TextEncoder::new().encode_to_string(&families).unwrap_or_else(|error| {
-        // It refuses only a family without samples or name, and those aren't among them.
+        // The encoder refuses only a family without samples or name, and there is none here.
         tracing::error!(%error, "the metrics can't be written");
         String::new()
     })

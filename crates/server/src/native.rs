@@ -1,9 +1,8 @@
-//! The native protocol's server: lines of text over TCP, many requests under way on one connection, as
-//! `docs/protocol.md` says.
+//! The native protocol's server: lines of text over TCP, with many requests in flight on one connection, as `docs/protocol.md`
+//! describes.
 //!
-//! Owns: connections, their limits and times, and the way from a line to a call of [`Service`] and back. Never: decides
-//! anything about a lock, passes a call on to another member (it names the leader instead), or lets one peer's slowness
-//! hold up another.
+//! It turns each line into a call of [`Service`]. It doesn't forward calls: a node that doesn't lead answers with the leader's
+//! address. A slow client must not delay another one.
 
 mod accept;
 mod batch;
@@ -34,26 +33,26 @@ use tokio_util::sync::CancellationToken;
 /// The server's limits for a peer. They aren't policy: they protect one node.
 #[derive(Clone, Debug)]
 pub struct NativeLimits {
-    /// Requests of one connection that have no answer yet; beyond, it isn't read.
+    /// The most unanswered requests of one connection. At the limit the connection isn't read.
     pub in_flight_max: usize,
-    /// Bytes of answers that a peer hasn't taken; beyond, it is cut off. A connection that has as many requests under
-    /// way as it may, and answers of usual length, needs a quarter of this.
+    /// The most bytes of responses that a peer hasn't read; above that it is disconnected. A connection with the most requests in
+    /// flight, and responses of usual length, needs a quarter of this.
     pub unread_bytes_max: usize,
     /// Lines that break the grammar; with this many the connection is closed.
     pub bad_lines_max: u32,
     /// For a whole line, from its first byte.
     pub line_within: Duration,
-    /// Without a request under way, until the connection is closed. Dead peers are found much earlier, by TCP.
+    /// Without a request in progress, until the connection is closed. Dead peers are found much earlier, by TCP.
     pub idle_within: Duration,
     /// For a peer that reads nothing of what is sent to it.
     pub write_within: Duration,
-    /// How long a stop waits for answers that are under way.
+    /// How long a stop waits for answers that are in progress.
     pub drain_within: Duration,
     /// Open connections.
     pub connections_max: usize,
     /// One of this many acquires, releases and cancels is traced through logs and spans; 0 traces none.
     pub trace_one_in: u64,
-    /// How the node knows its clients.
+    /// How the node authenticates its clients.
     pub proof: ProofSettings,
 }
 
@@ -74,24 +73,22 @@ impl Default for NativeLimits {
     }
 }
 
-/// One node's server for the native protocol, for as long as its process lives. A clone is another handle to the same.
+/// One node's server for the native protocol, for as long as its process lives. Clones share their state.
 ///
-/// It needs no cluster to open: until [`NativeServer::enter`] it answers every request about a lock that there is no
-/// leader.
+/// It needs no cluster to open: until [`NativeServer::enter`] it answers every request about a lock that there is no leader.
 #[derive(Clone)]
 pub struct NativeServer {
     shared: NativeConnections,
 }
 
 impl NativeServer {
-    /// A server that isn't running yet. `me` says how this node is reached: the answer to a hello shows it, and the
-    /// agreement.
+    /// A server that isn't running yet. The answer to a hello shows `me`, which says how this node is reached, and the
+    /// replication mode.
     pub fn new(limits: NativeLimits, me: Member, agreement: AgreementName) -> Self {
         Self { shared: NativeConnections::new(limits, me, agreement) }
     }
 
-    /// From now on this server serves the cluster that the service stands before, those with open connections too. The
-    /// first call counts.
+    /// Starts serving the service's cluster, including to clients with open connections. Only the first call has an effect.
     pub fn enter(&self, service: Service) {
         self.shared.enter(service);
     }
@@ -106,8 +103,8 @@ impl NativeServer {
         self.shared.connections.max()
     }
 
-    /// Serves the connections that come through `streams`, until it ends; calls that wait are ended at `stop`. Then lets the
-    /// answers that are under way out. [`crate::clients::serve`] says the rest.
+    /// Serves the connections from `streams` until it ends; waiting calls are ended at `stop`. Then it sends the responses that
+    /// are in progress. See [`crate::clients::serve`].
     pub(crate) async fn serve(self, streams: mpsc::Receiver<impl ClientStream>, stop: CancellationToken) {
         let shared = self.shared.clone();
         let stopped = async {

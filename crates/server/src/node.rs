@@ -1,6 +1,4 @@
-//! One node's life: listen, find or be given a place in a cluster, serve, hand over, stop.
-//!
-//! Owns: the order of starting and stopping, and how the process ends. Never: a request.
+//! Runs a node from start to stop: it listens, forms or joins a cluster, serves, hands over leadership, and exits.
 
 mod beginning;
 mod check;
@@ -52,8 +50,7 @@ pub enum NodeEnd {
 /// What is done with a node's replica as soon as there is one.
 pub type OnEntered = Box<dyn FnOnce(&Replica) + Send>;
 
-/// Runs a node until it is stopped. `given` is what `settings` were made of, and `read` gives it anew when they are to
-/// be taken up again.
+/// Runs a node until it is stopped. `given` is what `settings` were made from, and `read` reads that again for a reload.
 pub fn run(settings: &Settings, given: Layers, read: ReadSettings) -> BoxFuture<'_, NodeEnd> {
     Box::pin(async move {
         let node = settings.address(settings.listen);
@@ -61,7 +58,7 @@ pub fn run(settings: &Settings, given: Layers, read: ReadSettings) -> BoxFuture<
             match log::begin(settings.log_format, &settings.log_levels, settings.otlp.as_deref(), &node) {
                 Ok(logs) => logs,
                 Err(why) => {
-                    // Nobody else can say it.
+                    // Starts the log without the collector, so that the error can be reported.
                     let _ = log::begin(settings.log_format, &settings.log_levels, None, &node);
                     error!("{why}");
                     log::last_lines();
@@ -116,7 +113,7 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
         }
     };
     let signals = NodeSignals { signals, reload: Arc::new(reload(certificates.clone(), audit.clone())) };
-    // Before the data folder: a second node by mistake shouldn't form a cluster that nobody wants.
+    // Bind before opening the data directory, so that a second node started by mistake doesn't form an unwanted cluster.
     match listening::open(settings, certificates, security, audit) {
         Ok(inputs) => {
             kunci_process::spawn(systemd::feed_watchdog());
@@ -136,7 +133,7 @@ async fn started(settings: &Settings, reload: impl FnOnce(Certificates, Option<A
 
 /// Runs a node on any network and disk, from its first connection to its end.
 pub fn live(inputs: NodeInputs, signals: StopSignals, entered: OnEntered) -> BoxFuture<'static, NodeEnd> {
-    // In a box, so that the node is compiled in this crate alone (decision 47).
+    // Boxed, so that the node's future is compiled only in this crate, and not again in each crate that awaits it.
     Box::pin(serve(inputs, signals, entered))
 }
 
@@ -202,7 +199,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
     }
 }
 
-/// A panic is a bug, and a node with a bug may not go on: half of it would look alive.
+/// Ends the process on a panic. A panic is a bug, and a partly working node would look alive.
 fn end_on_panic() {
     std::panic::set_hook(Box::new(|panic| {
         error!("this node has a bug and ends: {panic}");
@@ -213,7 +210,7 @@ fn end_on_panic() {
 
 /// Raises this process's limit of open files as far as it may.
 ///
-/// Each connection is an open file, and the usual limit is from a time when a process had few.
+/// Each connection is an open file, and the usual default limit is too low for that.
 pub fn raise_open_files_max() {
     let limit = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {

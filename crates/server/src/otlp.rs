@@ -1,7 +1,6 @@
-//! Spans of followed requests, sent to a collector over OTLP: with the cargo feature `otlp` only.
+//! Sends the spans of traced requests to a collector over OTLP. Only built with the cargo feature `otlp`.
 //!
-//! Owns: the way there, bounded in memory and time, and ids that the spans and `traceparent` have in common. Never: holds
-//! a request up; what the collector doesn't take in time is dropped.
+//! Memory and time are bounded, and no request waits for the collector: spans that it doesn't take in time are dropped.
 
 use crate::trace::TraceContext;
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -72,7 +71,7 @@ impl Exporting {
     }
 }
 
-/// Makes the span a part of the trace that was told, and says which ids it has; nothing when no spans are collected.
+/// Adds the span to the trace that the request names, and returns its ids; `None` when no spans are collected.
 pub(crate) fn adopt(span: &Span, context: Option<TraceContext>) -> Option<(u128, u64)> {
     if let Some(context) = context {
         let (id, parent) = (TraceId::from(context.id), SpanId::from(context.span_id));

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-/// A protocol that a node may serve.
+/// A client protocol that a node may serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Door {
     /// JSON over HTTP/1.1, and the dashboard.
     Http,
-    /// kunci's own lines of text.
+    /// kunci's own line-based text protocol.
     Native,
     /// RESP, for lock clients of Redis.
     Redis,
@@ -19,7 +19,7 @@ impl Door {
     /// All of them.
     pub const ALL: [Self; 4] = [Self::Http, Self::Native, Self::Redis, Self::Etcd];
 
-    /// Its name in the setting `doors` and in metrics.
+    /// Its name in the setting `protocols` and in metrics.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Http => "http",
@@ -29,22 +29,24 @@ impl Door {
         }
     }
 
-    /// What its clients are told while it is closed.
+    /// The error message that its clients get while it is off.
     pub(crate) fn closed(self) -> String {
         let name = self.as_str();
-        format!("the {name} door of this kunci node is closed: add {name} to its setting doors (--doors)")
+        format!(
+            "the {name} protocol is off on this kunci node: add {name} to its setting protocols (--protocols)"
+        )
     }
 }
 
-/// The doors that are open; at least one.
+/// The enabled protocols; at least one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenDoors([bool; Door::ALL.len()]);
 
 impl OpenDoors {
-    /// Every door.
+    /// Every protocol.
     pub const ALL: Self = Self([true; Door::ALL.len()]);
 
-    /// Reads names with commas between them; `None` when one is no door's.
+    /// Parses comma-separated names; `None` when one of them is unknown.
     pub fn parse(text: &str) -> Option<Self> {
         let door = |name: &str| Door::ALL.into_iter().find(|door| door.as_str() == name.trim());
         let named: Vec<Door> = text.split(',').map(door).collect::<Option<_>>()?;
@@ -75,23 +77,23 @@ impl fmt::Display for OpenDoors {
     }
 }
 
-/// Which doors a node has open, and its limits for the foreign ones.
+/// Which protocols a node serves, and its limits for Redis and etcd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DoorSettings {
-    /// The doors that are open.
+    /// The enabled protocols.
     pub open: OpenDoors,
-    /// Whether the Redis door takes `KEYS`, `FLUSHDB` and `FLUSHALL`.
+    /// Whether the Redis protocol accepts `KEYS`, `FLUSHDB` and `FLUSHALL`.
     pub redis_flush: bool,
-    /// Open connections of the Redis door.
+    /// The most open Redis connections.
     pub redis_connections_max: usize,
-    /// Open gRPC connections of the etcd door. Those of its gateway are HTTP's.
+    /// The most open gRPC connections of etcd clients. Connections to the gateway count as HTTP.
     pub etcd_connections_max: usize,
-    /// Open watches of keys, of both doors together.
+    /// The most open watches of keys, for Redis and etcd together.
     pub watches_max: usize,
 }
 
 impl DoorSettings {
-    /// These doors, with the default limits.
+    /// These protocols, with the default limits.
     pub fn of(open: OpenDoors) -> Self {
         Self {
             open,

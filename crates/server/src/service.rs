@@ -1,7 +1,6 @@
-//! The service: the only way from the servers to the replica.
+//! The service, through which every protocol's server reaches the replica.
 //!
-//! Owns: what a caller left out (ids and defaults), and the way from a request to a command and from a reply to
-//! an answer. Never: a rule of the locks, or a protocol.
+//! It fills in ids and defaults that a caller left out, turns requests into commands, and turns replies into responses.
 
 mod access;
 mod acquire;
@@ -54,14 +53,14 @@ use rate::RequestRates;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// The calls that every protocol offers. A clone is another handle to the same.
+/// The calls that every protocol offers. Clones share their state.
 #[derive(Clone)]
 pub struct Service {
     replica: Replica,
     counters: Arc<Counters>,
     audit: Option<Audit>,
     rates: Arc<RequestRates>,
-    /// One permit for each backup that may be under way.
+    /// One permit for each backup that may be in progress.
     backups: Arc<Semaphore>,
     refusals: Arc<Semaphore>,
 }
@@ -69,7 +68,7 @@ pub struct Service {
 /// An answer, and its place in the order that histories are checked against.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stamped<T> {
-    /// What the caller is told.
+    /// What is sent to the caller.
     pub body: T,
     /// Where it took effect.
     pub position: Position,
@@ -79,12 +78,12 @@ pub struct Stamped<T> {
 pub type Outcome<T> = Result<Stamped<T>, Box<Refused>>;
 
 impl Service {
-    /// Stands before a replica.
+    /// Creates the service of a replica.
     pub fn new(replica: Replica) -> Self {
         Self::audited(replica, None)
     }
 
-    /// The same, with the audit log that the replica shows what it applies.
+    /// The same, with the audit log that receives the replica's applied entries.
     pub fn audited(replica: Replica, audit: Option<Audit>) -> Self {
         let backups = Arc::new(Semaphore::new(backup::BACKUPS_AT_ONCE));
         let refusals = Arc::new(Semaphore::new(admission::REFUSALS_AT_ONCE));
@@ -111,7 +110,7 @@ impl Service {
         self.replica.local_view(|_| ()).position
     }
 
-    /// How this node stands, as it knows by itself.
+    /// This node's status, as it knows it.
     pub fn status_of_node(&self) -> NodeStatus {
         self.replica.status()
     }
@@ -141,7 +140,7 @@ impl Service {
         &self.counters
     }
 
-    /// Stamps a refusal that no log entry decided with what this node knows.
+    /// Adds this node's position and revision to an error that no log entry decided.
     pub fn refuse(&self, problem: impl Into<Problem>) -> Box<Refused> {
         self.refused_at(problem.into(), &self.replica.local_view(|_| ()))
     }
@@ -152,7 +151,7 @@ impl Service {
         Refused::new(problem, at)
     }
 
-    /// Counts a refusal that was made without the service's state.
+    /// Counts an error that was made without the service's state.
     fn counted(&self, refused: Box<Refused>) -> Box<Refused> {
         self.counters.count_refusal(refused.problem.code);
         refused
@@ -170,7 +169,7 @@ impl Service {
         trace::commit(proposed, position).await.map_err(|refusal| self.undecided(refusal))
     }
 
-    /// Draws the ids for a new lease.
+    /// Generates the ids for a new lease.
     fn draw(&self) -> Result<draw::Drawn, Box<Refused>> {
         draw::draw().map_err(|error| {
             tracing::error!(%error, "the system gives no randomness for a lease id");
@@ -185,16 +184,17 @@ impl Service {
         self.refuse(refusal::undecided(refusal))
     }
 
-    /// A reply to something else than what was asked: a fault of this program, so its effect isn't known.
+    /// Handles a reply of the wrong kind. That is a bug, so the request's effect is unknown.
     fn astray<T>(&self, reply: &LogAnswer<T>) -> Box<Refused> {
         tracing::error!(position = %reply.position, "the log answered another kind of command");
         self.refused_at(Problem::new(Code::OutcomeUnknown, "the answer can't be read; ask again"), reply)
     }
 
-    /// Ends a lease by its holder's wish.
+    /// Releases a lease for its holder.
     ///
     /// # Errors
-    /// When the lease isn't the caller's, ended otherwise, may not stay closed for so long, or the node can't decide.
+    /// When the lease isn't the caller's or has ended otherwise, the resource may not stay closed for so long, or the node can't
+    /// decide.
     pub async fn release(
         &self,
         resource: ResourceName,
@@ -263,7 +263,7 @@ impl Service {
         Ok(Stamped { body, position: answered.position })
     }
 
-    /// Ends a lease by an operator's wish.
+    /// Force-releases a lease for an operator.
     ///
     /// # Errors
     /// When another lease or none is current, or the node can't decide.

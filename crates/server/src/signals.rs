@@ -1,7 +1,7 @@
-//! Signals that a serving process gets in everyday use.
+//! Catches the signals that a serving process gets in everyday use, so that none of them ends it silently.
 //!
-//! Owns: what each means: TERM, INT and QUIT stop it; HUP stops it when its terminal was closed, and otherwise asks it to read
-//! its settings again; USR1, USR2 and ALRM mean nothing. Never: lets one of them end the process without a word.
+//! TERM, INT and QUIT stop it. HUP stops it when its terminal was closed, and otherwise reloads its settings. USR1, USR2 and ALRM
+//! have no effect.
 
 use std::future::poll_fn;
 use std::io;
@@ -11,11 +11,11 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// The action that a signal asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SignalAction {
-    /// To stop. Its number.
+    /// To stop; with the signal's number.
     Stop(i32),
     /// To read the settings again.
     Reload,
-    /// Nothing. What people call it.
+    /// Nothing; with the signal's name.
     Nothing(&'static str),
 }
 
@@ -31,7 +31,7 @@ const fn known() -> [(SignalKind, &'static str); 7] {
     ]
 }
 
-/// What people call it.
+/// The signal's name.
 pub fn name(signal: i32) -> &'static str {
     let found = known().into_iter().find(|(kind, _)| kind.as_raw_value() == signal);
     found.map_or("a signal", |(_, name)| name)
@@ -41,7 +41,7 @@ pub fn name(signal: i32) -> &'static str {
 #[derive(Debug)]
 pub struct Signals {
     caught: Vec<(SignalKind, Signal)>,
-    /// Whether this process has a terminal whose end is to end it.
+    /// Whether this process has a terminal, and should stop when that is closed.
     has_terminal: bool,
 }
 
@@ -51,7 +51,7 @@ impl Signals {
     /// # Errors
     /// As the system's.
     pub fn catch() -> io::Result<Self> {
-        // `nohup` has HUP ignored, so that the terminal may go.
+        // `nohup` ignores HUP, so that the process outlives its terminal.
         let has_terminal = !ignores_hangup() && is_terminal_there();
         let caught = known().into_iter().map(|(kind, _)| Ok((kind, signal(kind)?)));
         Ok(Self { caught: caught.collect::<io::Result<_>>()?, has_terminal })

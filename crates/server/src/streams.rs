@@ -1,6 +1,4 @@
-//! The byte streams of clients.
-//!
-//! Owns: what the servers need of a stream, with or without TLS on it. Never: looks at a byte.
+//! The trait for a client's byte stream, with or without TLS.
 
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
@@ -10,10 +8,10 @@ use std::task::{Context, Poll};
 /// A stream that a client made. Only one task waits for it; reading and writing themselves never wait, and fail with
 /// [`io::ErrorKind::WouldBlock`] where they would have to.
 pub(crate) trait ClientStream: Send + Sync + 'static {
-    /// Sets an end for a peer that is gone without a word.
+    /// Sets the keepalive that detects a peer that has vanished.
     ///
     /// # Errors
-    /// When it is gone already.
+    /// When the peer is already gone.
     fn prepare(&self) -> io::Result<()>;
 
     /// Where the peer is, if that is known.
@@ -54,7 +52,7 @@ pub(crate) trait ClientStream: Send + Sync + 'static {
     /// As [`ClientStream::try_write`].
     fn try_write_vectored(&self, bytes: &[IoSlice<'_>]) -> io::Result<usize>;
 
-    /// Says to the peer that nothing more comes. What it sends can still be read.
+    /// Shuts down the writing side. What the peer sends can still be read.
     ///
     /// # Errors
     /// When the stream is broken.
@@ -64,8 +62,8 @@ pub(crate) trait ClientStream: Send + Sync + 'static {
     fn closed_by_peer(&self) -> impl Future<Output = ()> + Send;
 }
 
-/// Ends a connection from this side: what the peer still sends is read and left alone, until it has closed its side too.
-/// Closing over unread bytes would take from it what it was told last.
+/// Closes a connection from this side, and discards the peer's input until it has closed its side too. Closing with unread input
+/// would reset the connection and lose the last response.
 pub(crate) async fn end(stream: &impl ClientStream) -> io::Result<()> {
     stream.end_writing()?;
     let mut unread = [0; 1024];

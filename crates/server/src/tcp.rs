@@ -1,7 +1,6 @@
-//! Connections for all servers: accepting them, and noticing that a peer is gone.
+//! Accepts TCP connections for all servers, and sets the keepalive that detects a dead peer.
 //!
-//! Owns: when a silent peer counts as gone, and that running out of descriptors neither spins nor blocks a server.
-//! Never: a byte of a protocol.
+//! When file descriptors run out, accepting pauses and retries: it neither spins nor blocks a server.
 
 use crate::streams::ClientStream;
 use kunci_process::{Keepalive, Listener, Stream, sleep};
@@ -11,14 +10,14 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A silent peer is given up after three questions: 19 s in all. Linux looks at the time when it sends the next question, so
-/// that time is a little less than the 19 s, or it would be 22.
+/// A silent peer is dropped after three keepalive probes: 19 s in all. Linux checks the timeout only when it sends the next
+/// probe, so the timeout is a little under 19 s. Otherwise it would take 22 s.
 const KEEPALIVE: Keepalive =
     Keepalive { after: Duration::from_secs(10), every: Duration::from_secs(3), unacknowledged_ms: 18_000 };
 
-/// From one failed accept to the next try: descriptors come back as connections end.
+/// The pause after a failed accept: descriptors come back as connections end.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
-/// From one word in the log about failing accepts to the next.
+/// The shortest interval between log lines about failing accepts.
 const SAY_EVERY: Duration = Duration::from_secs(10);
 
 impl ClientStream for Stream {
@@ -59,7 +58,7 @@ impl ClientStream for Stream {
     }
 }
 
-/// A listener that gets over failing accepts.
+/// A listener that retries after a failed accept.
 pub(crate) struct Accepting {
     listener: Listener,
     /// What is accepted, for the log.
@@ -102,7 +101,7 @@ impl Accepting {
         }
     }
 
-    /// Closes the listener, and gives those that were connected and not taken yet: they would be reset with it.
+    /// Closes the listener, and returns the connections in its backlog, which would otherwise be reset.
     pub(crate) fn left_over(self) -> Vec<Stream> {
         self.listener.left_over()
     }

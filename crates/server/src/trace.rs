@@ -1,7 +1,7 @@
-//! Traces requests through log lines and spans: from the client to a node, from node to node, to the log and back.
+//! Traces requests through log lines and spans, from the client to a node, on to the leader, and through the log.
 //!
-//! Owns: trace ids as W3C's `traceparent` carries them, which requests are followed, and their spans. Never: a request id
-//! or a lease id of a client, which are secret; never more than a few additions for a request that isn't followed.
+//! Trace ids are those of W3C's `traceparent`. A trace never contains a request id or a lease id, which are secret. A request
+//! that isn't traced costs only a few additions.
 
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use kunci_process::now;
@@ -48,27 +48,27 @@ pub(crate) struct TraceContext {
 /// One request's place in its trace.
 #[derive(Clone, Debug)]
 pub(crate) struct Trace {
-    told: TraceContext,
-    /// None for a request that isn't followed.
+    context: TraceContext,
+    /// None for a request that isn't traced.
     span: Span,
 }
 
 impl Traces {
     /// Ids that no other process has; none of them is a secret.
     pub(crate) fn new(one_in: u64) -> Self {
-        // Without randomness ids may be those of another node's traces: a nuisance, and no more.
+        // Without randomness, ids may collide with those of another node's traces, which is only a nuisance.
         let seed = || kunci_process::random_u64().unwrap_or_default();
         Self { seeds: [seed(), seed()], drawn: AtomicU64::new(0), one_in }
     }
 
     /// The trace of a request over HTTP: the one that it brings, or else a new one.
     pub(crate) fn of_http(&self, headers: &HeaderMap, method: &Method, path: &str) -> Trace {
-        self.begin(read(headers), |told| {
-            info_span!(target: requests!(), "request", request = field::Empty, %method, path, told = told.is_some())
+        self.begin(read(headers), |context| {
+            info_span!(target: requests!(), "request", request = field::Empty, %method, path, told = context.is_some())
         })
     }
 
-    /// The trace of a request that brings none, when it is to be followed.
+    /// The trace of a request that brings none, when it is to be traced.
     pub(crate) fn picked(&self, op: &str, resource: &dyn fmt::Display) -> Option<Trace> {
         (self.one_in > 0).then(|| {
             self.begin(
@@ -78,33 +78,38 @@ impl Traces {
         })
     }
 
-    fn begin(&self, told: Option<TraceContext>, span: impl FnOnce(Option<TraceContext>) -> Span) -> Trace {
+    fn begin(&self, context: Option<TraceContext>, span: impl FnOnce(Option<TraceContext>) -> Span) -> Trace {
         let number = self.drawn.fetch_add(1, Ordering::Relaxed);
-        let is_followed =
-            told.map_or(self.one_in > 0 && number.is_multiple_of(self.one_in.max(1)), |told| told.is_sampled);
+        let is_followed = context
+            .map_or(self.one_in > 0 && number.is_multiple_of(self.one_in.max(1)), |context| {
+                context.is_sampled
+            });
         let [high, low] = self.seeds.map(|seed| mixed(seed, number));
-        let id = told.map_or(u128::from(high) << 64 | u128::from(low), |told| told.id);
+        let id = context.map_or(u128::from(high) << 64 | u128::from(low), |context| context.id);
         // Never 0, which would be no id.
         let own = TraceContext { id: id.max(1), span_id: (high ^ low).max(1), is_sampled: is_followed };
         if !is_followed {
-            return Trace { told: own, span: Span::none() };
+            return Trace { context: own, span: Span::none() };
         }
-        let span = span(told);
+        let span = span(context);
         #[cfg(feature = "otlp")]
-        let own =
-            crate::otlp::adopt(&span, told).map_or(own, |(id, span_id)| TraceContext { id, span_id, ..own });
+        let own = crate::otlp::adopt(&span, context).map_or(own, |(id, span_id)| TraceContext {
+            id,
+            span_id,
+            ..own
+        });
         span.record("request", field::display(format_args!("{:032x}", own.id)));
-        Trace { told: own, span }
+        Trace { context: own, span }
     }
 }
 
 impl Trace {
-    /// The headers that are passed on to another node, and back to the client.
+    /// The `traceparent` header that is sent to another node, and back to the client.
     pub(crate) fn traceparent(&self) -> Option<HeaderValue> {
-        HeaderValue::try_from(self.told.to_string()).ok()
+        HeaderValue::try_from(self.context.to_string()).ok()
     }
 
-    /// Does the work of this request; when it is followed, what is said meanwhile is said of it.
+    /// Runs this request's work. If the request is traced, the work's log lines belong to its span.
     pub(crate) async fn follow<T>(&self, began: &'static str, work: impl Future<Output = T>) -> T {
         if self.span.is_none() {
             return work.await;
@@ -121,7 +126,7 @@ impl Trace {
     }
 }
 
-/// Passes a followed request on to another node.
+/// Forwards a traced request to another node.
 pub(crate) async fn pass_on<T>(node_id: NodeId, work: impl Future<Output = T>) -> T {
     if Span::current().is_none() {
         return work.await;
@@ -130,7 +135,7 @@ pub(crate) async fn pass_on<T>(node_id: NodeId, work: impl Future<Output = T>) -
     work.instrument(info_span!(target: requests!(), "pass_on", node_id = node_id.get())).await
 }
 
-/// Puts a followed request into the log, and waits until a quorum has it and it is applied.
+/// Puts a traced request into the log, and waits until a quorum has it and it is applied.
 pub(crate) async fn commit<T>(
     work: impl Future<Output = T>,
     position: impl FnOnce(&T) -> Option<String>,
@@ -146,7 +151,7 @@ pub(crate) async fn commit<T>(
     done
 }
 
-/// Waits in the queue with a followed request.
+/// Waits in the queue with a traced request.
 pub(crate) async fn wait<T>(work: impl Future<Output = T>) -> T {
     if Span::current().is_none() {
         return work.await;
@@ -155,7 +160,7 @@ pub(crate) async fn wait<T>(work: impl Future<Output = T>) -> T {
     work.instrument(info_span!(target: requests!(), "wait")).await
 }
 
-/// SplitMix64: ids that differ from each other, and not more.
+/// SplitMix64: the ids are distinct, but not unpredictable.
 fn mixed(seed: u64, number: u64) -> u64 {
     let mut bits = seed.wrapping_add(number.wrapping_add(1).wrapping_mul(0x9E37_79B9_7F4A_7C15));
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -170,7 +175,7 @@ impl fmt::Display for TraceContext {
     }
 }
 
-/// The one `traceparent` of a request; what can't be read is taken for none, as the standard wants it.
+/// Parses a request's only `traceparent`. An invalid one counts as absent, as the standard requires.
 fn read(headers: &HeaderMap) -> Option<TraceContext> {
     let mut all = headers.get_all(&TRACEPARENT).into_iter();
     let (one, None) = (all.next()?, all.next()) else { return None };
@@ -186,12 +191,12 @@ fn parse(text: &str) -> Option<TraceContext> {
     if version == 0xff || (version == 0 && !is_over) {
         return None;
     }
-    let told = TraceContext {
+    let context = TraceContext {
         id: hex(id, 32)?,
         span_id: u64::try_from(hex(span_id, 16)?).ok()?,
         is_sampled: hex(flags, 2)? & u128::from(SAMPLED) != 0,
     };
-    (told.id != 0 && told.span_id != 0).then_some(told)
+    (context.id != 0 && context.span_id != 0).then_some(context)
 }
 
 /// Parses a hexadecimal number with this many digits, in lower case.
@@ -217,11 +222,11 @@ mod tests {
 
     #[test]
     fn a_trace_that_a_client_brings_goes_on_under_its_id() {
-        let told = parse(ONE).unwrap();
-        assert_eq!(told.to_string(), ONE);
-        let own = followed(&Traces::new(0), &[ONE]).told;
-        assert_eq!((own.id, own.is_sampled), (told.id, true));
-        assert_ne!(own.span_id, told.span_id, "what is done here is a span of its own");
+        let context = parse(ONE).unwrap();
+        assert_eq!(context.to_string(), ONE);
+        let own = followed(&Traces::new(0), &[ONE]).context;
+        assert_eq!((own.id, own.is_sampled), (context.id, true));
+        assert_ne!(own.span_id, context.span_id, "what is done here is a span of its own");
     }
 
     #[test]
@@ -249,14 +254,14 @@ mod tests {
     #[test]
     fn a_request_without_a_trace_gets_an_id_and_is_followed_only_when_it_is_its_turn() {
         let none = Traces::new(0);
-        let ids: HashSet<u128> = (0..1_000).map(|_| followed(&none, &[]).told.id).collect();
+        let ids: HashSet<u128> = (0..1_000).map(|_| followed(&none, &[]).context.id).collect();
         assert_eq!(ids.len(), 1_000);
-        assert!(!followed(&none, &[]).told.is_sampled && none.picked("acquire", &"r").is_none());
+        assert!(!followed(&none, &[]).context.is_sampled && none.picked("acquire", &"r").is_none());
 
         let some = Traces::new(10);
-        let count = (0..1_000).filter(|_| followed(&some, &[]).told.is_sampled).count();
+        let count = (0..1_000).filter(|_| followed(&some, &[]).context.is_sampled).count();
         assert_eq!(count, 100);
         let quiet = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-00";
-        assert!((0..10).all(|_| !followed(&some, &[quiet]).told.is_sampled), "its client doesn't want it");
+        assert!((0..10).all(|_| !followed(&some, &[quiet]).context.is_sampled), "its client doesn't want it");
     }
 }

@@ -1,4 +1,4 @@
-//! The answers to connections that aren't served, each in its protocol's own words.
+//! The error responses for connections that aren't served, each in the connection's own protocol.
 
 use crate::http::unread_refusal;
 use kunci_api::native::{Answer, At, Outcome};
@@ -7,11 +7,11 @@ use kunci_api::{Code, Problem, Protocol};
 /// Why a connection isn't served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unserved {
-    /// Its door is closed, or it has none.
+    /// Its protocol is off or unknown.
     Closed,
     /// It came in plain text, and the node speaks TLS.
     WithoutTls,
-    /// Its door has as many connections as it may.
+    /// Its protocol has reached the limit on connections.
     TooMany,
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn of(protocol: Protocol, why: Unserved, text: &str) -> Vec<u8> {
         Protocol::Redis => in_redis(why, text),
         Protocol::Http2 => in_http2(why, text),
         Protocol::Http => unread_refusal(&Problem::new(code, text), ""),
-        // A client of TLS can't read this, but who looks at the connection can.
+        // A TLS client can't read this, but a person who inspects the connection can.
         Protocol::Native | Protocol::Tls | Protocol::Unknown => {
             let mut line = Vec::new();
             let outcome = Outcome::from(Problem::new(code, text));
@@ -36,7 +36,7 @@ pub(crate) fn of(protocol: Protocol, why: Unserved, text: &str) -> Vec<u8> {
     }
 }
 
-/// The answer to a connection of no door.
+/// The response to a connection with an unknown protocol.
 pub(crate) fn unknown() -> Vec<u8> {
     let text = "this address speaks HTTP/1.1 and kunci's native protocol (docs/protocol.md); the connection began with neither";
     of(Protocol::Unknown, Unserved::Closed, text)
@@ -53,7 +53,7 @@ pub(crate) fn without_tls(protocol: Protocol) -> Vec<u8> {
 
 /// An error of RESP.
 pub(crate) fn in_redis(why: Unserved, text: &str) -> Vec<u8> {
-    // Clients know Redis' own words for this, and connect again.
+    // Clients know Redis' own error text for this, and reconnect.
     let known = if why == Unserved::TooMany { "max number of clients reached: " } else { "" };
     format!("-ERR {known}{text}\r\n").into_bytes()
 }
@@ -70,7 +70,7 @@ pub(crate) fn in_http2(why: Unserved, text: &str) -> Vec<u8> {
         Unserved::WithoutTls => INADEQUATE_SECURITY,
         Unserved::TooMany => REFUSED_STREAM,
     };
-    // The last stream that was served, which is none, and the error's number stand before the words.
+    // The text is preceded by the last stream that was served, which is none, and by the error code.
     let length = u8::try_from(8 + text.len()).unwrap_or(u8::MAX);
     let mut frames = SETTINGS.to_vec();
     frames.extend([0, 0, length, GOAWAY, 0, 0, 0, 0, 0]);

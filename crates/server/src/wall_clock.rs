@@ -1,6 +1,4 @@
-//! The wall clock, for people only: `expiresAt` and the like.
-//!
-//! Owns: how its times are written. Never: decides anything; it may jump.
+//! Formats wall-clock times for display, such as `expiresAt`. The wall clock may jump, so no decision depends on it.
 
 use jiff::Timestamp;
 use kunci_process::wall_now;
@@ -22,7 +20,7 @@ pub(crate) fn ms_ago(ms: u64) -> String {
     text(wall_now().checked_sub(Duration::from_millis(ms)))
 }
 
-/// A clock that shows no year from -9999 to 9999 is broken: the last time that can be written stands for it.
+/// A clock outside the years -9999 to 9999 is broken, so the latest time that can be written is used.
 fn text(at: Option<SystemTime>) -> String {
     let at = at.and_then(|at| Timestamp::try_from(at).ok()).unwrap_or(Timestamp::MAX);
     format!("{at:.3}")

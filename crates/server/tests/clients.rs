@@ -65,7 +65,7 @@ async fn another_protocol_is_refused_in_its_own_words() {
     node.stop().await;
 }
 
-/// Cases C58 and C101 for the address that all clients share: who says nothing holds nothing up, and is gone in time.
+/// On the address that all clients share, a silent connection delays nobody and is closed in time.
 #[tokio::test]
 async fn who_says_nothing_is_gone_in_time_and_holds_nobody_up() {
     let limits =

@@ -135,7 +135,7 @@ async fn a_wrong_proof_is_refused_and_owner_and_token_serve_where_allowed() {
     node.stop().await;
 }
 
-/// Case C95, over the wire: 422 with the bounds, and never a panic.
+/// The response is 422 with the bounds, and never a panic.
 #[tokio::test]
 async fn values_out_of_policy_are_refused_with_its_bounds() {
     let node = Node::start().await;
@@ -320,7 +320,6 @@ async fn a_limit_that_is_reached_is_named_and_says_when_to_come_back() {
     node.stop().await;
 }
 
-/// Case C96, over the wire.
 #[tokio::test]
 async fn a_token_beyond_what_json_carries_is_refused() {
     let node = Node::start().await;
@@ -364,7 +363,7 @@ async fn the_node_tells_how_it_stands() {
     node.stop().await;
 }
 
-/// Case C101, and what isn't a call at all.
+/// Malformed requests, and input that isn't a request at all.
 #[tokio::test]
 async fn what_is_malformed_is_refused_with_a_code() {
     let node = Node::start().await;

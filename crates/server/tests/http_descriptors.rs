@@ -15,8 +15,7 @@ fn processor_time() -> Duration {
     Duration::from_secs(now.tv_sec.unsigned_abs()) + Duration::from_nanos(now.tv_nsec.unsigned_abs())
 }
 
-/// Case C117: without descriptors the server neither spins nor hangs, open connections go on, and it takes new ones as
-/// soon as it can.
+/// Without descriptors the server neither spins nor hangs, open connections go on, and it takes new ones as soon as it can.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_descriptors_the_server_waits_and_open_connections_go_on() {
     if !kunci_harness::is_in_own_process() {

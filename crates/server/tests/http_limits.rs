@@ -49,7 +49,7 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
     node.stop().await;
 }
 
-/// Case C101: a body that comes a byte at a time holds nothing.
+/// A body that comes a byte at a time holds nothing.
 #[tokio::test]
 async fn a_slow_body_is_refused_in_its_time() {
     let node = Node::start_with(short()).await;
@@ -77,7 +77,7 @@ async fn an_idle_connection_is_kept_longer_than_half_a_head_and_then_closed() {
     node.stop().await;
 }
 
-/// Case C63: an active wait is never taken for idle.
+/// An active wait is never taken for idle.
 #[tokio::test]
 async fn a_call_that_waits_isnt_idle() {
     let node = Node::start_with(short()).await;
@@ -91,7 +91,7 @@ async fn a_call_that_waits_isnt_idle() {
     node.stop().await;
 }
 
-/// Case C101: a body over its limit is refused before it is read.
+/// A body over its limit is refused before it is read.
 #[tokio::test]
 async fn what_is_too_large_is_refused() {
     let node = Node::start().await;
@@ -126,7 +126,7 @@ async fn what_is_too_large_is_refused() {
     node.stop().await;
 }
 
-/// A connection too many is told so, and there is room again when one ends.
+/// A connection over the limit gets an error, and there is room again when one ends.
 #[tokio::test]
 async fn a_connection_too_many_is_refused_politely() {
     let node = Node::start_with(HttpLimits { connections_max: 2, ..HttpLimits::default() }).await;
@@ -148,7 +148,7 @@ async fn a_connection_too_many_is_refused_politely() {
     node.stop().await;
 }
 
-/// Case C119: a client that never reads its answers is cut off; its requests aren't piled up.
+/// A client that never reads its answers is cut off; its requests aren't piled up.
 #[tokio::test]
 async fn a_client_that_never_reads_is_cut_off() {
     let node = Node::start_with(short()).await;

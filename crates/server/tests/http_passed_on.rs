@@ -1,4 +1,4 @@
-//! Calls to a node that doesn't lead: passed on to the leader, and no different for their clients.
+//! Calls to a node that doesn't lead: they are forwarded to the leader, and their clients notice no difference.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
@@ -68,7 +68,7 @@ async fn every_call_is_answered_by_every_node() {
         assert_eq!(node.get("/locks/orders%2F42/queue").await.body["waiters"], json!([]));
         assert_eq!(node.get("/hot").await.status, 200);
         assert_eq!(node.get("/policy").await.body["policy"]["ttlMsMax"], 3_600_000);
-        // What the leader refuses is refused in its words.
+        // The leader's error reaches the client unchanged.
         assert!(node.get("/locks?limit=0").await.is(400, "invalid"));
         assert!(node.get("/locks/%zz").await.is(400, "invalid"));
         let unknown = node.post("/locks/r/acquire", json!({"clientId": "a", "leaseTTL": 5})).await;
@@ -152,7 +152,7 @@ async fn a_wait_through_another_node_is_sent_away_in_time_too() {
     first.attached("r", 0).await;
 }
 
-/// Case C62, and L3 through another node: the client's connection is the call's, however many nodes are between.
+/// L3 through another node: a call ends with its client's connection, however many nodes are in between.
 #[tokio::test]
 async fn a_client_that_goes_away_from_one_node_keeps_its_place_at_another() {
     let [first, second, third] = three().await;
@@ -178,7 +178,7 @@ async fn a_client_that_goes_away_from_one_node_keeps_its_place_at_another() {
     assert_eq!(timeout(AT_ONCE, c.reply()).await.unwrap().body["requestId"], "c-1");
 }
 
-/// Section 3: nobody could come back with a request id that a server made, whichever server it was.
+/// Nobody could come back with a request id that a server made, whichever server it was.
 #[tokio::test]
 async fn a_client_without_a_request_id_leaves_the_queue_with_its_connection() {
     let [first, second, _third] = three().await;
@@ -216,7 +216,7 @@ async fn events_come_through_any_node_and_end_with_their_client() {
     first.stop().await;
 }
 
-/// A call to `path` of the node `to`, as another member passes it on.
+/// A call to `path` of the node `to`, as another member forwards it.
 async fn passed_on(from: &Node, to: &Node, path: &str, body: &Value) -> (u16, Value) {
     let stream = from.replica.open_calls(to.replica.node_id()).await.unwrap();
     let io = TokioIo::new(stream);
@@ -230,7 +230,7 @@ async fn passed_on(from: &Node, to: &Node, path: &str, body: &Value) -> (u16, Va
     (status, serde_json::from_slice(&body).unwrap())
 }
 
-/// Case C140: what was passed on once is answered where it arrived, by whoever doesn't lead too.
+/// A forwarded call is answered where it arrives, even by a node that doesn't lead.
 #[tokio::test]
 async fn a_call_is_never_passed_on_twice() {
     let [first, second, third] = three().await;
@@ -309,8 +309,8 @@ async fn a_stream_of_events_ends_when_its_node_stops_leading_and_goes_on_elsewhe
     assert!(seen.contains("id: 2\n"), "{seen}");
 }
 
-/// Section 3: a forwarded call ends with its link, which is dead after a second of silence. And it is told to its
-/// client, with a request id to come back with.
+/// A forwarded call ends with its link, which is dead after a second of silence. The client gets an error with a request id to
+/// retry with.
 #[tokio::test]
 async fn a_silent_link_ends_its_calls_at_both_ends() {
     let [first, second, third] = three().await;
@@ -335,7 +335,7 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
     // Others' calls go on.
     assert!(timeout(Duration::from_millis(200), c.reply()).await.is_err());
 
-    // Case C79 (b): a node that is cut off says so at once instead of holding its clients.
+    // A node that is cut off says so at once instead of keeping its clients waiting.
     until("the node knows that it is cut off", async || !second.replica.serving(Duration::ZERO).await).await;
     sleep(Duration::from_millis(400)).await;
     let mut fastest = AT_ONCE;
@@ -401,7 +401,7 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     assert_latency!(asked.elapsed() < Duration::from_secs(1), "{:?}", asked.elapsed());
 }
 
-/// Case C134: a leader that stops in good order hands over first, and no request fails meanwhile.
+/// A leader that stops in good order hands over first, and no request fails meanwhile.
 #[tokio::test]
 async fn a_graceful_stop_of_the_leader_fails_no_request() {
     let [first, second, third] = three().await;
@@ -440,7 +440,7 @@ async fn a_graceful_stop_of_the_leader_fails_no_request() {
         assert!(first.get("/readyz").await.is(503, "no_leader"));
         assert_eq!(first.get("/livez").await.status, 200);
         first.replica.hand_over().await;
-        // It still takes requests, and passes them on.
+        // It still takes requests, and forwards them.
         assert_eq!(first.acquire("late", "l").await.status, 200);
     };
     let (a, b, c, ()) = tokio::join!(busy(&first, "a"), busy(&second, "b"), busy(&third, "c"), stop);
@@ -469,7 +469,7 @@ async fn a_stop_of_the_node_in_between_ends_its_waits_with_a_word() {
     first.release("r", &grant).await;
 }
 
-/// Case C140: every node tells the address of whoever leads, whoever that is by now.
+/// Every node reports the address of the current leader.
 #[tokio::test]
 async fn every_node_knows_the_way_after_the_members_have_changed() {
     let [first, second, third] = three().await;

@@ -1,4 +1,4 @@
-//! Who asks by another name, from another site, or for something that the call doesn't know.
+//! Requests with a foreign host name, from another site, or with unknown parameters.
 
 use kunci_harness::http_node::{Node, Reply};
 use kunci_server::http::{HttpLimits, openapi_json};
@@ -89,10 +89,10 @@ async fn a_page_of_another_site_is_refused_and_the_nodes_own_goes_on() {
              access-control-request-method: POST\r\naccess-control-request-private-network: true\r\n\r\n",
         )
         .await;
-    let told = asks_first.reply().await;
+    let response = asks_first.reply().await;
     assert!(
-        told.status == 405 && !told.headers.keys().any(|name| name.starts_with("access-control")),
-        "{told:?}"
+        response.status == 405 && !response.headers.keys().any(|name| name.starts_with("access-control")),
+        "{response:?}"
     );
 
     // The dashboard asks like this, and a link to it may stand on any page.

@@ -1,4 +1,4 @@
-//! Calls that wait: held open, answered later, taken up again, and left behind by clients that go away.
+//! Calls that wait: held open, answered later, resumed, and abandoned by clients that go away.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
@@ -44,7 +44,7 @@ async fn a_release_hands_over_to_the_call_that_waits() {
     node.stop().await;
 }
 
-/// Case C98: what waits longer than a call may stay open is told so, and takes up its place again.
+/// A request that waits longer than a call may stay open gets 202, and the next call resumes its place.
 #[tokio::test]
 async fn a_call_is_held_open_for_its_time_and_the_next_one_takes_up_the_same_place() {
     let limits = HttpLimits { hold: Duration::from_millis(300), ..HttpLimits::default() };
@@ -73,7 +73,7 @@ async fn a_call_is_held_open_for_its_time_and_the_next_one_takes_up_the_same_pla
     node.stop().await;
 }
 
-/// Case C54 (a), L3: a waiter whose client closed is passed over at once, and dropped after the grace.
+/// L3: a waiter whose client closed its connection is skipped at once, and dropped after the grace period.
 #[tokio::test]
 async fn a_client_that_goes_away_is_passed_over_and_then_dropped() {
     let node = Node::start().await;
@@ -96,7 +96,7 @@ async fn a_client_that_goes_away_is_passed_over_and_then_dropped() {
     node.stop().await;
 }
 
-/// Case C54 (c): unread pipelined requests don't hide that the client is gone.
+/// Unread pipelined requests don't hide that the client is gone.
 #[tokio::test]
 async fn pipelined_requests_dont_hide_that_their_client_is_gone() {
     let node = Node::start().await;
@@ -120,7 +120,7 @@ async fn pipelined_requests_dont_hide_that_their_client_is_gone() {
     node.stop().await;
 }
 
-/// Section 3: a waiter whose request id the server made leaves at once, since nobody could come back with it.
+/// A waiter whose request id the server made leaves at once, since nobody could come back with it.
 #[tokio::test]
 async fn a_client_without_a_request_id_leaves_the_queue_with_its_connection() {
     let node = Node::start().await;
@@ -155,7 +155,7 @@ async fn a_second_call_of_a_request_takes_its_place_and_ends_the_first() {
     node.stop().await;
 }
 
-/// Case C63: a cancel from another connection ends the wait at once.
+/// A cancel from another connection ends the wait at once.
 #[tokio::test]
 async fn a_cancel_ends_the_call_that_waits() {
     let node = Node::start().await;
@@ -195,7 +195,7 @@ async fn a_wait_that_is_over_is_refused_and_stays_refused() {
     node.stop().await;
 }
 
-/// Section 3: a grant that no connection was given is abandoned after the waiter grace.
+/// A grant that no connection was given is abandoned after the waiter grace.
 #[tokio::test]
 async fn a_grant_that_reached_nobody_is_given_to_the_next() {
     let node = Node::start().await;
@@ -281,7 +281,7 @@ async fn events_go_on_where_a_reader_stopped() {
     node.stop().await;
 }
 
-/// C145: a place in the history of another cluster, such as the one that was at this address before.
+/// A revision from another cluster's history, such as the cluster that was at this address before.
 #[tokio::test]
 async fn a_place_of_another_history_is_refused_and_nothing_done() {
     let node = Node::start().await;
@@ -330,9 +330,9 @@ async fn a_held_call_tells_the_holder_that_his_lease_has_ended() {
         assert_eq!(node.post("/locks/r/force-release", force).await.status, 200);
         Instant::now()
     };
-    let ((ended, told_at), forced_at) = tokio::join!(ended, forced);
+    let ((ended, notified_at), forced_at) = tokio::join!(ended, forced);
     assert!(ended.is(409, "lease_ended") && ended.body["reason"] == "forced", "{}", ended.text);
-    assert_latency!(told_at.saturating_duration_since(forced_at) < Duration::from_millis(400));
+    assert_latency!(notified_at.saturating_duration_since(forced_at) < Duration::from_millis(400));
     // Who hasn't the lease learns nothing.
     let unknown = node.post("/locks/r/ended", json!({ "leaseId": "A".repeat(22) })).await;
     assert!(unknown.is(409, "not_holder"), "{}", unknown.text);

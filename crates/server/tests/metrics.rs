@@ -22,7 +22,7 @@ fn series(text: &str) -> BTreeSet<String> {
     samples.filter_map(|line| Some(line.rsplit_once(' ')?.0.to_owned())).collect()
 }
 
-/// Case C138: names of locks, clients and requests make no series, whatever is in them, and the text stays as long.
+/// Names of locks, clients and requests make no series, whatever is in them, and the text stays as long.
 #[tokio::test]
 async fn there_are_as_many_series_with_many_names_as_with_one() {
     let node = Node::start().await;

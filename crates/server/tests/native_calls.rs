@@ -124,7 +124,7 @@ async fn values_out_of_policy_are_refused_with_what_is_allowed() {
     node.stop().await;
 }
 
-/// Case C99: `0` waits for as long as the policy allows, `try` not at all.
+/// `0` waits for as long as the policy allows, `try` not at all.
 #[tokio::test]
 async fn a_wait_of_zero_is_bounded_by_the_policy() {
     let node = Node::start().await;
@@ -142,7 +142,7 @@ async fn a_wait_of_zero_is_bounded_by_the_policy() {
     node.stop().await;
 }
 
-/// Case C57: a wait ends when it is over, and its end can't be mistaken for a grant.
+/// A wait ends when it is over, and its end can't be mistaken for a grant.
 #[tokio::test]
 async fn a_wait_ends_in_its_time_with_a_result_of_its_own() {
     let node = Node::start().await;
@@ -157,7 +157,7 @@ async fn a_wait_ends_in_its_time_with_a_result_of_its_own() {
     node.stop().await;
 }
 
-/// Case C63: a wait that is cancelled ends at once and in its own words; a cancel that comes too late is a grant.
+/// A cancelled wait ends at once with its own result. A cancel that comes too late returns the grant.
 #[tokio::test]
 async fn a_wait_can_be_cancelled_from_another_connection() {
     let node = Node::start().await;
@@ -197,7 +197,7 @@ async fn a_node_that_doesnt_lead_names_the_leader() {
     let granted = there.ask(&format!("A k 30 try req={request_id}")).await;
     assert!(granted.starts_with("A A k") && field(&granted, "req") == request_id, "{granted}");
 
-    // Its waits end with word of it when it loses leadership.
+    // When it loses leadership, its waits end with a response that says so.
     there.say("A k 30 60 req=waits").await;
     leader.attached("k", 1).await;
     leader.replica.transfer_lead(None).await.unwrap();

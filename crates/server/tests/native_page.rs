@@ -1,4 +1,4 @@
-//! The examples of docs/protocol.md, played on a cluster of three.
+//! Runs the examples of docs/protocol.md on a cluster of three.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
@@ -80,7 +80,7 @@ impl PageValues {
     }
 }
 
-/// From here on clients have to prove who they are, and the page's access token proves `jobs/report`.
+/// From here on clients have to authenticate, and the page's access token proves `jobs/report`.
 async fn require_access(node: &Node) {
     let text = PAGE.split_whitespace().find_map(|word| word.strip_prefix("token=kunci_"));
     let token = AccessToken::parse(&format!("kunci_{}", text.unwrap())).unwrap();
@@ -154,7 +154,7 @@ async fn the_examples_are_what_a_node_answers() {
     }
 }
 
-/// What stands on the page is what the code reads and writes, also where an example isn't played.
+/// The code can parse and write every line on the page, also in examples that aren't run.
 #[test]
 fn the_page_has_every_operation_and_result_and_its_lines_can_be_read() {
     let (mut results, mut unread) = (BTreeSet::new(), Vec::new());

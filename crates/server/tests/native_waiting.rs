@@ -37,7 +37,7 @@ async fn a_release_hands_over_to_the_wait_at_the_head() {
     node.stop().await;
 }
 
-/// Case C72: with tags the answers go to the requests that they are for, as soon as they are ready.
+/// With tags the answers go to the requests that they are for, as soon as they are ready.
 #[tokio::test]
 async fn a_tagged_answer_waits_for_nobody() {
     let node = Node::start().await;
@@ -54,7 +54,7 @@ async fn a_tagged_answer_waits_for_nobody() {
     node.stop().await;
 }
 
-/// Case C72: without tags the same operation and key are answered in the order sent, whichever is ready first.
+/// Without tags the same operation and key are answered in the order sent, whichever is ready first.
 #[tokio::test]
 async fn untagged_answers_keep_the_order_of_their_requests() {
     let node = Node::start().await;
@@ -71,7 +71,7 @@ async fn untagged_answers_keep_the_order_of_their_requests() {
     node.stop().await;
 }
 
-/// Twins: the same request twice. The newer call gets the answer, the older one is told so.
+/// The same request twice: the newer call gets the answer, and the older one gets an error.
 #[tokio::test]
 async fn of_two_calls_of_one_request_the_newer_gets_the_answer() {
     let node = Node::start().await;
@@ -90,7 +90,7 @@ async fn of_two_calls_of_one_request_the_newer_gets_the_answer() {
     node.stop().await;
 }
 
-/// Cases C54 (a), L3: a waiter whose connection ends is passed over at once, and dropped after its grace.
+/// L3: a waiter whose connection ends is skipped at once, and dropped after its grace period.
 #[tokio::test]
 async fn a_client_that_goes_away_is_passed_over_and_its_place_is_kept_for_a_while() {
     let node = Node::start().await;
@@ -110,7 +110,7 @@ async fn a_client_that_goes_away_is_passed_over_and_its_place_is_kept_for_a_whil
     node.stop().await;
 }
 
-/// Case C98: whoever comes back takes up its place, by any connection.
+/// A client that returns resumes its place, on any connection.
 #[tokio::test]
 async fn a_client_that_comes_back_takes_up_its_place() {
     let node = Node::start().await;
@@ -129,12 +129,12 @@ async fn a_client_that_comes_back_takes_up_its_place() {
     node.stop().await;
 }
 
-/// Case C54 (c): requests that nobody read yet don't hide that their client is gone.
+/// Requests that nobody read yet don't hide that their client is gone.
 #[tokio::test]
 async fn unread_requests_dont_hide_that_their_client_is_gone() {
     let node = Node::start_with(NativeLimits { in_flight_max: 20, ..NativeLimits::default() }).await;
     let (mut client, release) = waits(&node, "A k 30 60 req=1 owner=a").await;
-    // As many waits as may be under way, and more behind them that nobody reads.
+    // As many waits as may be in progress, and more behind them that nobody reads.
     let waits: String = (0..19).map(|number| format!("A k 30 60 owner=a #{number}\n")).collect();
     let unread = "Q a/key/of/usual/length\n".repeat((64 << 10) / 24);
     client.send(format!("{waits}{unread}").as_bytes()).await;
@@ -149,7 +149,7 @@ async fn unread_requests_dont_hide_that_their_client_is_gone() {
     node.stop().await;
 }
 
-/// Section 7: a half-close detaches waits, lets decided answers out, then closes.
+/// A half-close detaches waits, lets decided answers out, then closes.
 #[tokio::test]
 async fn after_a_half_close_what_is_decided_is_answered_and_what_waits_is_detached() {
     let node = Node::start().await;
@@ -184,7 +184,7 @@ async fn lines_from_a_pipe_are_all_answered() {
     node.stop().await;
 }
 
-/// A node that stops tells those who wait, and lets what is under way out.
+/// A node that stops sends waiters an error, and still sends the responses that are in progress.
 #[tokio::test]
 async fn a_stop_ends_waits_with_a_word_that_they_may_ask_again() {
     let node = Node::start().await;
@@ -276,7 +276,7 @@ async fn a_forced_release_is_told_to_the_connection_that_has_the_lease() {
     force(field(&first, "token")).await;
     let news = timeout(AT_ONCE, holder.hear()).await.unwrap();
     assert_eq!(gist(&news), format!("L ? key=k token={} reason=forced", field(&first, "token")));
-    // Each end is told once, and a holder's own release isn't.
+    // Each end is reported once, and a holder's own release isn't reported.
     let released = holder.ask("A k 3600 try owner=a").await;
     assert_eq!(gist(&holder.ask(&format!("R k {}", field(&released, "lease"))).await), "R R k");
 

@@ -1,6 +1,4 @@
-//! The faults that wait for requests: answers to drop, to delay, or to replace with a refusal.
-//!
-//! Owns: which request gets which fault. Never: a protocol.
+//! The injected faults that apply to coming requests: a response is dropped, delayed, or replaced with an error.
 
 use kunci_api::{Code, Problem};
 use kunci_types::ResourceName;
@@ -30,7 +28,7 @@ pub(crate) enum AnswerFault {
     Drop,
     /// The node gets the request, and the client gets the answer this much later.
     Delay(Duration),
-    /// The node doesn't get the request, and the client gets a refusal.
+    /// The node doesn't get the request, and the client gets an error.
     Refuse(Code),
 }
 
@@ -92,7 +90,7 @@ impl AnswerRules {
     }
 }
 
-/// The refusal of [`AnswerFault::Refuse`].
+/// The error of [`AnswerFault::Refuse`].
 pub(crate) fn refusal(code: Code) -> Problem {
     Problem::new(code, "the test server was told to refuse this request")
 }

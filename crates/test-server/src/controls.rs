@@ -1,6 +1,4 @@
-//! The controls, by which a test drives the test server.
-//!
-//! Owns: their names, and the steps of each. A control has taken effect when it is answered. Never: who may use them.
+//! The controls, by which a test drives the test server. A control has taken effect when it is answered.
 
 mod bodies;
 
@@ -87,7 +85,7 @@ fn step_down_for(time: Duration, node: &mut TestNode, proxy: Arc<FaultProxy>) {
         tokio::select! {
             biased;
             () = superseded.cancelled() => {}
-            // It fails only with the replica, which ends the process.
+            // This fails only when the replica fails, which ends the process.
             mut node = elected => drop(node.take_over().await),
         }
     });

@@ -1,7 +1,6 @@
-//! One connection of HTTP: controls are answered here, and all other requests go to the node under the faults.
+//! Serves one HTTP connection: controls are answered here, and all other requests go to the node, subject to the injected faults.
 //!
-//! Owns: that no fault touches a control, and that a web page can neither use a control nor use up a fault. Never: what
-//! a control does.
+//! No fault affects a control, and a web page can neither use a control nor use up a fault.
 
 mod requests;
 
@@ -111,7 +110,7 @@ async fn pass_on(head: Parts, body: Bytes, proxy: Arc<FaultProxy>) -> io::Result
     Ok(Response::from_parts(head, body.into()))
 }
 
-/// Passes on a request that only the links concern. Its answer may be a stream of events.
+/// Forwards a request to which only the network faults apply. Its response may be a stream of events.
 async fn pass_on_other(head: Parts, body: Bytes, proxy: Arc<FaultProxy>) -> io::Result<Response> {
     proxy.links.bytes_pass().await;
     let (head, body) = ask_node(head, body, &proxy).await?.into_parts();
@@ -137,7 +136,7 @@ async fn ask_node(mut head: Parts, body: Bytes, proxy: &FaultProxy) -> io::Resul
     Ok(response.map_err(io::Error::other)?.map(Body::new))
 }
 
-/// A refusal in the form that the node's have.
+/// An error in the form that the node's have.
 fn refuse(proxy: &FaultProxy, problem: Problem) -> Response {
     let Refused { problem, position } = *proxy.service.refuse(problem);
     (

@@ -1,6 +1,6 @@
-//! The journal: the last requests about locks, with their answers and faults.
+//! The journal: the latest requests about locks, with their responses and faults.
 //!
-//! Owns: its bounds. Never: a hello or a header, which is where access tokens are.
+//! Hellos and headers aren't recorded, because they contain access tokens.
 
 use crate::answers::{AnswerFault, AnswerFaultName, LockOp};
 use kunci_api::native::LINE_BYTES_MAX;

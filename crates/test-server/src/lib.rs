@@ -1,9 +1,8 @@
-//! `kunci test-server`: a node for the tests of programs that use kunci, as `docs/test-server.md` says.
+//! `kunci test-server`: a node for the tests of programs that use kunci, as `docs/test-server.md` describes.
 //!
-//! The node is the product's own replica and servers. Clients reach it through a proxy, which keeps the journal, makes
-//! the faults and serves the controls. The node gives the proxy's address as its own, so no client is sent past it.
-//!
-//! Owns: the proxy and the controls. Never: a rule of the locks, or an address that another machine can reach.
+//! The node is the product's own replica and servers. Clients reach it through a proxy, which keeps the journal, injects the
+//! faults and serves the controls. The node advertises the proxy's address, so no client bypasses the proxy. Both listen only on
+//! loopback addresses.
 #![forbid(unsafe_code)]
 
 mod answers;

@@ -1,6 +1,4 @@
-//! The state of the links between clients and the node.
-//!
-//! Owns: when bytes and requests may pass, and when connections break. Never: a connection.
+//! The simulated state of the network between clients and the node: when bytes and requests may pass, and when connections break.
 
 use std::time::Duration;
 use tokio::sync::watch;

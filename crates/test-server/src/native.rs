@@ -1,7 +1,6 @@
-//! One connection of the native protocol, between its client and the node.
+//! Relays the lines of one native connection between its client and the node, subject to the injected faults.
 //!
-//! Owns: passing lines on in both directions, under the faults. Never: changes a line, or answers one that it can't
-//! read; the node does that.
+//! Lines aren't changed. A line that can't be parsed goes to the node, which answers it.
 
 mod open_requests;
 
@@ -23,7 +22,7 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How long a client may go on sending after the last answer. Closing over unread bytes would take that answer from it.
+/// How long a client may keep sending after the last response. Closing with unread input would lose that response.
 const LAST_BYTES_WITHIN: Duration = Duration::from_secs(1);
 /// How long a client may read nothing, as at a node.
 const WRITE_WITHIN: Duration = Duration::from_secs(10);
@@ -95,7 +94,7 @@ impl LineRelay<'_> {
         let line = match Line::parse(bytes) {
             Ok(line) => line,
             Err(BadLine { subject: None, .. }) => return Ok(true),
-            // Its refusal mustn't be taken for the answer to the next request.
+            // Its error mustn't be taken for the answer to the next request.
             Err(BadLine { subject: Some(subject), tag, .. }) => {
                 return locked(&self.open).add((subject, tag), NotedRequest::default()).map(|()| true);
             }

@@ -1,7 +1,6 @@
 //! The node behind the proxy, and what the controls do to it.
 //!
-//! Owns: its policy and access at the start, and the leases that it holds for a test. Never: changes a lock except
-//! through the log, so holders, waiters and watchers learn of each change as they do in production.
+//! Every change of a lock goes through the log, so holders, waiters and watchers learn of it as they do in production.
 
 use crate::controls::Controlled;
 use crate::random;
@@ -50,7 +49,7 @@ pub(crate) struct TestNode {
 }
 
 impl TestNode {
-    /// Starts a node that serves at `listener`, and tells clients that its address is `endpoint`.
+    /// Starts a node that serves at `listener`, and advertises `endpoint` as its address.
     pub(crate) async fn start(
         listener: Listener,
         endpoint: SocketAddr,
@@ -172,7 +171,7 @@ impl TestNode {
         Ok(matches!(reply, Reply::ForceRelease(ForceReleaseReply::Forced { .. })).then_some(token))
     }
 
-    /// Begins a time without a leader. The token is cancelled by the next call of this or of [`TestNode::take_over`].
+    /// Begins a period without a leader. The token is cancelled by the next call of this or of [`TestNode::take_over`].
     pub(crate) fn step_down(&mut self) -> CancellationToken {
         std::mem::take(&mut self.leaderless).cancel();
         self.controlled.step_down();
@@ -275,7 +274,7 @@ fn not_granted(reply: &Reply) -> Problem {
         Reply::Acquire(AcquireReply::Refused(AcquireRefusal::OutOfPolicy(why))) => {
             Problem::new(Code::OutOfPolicy, format!("ttlMs: {why}"))
         }
-        // An exclusive try with a new request id has no other refusal.
+        // An exclusive try with a new request id has no other error.
         _ => Problem::new(Code::OverLimit, "the policy allows no further lease: release one, or reset"),
     }
 }

@@ -1,7 +1,4 @@
-//! The proxy between clients and the node.
-//!
-//! Owns: taking connections, that each is served by the protocol of its first bytes, and the state that they share.
-//! Never: reads a request.
+//! The proxy between clients and the node. It accepts connections, and serves each in the protocol that its first bytes show.
 
 use crate::answers::{AnswerRules, LockOp};
 use crate::journal::{NotedRequest, RequestJournal};
@@ -22,19 +19,19 @@ use tokio::time::{sleep, timeout};
 
 /// The most open connections; a further one is closed.
 const CONNECTIONS_MAX: usize = 10_000;
-/// How long a connection may take to say what it speaks, as at a node.
+/// How long a connection may take to send the bytes that identify its protocol, as at a node.
 const FIRST_BYTES_WITHIN: Duration = Duration::from_secs(10);
-/// From one failed accept to the next try: descriptors come back as connections end.
+/// The pause after a failed accept: descriptors come back as connections end.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// What all connections and the controls share.
 pub(crate) struct FaultProxy {
     /// Locked for the whole of a control, so that controls take effect one after the other.
     pub(crate) node: tokio::sync::Mutex<TestNode>,
-    /// Where the node listens. No client is told.
+    /// Where the node listens. Clients never learn this address.
     pub(crate) node_address: SocketAddr,
     pub(crate) node_http: http::NodeHttpClient,
-    /// Gives the proxy's own refusals the node's position and revision.
+    /// Gives the proxy's own errors the node's position and revision.
     pub(crate) service: Service,
     pub(crate) links: ClientLinks,
     pub(crate) rules: Mutex<AnswerRules>,

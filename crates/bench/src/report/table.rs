@@ -1,6 +1,4 @@
-//! A report for people.
-//!
-//! Owns: columns, units and words. Never: a figure that isn't in the JSON.
+//! Formats a report as a table. Every figure in it is also in the JSON.
 
 use super::{EndedBy, KindReport, Report};
 use std::collections::BTreeMap;
@@ -57,7 +55,7 @@ fn row(kind: &KindReport) -> [String; 10] {
     [name, operations, per_second, errors, min, p50, p90, p99, p999, max]
 }
 
-/// The first column begins at the left, numbers end at the right.
+/// The first column is aligned left, and numbers are aligned right.
 fn columns(rows: &[[String; 10]]) -> String {
     let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
     let widths: Vec<usize> = (0..HEADS.len()).map(width).collect();

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// At the end of the run, a hand-off that is under way is waited for this long.
+/// At the end of the run, a hand-off that is in progress is waited for this long.
 const LAST_HAND_OFF: Duration = Duration::from_secs(5);
 
 /// The one resource.
@@ -37,7 +37,7 @@ impl Hot {
         self.released_at.send_replace(None)
     }
 
-    /// Returns once the run is over and no hand-off is under way, or has been for too long.
+    /// Returns once the run is over and no hand-off is in progress, or has been for too long.
     async fn quiet(&self, timeline: &Timeline) {
         timeline.over().cancelled().await;
         let mut released_at = self.released_at.subscribe();
@@ -92,8 +92,8 @@ impl Worker for HandOff {
 
     async fn turn(&mut self, recorder: &Recorder, start: Moment) -> Result<(), Failed> {
         let Some(held) = &self.held else { return Ok(()) };
-        // A repeated release says nothing about when the next holder could have it.
-        // Nor does that of one holder among several, which needn't be the cause of the next grant.
+        // A repeated release doesn't show when the next holder could have had the lock. Nor does the release by one holder among
+        // several, which needn't be the cause of the next grant.
         if !self.is_repeated && self.caller.common.mode.is_exclusive() {
             self.hot.releases(start);
         }

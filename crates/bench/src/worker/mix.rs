@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::pin::pin;
 use tokio_util::sync::CancellationToken;
 
-/// The requests that one client has under way while it prepares and while it releases its locks.
+/// The requests that one client has in progress while it prepares and while it releases its locks.
 const AT_ONCE: usize = 32;
 
 /// The next operation.
@@ -22,8 +22,8 @@ enum Step {
     Release,
 }
 
-/// Holds its share of the locks, the one that was acquired or renewed last at the back. Renewals and releases take the
-/// front in turn, so each lock is renewed once in its life, and none is left alone for longer than half a round.
+/// A client that holds its share of the locks in a queue, with the one that was last acquired or renewed at the back. Renewals
+/// and releases take the front in turn, so each lock is renewed once, and none waits for longer than half a round.
 pub(crate) struct Mix {
     caller: Caller,
     number: u32,
@@ -67,7 +67,7 @@ impl Worker for Mix {
     async fn prepare(&mut self) -> Result<(), Failed> {
         let keys: Vec<_> = (0..self.share).map(|_| self.fresh_key()).collect::<Result<_, _>>()?;
         let caller = &self.caller;
-        // Requests under way are waited for, because a dropped one could leave a lock behind.
+        // Requests in progress are waited for, because a dropped one could leave a lock behind.
         let enough = caller.common.stop.child_token();
         let wanted = stream::iter(keys).take_while(|_| ready(!enough.is_cancelled()));
         let taking = wanted.map(|key| {

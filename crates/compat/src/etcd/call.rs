@@ -1,6 +1,5 @@
-//! One call of a client, whichever way it came.
-//!
-//! Owns: who asks, the way to the node, the header of answers, and when a lasting call ends. Never: a method of etcd.
+//! The context of one etcd call, over gRPC or the JSON gateway: it sends the client's requests to the node, builds response
+//! headers, and ends long-running calls.
 
 use crate::etcd::peer::{EtcdPeer, PeerPlace};
 use crate::etcd::refusal::{self, LEASE_NOT_FOUND, NO_LEADER, NO_USER, STOPPED};
@@ -18,9 +17,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tonic::Status;
 
-/// The pause before a request is repeated that failed for want of a leader.
+/// The pause before retrying a request that failed because there was no leader.
 pub(crate) const REPEAT_AFTER: Duration = Duration::from_millis(100);
-/// How long such a request is repeated. It is etcd's own time for a request.
+/// How long such a request is retried. This is etcd's own request timeout.
 const REPEAT_FOR: Duration = Duration::from_secs(7);
 
 /// The messages of one direction of a call. Nothing follows an error.
@@ -53,7 +52,7 @@ impl EtcdCall {
         Self { node, peer, keys, has_token: token.is_some(), needs_leader }
     }
 
-    /// The node's refusal in etcd's terms.
+    /// The node's error in etcd's terms.
     pub(crate) fn refusal(&self, problem: &Problem) -> Status {
         if problem.code == Code::Unauthenticated && !self.has_token {
             return NO_USER.into();
@@ -61,12 +60,12 @@ impl EtcdCall {
         refusal::of_problem(problem)
     }
 
-    /// Asks once.
+    /// Sends a request to the node once.
     pub(crate) async fn ask(&self, request: KeyRequest) -> Result<KeyAnswer, Status> {
         self.keys.ask(request).await.map_err(|problem| self.refusal(&problem))
     }
 
-    /// Asks until a leader answers, for a few seconds. Only for requests that do no harm when they apply twice.
+    /// Retries a request for a few seconds, until a leader answers. Only for requests that do no harm when they apply twice.
     pub(crate) async fn insist(&self, request: &KeyRequest) -> DoorResult<KeyAnswer> {
         let began = kunci_process::now();
         let (mut pause, mut unknown) = (REPEAT_AFTER, None);
@@ -76,7 +75,7 @@ impl EtcdCall {
                 Err(problem) => problem,
             };
             if !refusal::passes(&problem) || kunci_process::since(began) >= REPEAT_FOR {
-                // A later refusal must not hide that an earlier attempt may have taken effect.
+                // A later error must not hide that an earlier attempt may have taken effect.
                 return Err(unknown.unwrap_or(problem));
             }
             if problem.applied == Applied::Unknown {
@@ -129,7 +128,7 @@ impl EtcdCall {
     pub(crate) fn header(&self, revision: Revision) -> Option<ResponseHeader> {
         let mut header =
             ResponseHeader { revision: revision.get().cast_signed(), ..ResponseHeader::default() };
-        // The leader may know a token that this node doesn't know yet. Its answer stands all the same.
+        // The leader may know a token that this node doesn't know yet. The leader's answer is still valid.
         if self.keys.is_admitted()
             && let Ok(facts) = self.keys.cluster()
         {
@@ -140,7 +139,7 @@ impl EtcdCall {
         Some(header)
     }
 
-    /// Ends when a lasting call has to, with the reason.
+    /// Waits until a long-running call has to end, and returns the reason.
     pub(crate) async fn interrupted(&self) -> Status {
         tokio::select! {
             biased;
@@ -149,7 +148,7 @@ impl EtcdCall {
         }
     }
 
-    /// The answers of a lasting call: they end after an error, and with one when the call is interrupted.
+    /// The responses of a long-running call. The stream ends after an error, and ends with an error when the call is interrupted.
     pub(crate) fn lasting<T: Send + 'static>(&self, answers: Messages<T>) -> Result<Messages<T>, Status> {
         let place: PeerPlace = self.peer.lasting_call()?;
         let call = self.clone();

@@ -1,6 +1,4 @@
-//! What the door answers of the services `Maintenance`, `Cluster` and `Auth`.
-//!
-//! Owns: the node's facts in etcd's messages, and the token. Never: changes the cluster.
+//! The supported methods of etcd's services `Maintenance`, `Cluster` and `Auth`. None of them changes the cluster.
 
 use crate::ClusterFacts;
 use crate::etcd::call::EtcdCall;
@@ -13,7 +11,7 @@ use kunci_api::{AccessToken, Code};
 use kunci_types::{NodeId, Revision};
 use tonic::Status;
 
-/// The version of etcd whose API this is. Clients choose their paths by it.
+/// The etcd version whose API this is. Clients choose their URL paths by it.
 pub(crate) const ETCD_VERSION: &str = "3.5.0";
 
 impl EtcdCall {
@@ -57,7 +55,7 @@ impl EtcdCall {
         Ok(MemberListResponse { header: self.header(facts.revision), members: members.collect() })
     }
 
-    /// `Authenticate`. The token is the access token itself, so it holds at every node and ends when that is revoked.
+    /// `Authenticate`. The returned token is the access token itself, so it is valid at every node until that is revoked.
     pub(crate) async fn authenticate(
         &self,
         request: AuthenticateRequest,

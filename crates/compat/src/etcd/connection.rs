@@ -1,6 +1,4 @@
-//! One HTTP/2 connection of a gRPC client.
-//!
-//! Owns: its bounds, its end, and that no call outlives it. Never: a call.
+//! Serves one HTTP/2 connection of a gRPC client, within its limits. No call outlives its connection.
 
 use crate::DoorNode;
 use crate::etcd::call::EtcdCall;
@@ -27,13 +25,13 @@ use tonic::body::Body;
 /// A silent client is pinged after this long. Its waiters leave their queues when it doesn't answer.
 const PING_AFTER: Duration = Duration::from_secs(10);
 const PONG_WITHIN: Duration = Duration::from_secs(20);
-/// A connection is closed when it has had no call from one look to the next. Clients dial again when they need one.
+/// A connection is closed when it has had no call between two checks. Clients reconnect when they need to.
 const IDLE_LOOK_EVERY: Duration = Duration::from_secs(300);
 /// How long the calls of a connection that is being closed have to end.
 const CLOSE_WITHIN: Duration = Duration::from_secs(2);
 /// The most bytes of a call's metadata.
 const HEAD_BYTES_MAX: u32 = 16 << 10;
-/// What a client may send ahead, on one call and on all together.
+/// The flow-control windows: how much a client may send ahead on one call, and on all calls together.
 const CALL_WINDOW_BYTES: u32 = 64 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
 
@@ -67,12 +65,12 @@ pub(crate) async fn serve(node: &Arc<dyn DoorNode>, stream: BoxedStream, peer: &
         biased;
         () = peer.overdrawn.cancelled() => {
             let client = peer.client.address.map(tracing::field::display);
-            tracing::warn!(client, HELD_BYTES_MAX, "a client of the etcd door doesn't read its answers: it is cut off");
+            tracing::warn!(client, HELD_BYTES_MAX, "an etcd client doesn't read its answers: it is cut off");
             return;
         }
         served = connection.as_mut() => {
             if let Err(error) = served {
-                tracing::debug!(%error, "a connection of the etcd door broke");
+                tracing::debug!(%error, "an etcd connection broke");
             }
             return;
         }
@@ -80,7 +78,7 @@ pub(crate) async fn serve(node: &Arc<dyn DoorNode>, stream: BoxedStream, peer: &
         () = idle => {}
     }
     connection.as_mut().graceful_shutdown();
-    // The waiters that the stop has ended take their keys out of the queues while the node still serves.
+    // Waiters that the shutdown has ended remove their keys from the queues while the node still serves.
     let closed = futures::future::join(connection, peer.lasting_calls_ended());
     drop(kunci_process::timeout(CLOSE_WITHIN, closed).await);
 }

@@ -1,6 +1,4 @@
 //! The service `v3electionpb.Election`.
-//!
-//! Owns: the proof of a won election, and what observers are told. Never: the queue.
 
 use crate::DoorResult;
 use crate::etcd::call::{EtcdCall, Messages, REPEAT_AFTER, outcome};
@@ -74,9 +72,9 @@ impl EtcdCall {
     }
 }
 
-/// Holds while the key of a won election is there.
+/// A compare that is true while the key of a won election exists.
 fn proof(leader: &LeaderKey) -> Result<Compare, Status> {
-    // An absent key was created at 0, which must not pass for a proof.
+    // An absent key has creation revision 0, which must not count as a proof.
     let created = u64::try_from(leader.rev).ok().filter(|rev| *rev > 0).unwrap_or(u64::MAX);
     Ok(Compare {
         name: names::name(&leader.key)?,
@@ -89,7 +87,7 @@ fn proof(leader: &LeaderKey) -> Result<Compare, Status> {
 struct ElectionObserver {
     call: EtcdCall,
     queue: KeySelection,
-    /// What the client was told last, unless that key is known to have ended.
+    /// The leader key that was last sent to the client, unless it is known to have ended.
     leader: Option<KeyView>,
     /// The changes of the queue since it was read; none when it has to be read again.
     events: Option<BoxStream<'static, DoorResult<KeyEvent>>>,
@@ -121,7 +119,7 @@ impl ElectionObserver {
         }
     }
 
-    /// Reads who leads and watches from there. Gives the key, if the client hasn't seen it so.
+    /// Reads who leads, and watches from that revision. Returns the key if the client hasn't seen it in this state.
     async fn read(&mut self) -> Result<Option<(KeyView, Revision)>, Status> {
         let request = self.call.transaction(vec![], vec![queue::oldest(self.queue.clone())], vec![]);
         let (keys, queue) = (&self.call.keys, &self.queue);
@@ -137,8 +135,8 @@ impl ElectionObserver {
         let (outcome, revision) = outcome(answer)?;
         self.events = Some(events);
         let leader = outcome.results.into_iter().flat_map(|result| result.keys).next();
-        let told = std::mem::replace(&mut self.leader, leader.clone()).map(|key| key.changed);
-        Ok(leader.filter(|key| Some(key.changed) != told).map(|key| (key, revision)))
+        let last_reported = std::mem::replace(&mut self.leader, leader.clone()).map(|key| key.changed);
+        Ok(leader.filter(|key| Some(key.changed) != last_reported).map(|key| (key, revision)))
     }
 
     async fn wait_out(&mut self, problem: &Problem) -> Result<(), Status> {

@@ -1,6 +1,6 @@
 //! etcd's JSON gateway: the same methods by `POST`, with a stream as one JSON value on each line.
 //!
-//! Owns: its bodies and HTTP statuses. Never: the connection, or the check of a request's host and origin; the node does those.
+//! The node's HTTP server handles the connection, and checks the host and origin of each request.
 
 use crate::etcd::call::{EtcdCall, Messages};
 use crate::etcd::cluster::ETCD_VERSION;
@@ -23,7 +23,7 @@ const VERSION_PATH: &str = "/version";
 
 type GatewayBody = UnsyncBoxBody<Bytes, Infallible>;
 
-/// Whether a path belongs to etcd's JSON gateway. The door refuses those that it doesn't serve in etcd's form.
+/// Whether a path belongs to etcd's JSON gateway. Unsupported paths among these get an error in etcd's format.
 pub fn is_gateway_path(path: &str) -> bool {
     path == VERSION_PATH || path.starts_with("/v3/")
 }
@@ -65,7 +65,7 @@ pub(crate) async fn serve(call: EtcdCall, request: Request<Bytes>) -> Response<G
     };
     match served.await {
         Ok(GatewayAnswer::One(json)) => response(StatusCode::OK, whole(&json)),
-        // As on etcd the head waits for the first message, so that a refusal has its status.
+        // As in etcd, the headers wait for the first message, so that an error gets its own HTTP status.
         Ok(GatewayAnswer::Stream(answers)) => match answers.into_future().await {
             (Some(Err(status)), _) => refused(&status),
             (first, rest) => {

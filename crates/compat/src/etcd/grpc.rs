@@ -1,6 +1,4 @@
-//! One gRPC call as an HTTP request and its response.
-//!
-//! Owns: the bounds on a request, and counting the bytes that the node keeps for the client. Never: the connection.
+//! Serves one gRPC call as an HTTP request and response. It limits the request, and counts the bytes buffered for the client.
 
 use crate::etcd::call::{EtcdCall, Messages};
 use crate::etcd::method::{Carrier, EtcdMessage, EtcdMethod};
@@ -45,7 +43,7 @@ pub(crate) async fn serve(call: EtcdCall, request: Request<Body>) -> Response<Bo
     };
     let body = match served.await {
         Ok(GrpcAnswer::Stream(body)) => counted(body, call.peer),
-        // The bytes of the whole answer count from now on, also while the client gives no room to send them.
+        // The whole response counts as buffered from now on, even while flow control keeps it from being sent.
         Ok(GrpcAnswer::One(body)) => match counted(body, call.peer).collect().await {
             Ok(whole) => Body::new(whole),
             Err(status) => return status.into_http(),

@@ -1,13 +1,14 @@
-//! Messages as the JSON of etcd's gateway: 64-bit numbers as strings, bytes in base64, enums by name, zero fields left out.
+//! Reads and writes messages as the JSON of etcd's gateway: 64-bit numbers as strings, bytes in base64, enums by name, zero
+//! fields left out.
 //!
-//! Owns: reading and writing fields. Never: repeats a value in an error, because it may be a secret.
+//! An error never quotes a value, because it may be a secret.
 
 use base64::Engine as _;
 use base64::engine::DecodePaddingMode;
 use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig, STANDARD};
 use serde_json::{Map, Value};
 
-/// The words of a field's enum, by number; none for other fields.
+/// The names of the variants of a field's enum, by number; empty for other fields.
 pub(crate) type EnumWords = &'static [&'static str];
 
 /// Protobuf's JSON takes base64 with and without padding, in both alphabets.

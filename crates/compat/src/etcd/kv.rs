@@ -1,6 +1,4 @@
-//! The service `KV`: each call is one transaction.
-//!
-//! Owns: compares and operations as kunci's, and their answers as etcd's. Never: reads a key outside of the transaction.
+//! The service `KV`. Each call becomes one kunci transaction, and reads no key outside it.
 
 use crate::etcd::call::EtcdCall;
 use crate::etcd::names;
@@ -93,7 +91,8 @@ fn compare(asked: &TxnCompare) -> Result<Compare, Status> {
         CompareResult::Less => Relation::Less,
         CompareResult::Greater => Relation::Greater,
     };
-    // Every number of a key is above a negative one and below the largest, so the mirrored relation gives the same answer.
+    // Every number of a key is above any negative number and below the largest one, so the mirrored relation gives the same
+    // result.
     let number = |part: fn(u64) -> Compared, operand: i64| match (u64::try_from(operand), relation) {
         (Ok(operand), _) => (relation, part(operand)),
         (Err(_), Relation::Less) => (Relation::Greater, part(u64::MAX)),
@@ -133,7 +132,7 @@ fn branch(asked: &[RequestOp]) -> Result<Vec<KeyOperation>, Status> {
 
 fn operation(asked: &RequestOp) -> Result<KeyOperation, Status> {
     match (&asked.request_range, &asked.request_put, &asked.request_delete_range, &asked.request_txn) {
-        // Whether the revision is the newest would be known only after the writes beside it.
+        // Whether the revision is the newest would be known only after the transaction's writes.
         (Some(asked), None, None, None) if asked.revision > 0 => Err(COMPACTED.into()),
         (Some(asked), None, None, None) => range(asked),
         (None, Some(asked), None, None) => put(asked),

@@ -1,6 +1,6 @@
 //! The service `Lease`. etcd's lease is kunci's session.
 //!
-//! Owns: seconds as milliseconds, drawn ids, and what is said of a session that isn't there. Never: rounds a time up.
+//! Times are converted between seconds and milliseconds, and are never rounded up.
 
 use crate::KeyAnswer;
 use crate::etcd::call::{EtcdCall, Messages};
@@ -17,7 +17,7 @@ use tonic::Status;
 
 /// etcd refuses a longer TTL. A shorter one that the policy doesn't allow is moved into its bounds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
-/// The keep-alives of one stream that are with the node at once. A client keeps all its sessions alive on one stream.
+/// How many keep-alives of one stream are in progress at once. A client keeps all its sessions alive on one stream.
 const KEEP_ALIVES_AT_ONCE: usize = 128;
 
 impl EtcdCall {
@@ -47,7 +47,7 @@ impl EtcdCall {
         let id = SessionId::new((random()? >> 1).max(1)).ok_or_else(refusal::unexpected_reply)?;
         let mut answer = self.insist(&KeyRequest::BeginSession { id, ttl }).await;
         if matches!(&answer, Ok(answer) if answer.reply == KeyReply::SessionExists) {
-            // Nobody else draws these bits: an earlier attempt took effect.
+            // Nobody else generates the same random id, so an earlier attempt took effect.
             answer = self.insist(&KeyRequest::KeepAlive(id)).await;
         }
         Ok((id, answer.map_err(|problem| self.refusal(&problem))?))
@@ -67,7 +67,7 @@ impl EtcdCall {
             self.operate(KeyOperation::Put(put)).await?;
             self.operate(KeyOperation::Delete(KeySelection::One(name))).await
         };
-        // The session is there whatever becomes of this, and the key ends with it.
+        // The session exists even if this fails, and the key ends with it.
         passed.await.map_or(revision, |(_, revision)| revision)
     }
 

@@ -1,7 +1,7 @@
 //! The service `v3lockpb.Lock`.
 //!
-//! etcd names a lock's key by its session alone, so an unlock that is late or repeated ends the next turn of that session.
-//! Here the key has a part that is drawn for each turn. Owns: that name. Never: the queue.
+//! etcd names a lock's key after its session alone, so a late or repeated unlock releases that session's next hold of the lock.
+//! Here the key also has a random part that is new for each hold.
 
 use crate::etcd::call::EtcdCall;
 use crate::etcd::queue::{self, QueueKind, TURN_MARK};
@@ -26,7 +26,7 @@ impl EtcdCall {
         let last_part = name.as_str().rsplit_once('/').map_or("", |(_, part)| part);
         let delete = vec![KeyOperation::Delete(KeySelection::One(name.clone()))];
         let delete = self.transaction(vec![], delete, vec![]);
-        // Only the name of one turn can't come back, so only its delete may be repeated.
+        // The name of one hold is never used again, so only the delete of such a name may be repeated.
         let (outcome, mut revision) = if last_part.contains(TURN_MARK) {
             self.transact_insisting(&delete).await?
         } else {
@@ -35,7 +35,7 @@ impl EtcdCall {
         if outcome.results.iter().all(|result| result.count == 0)
             && i64::from_str_radix(last_part, 16).is_ok()
         {
-            // The client has made up etcd's name of the key, and means whichever turn its session has.
+            // The client has built etcd's name for the key itself, and means whichever hold its session has.
             let turns = KeyRange::of(names::prefix(&request.key)?);
             let (found, _) = self.operate(KeyOperation::Range(turns)).await?;
             for key in found.keys.into_iter().filter(|key| queue::is_key_of(key, name.as_str())) {

@@ -1,6 +1,4 @@
-//! The methods that the door serves, with their paths in gRPC and in the JSON gateway.
-//!
-//! Owns: the one table of them. Never: an encoding.
+//! The table of the supported etcd methods, with their paths in gRPC and in the JSON gateway.
 
 use crate::etcd::call::{EtcdCall, Messages};
 use crate::etcd::json::GatewayJson;
@@ -31,7 +29,7 @@ pub(crate) trait Carrier: Send + Sized {
 
 macro_rules! methods {
     ($($name:ident = $grpc:literal, $($gateway:literal)|+;)+) => {
-        /// A method that the door serves.
+        /// A supported method.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum EtcdMethod { $($name),+ }
 

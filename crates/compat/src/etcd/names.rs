@@ -1,6 +1,6 @@
-//! etcd's keys, ranges, values and lease ids as kunci's, and back.
+//! Converts etcd's keys, ranges, values and lease ids to kunci's, and back.
 //!
-//! Owns: which bytes and which ranges are served. Never: rewrites a name; it is taken or refused.
+//! A name is accepted as it is or refused, never rewritten.
 
 use crate::etcd::refusal::{self, EMPTY_KEY};
 use crate::etcd::wire::Kv;
@@ -29,7 +29,7 @@ pub(crate) fn prefix(key: &[u8]) -> Result<KeySelection, Status> {
     Ok(KeySelection::WithSession(scope.as_str().into()))
 }
 
-/// The keys from `key` up to `end`, if they are one key or a prefix.
+/// The keys from `key` up to `end`, if that range is one key or a prefix.
 pub(crate) fn selection(key: &[u8], end: &[u8]) -> Result<KeySelection, Status> {
     if key.is_empty() || end.is_empty() || end.strip_suffix(&[0]) == Some(key) {
         return name(key).map(KeySelection::One);

@@ -1,6 +1,4 @@
-//! The client of one connection, and what it may keep on the node.
-//!
-//! Owns: the bounds on its lasting calls, its watches and its bytes in memory. Never: IO.
+//! Limits what the client of one connection may use on the node: long-running calls, watches and buffered bytes.
 
 use crate::DoorClient;
 use crate::etcd::refusal;
@@ -10,16 +8,17 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 
-/// The most calls of one connection at once. A client keeps further ones back.
+/// The most calls of one connection at once. A client queues further ones.
 pub(crate) const CALLS_MAX: u32 = 4_096;
-/// The most calls that wait or stream. They are fewer, so that the unlock which they wait for finds room.
+/// The most calls that wait or stream. This is below the limit on all calls, so that there is room for the unlock that they wait
+/// for.
 pub(crate) const LASTING_CALLS_MAX: usize = 4_000;
 /// The most watches of all streams of one connection.
 pub(crate) const WATCHES_MAX: usize = 4_096;
 /// The most bytes of unfinished requests and unread answers. The largest range has about 21 MiB.
 pub(crate) const HELD_BYTES_MAX: usize = 32 << 20;
 
-/// One lasting call or one watch, counted until it is dropped.
+/// Counts one long-running call or one watch until it is dropped.
 pub(crate) type PeerPlace = OwnedSemaphorePermit;
 
 /// The client of one connection.
@@ -78,12 +77,12 @@ pub(crate) struct HeldBytes {
 }
 
 impl HeldBytes {
-    /// None yet.
+    /// Starts at zero bytes.
     pub(crate) fn new(peer: Arc<EtcdPeer>) -> Self {
         Self { peer, count: 0 }
     }
 
-    /// Counts more.
+    /// Adds bytes to the count.
     pub(crate) fn add(&mut self, count: usize) {
         self.count += count;
         if self.peer.held_bytes.fetch_add(count, Ordering::Relaxed) + count > HELD_BYTES_MAX {

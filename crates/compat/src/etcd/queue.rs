@@ -1,10 +1,11 @@
-//! The queue of etcd's locks and elections: the oldest key under `name/` has the turn.
+//! The queue of etcd's locks and elections: the oldest key under `name/` has the turn, which means that it holds the lock or
+//! leads.
 //!
-//! Clients that queue by themselves use the same keys, so all exclude each other in order. Owns: joining, waiting and
-//! leaving. Never: grants a turn without having seen, in one transaction, that the key is there and none is older.
+//! Clients that implement the queue themselves use the same keys, so all exclude each other in order. A turn is granted only
+//! after one transaction has shown that the key exists and none is older.
 //!
-//! Calls with the same session share one key, and one of them may go away while another is granted the turn. So a call is
-//! granted only while the key's last put is its own, and deletes the key only while that is so.
+//! Calls with the same session share one key, and one of them may go away while another is granted the turn. So a call is granted
+//! only while the key's last put is its own, and deletes the key only while that is so.
 
 use crate::DoorResult;
 use crate::etcd::call::{EtcdCall, REPEAT_AFTER, outcome};
@@ -23,7 +24,7 @@ use tonic::Status;
 
 /// The TTL of the session that a call without one is given, as on etcd.
 const OWN_SESSION_SECONDS: i64 = 60;
-/// Stands between the session and the part of a lock's key that is drawn for each turn.
+/// Separates the session from the random part in a lock's key.
 pub(crate) const TURN_MARK: char = '~';
 /// The most keys of its own session that one call takes out of the queue.
 const SPARE_KEYS_MAX: usize = 64;
@@ -32,7 +33,7 @@ const SPARE_KEYS_MAX: usize = 64;
 pub(crate) struct QueueKind {
     /// What follows the session in the name of a new key.
     pub(crate) suffix: String,
-    /// The refusal for a waiter whose key has ended.
+    /// The error for a waiter whose key has ended.
     pub(crate) lost: EtcdError,
 }
 
@@ -76,7 +77,7 @@ impl EtcdCall {
         let session = names::session(lease).ok_or(LEASE_NOT_FOUND)?;
         let queued = QueuedCall { call: self.clone(), kind, name, session, value };
         let (answer, answered) = oneshot::channel();
-        // A task of its own outlives the client, so that it learns of its put and can undo it.
+        // A separate task outlives the client's call, so it learns the result of its put and can undo it.
         kunci_process::spawn(async move {
             let _place = place;
             queued.run(answer).await;
@@ -110,7 +111,7 @@ impl QueuedCall {
         }
     }
 
-    /// Puts the session's key into the queue, or puts anew the one that is there.
+    /// Puts the session's key into the queue, or overwrites the one that is there.
     async fn join(&self) -> Result<JoinedKey, Status> {
         let stem = stem(&self.name, self.session);
         let fresh = names::name(format!("{stem}{}", self.kind.suffix).as_bytes())?;
@@ -133,14 +134,14 @@ impl QueuedCall {
                 let is_first = first.keys.first().is_some_and(|first| first.token == key.token);
                 return Ok(JoinedKey { key: key.clone(), revision, is_first });
             }
-            // The session stands in the queue already: this call repeats another, and takes over its key.
+            // The session is already in the queue: this call is a retry, and takes over the existing key.
             let spare = own.take(SPARE_KEYS_MAX).map(|key| KeySelection::One(key.name.clone()));
             writes = spare.map(KeyOperation::Delete).chain([self.put(&key.name)]).collect();
             (compares, written) = (vec![is_same(key)], key.name.clone());
         }
     }
 
-    /// Waits until no key is older. A change of the leader doesn't cost the place.
+    /// Waits until no key is older. The call keeps its place when the leader changes.
     async fn wait(&self, joined: &JoinedKey) -> Result<GrantedTurn, Status> {
         let JoinedKey { key, .. } = joined;
         if joined.is_first {
@@ -230,7 +231,7 @@ impl QueuedCall {
     }
 }
 
-/// Whether a waiter keeps its place through this refusal.
+/// Whether a waiter keeps its place in spite of this error.
 pub(crate) fn waits_out(problem: &kunci_api::Problem) -> bool {
     refusal::passes(problem) || problem.code == Code::RateLimited
 }
@@ -263,7 +264,7 @@ fn read(name: &ResourceName) -> KeyOperation {
     KeyOperation::Range(KeyRange::of(KeySelection::One(name.clone())))
 }
 
-/// Holds while this key is there, and not for a later one of its name.
+/// A compare that is true while this key exists, and false for a later key of the same name.
 pub(crate) fn is_same(key: &KeyView) -> Compare {
     Compare { name: key.name.clone(), relation: Relation::Equal, with: Compared::Created(key.token.get()) }
 }

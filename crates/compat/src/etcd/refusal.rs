@@ -1,14 +1,14 @@
-//! Refusals as gRPC statuses.
+//! Converts errors to gRPC statuses.
 //!
-//! Clients compare etcd's texts, so those are kept to the letter. Every other text begins with `kunci:` and names the page.
-//! Owns: the texts and their codes. Never: says `refused` of a request that may have taken effect.
+//! Clients compare etcd's error texts, so those are copied exactly. Every other text begins with `kunci:` and names the manual's
+//! page. A request that may have taken effect is never reported as refused.
 
 use kunci_api::{Applied, Code, Problem};
 use std::fmt::Display;
 use tonic::Code as Grpc;
 use tonic::Status;
 
-/// A refusal that etcd has too.
+/// An error that etcd has too.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EtcdError(Grpc, &'static str);
 
@@ -53,7 +53,7 @@ impl From<EtcdError> for Status {
     }
 }
 
-/// A refusal that etcd doesn't have.
+/// An error that etcd doesn't have.
 pub(crate) fn own(code: Grpc, what: impl Display) -> Status {
     Status::new(code, format!("kunci: {what}; see docs/etcd.md"))
 }
@@ -73,13 +73,13 @@ pub(crate) fn unexpected_reply() -> Status {
     own(Grpc::Internal, "the node's reply doesn't fit the request: report this as a bug")
 }
 
-/// Whether the same request may succeed once a leader is known.
+/// Whether the error is temporary: the same request may succeed once a leader is known.
 pub(crate) fn passes(problem: &Problem) -> bool {
     problem.applied == Applied::Unknown
         || matches!(problem.code, Code::NoLeader | Code::NoQuorum | Code::Overloaded)
 }
 
-/// The node's refusal in etcd's terms, for a client that showed a token.
+/// The node's error in etcd's terms, for a client that showed a token.
 pub(crate) fn of_problem(problem: &Problem) -> Status {
     let with = |code| own(code, format_args!("{}: {}", problem.code.as_str(), problem.detail));
     match problem.code {

@@ -1,4 +1,4 @@
-//! The door before a node whose every answer the test gives, on a paused clock.
+//! Tests of the etcd protocol against a fake node whose every response the test gives, on a paused clock.
 
 mod bounds;
 mod client;
@@ -58,11 +58,11 @@ impl Keys for ScriptedNode {
     }
 
     fn watch(&self, keys: KeySelection, after: Option<Revision>) -> BoxFuture<'_, DoorResult<KeyWatch>> {
-        let (events, told) = unbounded();
+        let (events, receiver) = unbounded();
         drop(self.watched.unbounded_send((keys, after, events)));
         let progress =
             self.far_ahead.clone().cancelled_owned().map(|()| revision(9_000)).into_stream().boxed();
-        Box::pin(async { Ok(KeyWatch { revision: revision(10), events: told.boxed(), progress }) })
+        Box::pin(async { Ok(KeyWatch { revision: revision(10), events: receiver.boxed(), progress }) })
     }
 
     fn authenticate(&self) -> BoxFuture<'_, DoorResult<()>> {
@@ -74,7 +74,7 @@ impl Keys for ScriptedNode {
     }
 }
 
-/// A connection of a client to a door, and the node's side of that door.
+/// A client's connection to the etcd server, and the fake node behind it.
 struct Scene {
     door: EtcdDoor,
     client: Client,
@@ -86,7 +86,7 @@ struct Scene {
     connection: JoinHandle<()>,
 }
 
-/// Longer than anything that the door waits for within a call, and shorter than an idle connection lasts.
+/// Longer than any wait within a call, and shorter than an idle connection lasts.
 const LONG: Duration = Duration::from_secs(60);
 
 impl Scene {

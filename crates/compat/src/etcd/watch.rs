@@ -1,7 +1,7 @@
 //! The service `Watch`: many watches on one stream.
 //!
-//! Owns: their ids, and the order of what the client is told of each. Never: keeps events; a watch that the client doesn't
-//! read falls behind the node's ring and ends as compacted.
+//! Events aren't buffered here. A watch that the client doesn't read falls behind the node's ring buffer of events, and ends as
+//! compacted.
 
 use crate::etcd::call::{EtcdCall, Messages};
 use crate::etcd::names;
@@ -36,11 +36,11 @@ struct OpenWatch {
     wants_puts: bool,
     wants_deletes: bool,
     wants_previous: bool,
-    /// A client resumes a watch behind the last revision that it heard of, and the node must still have those events. Lock
-    /// recipes name a start revision and ask for no progress, so they get it unasked.
+    /// A client resumes a watch after the last revision that it received, and the node must still have the events from there.
+    /// Lock recipes name a start revision and don't ask for progress reports, so they get them anyway.
     wants_progress: bool,
-    /// The client has been told every event up to this revision.
-    told: Revision,
+    /// The client has been sent every event up to this revision.
+    reported: Revision,
     end: AbortHandle,
     _place: PeerPlace,
 }
@@ -109,8 +109,8 @@ impl WatchStream {
         if let Some(cancel) = request.cancel_request {
             self.cancel(cancel.watch_id, WatchResponse::default());
         } else if request.progress_request.is_some() {
-            // Each watch is at a revision of its own. One answer for all would move some of them past events.
-            let progress = self.open.iter().map(|(id, watch)| answer(&self.call, *id, watch.told));
+            // Each watch is at its own revision. One response for all would make some of them skip events.
+            let progress = self.open.iter().map(|(id, watch)| answer(&self.call, *id, watch.reported));
             self.answers.extend(progress);
         }
         Ok(())
@@ -136,7 +136,7 @@ impl WatchStream {
             },
             // The node has too many watches. The others of this stream go on.
             Err(problem) if problem.code == Code::Overloaded => return self.refuse(&self.reason(&problem)),
-            // Clients begin their watches anew on another stream after these; a watch that is cancelled is lost.
+            // After these errors clients restart their watches on another stream, whereas a cancelled watch is lost.
             Err(problem) if refusal::passes(&problem) => return Err(unavailable(&problem)),
             Err(problem) => return self.refuse(&self.reason(&problem)),
         };
@@ -149,7 +149,7 @@ impl WatchStream {
             wants_deletes: wants(WatchFilter::NoDelete),
             wants_previous: request.prev_kv,
             wants_progress: request.progress_notify || start.is_some(),
-            told: after.unwrap_or(revision),
+            reported: after.unwrap_or(revision),
             end,
             _place: place,
         };
@@ -184,8 +184,8 @@ impl WatchStream {
     }
 
     fn notify_progress(&mut self, id: i64, revision: Revision) {
-        let Some(watch) = self.open.get_mut(&id).filter(|watch| watch.told < revision) else { return };
-        watch.told = revision;
+        let Some(watch) = self.open.get_mut(&id).filter(|watch| watch.reported < revision) else { return };
+        watch.reported = revision;
         if watch.wants_progress {
             self.answers.push_back(answer(&self.call, id, revision));
         }
@@ -196,7 +196,7 @@ impl WatchStream {
         match heard {
             Ok(event) => {
                 let Some(watch) = self.open.get_mut(&id) else { return Ok(()) };
-                watch.told = event.revision;
+                watch.reported = event.revision;
                 if let Some(shown) = watch.shown(&event) {
                     let events = vec![shown];
                     self.answers
@@ -216,7 +216,7 @@ impl WatchStream {
         Ok(())
     }
 
-    /// Why a watch is cancelled. etcd spells refusals of access as Go prints a status, and its client compares that.
+    /// The reason for cancelling a watch. etcd formats access errors as Go prints a status, and its client compares that text.
     fn reason(&self, problem: &Problem) -> String {
         let status = self.call.refusal(problem);
         match problem.code {

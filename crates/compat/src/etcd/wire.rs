@@ -1,7 +1,6 @@
 //! The messages of etcd's v3 API that lock clients use, for gRPC and for the JSON gateway.
 //!
-//! Names and numbers of fields are etcd's. A `oneof` is written as optional fields, which is the same on the wire. Owns: the
-//! messages. Never: what they mean.
+//! Names and numbers of fields are etcd's. A `oneof` is written as optional fields, which is the same on the wire.
 
 /// Defines messages: structs with prost's encoding and the gateway's JSON. `as` names the enum of an `i32`.
 macro_rules! messages {

@@ -1,6 +1,4 @@
-//! The answers of Redis, and their bytes.
-//!
-//! Owns: what differs between RESP2 and RESP3. Never: when an answer is written.
+//! Redis responses, and their encoding in RESP2 and RESP3.
 
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -16,7 +14,7 @@ pub(crate) enum RespVersion {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RedisAnswer {
     Status(Cow<'static, str>),
-    /// Begins with the word that clients go by, such as `ERR`.
+    /// Begins with the prefix that clients match, such as `ERR`.
     Error(String),
     Integer(i64),
     Text(Bytes),
@@ -76,7 +74,7 @@ impl RedisAnswer {
     }
 }
 
-/// A line's end within `text` becomes a space: a client would read what follows it as the next answer.
+/// A line break within `text` becomes a space, because a client would read what follows it as the next response.
 fn line(out: &mut Vec<u8>, sign: u8, text: &str) {
     out.push(sign);
     out.extend(text.bytes().map(|byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte }));

@@ -1,6 +1,6 @@
-//! The commands on keys, as functions over a [`KeyDraft`].
+//! The table of the commands on keys, as functions over a [`KeyDraft`].
 //!
-//! Owns: their names, and how many arguments each takes. Never: anything but the draft, so that a command can run again.
+//! A command touches nothing but the draft, so it can safely run again.
 
 mod hash;
 mod key;
@@ -91,7 +91,7 @@ pub(crate) fn is(word: &[u8], expected: &str) -> bool {
     word.eq_ignore_ascii_case(expected.as_bytes())
 }
 
-/// A number as Redis reads it: in the one way that it would write it.
+/// Parses an integer as Redis does: only the canonical spelling is accepted.
 pub(crate) fn integer(word: &[u8]) -> CommandResult<i64> {
     let number = str::from_utf8(word).ok().and_then(|text| text.parse::<i64>().ok());
     let number = number.filter(|number| number.to_string().as_bytes() == word);

@@ -1,7 +1,4 @@
-//! One client's connection.
-//!
-//! Owns: that commands take effect and are answered in their order, and what a connection is allowed in which state.
-//! Never: what a command does to keys.
+//! Serves one Redis connection. Commands take effect and are answered in the order in which they arrive.
 
 mod channels;
 mod flush;
@@ -40,7 +37,7 @@ enum Hangup {
     Unreadable,
     /// It was silent, stopped within a command, or didn't read its answers.
     TooSlow,
-    /// It proved no caller.
+    /// The client didn't authenticate.
     Stranger,
     /// See [`OutcomeLost`].
     OutcomeUnknown,
@@ -91,7 +88,7 @@ pub(crate) struct RedisConnection {
     user: KeyUser,
     /// What `CLIENT SETNAME` gave.
     name: Option<Bytes>,
-    /// Until when the client may prove a caller; `None` once it has, or needn't.
+    /// Until when the client may authenticate; `None` once it has, or needn't.
     stranger_until: Option<Instant>,
     wrong_tokens: u32,
     scripts: OwnScripts,
@@ -132,7 +129,7 @@ impl RedisConnection {
                 break hangup;
             }
         };
-        tracing::debug!(connection = self.id, reason = ?hangup, "a connection of the Redis door ends");
+        tracing::debug!(connection = self.id, reason = ?hangup, "a Redis connection ends");
         if hangup != Hangup::TooSlow {
             self.wire.close().await;
         }
@@ -177,14 +174,14 @@ impl RedisConnection {
         }
     }
 
-    /// Whether the client may send more than a greeting. The node checks each request on keys again.
+    /// Whether the client may send more than connection setup commands. The node checks each request on keys again.
     fn is_admitted(&mut self) -> bool {
         self.stranger_until.take_if(|_| self.user.keys.is_admitted());
         self.stranger_until.is_none()
     }
 
-    /// Refuses a command of a client that isn't admitted. The node records the denial, unless a wrong token was recorded:
-    /// clients send their first commands right behind `AUTH`.
+    /// Refuses a command of a client that isn't admitted. The node records the denial, unless it has recorded a wrong token
+    /// already: clients send their first commands right after `AUTH`.
     fn admit(&mut self) -> CommandResult<()> {
         if self.is_admitted() {
             return Ok(());
@@ -195,7 +192,7 @@ impl RedisConnection {
             .unwrap_or_else(CommandFault::unauthenticated))
     }
 
-    /// Queues a command on keys, or carries out one of the connection after those before it.
+    /// Queues a command on keys. A command about the connection is carried out after those before it.
     async fn take(&mut self, mut words: Vec<Bytes>) -> Result<(), Hangup> {
         let name = words.remove(0).to_ascii_lowercase();
         let bytes = words.iter().map(|word| size_of::<Bytes>() + word.len()).sum();
@@ -313,7 +310,7 @@ impl RedisConnection {
             }
             // A grant doesn't wait for the commit of the commands behind it.
             self.wire.flush().await?;
-            // Scripts that touch no key wait for nothing, and would keep the thread.
+            // Scripts that touch no key never wait, and would monopolize the thread.
             tokio::task::coop::consume_budget().await;
         }
         Ok(())

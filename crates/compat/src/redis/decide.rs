@@ -1,10 +1,10 @@
-//! Turns runs of commands into transactions, until one run counts.
+//! Runs commands and turns their effects into transactions, retrying until one succeeds.
 //!
-//! Owns: that every answer is linearizable, and that a client learns nothing from a guess. Never: what a command does.
+//! Every response is linearizable, and a client learns nothing from a guess.
 //!
-//! A command first runs on what this node guesses. If it would write, one transaction compares every name that it looked
-//! at and does its writes, so taking or releasing a lock is one round trip. Otherwise the names are read and it runs
-//! again. A failed compare brings the state for the next run. Commands that follow each other in a pipeline share their
+//! A command first runs on a guess: this node's own, possibly stale, state. If it would write, one transaction compares every
+//! name that it looked at and does its writes, so taking or releasing a lock is one round trip. Otherwise the names are read and
+//! it runs again. A failed compare returns the state for the next run. Consecutive commands in a pipeline share their
 //! transaction, as long as none touches a name that an earlier one writes.
 
 use crate::redis::answer::RedisAnswer;
@@ -23,12 +23,13 @@ use kunci_types::{Owner, ResourceName};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How long a blocked name seems to be held when nobody knows. Clients that sleep for that time then ask again.
+/// The TTL reported for a blocked name when the real time isn't known. Clients that sleep for that time then ask again.
 const BLOCKED_MS: u64 = 1_000;
 /// After so many rounds the first command goes on alone, so that a contended name doesn't hold up the others.
 const SHARED_ROUNDS_MAX: usize = 3;
 
-/// A request may have taken effect. RESP has no answer for that: an error would leave a lock that nobody knows of.
+/// A request may have taken effect. RESP has no response for that: after an error, the client could hold a lock without knowing
+/// it.
 #[derive(Debug)]
 pub(crate) struct OutcomeLost;
 
@@ -86,7 +87,7 @@ impl KeyUser {
     /// Reads names at one instant; one result for each.
     pub(crate) async fn read(&self, names: &[ResourceName]) -> DoorResult<TransactionOutcome> {
         let mut read = self.carry_out(ranges(names.iter())).await;
-        // A read has no effect, whatever became of it.
+        // A read has no effect, whatever its outcome.
         if let Err(problem) = &mut read
             && CommandFault::of(problem).is_none()
         {
@@ -163,11 +164,11 @@ enum GuessUse {
 struct NameKnowledge<'a> {
     keys: &'a dyn Keys,
     trust: GuessUse,
-    /// As they all were at one instant.
+    /// States that were all read at the same instant.
     facts: BTreeMap<ResourceName, NameState>,
-    /// Those of this round.
+    /// The guesses of this round.
     guesses: BTreeMap<ResourceName, NameState>,
-    /// Where a put was refused. A read shows these names as free.
+    /// Names for which a put was refused. A read shows these names as free.
     blocked: BTreeMap<ResourceName, NameState>,
 }
 
@@ -190,7 +191,7 @@ impl<'a> NameKnowledge<'a> {
         self.facts = states.collect();
     }
 
-    /// Notes the name that a refusal says is blocked, if it says so.
+    /// Notes the name that an error says is blocked, if it says so.
     fn learn_of_block(&mut self, problem: &Problem) -> bool {
         let (Code::Held | Code::LockDelay | Code::Closed | Code::WaitersAhead, Some(name)) =
             (problem.code, &problem.resource)
@@ -204,8 +205,8 @@ impl<'a> NameKnowledge<'a> {
         true
     }
 
-    /// Whether the command has to run again with less use of guesses before its client may see a refusal. A script can
-    /// turn a guessed value into a name or a life, which the refusal would quote.
+    /// Whether the command has to run again with fewer guesses before its client may see an error. A script can turn a guessed
+    /// value into a name or a TTL, which the error would quote.
     fn distrust(&mut self, problem: &Problem, footprint: &Footprint) -> bool {
         let lacks_right = matches!(problem.code, Code::Forbidden | Code::Unauthenticated);
         // The first name that a run looks at depends on no guess.

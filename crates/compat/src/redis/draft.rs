@@ -1,7 +1,6 @@
-//! The keys as one command sees them, with what it would change.
+//! A draft: the keys as one command sees them, with the changes that it would make.
 //!
-//! Owns: the record of what a run looked at and wrote, so that one transaction can check the first and do the second.
-//! Never: asks the node, or changes a key.
+//! The draft records what a run read and wrote, so that one transaction can check the reads and do the writes.
 
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::limits::{NAMES_MAX, STEPS_MAX};
@@ -16,9 +15,9 @@ pub(crate) enum NameState {
     Free,
     /// A key, or a lease.
     Held(KeyView),
-    /// No key can be created, as during a lock-delay. Redis has no word for that, so the name looks held.
+    /// No key can be created, as during a lock-delay. Redis has no such state, so the name looks held.
     Blocked {
-        /// The code of the refusal, such as `lock_delay`.
+        /// The code of the error, such as `lock_delay`.
         code: &'static str,
         remaining_ms: u64,
     },
@@ -56,14 +55,14 @@ pub(crate) struct Footprint {
     pub(crate) looked: BTreeMap<ResourceName, u64>,
     /// What each name that it wrote ends as; `None` when it is deleted.
     pub(crate) written: BTreeMap<ResourceName, Option<(KeyValue, KeyLife)>>,
-    /// Those of them whose key gives way to another holder's, which must not have the same fencing token.
+    /// The written names whose key is replaced by another holder's, which must get a new fencing token.
     pub(crate) replaced: BTreeSet<ResourceName>,
     /// Whether it looked at a remaining time, which no compare can check.
     pub(crate) is_timed: bool,
 }
 
 impl Footprint {
-    /// What is left of a run that is to change nothing.
+    /// The same footprint, without its writes.
     pub(crate) fn without_writes(self) -> Self {
         Self { looked: self.looked, is_timed: self.is_timed, ..Self::default() }
     }
@@ -153,7 +152,8 @@ impl<'a> KeyDraft<'a> {
 
     pub(crate) fn put(&mut self, name: &ResourceName, value: KeyValue, life: KeyLife) -> CommandResult<()> {
         self.check_write(name)?;
-        // The transaction has one put for all that the run did to the name, so `Kept` must mean the life in between.
+        // The transaction has one put for all that the run did to the name, so `Kept` must mean the TTL as the run has left it so
+        // far.
         let mut life = match (life, self.footprint.written.get(name)) {
             (KeyLife::Kept, Some(Some((_, earlier)))) => *earlier,
             (KeyLife::Kept, Some(None)) => KeyLife::Longest,

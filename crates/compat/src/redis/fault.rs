@@ -1,6 +1,4 @@
-//! Why a command fails, in words that clients of Redis know.
-//!
-//! Owns: the first word of each error, and how a refusal of the node reads. Never: a value or an access token in a text.
+//! The errors of commands, in the form that Redis clients know. No error text contains a value or an access token.
 
 use crate::redis::answer::RedisAnswer;
 use kunci_api::{Applied, Code, Problem};
@@ -17,9 +15,9 @@ pub(crate) type CommandResult<T = RedisAnswer> = Result<T, CommandFault>;
 /// A command has failed. Each text is a whole error of RESP.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CommandFault {
-    /// Redis fails here too. A script may catch it, and what the script wrote before stays written.
+    /// An error that Redis gives too. A script may catch it, and the script's earlier writes are kept.
     Mistake(String),
-    /// Redis would go on. No script expects that, so its whole run changes nothing.
+    /// An error where Redis would succeed. No script expects that, so its whole run changes nothing.
     Refused(String),
 }
 
@@ -44,7 +42,7 @@ impl CommandFault {
         Self::Mistake("WRONGTYPE Operation against a key holding the wrong kind of value".into())
     }
 
-    /// Clients that probe for a command go by the first words.
+    /// Clients that probe for a command match the first words of the error.
     pub(crate) fn unknown(kind: &str, word: &[u8]) -> Self {
         Self::Refused(format!(
             "ERR unknown {kind} '{}': kunci serves what locks need; see {PAGE}",
@@ -60,7 +58,7 @@ impl CommandFault {
         Self::Refused("TRYAGAIN kunci: other clients keep changing these keys; nothing was changed".into())
     }
 
-    /// The error for a refusal of the node; `None` when the request may have taken effect, which no error can say.
+    /// Converts the node's error to a Redis error; `None` when the request may have taken effect, which no error can say.
     pub(crate) fn of(problem: &Problem) -> Option<Self> {
         let detail = &problem.detail;
         Some(match problem.code {
@@ -80,7 +78,7 @@ impl From<CommandFault> for RedisAnswer {
     }
 }
 
-/// Whether the refusal is about the moment, and not about the request.
+/// Whether the error is temporary, and not caused by the request.
 pub(crate) fn is_passing(problem: &Problem) -> bool {
     matches!(problem.code, Code::NoLeader | Code::NoQuorum | Code::Overloaded | Code::RateLimited)
 }

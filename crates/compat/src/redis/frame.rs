@@ -1,10 +1,7 @@
-//! Reads commands from the bytes of a connection.
+//! Reads commands from the bytes of a connection. In RESP2 and RESP3 a command is an array of bulk strings.
 //!
-//! Owns: the one shape that clients send in RESP2 and RESP3, an array of bulk strings, and its bounds. Never: what a
-//! command means.
-//!
-//! No library is used. Those for RESP parse any value, nested to any depth, and begin again with each piece that arrives.
-//! A server has to refuse a length before it waits for the bytes, and to look at each byte once.
+//! No library is used. Those for RESP parse any value, nested to any depth, and start again with each piece that arrives. A
+//! server has to refuse a length before it waits for the bytes, and to look at each byte only once.
 
 use crate::redis::limits::CommandSize;
 use bytes::{Buf as _, Bytes, BytesMut};

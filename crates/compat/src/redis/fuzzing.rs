@@ -1,6 +1,6 @@
-//! What the fuzz targets in `fuzz/` run. Each function panics when a rule is broken.
+//! The checks that the fuzz targets in `fuzz/` run. Each function panics when its check fails.
 //!
-//! Owns: those rules. Never: is part of a node; it is only built for fuzzing and for tests.
+//! This module is only built for fuzzing and for tests.
 
 use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::command::KeyCommand;
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn what_real_clients_sent_keeps_the_rules() {
         corpus("redis_connection").iter().for_each(|bytes| super::connection(bytes));
-        // The others have sorted sets, or list keys.
+        // The other scripts use sorted sets, or list keys.
         assert!(corpus("redis_script").iter().filter(|text| super::script(text)).count() >= 25);
     }
 }

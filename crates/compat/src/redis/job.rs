@@ -1,6 +1,6 @@
-//! What a client wants done in one step: a command, a script, or all that stood between `MULTI` and `EXEC`.
+//! A job is what a client wants done in one atomic step: a command, a script, or everything between `MULTI` and `EXEC`.
 //!
-//! Owns: what an error does to the writes before it. Never: asks the node.
+//! This module also decides whether the writes before an error are kept.
 
 use crate::redis::answer::RedisAnswer;
 use crate::redis::command::{KeyCommand, pop_first};
@@ -24,7 +24,7 @@ pub(crate) enum KeyJob {
         watched: BTreeMap<ResourceName, u64>,
         jobs: Vec<Self>,
     },
-    /// An error that is known already and has to wait for its turn.
+    /// An error that is already known, and has to be sent in order.
     Failed(CommandFault),
 }
 

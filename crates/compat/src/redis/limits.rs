@@ -1,6 +1,4 @@
-//! The bounds of the door.
-//!
-//! Owns: each number, with its reason. Never: a bound of the policy, or of a key; those are the cluster's.
+//! The limits of the Redis protocol, each with its reason. The limits on keys and those of the policy belong to the cluster.
 
 use kunci_core::key::TRANSACTION_SIZE_MAX;
 use std::time::Duration;
@@ -15,27 +13,27 @@ pub(crate) struct CommandSize {
 
 /// Far more than a lock needs, so that a value that is too long is an error and not the end of the connection.
 pub(crate) const COMMAND: CommandSize = CommandSize { words_max: 1_024, bytes_max: 1 << 20 };
-/// Before a client has proven a caller, where it must: enough for `HELLO` with `AUTH` and `SETNAME`. Redis has the same.
+/// The limit before a required authentication: enough for `HELLO` with `AUTH` and `SETNAME`. Redis has the same.
 pub(crate) const STRANGERS_COMMAND: CommandSize = CommandSize { words_max: 10, bytes_max: 16 << 10 };
 /// Access tokens can't be guessed, but each try costs the leader a read.
 pub(crate) const WRONG_TOKENS_MAX: u32 = 5;
 
-/// The time to prove a caller, where a client must.
+/// The time to authenticate, where a client must.
 pub(crate) const ADMITTED_WITHIN: Duration = Duration::from_secs(10);
-/// The time from the first byte of a command to its last, as on the native door.
+/// The time from the first byte of a command to its last, as in the native protocol.
 pub(crate) const COMMAND_WITHIN: Duration = Duration::from_secs(30);
-/// The time for a client to take a batch of answers, as on the native door.
+/// The time for a client to read a batch of responses, as in the native protocol.
 pub(crate) const WRITE_WITHIN: Duration = Duration::from_secs(10);
-/// The longest silence of a connection that neither waits nor subscribes, as on the native door.
+/// The longest silence of a connection that neither waits nor subscribes, as in the native protocol.
 pub(crate) const IDLE_WITHIN: Duration = Duration::from_secs(10 * 60);
 /// Answers are written when there are so many, even though more commands have arrived.
 pub(crate) const UNSENT_BYTES_MAX: usize = 64 << 10;
 
-/// One transaction reads them all.
+/// The most names that a job may use, because one transaction reads them all.
 pub(crate) const NAMES_MAX: usize = TRANSACTION_SIZE_MAX;
 /// The commands of a pipeline that one transaction decides. They run without a pause, and each may be a script.
 pub(crate) const BATCH_MAX: usize = 40;
-/// How often a command runs before its client is told to try again. A lost round means that another client won one.
+/// How often a command runs before its client gets an error that says to retry. A lost round means that another client won one.
 pub(crate) const ROUNDS_MAX: usize = 32;
 /// The commands between `MULTI` and `EXEC`.
 pub(crate) const QUEUED_MAX: usize = 128;

@@ -1,6 +1,6 @@
-//! Maps the keys and channels of Redis on the names of resources.
+//! Maps Redis keys and channels to resource names.
 //!
-//! Owns: that no two of them get the same name. Never: rewrites a key; one that doesn't fit is refused.
+//! No two of them get the same name. A key that isn't a valid name is refused, never rewritten.
 
 use crate::redis::command::integer;
 use crate::redis::fault::{CommandFault, CommandResult};

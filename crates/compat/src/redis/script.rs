@@ -1,8 +1,7 @@
-//! Scripts: the part of Lua that lock scripts use.
+//! Scripts: the subset of Lua that lock scripts use.
 //!
-//! Owns: that a script ends, within bounds on steps, depth and text, and that it means what it means in Redis or is
-//! refused. Never: a Lua machine. That would be C behind an open port, and locks need no functions, no libraries and no
-//! tables within tables.
+//! A script always ends, within limits on steps, depth and text. It either means what it means in Redis, or is refused. A full
+//! Lua interpreter would put C code behind an open port, and locks need no functions, libraries or nested tables.
 
 mod cache;
 mod evaluate;

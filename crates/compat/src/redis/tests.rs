@@ -1,7 +1,6 @@
-//! The door on a node that the test controls: what it asks of the node, and what it does when the node refuses.
+//! Tests of the Redis protocol against a fake node: which requests it sends, and what it does when the node refuses them.
 //!
-//! Owns: what a real node can't be made to do at will. Never: whether answers are those of Redis; a real one says that, in
-//! the tests of the program.
+//! The system tests compare its responses with those of a real Redis.
 
 mod connections;
 mod decisions;

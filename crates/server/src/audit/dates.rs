@@ -5,7 +5,7 @@ use jiff::Timestamp;
 /// A time as RFC 3339 in UTC, to the second, without the zone.
 pub(super) fn seconds_text(seconds: u64) -> String {
     let at = i64::try_from(seconds).ok().and_then(|seconds| Timestamp::from_second(seconds).ok());
-    // A clock that shows no year up to 9999 is broken: the last time that can be written stands for it.
+    // A clock beyond the year 9999 is broken, so the latest time that can be written is used.
     let mut text = format!("{:.0}", at.unwrap_or(Timestamp::MAX));
     text.pop();
     text

@@ -1,7 +1,6 @@
-//! How many of this node's own refusals are recorded.
+//! Limits how many of the requests that this node refused by itself are recorded.
 //!
-//! Owns: that a client that is denied in a loop neither washes out what others did, nor hides what they were denied.
-//! Never: writes a record.
+//! So a client that is denied in a loop can't displace the records of what others did, or of what they were denied.
 
 use kunci_types::{CallerName, ClientNetwork, Origin};
 use std::collections::BTreeMap;

@@ -1,6 +1,4 @@
-//! Requests that this node denied by itself, without an entry in the log.
-//!
-//! Owns: which of that is recorded. Never: a decision of the log.
+//! Builds the audit records of requests that this node denied by itself, without an entry in the replicated log.
 
 use super::outcome::{self, Action};
 use super::project::{ShownProof, of_proof, of_scope, of_transfer};
@@ -14,7 +12,7 @@ use kunci_types::{AccessTokenId, FencingToken, LeaseId, Origin, Owner, ResourceN
 #[derive(Clone, Debug)]
 pub(crate) struct Denied {
     pub(crate) action: Action,
-    /// The code of the refusal.
+    /// The code of the error.
     pub(crate) outcome: &'static str,
     pub(crate) resource: Option<ResourceName>,
     pub(crate) owner: Option<Owner>,
@@ -45,12 +43,12 @@ pub(super) fn answered(command: &Command, origin: &Origin, reply: &Reply) -> Opt
     })
 }
 
-/// The record of a command that wasn't proposed. Nothing of one whose outcome isn't known: if it took effect, the log
-/// knows; nor of what this program asks of itself.
+/// The record of a command that wasn't proposed. There is none if the outcome is unknown, because the log has the command if it
+/// took effect, and none for the server's own commands.
 pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) -> Option<Denied> {
     let outcome = match why {
         None => Code::TimedOut,
-        // The server tries again, and records it if that was in vain.
+        // The server retries, and records the command if that fails.
         Some(Refusal::NoLeader) => return None,
         Some(Refusal::NoQuorum) => Code::NoQuorum,
         Some(Refusal::Overloaded) => Code::Overloaded,
@@ -58,7 +56,7 @@ pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) 
         Some(Refusal::NotEnabled) => Code::NotEnabled,
         Some(Refusal::OutcomeUnknown) => return None,
     };
-    // Of many resources or leases the first stands for all.
+    // Of many resources or leases, only the first is recorded.
     let (action, (resource, owner, shown)) = match command {
         Command::Acquire(acquire) => {
             (Action::Acquire, (Some(acquire.locks.first()), Some(&acquire.owner), None))

@@ -1,6 +1,4 @@
-//! The files of the audit log: the current one, and older ones.
-//!
-//! Owns: their names, when one is put aside, and which are let go. Never: what is in a line.
+//! Names, rotates and deletes the files of the audit log.
 
 use super::ordinary::{OrdinaryRuns, RunsByFile};
 use super::reduce;
@@ -13,11 +11,11 @@ use std::path::{Path, PathBuf};
 /// The file that is written.
 pub const CURRENT: &str = "audit.jsonl";
 const PREFIX: &str = "audit-";
-/// So much is written before it is synced. Tens of megabytes at once kept the log of the locks, where it is on the same
-/// disk, from syncing for over 100 ms.
+/// The most bytes written between two syncs. Syncing tens of megabytes at once can stall the replicated log on the same disk for
+/// over 100 ms.
 pub(super) const UNSYNCED_BYTES_MAX: u64 = 1 << 20;
 const SUFFIX: &str = ".jsonl";
-/// What a folder with the files of another cluster has before that cluster's id.
+/// The prefix, before the cluster id, of a directory with the files of another cluster.
 const APART: &str = "audit-of-";
 /// The mark in the name of a reduced file.
 const REDUCED: &str = "reduced";
@@ -25,18 +23,18 @@ const REDUCED: &str = "reduced";
 /// One file of an audit log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AuditFile {
-    /// Its number; the one that is written is behind them all.
+    /// Its number; the current file sorts after all others.
     pub number: u64,
-    /// Whether it has only some lines of the files up to that number, which are gone.
+    /// Whether it is reduced: it has only selected lines of the files up to that number, which were deleted.
     pub is_reduced: bool,
     /// Where it is.
     pub path: PathBuf,
 }
 
-/// The files in a folder, oldest first.
+/// The files in a directory, oldest first.
 ///
 /// # Errors
-/// When the folder can't be read.
+/// When the directory can't be read.
 pub fn files_of(folder: &Path) -> io::Result<Vec<AuditFile>> {
     let mut places = put_aside(folder)?;
     let current = folder.join(CURRENT);
@@ -46,12 +44,12 @@ pub fn files_of(folder: &Path) -> io::Result<Vec<AuditFile>> {
     Ok(places)
 }
 
-/// The files that were put aside, and before them the reduced one, if there is one.
+/// The files that were rotated, and before them the reduced one, if there is one.
 fn put_aside(folder: &Path) -> io::Result<Vec<AuditFile>> {
     Ok(replaced_and_others(folder)?.1)
 }
 
-/// Removes the files of which a reduced one has what stays.
+/// Removes the files that a reduced file has replaced.
 pub(super) fn remove_replaced(folder: &Path) -> io::Result<()> {
     replaced_and_others(folder)?.0.iter().try_for_each(|place| fs::remove_file(&place.path))
 }
@@ -60,8 +58,8 @@ pub(super) fn reduced_path(folder: &Path, number: u64) -> PathBuf {
     folder.join(format!("{PREFIX}{number:08}-{REDUCED}{SUFFIX}"))
 }
 
-/// `audit-<number>-<when it was put aside>.jsonl`; the number counts, since the clock may jump. Those before the newest
-/// reduced file are replaced by it.
+/// Files are named `audit-<number>-<time of rotation>.jsonl`, and are ordered by number, since the clock may jump. Those before
+/// the newest reduced file are replaced by it.
 fn replaced_and_others(folder: &Path) -> io::Result<(Vec<AuditFile>, Vec<AuditFile>)> {
     let mut places = Vec::new();
     for entry in fs::read_dir(folder)? {
@@ -93,13 +91,14 @@ pub(super) struct Current {
 }
 
 impl Current {
-    /// Opens the file behind what is in it, or makes it. Its group may read it, whatever the umask of a node: no secret is in
-    /// it, and what collects logs seldom has the node's own account.
+    /// Opens the file for appending, or creates it. Its group may read it, whatever the node's umask: it contains no secret, and
+    /// a log collector seldom runs under the node's account.
     pub(super) fn open(folder: &Path) -> io::Result<Self> {
         fs::create_dir_all(folder)?;
         let file =
             OpenOptions::new().create(true).append(true).read(true).mode(0o640).open(folder.join(CURRENT))?;
-        // Its name, and that of the file before it, or a power cut takes them away with all that was synced.
+        // Syncs the names of this file and the one before it. Otherwise a power cut could lose both, even though their content
+        // was synced.
         sync_names(folder);
         let bytes = file.metadata()?.len();
         if bytes == 0 {
@@ -116,14 +115,14 @@ impl Current {
         &self.file
     }
 
-    /// Takes away what is behind the last whole line.
+    /// Cuts off what follows the last complete line.
     pub(super) fn cut(&mut self, bytes: u64) -> io::Result<()> {
         self.file.set_len(bytes)?;
         self.bytes = bytes;
         Ok(())
     }
 
-    /// Writes some of the bytes, as the disk takes them; says how many.
+    /// Writes as many of the bytes as the system accepts, and returns that number.
     pub(super) fn write_some(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let written = match self.file.write(bytes) {
             Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
@@ -140,12 +139,12 @@ impl Current {
         self.file.sync_data()
     }
 
-    /// Syncs what has gathered, so that it never becomes much.
+    /// Syncs once enough bytes are unsynced, so that no single sync is large.
     pub(super) fn sync_in_time(&mut self) -> io::Result<()> {
         if self.unsynced < UNSYNCED_BYTES_MAX { Ok(()) } else { self.sync() }
     }
 
-    /// Puts the file aside, and begins another one. `runs` gets those of this file, and loses those of files that are gone.
+    /// Rotates the file and starts a new one. `runs` gets the runs of this file, and loses those of deleted files.
     pub(super) fn put_aside(self, when: &str, runs: &mut RunsByFile) -> io::Result<Self> {
         // Records that count as written must outlive a power cut.
         self.file.sync_data()?;
@@ -158,8 +157,8 @@ impl Current {
     }
 }
 
-/// Moves the files of another cluster into a folder of their own, since the places of two clusters can't be compared. The
-/// files of a cluster before that one go.
+/// Moves the files of another cluster into their own directory, since the log positions of two clusters can't be compared. The
+/// files of an even earlier cluster are deleted.
 pub(super) fn set_apart(folder: &Path, cluster_id: &str) -> io::Result<PathBuf> {
     let cluster_id: ClusterId = cluster_id.parse().map_err(io::Error::other)?;
     let apart = folder.join(format!("{APART}{cluster_id}"));
@@ -167,7 +166,7 @@ pub(super) fn set_apart(folder: &Path, cluster_id: &str) -> io::Result<PathBuf> 
         fs::remove_dir_all(older)?;
     }
     DirBuilder::new().recursive(true).mode(0o750).create(&apart)?;
-    // The file that is written goes last: it says whose they are, should a crash come in between.
+    // The current file moves last, because it names their cluster if a crash comes in between.
     for place in files_of(folder)? {
         fs::rename(&place.path, apart.join(place.path.file_name().unwrap_or_default()))?;
     }
@@ -183,8 +182,7 @@ fn set_apart_before(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths.into_iter().filter(is_apart).collect())
 }
 
-/// Makes the names in a folder durable, and those that lead to it, as far as their file systems do that: there may be folders
-/// that nobody but root may read.
+/// Syncs a directory and its ancestors, as far as possible: some of them may be readable only by root.
 pub(super) fn sync_names(folder: &Path) {
     let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
     for above in folder.ancestors() {
@@ -194,15 +192,15 @@ pub(super) fn sync_names(folder: &Path) {
     }
 }
 
-/// Lets the oldest files go until those that are put aside have at most `bytes_max` together, and keeps at most about
-/// `reduced_bytes_max` of what goes.
+/// Deletes the oldest files until the rotated ones have at most `bytes_max` together. About `reduced_bytes_max` of their lines
+/// are kept in the reduced file.
 pub(super) fn keep(
     folder: &Path,
     runs: &RunsByFile,
     bytes_max: u64,
     reduced_bytes_max: u64,
 ) -> io::Result<()> {
-    // Some may be left of a crash.
+    // A crash may have left some.
     remove_replaced(folder)?;
     let mut places = put_aside(folder)?;
     let size = |place: &AuditFile| match place.is_reduced {
@@ -220,8 +218,8 @@ pub(super) fn keep(
     reduce::let_go(folder, &places, runs, reduced_bytes_max)
 }
 
-/// Lets the files of another cluster go, or else the oldest file that was put aside, if there is one, and keeps at most about `reduced_bytes_max` of it; the reduced
-/// file goes last.
+/// Frees space. It deletes the files of another cluster, or else the oldest rotated file, of which it keeps about
+/// `reduced_bytes_max`. The reduced file is deleted last.
 pub(super) fn let_one_go(
     folder: &Path,
     runs: &RunsByFile,
@@ -241,7 +239,7 @@ pub(super) fn let_one_go(
     Ok(places.pop().map(|gone| gone.path))
 }
 
-/// Whether two folders are on one disk; that they are when it can't be seen.
+/// Whether two directories are on the same disk; true when that can't be determined.
 pub(super) fn on_one_disk(one: &Path, other: &Path) -> bool {
     match (fs::metadata(one), fs::metadata(other)) {
         (Ok(one), Ok(other)) => one.dev() == other.dev(),
@@ -249,7 +247,7 @@ pub(super) fn on_one_disk(one: &Path, other: &Path) -> bool {
     }
 }
 
-/// Bytes that may still be written to the disk under a folder.
+/// Bytes that may still be written to the disk under a directory.
 pub(super) fn free_bytes(folder: &Path) -> io::Result<u64> {
     let disk = rustix::fs::statvfs(folder)?;
     Ok(disk.f_bavail.saturating_mul(disk.f_frsize))

@@ -1,6 +1,4 @@
-//! Who held a resource at a time.
-//!
-//! Owns: what the records say about it, and when they can't say. Never: a guess.
+//! Finds in the audit log who held a resource at a given time. Where missing records make the result uncertain, it says so.
 
 use super::files::AuditFile;
 use super::line::is_of_kind;
@@ -15,7 +13,7 @@ use std::io;
 /// The holder of a resource at a time, according to the audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeldAt {
-    /// The grant of the lease that was current then; of many, of the oldest.
+    /// The grant of the lease that was current then; of several, the oldest.
     pub grant: Option<AuditRecord>,
     /// The end of that lease; and when nobody held the resource, of the one before.
     pub end: Option<AuditRecord>,
@@ -32,7 +30,7 @@ pub struct HeldAt {
 pub enum Doubt {
     /// There is no record from before that time.
     BeginsLater,
-    /// The older files are gone, or reduced, and the resource isn't in those that are whole.
+    /// The older files were deleted or reduced, and the resource isn't in the complete ones.
     OlderAreGone,
     /// This gap may hide a grant or an end.
     Gap(Box<AuditRecord>),
@@ -49,7 +47,7 @@ pub struct AuditedLease {
 
 struct Gap {
     record: AuditRecord,
-    /// How many records of the resource stand before it.
+    /// How many records of the resource come before it.
     behind: usize,
     from_ms: u64,
 }
@@ -123,7 +121,7 @@ fn is_alone(record: &AuditRecord) -> bool {
     record.mode.is_none() || record.fence_epoch == record.fencing_token
 }
 
-/// Takes up a record that begins or ends a lease; says whether it does.
+/// Applies a record if it begins or ends a lease, and returns whether it does.
 fn take(leases: &mut Vec<AuditedLease>, record: &AuditRecord) -> bool {
     match record.kind.as_str() {
         kind if kind == AuditKind::Granted.as_str() => {

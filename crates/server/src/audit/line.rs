@@ -1,6 +1,4 @@
-//! One line, as JSON, written field by field: there are many thousands a second.
-//!
-//! Owns: how a value is spelled, and what is shown of a lease id. Never: what belongs in a line.
+//! Writes one audit record as a line of JSON. It writes field by field, because there are many thousands of lines a second.
 
 use super::dates;
 use kunci_types::{AuditKind, ClientAddress, LeaseId, LogIndex};
@@ -51,7 +49,7 @@ impl<'a> Line<'a> {
         Self::of_kind(into, times, kind.as_str(), wall_ms)
     }
 
-    /// Begins one whose kind is given as its word.
+    /// Begins a line whose kind is given as a string.
     pub(super) fn of_kind(into: &'a mut Vec<u8>, times: &mut TimeText, kind: &str, wall_ms: u64) -> Self {
         into.extend_from_slice(b"{\"kind\":\"");
         into.extend_from_slice(kind.as_bytes());
@@ -108,7 +106,7 @@ impl<'a> Line<'a> {
         let Some(address) = address else { return };
         self.name("address");
         let IpAddr::V4(ip) = address.ip() else {
-            // A vector takes all that is written to it.
+            // Writing to a `Vec` can't fail.
             let _ = write!(self.into, "\"{address}\"");
             return;
         };

@@ -1,8 +1,7 @@
-//! Where a file has nothing but grants, releases and renewals. These are nearly all lines of a busy node, and a reduced file
-//! keeps none but the newest, so the file's writer notes where they are and nobody reads them again.
+//! Tracks the runs of ordinary lines in an audit file: grants, releases and renewals.
 //!
-//! Owns: which kinds are ordinary, and which parts of a file may be skipped. Never: anything on the disk: a file from before
-//! a restart is read whole.
+//! These are nearly all lines of a busy node, and a reduced file keeps only the newest of them. So the writer notes where they
+//! are, and the reduction skips them. The notes are only in memory: a file from before a restart is read whole.
 
 use super::line::is_of_kind;
 use kunci_types::AuditKind;
@@ -13,7 +12,7 @@ use std::path::PathBuf;
 /// A shorter run isn't worth a seek. So the runs take at most 16 bytes of memory for 64 KiB of files.
 const RUN_BYTES_MIN: u64 = 64 << 10;
 
-/// The runs of the files that this process put aside.
+/// The runs of the files that this process rotated.
 pub(super) type RunsByFile = HashMap<PathBuf, OrdinaryRuns>;
 
 /// Whether the line is a grant, a release or a renewal.
@@ -107,7 +106,7 @@ mod tests {
 
     #[test]
     fn whole_lines_are_read_and_no_other_kind_is_skipped_wherever_a_write_ends() {
-        // Its rest looks like an ordinary line if a write ends before that.
+        // If a write ends in the middle of this line, the rest looks like an ordinary line.
         let tricky = "{\"kind\":\"policyChanged\",\"policy\":{\"kind\":\"granted\"}}\n";
         let text =
             [lines("granted", 400), tricky.to_owned(), lines("renewed", 400), lines("forced", 1)].concat();

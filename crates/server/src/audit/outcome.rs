@@ -1,6 +1,4 @@
-//! Which replies are denials for the audit log, and why.
-//!
-//! Never: a text for the caller; `service/refusal` has those.
+//! Decides which replies the audit log records as denials, and with which reason.
 
 use kunci_api::Code;
 use kunci_core::reply::{
@@ -140,7 +138,7 @@ pub(super) fn close(reply: &CloseReply) -> Option<DenialReason> {
     }
 }
 
-/// A cancel that finds its grant is told of it, which is no refusal.
+/// A cancel that finds its request granted returns the grant, which isn't a denial.
 pub(super) fn cancel(reply: &CancelReply) -> Option<DenialReason> {
     match reply {
         CancelReply::Cancelled(_) | CancelReply::Granted(_) => None,

@@ -1,7 +1,7 @@
-//! From an applied entry to lines.
+//! Converts an applied log entry to audit records.
 //!
-//! Owns: which records an entry has, and in which order. Both follow from the entry alone, so a record's place (index of
-//! the entry, number in it) is the same on every node and after every restart. What a setting leaves out keeps its number.
+//! The records and their order depend only on the entry. So a record's place (the entry's index, and its number in the entry) is
+//! the same on every node and after every restart. A record that a setting leaves out still uses up its number.
 
 mod events;
 
@@ -31,7 +31,7 @@ pub(super) type At = (LogIndex, u32);
 pub(super) struct Projector {
     renewals: Renewals,
     times: TimeText,
-    /// Records of places up to this one are there already.
+    /// Records up to this place are already written.
     after: Option<At>,
 }
 
@@ -51,12 +51,12 @@ impl Projector {
         Self { renewals, times: TimeText::default(), after: None }
     }
 
-    /// Leaves out what has its place up to `after`.
+    /// Skips the records up to the place `after`.
     pub(super) fn skip_to(&mut self, after: At) {
         self.after = self.after.max(Some(after));
     }
 
-    /// Up to where everything is there.
+    /// The place up to which all records are written.
     pub(super) fn after(&self) -> Option<At> {
         self.after
     }
@@ -180,7 +180,7 @@ impl EntryContext<'_> {
                     _ => acquire.locks.first(),
                 };
                 let subject = (Some(resource), Some(&acquire.owner), None);
-                // Of an acquire, authentication's name is in the command.
+                // For an acquire, the authenticated caller's name is in the command.
                 let origin = Origin { caller: acquire.caller.proven().cloned(), address: origin.address };
                 self.denied(Action::Acquire, revision, subject, &origin, outcome::acquire(reply));
             }
@@ -266,7 +266,7 @@ impl EntryContext<'_> {
                     line.number("featureLevel", u64::from(*level));
                 });
             }
-            // The rest tells of calls that come and go, or of what nobody asked for.
+            // The other commands are about calls that open and close, or weren't requested by a client.
             _ => {}
         }
     }
@@ -352,7 +352,7 @@ fn from(line: &mut Line<'_>, origin: &Origin) {
     line.address(origin.address);
 }
 
-/// A change of access in words, without a hash.
+/// Describes a change of access, without any hash.
 fn words_of(change: &AccessChange) -> String {
     match change {
         AccessChange::SetMode(mode) => format!("mode {}", format!("{mode:?}").to_lowercase()),

@@ -1,7 +1,7 @@
-//! The queue of events to record.
+//! The bounded queue between the replica and the writer of the audit log.
 //!
-//! Owns: the bound. Events that don't fit are counted, and a line tells how many are missing in their place. Never:
-//! waits for space, except while a node starts.
+//! Events that don't fit are counted, and a gap record in their place says how many are missing. Adding to the queue waits for
+//! space only while a node starts.
 
 use super::denial_budget::DenialBudget;
 use super::denied::Denied;
@@ -17,7 +17,7 @@ const WEIGHT_MAX: usize = 131_072;
 /// A starting node applies its log faster than it was written, and no call waits for it. So it may wait for the writer
 /// then, up to this time in all.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// From one look for room to the next.
+/// The interval between checks for free space in the queue.
 const ROOM_EVERY: Duration = Duration::from_millis(1);
 
 /// An input of the writer.
@@ -76,15 +76,15 @@ pub(super) struct Counts {
 
 #[derive(Debug, Default)]
 struct WaitingRecords {
-    /// Each with what is missing before it.
+    /// Each input, with the records that are missing before it.
     said: VecDeque<(MissingRecords, AuditInput)>,
     weight: usize,
     weight_max: usize,
     missing: MissingRecords,
     denied: DenialBudget,
-    /// Tries on held locks have a budget of their own, so that polling displaces no refusal of access.
+    /// Tries on held locks have a budget of their own, so that polling displaces no error of access.
     tries: DenialBudget,
-    /// Up to which entry one may wait for room, and for how much longer in all.
+    /// While the node starts: the last entry that may wait for space, and the total waiting time that is left.
     starting: Option<(LogIndex, Duration)>,
     phase: QueuePhase,
 }
@@ -93,9 +93,9 @@ struct WaitingRecords {
 enum QueuePhase {
     #[default]
     Open,
-    /// Nothing is taken any more.
+    /// Nothing more is accepted.
     Closed,
-    /// And everything is written.
+    /// Closed, and everything is written.
     Over,
 }
 
@@ -104,7 +104,7 @@ enum QueuePhase {
 pub(super) enum QueueItem {
     /// An input, and the records that are missing before it.
     Said(MissingRecords, AuditInput),
-    /// Nothing waits, and this is missing.
+    /// The queue is empty, and these records are missing.
     Missing(MissingRecords),
     /// Nothing came in time.
     Nothing,
@@ -113,13 +113,13 @@ pub(super) enum QueueItem {
 }
 
 impl Queue {
-    /// A queue for so much.
+    /// A queue with this capacity.
     pub(super) fn holding(weight_max: usize) -> Self {
         let waiting = Mutex::new(WaitingRecords { weight_max, ..WaitingRecords::default() });
         Self { waiting, changed: Condvar::new(), counts: Counts::default() }
     }
 
-    /// Takes what is said seldom, whether there is room or not.
+    /// Adds a rare input, even if the queue is full.
     pub(super) fn push_always(&self, said: AuditInput) {
         debug_assert!(
             !matches!(said, AuditInput::Seen(_) | AuditInput::Denied(_) | AuditInput::Backup { .. }),
@@ -205,7 +205,7 @@ impl Queue {
         }
     }
 
-    /// The next thing that was said; waits for it for at most `within`.
+    /// The next item; waits for it for at most `within`.
     pub(super) fn next(&self, within: Duration) -> QueueItem {
         let mut waiting = self.waiting();
         if waiting.said.is_empty() && waiting.phase == QueuePhase::Open && waiting.missing.is_nothing() {
@@ -260,12 +260,12 @@ impl Queue {
     }
 
     fn waiting(&self) -> MutexGuard<'_, WaitingRecords> {
-        // It is whole between any two of its operations.
+        // The state is consistent between any two operations, so a poisoned lock does no harm.
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// How much an entry counts: a record at most for each of them, but for renewals of many leases.
+/// The weight of an entry: its commands and events. Each makes at most one record, except a renewal of many leases.
 fn weight_of(seen: &ObservedEntry) -> usize {
     match &seen.what {
         ObservedContent::Commands { entry, events, .. } => entry.commands.len().max(events.len()),

@@ -1,7 +1,6 @@
-//! Lines of an audit log, forwards and backwards.
+//! Reads the lines of an audit log, forwards and backwards.
 //!
-//! Owns: that a line is bounded, and that files which are put aside meanwhile are read all the same. Never: what a line
-//! means.
+//! The length of a line is limited. A file that is rotated during the read is still read.
 
 use super::files::AuditFile;
 use std::fs::File;
@@ -23,7 +22,7 @@ pub struct Forward {
 impl Forward {
     /// Opens files, oldest first. One that is gone by now is left out.
     pub fn open(places: &[AuditFile]) -> Self {
-        // Opened from the newest on: one that is put aside meanwhile is found under its old name or its new one.
+        // Opened newest first, so that a file that is rotated meanwhile is found under its old name or its new one.
         let files = places.iter().rev().filter_map(|place| File::open(&place.path).ok());
         Self { files: files.map(|file| BufReader::with_capacity(BLOCK_BYTES, file)).collect() }
     }
@@ -68,12 +67,12 @@ pub struct Backward {
     scanned: u64,
 }
 
-/// One line and where it stands.
+/// One line and its position.
 pub(super) struct Placed<'a> {
     pub(super) line: &'a [u8],
     /// Where it begins in its file.
     pub(super) begins: u64,
-    /// Whether its end is there too.
+    /// Whether it ends with a line break.
     pub(super) ended: bool,
 }
 
@@ -120,7 +119,7 @@ impl Backward {
             let begins = self.block.get(..body).and_then(|body| body.iter().rposition(|byte| *byte == b'\n'));
             let begins = match begins {
                 Some(before) => before + 1,
-                // The beginning of the file begins a line; so does where one is longer than any.
+                // A line begins at the start of the file. An overlong line is cut here too.
                 None if !self.block.is_empty() && (*left == 0 || body > LINE_BYTES_MAX) => 0,
                 None if *left == 0 => {
                     self.files.pop();
@@ -147,8 +146,8 @@ impl Backward {
     }
 }
 
-/// A text that stands in a line before everything of any length, found without reading all of it; `name` is that of the
-/// field with all that stands before the text: `"kind":"`.
+/// Finds a string field that comes before all variable-length fields of a line, without parsing the line. `name` is everything
+/// before the value, such as `"kind":"`.
 pub(super) fn text_in_head<'a>(line: &'a [u8], name: &[u8]) -> Option<&'a [u8]> {
     let head = line.get(..line.len().min(HEAD_BYTES))?;
     let begins = head.windows(name.len()).position(|part| part == name)? + name.len();

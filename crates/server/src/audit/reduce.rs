@@ -1,9 +1,8 @@
-//! Reduces old files before they are removed: a flood of grants must not displace the records of forced releases and
-//! policy changes.
+//! Reduces old files before they are removed: a flood of grants must not displace the records of forced releases and policy
+//! changes.
 //!
-//! Owns: which lines stay. Each group of records (those of one kind, and of denials those of one action and outcome) has the
-//! same share; what a group doesn't need is the others'. The ordinary kinds are one group, of which only the newest
-//! line stays. Never: which files go, and when.
+//! Records are grouped by kind, and denials by action and outcome. Each group gets the same share of the reduced file, and what
+//! one doesn't need goes to the others. Grants, releases and renewals are one group, of which only the newest line is kept.
 
 use super::files::{AuditFile, UNSYNCED_BYTES_MAX, reduced_path, remove_replaced, sync_names};
 use super::ordinary::{OrdinaryRuns, RunsByFile, is_ordinary};
@@ -18,8 +17,8 @@ use std::path::Path;
 /// The temporary name of a file that is being written.
 const UNFINISHED: &str = "audit.unfinished";
 
-/// Lets the oldest files go, but for at most about `bytes_max` of their lines: those become one reduced file in their
-/// place. If the reduced file can't be written, the old ones are removed all the same, since the space is needed.
+/// Replaces the oldest files by one reduced file with at most about `bytes_max` of their lines. If the reduced file can't be
+/// written, the old ones are still removed, since the space is needed.
 ///
 /// # Errors
 /// When they can't be removed.
@@ -56,7 +55,7 @@ fn replace(folder: &Path, oldest: &[AuditFile], runs: &RunsByFile, bytes_max: u6
     each_line(oldest, runs, |line| {
         let Some(behind) = behind.of(line) else { return Ok(()) };
         *behind = behind.saturating_sub(line.len() as u64 + 1);
-        // The newest of each group stays, however small the share: it may tell how far the audit log goes.
+        // The newest line of each group is kept, however small the share: it may show how far the audit log goes.
         if *behind == 0 || (*behind < share && !is_ordinary(line)) {
             lines.extend_from_slice(line);
             lines.push(b'\n');
@@ -64,13 +63,13 @@ fn replace(folder: &Path, oldest: &[AuditFile], runs: &RunsByFile, bytes_max: u6
         if lines.len() as u64 >= UNSYNCED_BYTES_MAX { write(&mut file, &mut lines) } else { Ok(()) }
     })?;
     write(&mut file, &mut lines)?;
-    // From here on it stands for all of them, also if they can't be removed before a crash.
+    // From here on the reduced file replaces them all, even if a crash comes before they are removed.
     fs::rename(unfinished, reduced_path(folder, newest.number))?;
     sync_names(folder);
     remove_replaced(folder)
 }
 
-/// Reads the files in order, but for their runs of ordinary lines.
+/// Reads the files in order, skipping their runs of ordinary lines.
 fn each_line(
     files: &[AuditFile],
     runs: &RunsByFile,
@@ -99,14 +98,14 @@ fn write(file: &mut File, lines: &mut Vec<u8>) -> io::Result<()> {
 /// A count of bytes for each group.
 #[derive(Default)]
 struct GroupBytes {
-    /// These have no share: it would only make the whole files half a file longer, and would be written anew each time that
-    /// a file goes. They are one group, so that no grant stays whose release is gone.
+    /// Ordinary lines have no share: it would only add half a file of history, and would be rewritten at each deletion. They are
+    /// one group, so that no grant is kept without its release.
     ordinary: u64,
     others: HashMap<Vec<u8>, u64>,
 }
 
 impl GroupBytes {
-    /// The count of a line's group. None for what is no record.
+    /// The count of a line's group. `None` if the line isn't a record.
     fn of(&mut self, line: &[u8]) -> Option<&mut u64> {
         match is_ordinary(line) {
             true => Some(&mut self.ordinary),
@@ -115,7 +114,7 @@ impl GroupBytes {
     }
 }
 
-/// None for what is no record.
+/// `None` if the line isn't a record.
 fn group_of(line: &[u8]) -> Option<Vec<u8>> {
     let kind = text_in_head(line, b"\"kind\":\"")?;
     if kind != AuditKind::Denied.as_str().as_bytes() {

@@ -1,6 +1,4 @@
-//! Searching the records.
-//!
-//! Owns: the filter, and how much work a search may be. Never: a file that it wasn't given.
+//! Searches the audit log with a filter, reading a limited number of bytes.
 
 use super::files::{AuditFile, files_of};
 use super::line::is_of_kind;
@@ -17,7 +15,7 @@ use std::path::Path;
 pub struct SearchFilter {
     /// The resource of this name.
     pub resource: Option<String>,
-    /// Resources whose name begins like this.
+    /// Resources whose name has this prefix.
     pub prefix: Option<String>,
     /// The owner of this name.
     pub owner: Option<String>,
@@ -32,9 +30,9 @@ pub struct SearchFilter {
 }
 
 impl SearchFilter {
-    /// Reads a line, if it may be one of those. Gaps are always among them: who looks must know of them.
+    /// Parses a line if it may match. Gap records always match, because the reader must know of them.
     pub fn read(&self, line: &[u8]) -> Option<AuditRecord> {
-        // Most lines are told apart without being read.
+        // Most lines are ruled out without being parsed.
         if let Some(resource) = &self.resource
             && !contains(line, &quoted(resource))
             && ![AuditKind::Gap, AuditKind::Closed, AuditKind::Opened]
@@ -77,7 +75,7 @@ impl SearchFilter {
 }
 
 pub(super) fn contains(line: &[u8], sought: &[u8]) -> bool {
-    // Names begin with different letters more often than with the same quotation mark.
+    // Searching for the name's first letter finds fewer false matches than searching for the quotation mark.
     let Some(first) = sought.get(1) else { return true };
     let rest = sought.get(1..).unwrap_or_default();
     line.iter()
@@ -111,12 +109,12 @@ pub struct FoundRecords {
 }
 
 impl Search {
-    /// Whether a text is a place to go on from.
+    /// Whether a text is a valid cursor for continuing a search.
     pub fn is_place(text: &str) -> bool {
         parse_at(text).is_some()
     }
 
-    /// Looks through the files of a folder.
+    /// Looks through the files of a directory.
     ///
     /// # Errors
     /// When they can't be read.
@@ -124,7 +122,7 @@ impl Search {
         let mut found = FoundRecords::default();
         let before = self.before.as_deref().and_then(parse_at);
         let mut places = files_of(folder)?;
-        // Files that are all behind that place needn't be read.
+        // Files that lie entirely after that place needn't be read.
         while let (Some(before), Some(newest)) = (before, places.last())
             && first_place(newest).is_some_and(|first| first >= before)
         {
@@ -133,7 +131,7 @@ impl Search {
         let mut lines = Backward::open(&places)?;
         // Files before that place are skipped.
         let mut skipped = None;
-        // The last place that was passed: what has none of its own stands before it.
+        // The last place that was passed. A record without a place of its own sorts before it.
         let mut passed = None;
         loop {
             let lines_scanned = lines.scanned();

@@ -1,6 +1,4 @@
-//! Finds the end of the files that an earlier process wrote.
-//!
-//! Owns: what of them counts. A last line that isn't whole was never finished and is cut off.
+//! Finds where the audit files of an earlier process end. An incomplete last line is cut off.
 
 use super::files::{Current, files_of};
 use super::project::At;
@@ -18,7 +16,7 @@ const LOOK_BYTES_MAX: u64 = 64 << 20;
 pub(super) struct AuditLogEnd {
     /// Up to where the log is recorded, or known not to be.
     pub(super) after: Option<At>,
-    /// Whose it is; none for a new one.
+    /// The cluster that it belongs to; `None` for a new audit log.
     pub(super) cluster_id: Option<String>,
     /// When the file that is written began.
     pub(super) began_ms: Option<u64>,
@@ -31,7 +29,7 @@ pub(super) fn look(folder: &Path, current: &mut Current) -> io::Result<AuditLogE
     let files = files_of(folder)?;
     for place in files.iter().rev() {
         let mut lines = Forward::open(std::slice::from_ref(place));
-        // A reduced file is of several, each with its first line.
+        // A reduced file is made of several files, each with its own first line.
         let first = if place.is_reduced {
             lines.filter(|line| line.as_ref().is_ok_and(|line| line.starts_with(b"{\"kind\":\"log\""))).last()
         } else {
@@ -60,7 +58,7 @@ fn cut_unfinished(current: &mut Current) -> io::Result<()> {
     let mut lines = Backward::open_file(current.file().try_clone()?, current.bytes());
     let mut whole = current.bytes();
     while let Some(placed) = lines.next_with_begin()? {
-        // Zeros are what some file systems leave behind a power cut.
+        // Some file systems leave zeros after a power cut.
         if placed.ended && serde_json::from_slice::<AuditRecord>(placed.line).is_ok() {
             break;
         }

@@ -1,4 +1,4 @@
-//! The audit log on real files, fed as a replica would.
+//! Tests of the audit log on real files, with entries supplied as a replica would.
 
 mod kinds;
 
@@ -204,12 +204,12 @@ async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
     assert_eq!(gaps, [(12, 20), (22, 30)]);
 }
 
-/// While the disk takes nothing, what doesn't fit is lost; how much is said once there is room.
+/// While writes fail, what doesn't fit in the queue is lost. The number is recorded once writing works again.
 #[tokio::test]
 async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
     let parent = tempfile::tempdir().unwrap();
     let folder = parent.path().join("audit");
-    // A file stands where the folder should be.
+    // A file stands where the directory should be.
     std::fs::write(&folder, "").unwrap();
     let queue = Arc::new(Queue::holding(13));
     let audit = Audit::with_queue(queue, settings(&folder)).unwrap();

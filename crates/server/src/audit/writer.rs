@@ -1,7 +1,7 @@
-//! The thread that writes.
+//! The thread that writes the audit log and rotates its files.
 //!
-//! Owns: the order of lines, when a file is put aside, and what happens while the disk takes nothing: it goes on trying,
-//! and the queue before it loses what doesn't fit, which is told once there is room. Never: anything that a lock waits for.
+//! While writes fail, it keeps retrying, and the queue drops what doesn't fit. The gap is recorded once writing works again. No
+//! lock waits for this thread.
 
 use super::files::{Current, free_bytes, keep, let_one_go, on_one_disk, set_apart};
 use super::ordinary::RunsByFile;
@@ -17,18 +17,18 @@ use tokio::sync::watch;
 
 /// So much is gathered before it is written, while more waits.
 const BLOCK_BYTES: usize = 128 << 10;
-/// How long more may gather once all that waited is written. Each write costs two switches of the processor, which a node
-/// with a thousand entries a second has better uses for.
+/// How long the writer lets records gather after it has emptied the queue. Each write costs two context switches, which matters
+/// at a thousand entries a second.
 const GATHER_FOR: Duration = Duration::from_millis(20);
 /// How long the writer waits for something to do, at most.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// From one failed write to the next.
+/// The pause after a failed write.
 const AGAIN_AFTER: Duration = Duration::from_millis(250);
-/// From one word about failures in the log to the next, in failures.
+/// One of this many failures is logged.
 const SAY_EVERY: u64 = 240;
-/// What the audit log leaves free on the disk of the data folder: the locks are refused below half of it.
+/// The space that the audit log leaves free on the disk of the data directory. Below half of it, new acquires are refused.
 const ROOM_BYTES: u64 = 128 << 20;
-/// So much is written between two looks at the room.
+/// The bytes written between two checks of the free space.
 const LOOK_AT_ROOM_BYTES: u64 = 4 << 20;
 
 pub(super) fn start(queue: Arc<Queue>, mut changes: watch::Receiver<AuditSettings>) -> io::Result<()> {
@@ -61,7 +61,7 @@ struct Writer {
     settings: AuditSettings,
     changes: watch::Receiver<AuditSettings>,
     projector: Projector,
-    /// Whole lines, but for the first, of which a part may be written.
+    /// Complete lines, except the first, of which a part may be written already.
     lines: Vec<u8>,
     /// How many records they are.
     count: u64,
@@ -71,9 +71,9 @@ struct Writer {
     began_ms: u64,
     node_id: NodeId,
     cluster_id: String,
-    /// Bytes of the current file when the room was looked at.
+    /// The size of the current file at the last check of the free space.
     looked_at: u64,
-    /// Failures one after the other.
+    /// Consecutive failures.
     failures: u64,
 }
 
@@ -105,7 +105,7 @@ impl Writer {
                 self.queue.sleep(GATHER_FOR);
             }
         }
-        // Nothing is synced here: what a power cut takes is in the log, and is written again.
+        // No sync is needed here: what a power cut loses is still in the replicated log, and is written again.
     }
 
     fn said(&mut self, said: AuditInput) {
@@ -139,7 +139,7 @@ impl Writer {
                 }
                 self.projector.skip_to((index, u32::MAX));
             }
-            // The gap is written before its end is known, so that no search takes the silence for certainty.
+            // The gap is written before its end is known, so that no search mistakes missing records for certainty.
             AuditInput::Follows { index } => {
                 let mut line = self.projector.own(&mut self.lines, AuditKind::Gap);
                 line.text(
@@ -180,7 +180,7 @@ impl Writer {
         if missing.is_nothing() {
             return;
         }
-        // After a restart, entries are shown again that are recorded.
+        // After a restart, entries that are already recorded are applied again.
         let recorded = self.projector.after();
         let entries = missing.entries.filter(|(_, to)| recorded.is_none_or(|after| after < (*to, u32::MAX)));
         if missing.entries.is_some() && entries.is_none() {
@@ -200,7 +200,7 @@ impl Writer {
         self.count += 1;
     }
 
-    /// Opens the files and sees how far they go. Goes on trying until that is known, or the node stops.
+    /// Opens the files and finds their end. Retries until that succeeds, or the node stops.
     fn open_surely(&mut self) {
         loop {
             match self.open() {
@@ -238,7 +238,7 @@ impl Writer {
         Ok(())
     }
 
-    /// The first line of a file says whose it is.
+    /// The first line of a file names its cluster.
     fn begin_file(&mut self) {
         self.began_ms = now_ms();
         let mut first = Vec::new();
@@ -303,7 +303,7 @@ impl Writer {
     /// Between blocks, and so between lines.
     fn put_aside_if_due(&mut self) -> io::Result<()> {
         let Some(current) = &self.current else { return Ok(()) };
-        // Behind a write that failed, a part of a line may be there; the rest belongs to it.
+        // After a failed write the file may end in a partial line, and the rest of the line must go into the same file.
         if self.failures > 0 || current.bytes() == 0 {
             return Ok(());
         }
@@ -315,7 +315,7 @@ impl Writer {
         Ok(())
     }
 
-    /// On the disk of the locks, room is left for them: old files go first, then nothing is written.
+    /// Leaves free space on the disk of the data directory: first old files are deleted, then writing stops.
     fn look_at_room(&mut self) -> io::Result<()> {
         let bytes = self.current.as_ref().map_or(0, Current::bytes);
         if self.failures == 0 && bytes < self.looked_at + LOOK_AT_ROOM_BYTES && self.looked_at > 0 {

@@ -1,6 +1,4 @@
-//! A connection whose first bytes were read to recognize its protocol.
-//!
-//! Owns: that the protocol's task reads these bytes again. Never: reads more than recognizing takes.
+//! A connection whose first bytes were read to recognize its protocol. The protocol's server reads these bytes again.
 
 use super::secured::Secured;
 use super::tls::ClientTls;
@@ -26,7 +24,7 @@ impl<S: ClientStream> Recognized<S> {
         Self { stream, first: [0; FIRST_BYTES_MAX], read: 0, taken: AtomicUsize::new(0) }
     }
 
-    /// Reads until it is clear what the connection speaks. None when it ends before that.
+    /// Reads until the protocol is clear. `None` when the connection ends before that.
     pub(super) async fn read_first(&mut self) -> io::Result<Option<Protocol>> {
         loop {
             poll_fn(|cx| self.stream.poll_readable(cx)).await?;
@@ -42,8 +40,8 @@ impl<S: ClientStream> Recognized<S> {
         }
     }
 
-    /// Goes on over TLS, for a connection that began with its first bytes. Says what it speaks in there; none when it ends
-    /// before that.
+    /// Performs the TLS handshake on a connection that began with one, and returns the protocol inside. `None` when the
+    /// connection ends before that.
     pub(super) async fn secure(self, tls: &ClientTls) -> io::Result<Option<(Protocol, Self)>> {
         let (stream, protocol) =
             self.stream.shake_hands(tls, self.first.get(..self.read).unwrap_or_default()).await?;

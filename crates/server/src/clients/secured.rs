@@ -1,6 +1,4 @@
-//! A client's stream, as it came or through TLS.
-//!
-//! Owns: that a reader and a writer that never wait see plain bytes. Never: whom to believe; `tls` says that.
+//! A client's stream, with or without TLS. Its non-blocking reads and writes deal in plain text either way.
 
 use super::tls::{ClientTls, TlsChanges, asked_for};
 use super::{Protocol, REFUSAL_WITHIN};
@@ -31,10 +29,10 @@ struct TlsState {
     session: ServerConnection,
     /// Bytes that were decrypted and not read yet.
     unread: usize,
-    /// Bytes that a writer gave, that are encrypted and not whole in the socket yet. The writer is told of them once they are,
-    /// and gives the same again until then.
+    /// Bytes from a writer that are encrypted but not completely in the socket yet. They are reported as written once they are,
+    /// and until then the writer offers the same bytes again.
     under_way: usize,
-    /// Says why the client's certificate is no longer good, if it showed one. The connection ends then.
+    /// Yields the reason when the client's certificate, if it has one, stops being valid. The connection ends then.
     ends: Option<Pin<Box<MaybeDone<BoxFuture<'static, &'static str>>>>>,
 }
 
@@ -44,10 +42,11 @@ impl<S: ClientStream> Secured<S> {
         Self { stream, tls: None, identities: Vec::new() }
     }
 
-    /// Shakes hands over a stream of which `first` was read already. Says which protocol the client asked for, if it did.
+    /// Performs the handshake on a stream of which `first` was read already. Returns the protocol that the client asked for, if
+    /// any.
     ///
     /// # Errors
-    /// When there is no agreement, or the stream breaks. The client was told why, as TLS says it.
+    /// When the handshake fails, or the stream breaks. The client gets the reason as a TLS alert.
     pub(super) async fn shake_hands(
         self,
         tls: &ClientTls,
@@ -59,7 +58,7 @@ impl<S: ClientStream> Secured<S> {
         let mut first = first;
         state.session.read_tls(&mut first)?;
         if let Err(error) = state.agree(&self.stream).await {
-            // Closing over what the client has sent meanwhile would take from it why it isn't let in.
+            // Closing with unread input would reset the connection, and the client would lose the alert.
             drop(timeout(REFUSAL_WITHIN, end(&self.stream)).await);
             return Err(error);
         }
@@ -98,7 +97,7 @@ async fn certificate_ends(chain: Vec<CertificateDer<'static>>, changes: TlsChang
 }
 
 impl TlsState {
-    /// Takes what was read, and goes on until both sides have all that a handshake takes.
+    /// Processes the bytes that were read, and continues until the handshake is complete.
     async fn agree(&mut self, stream: &impl ClientStream) -> io::Result<()> {
         self.take_packets(stream)?;
         while self.session.is_handshaking() || self.session.wants_write() {
@@ -122,7 +121,7 @@ impl TlsState {
         Ok(())
     }
 
-    /// Takes what has come, once; 0 is the end.
+    /// Reads once from the stream; 0 is the end.
     fn receive(&mut self, stream: &impl ClientStream) -> io::Result<usize> {
         let count = self.session.read_tls(&mut Encrypted(stream))?;
         self.take_packets(stream)?;
@@ -136,7 +135,7 @@ impl TlsState {
                 Ok(())
             }
             Err(error) => {
-                // It says why in the protocol's own words; who doesn't take them, doesn't hear it.
+                // Sends the TLS alert, if the socket takes it.
                 drop(self.flush(stream));
                 Err(io::Error::new(ErrorKind::InvalidData, error))
             }
@@ -147,7 +146,7 @@ impl TlsState {
         loop {
             match self.session.reader().read(bytes) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
-                // Closed without the protocol's goodbye: whole requests are known by themselves.
+                // Closed without TLS's close_notify. That is harmless, because each protocol knows when a request is complete.
                 Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(0),
                 read => {
                     let count = read?;
@@ -175,7 +174,7 @@ impl TlsState {
     }
 }
 
-/// The bytes of the stream itself, as the library takes them.
+/// The raw stream, in the form that rustls reads and writes.
 struct Encrypted<'a, S>(&'a S);
 
 impl<S: ClientStream> Read for Encrypted<'_, S> {
@@ -248,7 +247,7 @@ impl<S: ClientStream> ClientStream for Secured<S> {
     fn end_writing(&self) -> io::Result<()> {
         if let Some(mut tls) = self.tls() {
             tls.session.send_close_notify();
-            // A peer that takes nothing any more needs no goodbye.
+            // A peer that has stopped reading needs no close_notify.
             drop(tls.flush(&self.stream));
         }
         self.stream.end_writing()
@@ -318,7 +317,7 @@ mod tests {
         (served.unwrap().0, connected.unwrap())
     }
 
-    /// The common name is whatever the authority let through; CVE-2018-16886 of etcd was that somebody believed it.
+    /// The common name isn't trusted, because authorities may not check it. Trusting it caused CVE-2018-16886 in etcd.
     #[tokio::test]
     async fn a_client_is_who_its_certificates_alternative_names_say_and_never_its_common_name() {
         let mut params = CertificateParams::new(vec!["report.jobs.corp".to_owned()]).unwrap();
@@ -343,7 +342,7 @@ mod tests {
         let ending = async {
             loop {
                 match poll_fn(|cx| served.poll_readable(cx)).await {
-                    // Readiness ends only when somebody reads in vain.
+                    // Readiness is cleared only by a read that would block.
                     Ok(()) => drop(served.try_read(&mut [0; 1])),
                     Err(error) => return error,
                 }

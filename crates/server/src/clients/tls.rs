@@ -1,6 +1,6 @@
-//! The certificate that a node shows its clients, and whose certificates it takes.
+//! Loads the certificate that a node shows its clients, and the authorities of client certificates.
 //!
-//! Owns: the files, and that they are taken up together or not at all. Never: a byte of a connection.
+//! Changed files take effect together or not at all.
 
 use kunci_tls::{PemFile, TlsError, ends_at, lasting};
 use rustls::crypto::CryptoProvider;
@@ -22,19 +22,19 @@ const HTTP2: &[u8] = b"h2";
 /// The PEM files of TLS with clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientTlsFiles {
-    /// The node's certificate, then those between it and its authority.
+    /// The node's certificate, followed by the intermediate certificates.
     pub cert: PathBuf,
     /// The key of that certificate.
     pub key: PathBuf,
-    /// The authorities of clients' certificates. With it a client may show one.
+    /// The authorities of clients' certificates. If it is set, a client may present a certificate.
     pub client_ca: Option<PathBuf>,
-    /// Whether every client has to.
+    /// Whether every client has to present one.
     pub is_client_cert_required: bool,
     /// Whether clients that offer only TLS 1.2 are refused.
     pub is_tls13_required: bool,
 }
 
-/// TLS with clients, as the files say. A clone is another handle to the same.
+/// TLS with clients, as the files say. Clones share their state.
 #[derive(Clone)]
 pub struct ClientTls(Arc<State>);
 
@@ -67,8 +67,8 @@ impl ClientTls {
         Ok(Self(Arc::new(State { files, current })))
     }
 
-    /// Reads the files again; whether anything in them has changed. New connections go by it. Files that can't be used leave
-    /// in force what was read before.
+    /// Reads the files again, and returns whether anything in them has changed. New connections use the new content. If the files
+    /// can't be used, the previous content stays in force.
     ///
     /// # Errors
     /// As [`Self::load`].
@@ -144,7 +144,7 @@ impl Loaded {
             .is_some_and(|(own, between)| self.verifier.verify_client_cert(own, between, now).is_ok())
     }
 
-    /// Whether the files said the same before. A key that fits the same certificate is the same key.
+    /// Whether the files had the same content before. A key that fits the same certificate is the same key.
     fn is_as(&self, other: &Self) -> bool {
         let roots = |loaded: &Self| loaded.clients.as_ref().map(|clients| clients.roots.clone());
         self.chain == other.chain && roots(self) == roots(other)
@@ -183,7 +183,7 @@ fn config(
             .unfit(format!("it isn't the key of the certificate in {}", files.cert.display())),
         other => cert.unfit(format!("it can't be used with this key: {other}")),
     })?;
-    // No session is ever resumed: each connection shows certificates of now, and there is no cache to fill.
+    // Sessions are never resumed, so each connection presents current certificates, and there is no cache to fill.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     // The first of these that a client offers is taken. Browsers and curl offer both kinds of HTTP, gRPC only the second.

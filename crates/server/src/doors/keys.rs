@@ -1,6 +1,5 @@
-//! The node as a foreign door sees it.
-//!
-//! Owns: whose requests they are, and their place in the metrics. Never: decides one; the leader's service does.
+//! Implements the node's traits for the Redis and etcd protocols: it sends their requests to the leader, and counts them in the
+//! metrics.
 
 use super::watch;
 use super::watchers::KeyWatchers;
@@ -14,7 +13,7 @@ use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection
 use kunci_types::{Owner, ResourceName, Revision};
 use std::sync::Arc;
 
-/// The node behind one door.
+/// The node, as one protocol uses it.
 #[derive(Clone)]
 pub(super) struct NodeBehindDoor {
     route: KeyRoute,
@@ -97,7 +96,7 @@ impl Keys for ClientKeys {
 }
 
 impl ClientKeys {
-    /// Has the leader admit the client, for these keys if any; the cluster's revision then.
+    /// Asks the leader to admit the client, for these keys if any. Returns the cluster's revision at that time.
     async fn admitted(&self, keys: Option<KeySelection>) -> DoorResult<Revision> {
         // Both branches of a transaction need their rights, and without compares the second one is never taken.
         let otherwise = keys.map(|keys| KeyOperation::Range(KeyRange::of(keys))).into_iter().collect();

@@ -1,6 +1,4 @@
-//! The connections of the Redis door and of the etcd door.
-//!
-//! Owns: how many there are, what happens beyond that, and how long a stop waits for them. Never: reads a request.
+//! Runs the connections of Redis and etcd clients, limits their number, and waits a limited time for them when the node stops.
 
 use super::keys::NodeBehindDoor;
 use super::stream::DoorStream;
@@ -22,14 +20,14 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// How many connections are told at a time that there are too many; the rest is only closed.
+/// How many connections over the limit get an error response at a time. Further ones are just closed.
 const REFUSALS_AT_A_TIME: usize = 64;
-/// How long a peer has to read the last word.
+/// How long a peer has to read the final message.
 const LAST_WORD_WITHIN: Duration = Duration::from_secs(1);
-/// How long a stop waits for answers that are under way.
+/// How long a stop waits for answers that are in progress.
 const DRAIN_WITHIN: Duration = Duration::from_secs(5);
 
-/// The servers of those foreign doors that are open.
+/// The servers for Redis and etcd, if they are enabled.
 pub(crate) struct ForeignDoors {
     redis: Option<ForeignServer<RedisDoor>>,
     etcd: Option<ForeignServer<EtcdDoor>>,
@@ -37,7 +35,7 @@ pub(crate) struct ForeignDoors {
     watchers: Arc<KeyWatchers>,
 }
 
-/// One open door.
+/// The server of one enabled protocol.
 struct ForeignServer<D> {
     name: Door,
     door: Arc<D>,
@@ -47,7 +45,7 @@ struct ForeignServer<D> {
 }
 
 impl ForeignDoors {
-    /// Opens what the settings name. Requests go to the leader by `route`.
+    /// Creates the servers that the settings enable. Requests go to the leader by `route`.
     pub(crate) fn new(settings: DoorSettings, route: KeyRoute) -> Self {
         let watchers = KeyWatchers::new(settings.watches_max);
         let node = |measures| NodeBehindDoor::new(route.clone(), Arc::clone(&watchers), measures);
@@ -64,7 +62,7 @@ impl ForeignDoors {
         Self { redis, etcd, route, watchers }
     }
 
-    /// The etcd door, for the paths of its gateway.
+    /// The etcd server, for the paths of its gateway.
     pub(crate) fn gateway(&self) -> Option<Arc<EtcdDoor>> {
         self.etcd.as_ref().map(|server| Arc::clone(&server.door))
     }
@@ -84,8 +82,8 @@ impl ForeignDoors {
         redis.saturating_add(self.etcd.as_ref().map_or(0, |server| server.connections.max()))
     }
 
-    /// Serves the connections that come through `redis` and `etcd` until those end, for which `stop` is the sign; then
-    /// lets the answers that are under way out.
+    /// Serves the connections from `redis` and `etcd` until those end, which `stop` announces. Then it sends the responses that
+    /// are in progress.
     pub(crate) async fn serve<S: ClientStream>(
         &self,
         redis: mpsc::Receiver<S>,
@@ -117,7 +115,7 @@ impl<D> ForeignServer<D> {
         Self { name, door: Arc::new(door(Arc::clone(&measures))), connections, measures }
     }
 
-    /// Takes connections for as long as they come, then waits for those that are open, for a bounded time.
+    /// Accepts connections until their source ends, then waits for those that are open, for a bounded time.
     async fn accept<S: ClientStream>(
         &self,
         mut streams: mpsc::Receiver<S>,
@@ -153,7 +151,7 @@ impl<D> ForeignServer<D> {
                     );
                     kunci_process::spawn(tasks.track_future(async move {
                         let _permit = permit;
-                        // An empty socket takes this much at once.
+                        // An empty socket buffer accepts this much without blocking.
                         if stream.try_write(&text).is_ok() {
                             last_word(&stream).await;
                         }
@@ -170,7 +168,7 @@ impl<D> ForeignServer<D> {
     }
 }
 
-/// Ends a connection from this side, once its peer has read the last word or has had time to.
+/// Ends a connection from this side, once its peer has read the final message or has had time to.
 async fn last_word(stream: &impl ClientStream) {
     drop(timeout(LAST_WORD_WITHIN, end(stream)).await);
 }

@@ -1,6 +1,4 @@
-//! A client's connection as the foreign doors read and write it.
-//!
-//! Owns: the count of its bytes, and the end of a peer that reads nothing. Never: the time of a request.
+//! The stream of a Redis or etcd client. It counts bytes, and fails when the client reads nothing for too long.
 
 use crate::metrics::ProtocolMeasures;
 use crate::streams::ClientStream;
@@ -15,11 +13,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// How long a peer may read nothing of what is sent to it.
 const WRITE_WITHIN: Duration = Duration::from_secs(10);
 
-/// A connection of a foreign door.
+/// A connection of a Redis or etcd client.
 pub(super) struct DoorStream<S> {
     stream: Arc<S>,
     measures: Arc<ProtocolMeasures>,
-    /// The end of the peer's time, while it takes nothing.
+    /// The deadline for the peer, while it reads nothing.
     unread: Option<Pin<Box<Sleep>>>,
 }
 

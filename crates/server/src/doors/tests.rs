@@ -1,4 +1,4 @@
-//! The names of doors, and watches on a real replica without a protocol.
+//! Tests of the protocols' names, and of watches on a real replica.
 
 use super::keys::NodeBehindDoor;
 use super::watchers::KeyWatchers;

@@ -1,7 +1,7 @@
-//! One watch of keys, on the events of this node.
+//! One watch of keys, which reads the events of this node.
 //!
-//! Owns: that it misses no change and repeats none, and that it ends with its client's right. Never: asks the leader;
-//! at a node that is behind it waits.
+//! It misses no change, repeats none, and ends when its client loses the right to read. On a node that is behind the leader, it
+//! waits.
 
 use super::watchers::{KeyWatchers, WaitingWatch, is_progress_due};
 use crate::http::KeyRoute;
@@ -31,7 +31,7 @@ struct KeyWatcher {
     watchers: Arc<KeyWatchers>,
     source: CallSource,
     access: watch::Receiver<AccessInForce>,
-    /// Whether the client's right was found in the rules as `access` saw them last.
+    /// Whether the client's right was checked against the rules that `access` saw last.
     is_checked: bool,
     stop: CancellationToken,
     /// The last revision that was reported as progress.
@@ -39,7 +39,7 @@ struct KeyWatcher {
     _place: Slot,
 }
 
-/// The changes that a watch is told of.
+/// The stream of changes for a watch.
 pub(super) fn begin(
     wanted: WantedWatch,
     route: &KeyRoute,
@@ -84,7 +84,8 @@ impl KeyWatcher {
                 Err(until) => {
                     let read = self.read_until(until).await;
                     if let Some(event) = read.map_err(|compacted| self.service.compacted(compacted))? {
-                        // The rules change before the events of their entry are shown, so none is told too late.
+                        // The rules change before the events of their entry are published, so no event is sent after the right
+                        // has ended.
                         self.check_right()?;
                         return Ok(Some(event));
                     }

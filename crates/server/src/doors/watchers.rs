@@ -1,7 +1,7 @@
-//! Wakes the watches of keys, each for the events of its own names only.
+//! Wakes each watch of keys when there is an event for one of its names.
 //!
-//! Owns: the one reader of this node's events that all watches share, and who waits for which name. Never: keeps an
-//! event; a watch that is woken reads the ring by itself, so each costs the same memory however slow its client is.
+//! All watches share one reader of this node's events. A watch that is woken reads the ring buffer of events itself, so it costs
+//! the same memory however slow its client is.
 
 use crate::http::KeyRoute;
 use kunci_api::{Code, Problem};
@@ -29,7 +29,7 @@ pub(super) struct KeyWatchers {
     waiting: Mutex<WaitingWatches>,
 }
 
-/// The watches that wait for one text, by their numbers. Each is sent the revision up to which it has missed nothing.
+/// The watches that wait for one name or prefix, by their numbers. Each is sent the revision up to which it has missed nothing.
 type Wakers = BTreeMap<u64, oneshot::Sender<Revision>>;
 
 struct WaitingWatches {
@@ -37,7 +37,7 @@ struct WaitingWatches {
     dispatched: Revision,
     next_number: u64,
     names: BTreeMap<Arc<str>, Wakers>,
-    /// By their lengths first: an event looks only for those beginnings of its name that have such a length.
+    /// Indexed by length first, so that an event looks up only those prefixes of its name whose length is watched.
     prefixes: BTreeMap<usize, BTreeMap<Arc<str>, Wakers>>,
 }
 
@@ -60,12 +60,12 @@ impl KeyWatchers {
         Arc::new(Self { places: SharedSlots::new(watches_max), waiting: Mutex::new(waiting) })
     }
 
-    /// One place for each open watch.
+    /// One slot for each open watch.
     pub(super) fn places(&self) -> Arc<SharedSlots> {
         Arc::clone(&self.places)
     }
 
-    /// Takes the place of a new watch.
+    /// Takes a slot for a new watch.
     pub(super) fn take_place(&self, client: Option<ClientAddress>) -> DoorResult<Slot> {
         self.places.take(client).map_err(|no_place| {
             let detail = format!("{}; end some, or use more nodes", no_place.detail("watches of keys"));
@@ -174,7 +174,7 @@ impl WaitingWatches {
 
 fn wake_all(wakers: Option<Wakers>, missed_nothing_until: Revision) {
     for (_, wake) in wakers.into_iter().flatten() {
-        // A watch that is being dropped needs no word.
+        // A watch that is being dropped needn't be woken.
         wake.send(missed_nothing_until).ok();
     }
 }

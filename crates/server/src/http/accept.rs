@@ -1,6 +1,4 @@
-//! Taking connections.
-//!
-//! Owns: how many there are, and what happens beyond that. Never: looks at a request.
+//! Accepts HTTP connections, and refuses those above the limit.
 
 use super::agreement::AGREEMENT;
 use super::connections::HttpConnections;
@@ -21,12 +19,12 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// How many connections are told at a time that there are too many; the rest is only closed.
+/// How many connections over the limit get an error response at a time. Further ones are just closed.
 const REFUSALS_AT_A_TIME: usize = 64;
 /// How long a refused peer has to read why.
 const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 
-/// Takes connections for as long as they come, then waits for those that are open, for a bounded time.
+/// Accepts connections until their source ends, then waits for those that are open, for a bounded time.
 pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, doors: HttpDoors) {
     let shared = doors.shared.clone();
     let tasks = TaskTracker::new();
@@ -75,7 +73,7 @@ pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, doors: 
     shared.link.close().await;
 }
 
-/// The answer for a connection too many, before any request was read.
+/// The response for a connection over the limit, sent before any request was read.
 fn too_many(shared: &HttpConnections, no_place: NoSlot) -> Vec<u8> {
     let detail =
         format!("{}; close some, or raise http_connections_max", no_place.detail("HTTP connections"));
@@ -101,10 +99,10 @@ pub(crate) fn unread_refusal(problem: &Problem, headers: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-/// Says it, and reads what the peer sends until it has read it: closing over unread bytes would take the answer
-/// away from it.
+/// Sends the error, and discards the peer's input until it closes. Closing with unread input would reset the connection and lose
+/// the error.
 async fn refuse(stream: impl ClientStream, text: &[u8]) -> io::Result<()> {
-    // An empty socket takes this much at once.
+    // An empty socket buffer accepts this much without blocking.
     stream.try_write(text)?;
     end(&stream).await
 }

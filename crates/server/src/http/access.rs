@@ -1,4 +1,4 @@
-//! The calls about who may do what, and the session of a browser.
+//! The endpoints for access control and for browser sessions.
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
@@ -19,7 +19,7 @@ use kunci_core::command::AccessChange;
 /// How long a browser keeps the cookie, in s: as long as the session is good.
 const COOKIE_SECONDS: u32 = 12 * 60 * 60;
 
-/// Who may do what.
+/// Read the access mode, callers, roles and access tokens.
 #[utoipa::path(
     get, path = "/access", tag = "access",
     responses(
@@ -30,7 +30,7 @@ pub(super) async fn access(context: HandlerContext, from: CallSource) -> Answer 
     ok(context.service.access(&from).await)
 }
 
-/// Say whether clients have to prove who they are.
+/// Set the access mode, which says whether clients have to authenticate.
 #[utoipa::path(
     put, path = "/access/mode", tag = "access",
     request_body = ModeRequest,
@@ -45,7 +45,7 @@ pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request:
     ok(context.service.change_access(None, changes, &from).await)
 }
 
-/// Make a caller, or replace what is known of it.
+/// Create or replace a caller.
 #[utoipa::path(
     put, path = "/access/callers/{caller}", tag = "access",
     params(("caller" = String, Path, description = "The caller's name, percent-encoded: 1 to 128 bytes decoded.")),
@@ -100,7 +100,7 @@ pub(super) async fn delete_caller(
     ok(context.service.remove_caller(caller, leases, &from).await)
 }
 
-/// Make a role, or replace its rules.
+/// Create a role, or replace its rules.
 #[utoipa::path(
     put, path = "/access/roles/{role}", tag = "access",
     params(("role" = String, Path, description = "The role's name, percent-encoded: 1 to 128 bytes decoded.")),
@@ -129,10 +129,10 @@ pub(super) async fn delete_role(context: HandlerContext, from: CallSource, uri: 
     ok(context.service.change_access(None, vec![AccessChange::RemoveRole { role }], &from).await)
 }
 
-/// Put an access token in force that its client has drawn.
+/// Register an access token that the client has generated.
 ///
-/// The cluster gets the hash of the token, and sees the token itself only when it is used. Asking again with the same id
-/// changes nothing but its end and its note.
+/// The request contains only the hash of the token. The cluster sees the token itself only when it is used. Repeating the call
+/// with the same id changes only the token's expiry and note.
 #[utoipa::path(
     put, path = "/access/tokens/{id}", tag = "access",
     params(("id" = String, Path, description = "The 16 hexadecimal digits in the token's text.")),
@@ -147,7 +147,7 @@ pub(super) async fn put_token(context: HandlerContext, from: CallSource, request
     ok(context.service.put_access_token(id, token, &from).await)
 }
 
-/// Remove an access token. Connections and waits that it allows end within a second.
+/// Revoke an access token. Connections and waiting requests that depend on it end within a second.
 #[utoipa::path(
     delete, path = "/access/tokens/{id}", tag = "access",
     params(("id" = String, Path, description = "The 16 hexadecimal digits in the token's text.")),
@@ -161,7 +161,7 @@ pub(super) async fn delete_token(context: HandlerContext, from: CallSource, uri:
     ok(context.service.change_access(None, vec![AccessChange::RemoveToken { id }], &from).await)
 }
 
-/// Whether a caller may do something, and by which rule. About itself every caller may ask.
+/// Check whether a caller has a right, and by which rule. Every caller may ask about itself.
 #[utoipa::path(
     get, path = "/access/check", tag = "access",
     params(
@@ -184,7 +184,7 @@ pub(super) async fn check(context: HandlerContext, from: CallSource, RawQuery(qu
     ok(context.service.check_access(&caller, right, &scope, &from).await)
 }
 
-/// Who the client is, and what it may do.
+/// Show which caller the client is, and what it may do.
 #[utoipa::path(
     get, path = "/whoami", tag = "access",
     responses((status = 200, description = "The caller that its credentials prove.", body = WhoAmIBody))
@@ -193,9 +193,9 @@ pub(super) async fn who_am_i(context: HandlerContext, from: CallSource) -> Answe
     ok(context.service.who_am_i(&from).await)
 }
 
-/// Begin the session of a browser: 12 hours in a cookie that no script can read.
+/// Start a browser session, which lasts 12 hours and is kept in a cookie that scripts can't read.
 ///
-/// The access token comes in `Authorization`, as with every other call. `POST /logout` ends the session.
+/// Send the access token in `Authorization`, as with every other call. `POST /logout` ends the session.
 #[utoipa::path(
     post, path = "/login", tag = "access",
     responses((status = 200, description = "The session is in the cookie `__Host-kunci`.", body = AccessChangeBody))

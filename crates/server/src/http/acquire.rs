@@ -1,4 +1,4 @@
-//! The calls that take locks, and are held open while they wait.
+//! The endpoints that acquire locks. A request is held open while it waits.
 
 use super::answer::{Answer, answer, grant};
 use super::calls::PassedOn;
@@ -12,11 +12,11 @@ use kunci_api::{
 };
 use kunci_types::RequestId;
 
-/// Take a resource, or queue for it.
+/// Acquire a resource, or queue for it.
 ///
-/// Held open for at most 20 s while it waits; then 202, and the client calls again with the same `requestId`. When the
-/// client closes the connection, its waiter is detached: it keeps its place for the waiter grace and is passed over
-/// meanwhile.
+/// A waiting request is held open for at most 20 s. Then the response is 202, and the client calls again with the same
+/// `requestId`. If the client closes the connection, the request keeps its place in the queue for the waiter grace period, but is
+/// skipped until the client returns.
 #[utoipa::path(
     post, path = "/locks/{resource}/acquire", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded as one segment: `orders%2F42`. 1 to 256 bytes decoded.")),
@@ -40,10 +40,10 @@ pub(super) async fn acquire(
     serve(&context, asked, drawn, &gone, &from).await
 }
 
-/// Take up to 16 resources under one lease, all or none, or queue for them.
+/// Acquire up to 16 resources under one lease, all or none, or queue for them.
 ///
-/// The request has one place in all of their queues, and is held open like one for a single resource. Any of its resources
-/// names it in later calls. A refusal's `resource` is the one that is in the way.
+/// The request has one place in all of their queues, and is held open like one for a single resource. Later calls can use any of
+/// its resources to refer to it. In an error, `resource` is the one that blocks the request.
 #[utoipa::path(
     post, path = "/acquire", tag = "locks",
     request_body = AcquireSeveralRequest,

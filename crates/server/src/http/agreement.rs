@@ -1,7 +1,8 @@
-//! The header `Kunci-Agreement`: a node that is best effort says so, and a call may insist on a quorum.
+//! The header `Kunci-Agreement`, which names the replication mode: a best-effort node sends it, and a request can use it to
+//! insist on a quorum.
 //!
-//! HTTP has no welcome, and the next call may reach another node than the last. So only the node can make sure that a call
-//! isn't served with less than its client expects. Owns: that refusal. Never: a call that insists on nothing.
+//! HTTP has no greeting, and each request may reach another node. So only the node can make sure that a request isn't served with
+//! weaker guarantees than its client expects. A request without the header is always served.
 
 use super::connections::HttpConnections;
 use axum::extract::{Request, State};
@@ -13,7 +14,7 @@ use kunci_api::{Problem, is_best_effort};
 /// `Kunci-Agreement`.
 pub(super) const AGREEMENT: HeaderName = HeaderName::from_static("kunci-agreement");
 
-/// In a cluster that is best effort, refuses a call whose header names another agreement.
+/// In a best-effort cluster, refuses a call whose header names another replication mode.
 pub(super) async fn of_this_agreement(
     State(shared): State<HttpConnections>,
     request: Request,

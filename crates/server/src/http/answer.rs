@@ -1,6 +1,4 @@
-//! Makes responses from the outcomes of calls.
-//!
-//! Owns: the form of every answer, and the moment from which a grant counts as handed out. Never: the outcome.
+//! Builds HTTP responses from the outcomes of calls, and marks a grant as delivered when its bytes are taken for sending.
 
 use super::connection::POSITION;
 use crate::service::{OpenCall, Outcome, Refused, Stamped};
@@ -21,7 +19,7 @@ const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json"
 /// How a handler ends.
 pub(super) type Answer = Result<Response, HttpRefusal>;
 
-/// A refusal as a response.
+/// An error as a response.
 #[derive(Debug)]
 pub(super) struct HttpRefusal(Box<Refused>);
 
@@ -66,8 +64,8 @@ pub(super) fn ok<T: Serialize>(outcome: Outcome<T>) -> Answer {
     answer(StatusCode::OK, outcome)
 }
 
-/// A grant: handed out, and so never taken back, once its bytes are taken for sending. When the peer is gone before
-/// that, the call is dropped with the response.
+/// The response for a grant. Once its bytes are taken for sending, the grant counts as delivered and is never taken back. If the
+/// peer leaves before that, the call is dropped with the response.
 pub(super) fn grant<T: Serialize>(granted: Stamped<T>, call: OpenCall) -> Response {
     let Stamped { body, position } = granted;
     let (status, headers, bytes) = json(StatusCode::OK, position, &body);
@@ -80,7 +78,7 @@ fn json<T: Serialize>(status: StatusCode, position: Position, body: &T) -> (Stat
     match serde_json::to_vec(body) {
         Ok(bytes) => (status, headers, bytes.into()),
         Err(error) => {
-            // Our bodies are texts, numbers and truths: there is nothing in them that JSON can't say.
+            // The bodies contain only strings, numbers and booleans, so serializing them can't fail.
             tracing::error!(%error, "an answer can't be written as JSON");
             (StatusCode::INTERNAL_SERVER_ERROR, headers, Bytes::new())
         }
@@ -131,8 +129,7 @@ mod tests {
         grant(Stamped { body, position }, call)
     }
 
-    /// Section 3: a grant is never taken back once its answer was handed out, and abandoned after the waiter grace
-    /// when it was not.
+    /// A grant is never taken back once its answer was handed out, and abandoned after the waiter grace when it was not.
     #[tokio::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_bytes_are_taken() {
         let data = tempfile::tempdir().unwrap();

@@ -1,6 +1,6 @@
-//! `GET /audit`: what this node has recorded, newest first.
+//! `GET /audit`: this node's audit records, newest first.
 //!
-//! Owns: the limits of a call's work: a number of bytes, and few calls at a time. Never: another node's records.
+//! One call reads a limited number of bytes, and only a few calls run at a time.
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
@@ -11,18 +11,18 @@ use axum::extract::RawQuery;
 use kunci_api::{AuditBody, Code, Invalid, Problem, audit_kinds};
 use kunci_types::{Owner, ResourceName, ResourceScope};
 
-/// A page of this many when nothing is said.
+/// The default page size.
 const PAGE_DEFAULT: u64 = 100;
-/// A page never has more.
+/// The largest page size.
 const PAGE_MAX: u64 = 1_000;
 /// The most bytes that one call reads. Its answer tells where the next call goes on.
 const SCAN_BYTES_MAX: u64 = 16 << 20;
 /// The largest number that JSON and JavaScript carry exactly.
 const NUMBER_MAX: u64 = (1 << 53) - 1;
 
-/// What happened to locks, from the audit log of this very node, newest first.
+/// Search this node's audit log, newest records first.
 ///
-/// One call looks through at most 16 MiB; `next` says where to go on, with fewer records than asked for or none at all.
+/// One call scans at most 16 MiB, so it may return fewer records than requested, or none. `next` says where to continue.
 #[utoipa::path(
     get, path = "/audit", tag = "node",
     params(
@@ -77,7 +77,7 @@ pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(qu
     }
 }
 
-/// The resources that a search can tell of.
+/// The resources that a search can return records about.
 fn scope_of(sought: &SearchFilter) -> ResourceScope {
     match (&sought.resource, &sought.prefix) {
         (Some(resource), _) => ResourceScope::Resource(ResourceName::from_log(resource)),

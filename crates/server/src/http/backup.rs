@@ -8,9 +8,9 @@ use axum::body::Body;
 use axum::response::IntoResponse as _;
 use http::header::CONTENT_TYPE;
 
-/// A backup of the cluster, with every change that was acknowledged before the call.
+/// Download a backup of the cluster, with every change that was acknowledged before the call.
 ///
-/// It holds lease ids and the values of keys, so keep it secret. `kunci backup verify` tells whether it is whole.
+/// It contains lease ids and the values of keys, so keep it secret. `kunci backup verify` checks that it is complete.
 #[utoipa::path(
     get, path = "/backup", tag = "cluster",
     responses(

@@ -1,7 +1,7 @@
-//! Calls that other members pass on to this one, on connections that they keep.
+//! Serves the calls that other members forward to this node, on persistent connections (links).
 //!
-//! Owns: serving them by the same routes as this node's own clients, and that they end with their link. Never: passes
-//! one on again; a call is marked by the link that it came on, and by nothing that a client could send.
+//! They use the same routes as this node's own clients, and end with their link. A forwarded call is never forwarded again. It is
+//! recognized by the link that it came on, not by anything that a client could send.
 
 use super::connection::complete;
 use super::connections::HttpConnections;
@@ -27,12 +27,12 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-/// Every member keeps one; a few more are there while one is given up and another made.
+/// Every member keeps one link. There are a few more while one is being replaced.
 const LINKS_MAX: usize = 64;
 /// HTTP/2 counts 32 bytes for each header on top of its text, and carries the request line as headers too.
 const HEAD_BYTES_MORE: usize = 4 << 10;
 
-/// This call was passed on by another member: it is answered here, whatever the answer is.
+/// This call was forwarded by another member: it is answered here, whatever the answer is.
 #[derive(Clone, Debug)]
 pub(super) struct PassedOn {
     /// The request id that the other member drew, for an acquire or a transfer without one.
@@ -107,7 +107,7 @@ pub(super) async fn serve(calls: CallsFrom, shared: HttpConnections, routes: Rou
         .max_concurrent_streams(u32::try_from(calls_max).unwrap_or(u32::MAX))
         .max_header_list_size(u32::try_from(head_bytes_max).unwrap_or(u32::MAX))
         .initial_stream_window_size(REQUEST_WINDOW_BYTES)
-        // The other end is a member: its clients going away, many at once, is no attack.
+        // The other end is a member, so many resets at once aren't an attack: they mean that its clients went away.
         .max_pending_accept_reset_streams(calls_max)
         .max_local_error_reset_streams(None)
         .serve_connection(TokioIo::new(stream), service);
@@ -144,7 +144,7 @@ async fn answer(
     let address = client.map(ClientAddress::from);
     request.extensions_mut().insert(CallSource { address, credentials });
     request.extensions_mut().insert(PassedOn { drawn });
-    // The other member's trace, in its node's words and in this one's.
+    // Continues the trace that the other member started.
     let trace = shared.traces.of_http(request.headers(), request.method(), request.uri().path());
     let passed = trace.follow("a request was passed on to this node, which leads", routes.oneshot(request));
     let Ok(mut response) = passed.await;

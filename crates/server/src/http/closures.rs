@@ -1,4 +1,4 @@
-//! The calls that close resources to new grants, and open them.
+//! The endpoints for closures: maintenance blocks, which stop new grants of a resource or a prefix.
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
@@ -10,7 +10,7 @@ use http::Uri;
 use kunci_api::{CloseRequest, ClosedBody, ClosuresBody, Invalid, OpenedBody, closure_id};
 use kunci_types::ClosureId;
 
-/// The closures that close something which the caller may read.
+/// List the closures (maintenance blocks) that cover something which the caller may read.
 #[utoipa::path(
     get, path = "/closures", tag = "closures",
     responses((status = 200, description = "Those in force, in order of id.", body = ClosuresBody))
@@ -19,9 +19,10 @@ pub(super) async fn closures(context: HandlerContext, from: CallSource) -> Answe
     ok(context.service.closures(&from).await)
 }
 
-/// Stop new grants of a resource or a prefix, as an operator.
+/// Create a closure: a maintenance block that stops new grants of a resource or a prefix.
 ///
-/// Holders stay, and waiters keep their places. The same id and scope again replace the reason and the end.
+/// Holders keep their leases, and waiters keep their places. Repeating the call with the same id and scope replaces the reason
+/// and the end time.
 #[utoipa::path(
     put, path = "/closures/{id}", tag = "closures",
     params(("id" = String, Path, description = "The closure's name, percent-encoded: 1 to 128 bytes decoded.")),
@@ -38,7 +39,7 @@ pub(super) async fn put_closure(context: HandlerContext, from: CallSource, reque
     ok(context.service.close(id, asked, &from).await)
 }
 
-/// End a closure, as an operator. Waiters that fit are granted.
+/// End a closure (a maintenance block). Waiters that can now have their resources are granted them.
 #[utoipa::path(
     delete, path = "/closures/{id}", tag = "closures",
     params(("id" = String, Path, description = "The closure's name, percent-encoded: 1 to 128 bytes decoded.")),
@@ -49,7 +50,7 @@ pub(super) async fn delete_closure(context: HandlerContext, from: CallSource, ur
     ok(context.service.open_closure(id, &from).await)
 }
 
-/// Open a resource that releases with `closeMs` keep closed, as an operator. A lock-delay and a closure go on.
+/// Open a resource that is closed because it was released with `closeMs`. A lock-delay or a closure stays in force.
 #[utoipa::path(
     post, path = "/locks/{resource}/open", tag = "closures",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),

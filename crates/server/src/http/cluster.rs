@@ -12,9 +12,9 @@ use kunci_api::{
 use kunci_replica::{Position, Removal};
 use kunci_types::NodeId;
 
-/// The cluster and its nodes, from this node itself: no quorum is asked.
+/// Show the cluster and its nodes as this node knows them, without asking a quorum.
 ///
-/// A node that belongs to no cluster yet answers with itself alone: role `new`, id 0.
+/// A node that belongs to no cluster yet lists only itself, with role `new` and id 0.
 #[utoipa::path(
     get, path = "/cluster", tag = "cluster",
     responses((status = 200, description = "What this node knows.", body = ClusterBody))
@@ -57,10 +57,10 @@ fn of_no_cluster(shared: &HttpConnections) -> ClusterBody {
     }
 }
 
-/// Take a node that belongs to no cluster into this one.
+/// Add a node that belongs to no cluster to this cluster.
 ///
-/// It is a learner first, and a voter by itself once it has caught up: `GET /cluster` shows it. Asking again for a node
-/// that is a member already changes nothing.
+/// It starts as a learner, and becomes a voter automatically once it has caught up, which `GET /cluster` shows. Adding a node
+/// that is already a member changes nothing.
 #[utoipa::path(
     post, path = "/cluster/add", tag = "cluster",
     request_body = AddRequest,
@@ -76,7 +76,7 @@ pub(super) async fn add(context: HandlerContext, from: CallSource, request: Requ
     ok(context.service.add_member(&peer, &from).await)
 }
 
-/// Let a node that belongs to no cluster take the place of a member, in one step once it has caught up.
+/// Replace a member with a node that belongs to no cluster. They swap in one step, once the new node has caught up.
 #[utoipa::path(
     post, path = "/cluster/replace", tag = "cluster",
     request_body = ReplaceRequest,
@@ -92,7 +92,7 @@ pub(super) async fn replace(context: HandlerContext, from: CallSource, request: 
     ok(context.service.replace_member(NodeId::new(node_id), &peer, &from).await)
 }
 
-/// Take a member out of the cluster. Its id is never used again, and its data can't come back.
+/// Remove a member from the cluster. Its id is never used again, and a node with its data can't rejoin.
 #[utoipa::path(
     post, path = "/cluster/remove", tag = "cluster",
     request_body = RemoveRequest,
@@ -108,7 +108,7 @@ pub(super) async fn remove(context: HandlerContext, from: CallSource, request: R
     ok(context.service.remove_member(NodeId::new(node_id), removal, &from).await)
 }
 
-/// Let another member lead.
+/// Transfer leadership to another member.
 #[utoipa::path(
     post, path = "/cluster/transfer", tag = "cluster",
     request_body = TransferRequest,

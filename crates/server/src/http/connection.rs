@@ -1,6 +1,4 @@
-//! Serving one connection.
-//!
-//! Owns: its socket options, its protocol limits, and the headers that every answer has. Never: a path.
+//! Serves one HTTP connection within the protocol limits, and adds the headers that every response has.
 
 use super::agreement::AGREEMENT;
 use super::connections::HttpConnections;
@@ -54,7 +52,7 @@ pub(super) async fn serve(stream: impl ClientStream, shared: HttpConnections, ro
     });
     let socket = Socket::new(Arc::clone(&stream), Arc::clone(&phase), &shared);
     let connection = http1::Builder::new()
-        // The socket has the times, which know an idle connection from half a head.
+        // The socket enforces the timeouts, because it can distinguish an idle connection from an incomplete request head.
         .header_read_timeout(None)
         .max_headers(shared.limits.headers_max)
         .max_header_size(shared.limits.head_bytes_max)
@@ -120,7 +118,7 @@ async fn answer(
     Ok(response.map(|body| Served { body, _guard: guard }))
 }
 
-/// Adds the headers that every answer has, where the answer of another member hasn't brought them.
+/// Adds the headers that every response has, unless a forwarded response has them already.
 pub(super) fn complete(shared: &HttpConnections, response: &mut Response) {
     let headers = response.headers_mut();
     if !headers.contains_key(POSITION) {

@@ -1,6 +1,4 @@
-//! What all connections of this protocol share, whether or not this node belongs to a cluster.
-//!
-//! Owns: the server's limits and counts, and the moment from which there is a service behind it. Never: a call.
+//! The limits, counters and service that all HTTP connections share. The service exists once the node belongs to a cluster.
 
 use super::HttpLimits;
 use super::answer::HttpRefusal;
@@ -23,18 +21,18 @@ use tokio::sync::{SetOnce, mpsc};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How many may wait for the cluster that one of them asked for.
+/// The most requests to form a cluster that may wait at a time.
 const FORMING_MAX: usize = 16;
 /// How many look through the audit log at a time: each keeps a thread and a disk busy.
 const SEARCHES_MAX: usize = 4;
 
-/// A kept connection may be closed while its next request is on its way. A client that asks more often than this is told to
-/// go elsewhere by an answer before that.
+/// A persistent connection may be closed while its next request is in transit. A client that sends requests more often than this
+/// gets `Connection: close` before that happens.
 const HEARD_WITHIN: Duration = Duration::from_millis(200);
 /// How long after a stop a call may still get its answer before it counts as one that waits.
 const LAST_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
 
-/// What all connections of this protocol share. A clone is another handle to the same.
+/// What all connections of this protocol share. Clones share their state.
 #[derive(Clone)]
 pub(super) struct HttpConnections(Arc<HttpParts>);
 
@@ -42,9 +40,9 @@ pub(super) struct HttpParts {
     pub(super) limits: HttpLimits,
     /// How this node is reached.
     pub(super) me: Member,
-    /// How it agrees with the other nodes.
+    /// The replication mode.
     pub(super) agreement: AgreementName,
-    /// There once this node belongs to a cluster.
+    /// Set once this node belongs to a cluster.
     pub(super) service: SetOnce<Service>,
     /// Sends requests to form a cluster to the node.
     pub(super) forming: mpsc::Sender<FormRequest>,
@@ -66,9 +64,9 @@ pub(super) struct HttpParts {
     pub(super) traces: Traces,
     /// The measurements of the native protocol, if it is served.
     pub(super) native: SetOnce<Arc<ProtocolMeasures>>,
-    /// The measurements of the doors for Redis and etcd.
+    /// The measurements of the Redis and etcd protocols.
     pub(super) foreign: SetOnce<DoorMeasures>,
-    /// Those of the node, where it is a whole one.
+    /// The node's certificates, if the server runs as part of a whole node.
     pub(super) certificates: SetOnce<Certificates>,
     answers: [AtomicU64; 5],
     passed_on: AtomicU64,
@@ -115,7 +113,7 @@ impl HttpConnections {
 
     /// Says from now on that the node is about to stop.
     pub(super) fn drain(&self) {
-        // Once said is enough.
+        // Only the first call has an effect.
         self.draining.set(kunci_process::now()).ok();
     }
 
@@ -126,8 +124,8 @@ impl HttpConnections {
         self.stop.cancel();
     }
 
-    /// Waits until calls that wait are to end, since the node stops: a moment after the stop, for what is as good as
-    /// answered by then, such as a try.
+    /// Waits until waiting calls must end because the node stops. That is a moment after the stop, so that quick calls, such as a
+    /// try, still get their answer.
     pub(super) async fn waits_end(&self) {
         self.stop.cancelled().await;
         sleep(LAST_ANSWERS_WITHIN).await;
@@ -143,7 +141,7 @@ impl HttpConnections {
         self.service.get().map(Service::position).unwrap_or_default()
     }
 
-    /// A refusal that no log entry decided.
+    /// An error that no log entry decided.
     pub(super) fn refuse(&self, problem: impl Into<Problem>) -> HttpRefusal {
         let problem = problem.into();
         match self.service.get() {
@@ -152,7 +150,7 @@ impl HttpConnections {
         }
     }
 
-    /// The refusal of a node that belongs to no cluster.
+    /// The error of a node that belongs to no cluster.
     pub(super) fn refuse_without_cluster(&self) -> HttpRefusal {
         let who = match self.agreement {
             AgreementName::Quorum => "`kunci cluster add`",

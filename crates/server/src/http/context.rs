@@ -8,7 +8,7 @@ use http::request::Parts;
 use std::ops::Deref;
 use tokio_util::sync::CancellationToken;
 
-/// The service and the shared state of a node that belongs to a cluster. A clone is another handle to the same.
+/// The service and the shared state of a node that belongs to a cluster. Clones share their state.
 #[derive(Clone)]
 pub(super) struct HandlerContext {
     pub(super) service: Service,

@@ -1,7 +1,7 @@
-//! Where HTTP carries what a client shows: `Authorization`, the cookie of a browser's session, and the headers of a link.
+//! Reads a client's credentials from `Authorization`, from a browser's session cookie, or from the headers of a forwarded call.
 //!
-//! Owns: that a cookie counts for the dashboard's own requests only, and that a secret goes no further than to the node that
-//! the client came to. Never: whom it proves.
+//! A cookie can only authorize a change in the dashboard's own requests. A secret never leaves the node that the client connected
+//! to.
 
 use super::connections::HttpConnections;
 use super::link::CLIENT;
@@ -15,16 +15,17 @@ use kunci_types::{
     AccessTokenHash, AccessTokenId, CallerName, ClientAddress, Credentials, Identity, ShownToken,
 };
 
-/// The cookie of a session. By its first letters browsers take it from this very host and over a safe connection only.
+/// The session cookie. Because of the `__Host-` prefix, browsers accept it only from this exact host and over a secure
+/// connection.
 pub(super) const SESSION_COOKIE: &str = "__Host-kunci";
 
-/// `Kunci-Credentials`, on a link only: what the client showed, once for each thing. A secret is its hash by then.
+/// `Kunci-Credentials`, on a link only: one header for each of the client's credentials. A secret is sent as its hash.
 const CREDENTIALS: HeaderName = HeaderName::from_static("kunci-credentials");
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 impl HttpConnections {
-    /// Where a client's request comes from, and what it shows.
+    /// The address and the credentials of a client's request.
     pub(super) async fn source(
         &self,
         parts: &Parts,
@@ -60,8 +61,8 @@ fn password(parts: &Parts) -> Option<String> {
     Some(decoded.split_once(':')?.1.to_owned())
 }
 
-/// The session in the request's cookie. A browser adds that to whatever request a page makes, so it counts for reading, and
-/// for the rest only in a request of the dashboard itself.
+/// The session in the request's cookie. A browser adds the cookie to any request that a page makes, so it is accepted for reads,
+/// and for changes only in the dashboard's own requests.
 fn session(parts: &Parts) -> Option<&str> {
     if !parts.method.is_safe() && !is_of_dashboard(&parts.headers) {
         return None;
@@ -76,7 +77,7 @@ fn is_of_dashboard(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
     match text(SEC_FETCH_SITE) {
         Some(site) => site == "same-origin",
-        // Of a browser that is older than this header.
+        // The browser is too old to send this header.
         None => {
             let origin = text(ORIGIN).and_then(|origin| origin.split_once("://"));
             origin.is_some_and(|(_, authority)| Some(authority) == text(HOST))
@@ -84,7 +85,7 @@ fn is_of_dashboard(headers: &HeaderMap) -> bool {
     }
 }
 
-/// Says where a call comes from and what its client showed, for the link to the leader.
+/// Adds the client's address and credentials to a call that is forwarded to the leader.
 pub(super) fn pass_on_source(from: &CallSource, headers: &mut HeaderMap) {
     headers.remove(CLIENT);
     let address = from.address.and_then(|address| HeaderValue::try_from(address.to_string()).ok());
@@ -92,7 +93,7 @@ pub(super) fn pass_on_source(from: &CallSource, headers: &mut HeaderMap) {
     pass_on(&from.credentials, headers);
 }
 
-/// Puts what a client showed in place of its secrets.
+/// Replaces the client's secrets with the credential headers of a link.
 fn pass_on(credentials: &Credentials, headers: &mut HeaderMap) {
     headers.remove(AUTHORIZATION);
     headers.remove(COOKIE);
@@ -111,12 +112,12 @@ fn pass_on(credentials: &Credentials, headers: &mut HeaderMap) {
     let identities = credentials.identities.iter().map(|identity| format!("identity {identity}"));
     let must_prove = credentials.must_prove.then(|| "must_prove".to_owned());
     for text in token.into_iter().chain(identities).chain(must_prove) {
-        // Names have no control characters, so every one of them is a header.
+        // Names have no control characters, so each is a valid header value.
         headers.extend(HeaderValue::from_bytes(text.as_bytes()).ok().map(|value| (CREDENTIALS, value)));
     }
 }
 
-/// Takes them off again, at the leader.
+/// Reads the credential headers of a link, at the leader.
 pub(super) fn passed_on(headers: &mut HeaderMap) -> Credentials {
     let mut credentials = Credentials::default();
     for value in headers.get_all(CREDENTIALS) {
@@ -130,7 +131,7 @@ pub(super) fn passed_on(headers: &mut HeaderMap) -> Credentials {
             Some(("token", token)) => {
                 credentials.token = Some(cluster_token(token).unwrap_or(ShownToken::Unknown));
             }
-            // What a later release shows proves nothing here.
+            // An unknown kind of credential, from a later release, authenticates nobody.
             _ => credentials.token = Some(ShownToken::Unknown),
         }
     }

@@ -1,7 +1,7 @@
-//! `/`: the dashboard, a page that asks this very node through its public paths.
+//! Serves the dashboard at `/`, with headers that restrict the browser to what the page needs.
 //!
-//! Owns: which files it is made of, and the headers that keep a browser from more than the page needs. Never: a lock, or
-//! anything that a client couldn't ask for itself. The files are built from `ui/` and committed: no build here needs Node.
+//! The page uses only this node's public API. Its files are built from `ui/` and committed, so building kunci doesn't need
+//! Node.js.
 
 use super::connections::HttpConnections;
 use axum::Router;
@@ -24,12 +24,12 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 
 const HEADERS: [(HeaderName, HeaderValue); 6] = [
     (CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY)),
-    // For what is too old to know `frame-ancestors`.
+    // For browsers that don't know `frame-ancestors`.
     (X_FRAME_OPTIONS, HeaderValue::from_static("DENY")),
     (REFERRER_POLICY, HeaderValue::from_static("no-referrer")),
     (HeaderName::from_static("cross-origin-opener-policy"), HeaderValue::from_static("same-origin")),
     (HeaderName::from_static("cross-origin-resource-policy"), HeaderValue::from_static("same-origin")),
-    // Kept, and asked for again each time: after an upgrade nobody sees an old page.
+    // Cached, but revalidated each time, so that nobody sees an old page after an upgrade.
     (CACHE_CONTROL, HeaderValue::from_static("no-cache")),
 ];
 
@@ -68,12 +68,12 @@ pub(super) fn routes() -> Router<HttpConnections> {
 }
 
 impl Asset {
-    /// Changes with the content: for caches, no proof of anything.
+    /// The ETag. It changes with the content, and isn't a cryptographic hash.
     fn tag(self) -> HeaderValue {
         let mut hasher = DefaultHasher::new();
         hasher.write(self.bytes);
         let tag = format!("\"{:016x}\"", hasher.finish());
-        // Hexadecimal digits are a header.
+        // Hexadecimal digits are a valid header value.
         HeaderValue::try_from(tag).unwrap_or(HeaderValue::from_static("\"0\""))
     }
 

@@ -1,6 +1,6 @@
-//! The names in a call that was denied before the service saw it, for the audit log.
+//! Extracts the action and resource of a call that was denied before the service saw it, for the audit log.
 //!
-//! Owns: which calls those are. Never: whether a call is well formed; what can't be read is left out.
+//! Whatever can't be parsed is left out.
 
 use super::query::decode;
 use super::terraform::TerraformCall;
@@ -46,7 +46,7 @@ pub(super) fn of_call(method: &Method, path: &str, body: &[u8]) -> Option<Denied
     let resource = second.filter(|_| matches!(first, "locks" | "terraform"));
     let resource = resource.and_then(|segment| decode("resource", segment).ok());
     let named: DeniedNames = parse(body).unwrap_or_default();
-    // Of several resources the first stands for all.
+    // Of several resources, only the first is recorded.
     let resource = resource.or(named.resource).or_else(|| named.resources.into_iter().min());
     Some(Denied {
         action,

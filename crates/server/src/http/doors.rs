@@ -1,7 +1,6 @@
-//! What the setting `doors` means for HTTP: the paths of etcd's gateway, and those that a closed door keeps.
+//! Applies the setting `protocols` to HTTP: it routes requests to etcd's gateway, and refuses those whose protocol is off.
 //!
-//! Owns: which requests of clients go to the etcd door, and which are refused. Never: a call that another member passed
-//! on; its client came through that member's door.
+//! Forwarded calls aren't checked: the member that the client connected to has done that.
 
 use super::connections::HttpConnections;
 use super::context::PeerClosed;
@@ -20,23 +19,23 @@ use kunci_compat::DoorClient;
 use kunci_compat::etcd::{EtcdDoor, GATEWAY_BYTES_MAX, gateway_too_large, is_gateway_path};
 use std::sync::Arc;
 
-/// The first segments of the paths that stay when the door `http` is closed: a cluster can't be run without them.
+/// The first segments of the paths that are served even when the protocol `http` is off, because operators need them.
 const OPERATING: [&str; 8] = ["livez", "readyz", "metrics", "cluster", "policy", "access", "whoami", "audit"];
 
 /// The answer of etcd's gateway to a call that a stop has ended.
 const STOPPED: &str =
     r#"{"error":"etcdserver: server stopped","code":14,"message":"etcdserver: server stopped"}"#;
 
-/// The doors that HTTP's connections lead to.
+/// The protocols that HTTP connections can use.
 #[derive(Clone)]
 pub(super) struct HttpDoors {
     pub(super) shared: HttpConnections,
     pub(super) open: OpenDoors,
-    /// There when the etcd door is open.
+    /// Set when the etcd protocol is on.
     pub(super) gateway: Option<Arc<EtcdDoor>>,
 }
 
-/// Passes a client's request to its door.
+/// Routes a client's request to its protocol.
 pub(super) async fn through_door(State(doors): State<HttpDoors>, request: Request, next: Next) -> Response {
     let HttpDoors { shared, open, gateway } = doors;
     let path = request.uri().path();
@@ -57,8 +56,8 @@ fn is_operating(path: &str) -> bool {
 
 async fn to_gateway(shared: &HttpConnections, door: &EtcdDoor, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    // etcd takes a body however it is declared, and `curl -d` relies on that. A web page has to declare JSON as for every
-    // other path, which its browser allows only at the page's own origin.
+    // etcd accepts a body of any content type, and `curl -d` relies on that. A web page has to declare JSON, as for every other
+    // path, which its browser allows only for the page's own origin.
     if parts.headers.contains_key(ORIGIN)
         && !parts.method.is_safe()
         && let Some(problem) = undeclared(&parts)

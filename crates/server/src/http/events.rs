@@ -1,7 +1,7 @@
 //! `/events`: the events of the locks, as Server-Sent Events.
 //!
-//! Owns: the stream's form and its signs of life. Never: a buffer for a slow reader; a reader that falls out of the
-//! ring of events gets an error, and one that doesn't read is disconnected by the socket's time limit.
+//! Nothing is buffered for a slow reader. A reader that falls out of the ring buffer of events gets an error, and one that
+//! doesn't read is disconnected by the socket's time limit.
 
 use super::answer::Answer;
 use super::connection::POSITION;
@@ -30,11 +30,11 @@ use tokio::sync::watch;
 /// The most events in one chunk. A reader that reconnects gets many events in few writes.
 const EVENTS_PER_CHUNK: usize = 256;
 
-/// What happens to the locks, from a revision on, as Server-Sent Events.
+/// Stream the events of the locks, from a given revision, as Server-Sent Events.
 ///
-/// The event's `id` is its revision, its name the `kind`, its data one line of JSON. A comment comes as a sign of life
-/// every 10 s. The stream ends with an event `compacted`, whose data is a problem, when the reader falls behind what is
-/// kept; and with an event `forbidden` or `unauthenticated` when the reader may see them no longer.
+/// An event's `id` is its revision, its name is the `kind`, and its data is one line of JSON. A comment is sent as a keep-alive
+/// every 10 s. If the reader falls behind the events that are kept, the stream ends with an event `compacted`, whose data is an
+/// error body. If the reader loses its right, the stream ends with an event `forbidden` or `unauthenticated`.
 #[utoipa::path(
     get, path = "/events", tag = "events",
     params(
@@ -66,8 +66,17 @@ pub(super) async fn events(
     let Stamped { body, position } = context.service.watch(after, &prefix, &from).await?;
     let (watch, after, admitted) = body;
     let lead = context.service.lead_changes();
-    let stream =
-        EventStream { context, lead, watch, prefix, gone, admitted, seen: after, told: None, _place: place };
+    let stream = EventStream {
+        context,
+        lead,
+        watch,
+        prefix,
+        gone,
+        admitted,
+        seen: after,
+        last_sent: None,
+        _place: place,
+    };
     let chunks = unfold(Some(stream), |stream| async {
         let (chunk, stream) = stream?.next().await?;
         Some((Ok::<_, Infallible>(Bytes::from(chunk)), stream))
@@ -75,7 +84,7 @@ pub(super) async fn events(
     let headers = [
         (CONTENT_TYPE, "text/event-stream".to_owned()),
         (POSITION, position.to_string()),
-        // Reverse proxies gather an answer before they pass it on, unless they are told.
+        // Reverse proxies buffer a response unless this header forbids it.
         (HeaderName::from_static("x-accel-buffering"), "no".to_owned()),
     ];
     let response: Response = (headers, Body::from_stream(chunks)).into_response();
@@ -86,7 +95,7 @@ pub(super) async fn events(
 struct EventsQuery {
     prefix: String,
     after: Option<Revision>,
-    /// Whose revision that is.
+    /// The cluster that the revision belongs to.
     cluster: Option<String>,
 }
 
@@ -95,7 +104,7 @@ fn wanted(query: Option<&str>, headers: &HeaderMap) -> Result<EventsQuery, Inval
     let revision = |field: &str, text: &str| number(field, text, 0, Revision::MAX.get()).map(Revision::new);
     let after = after.map(|text| revision("after", &text)).transpose()?.flatten();
     let after = match headers.get("last-event-id") {
-        // Browsers repeat the address with its `after`; where they are is what this header says.
+        // Browsers reconnect to the same URL, with its old `after`. This header has their real position.
         Some(last) => revision("Last-Event-ID", last.to_str().unwrap_or("not text"))?,
         None => after,
     };
@@ -113,7 +122,7 @@ struct EventStream {
     /// Everything up to here was sent, or isn't wanted.
     seen: Revision,
     /// The last id that was sent.
-    told: Option<Revision>,
+    last_sent: Option<Revision>,
     _place: Slot,
 }
 
@@ -121,7 +130,7 @@ enum StreamStep {
     Event(Arc<Event>),
     Compacted(Compacted),
     Alive,
-    /// Its reader may see no more.
+    /// The reader has lost the right to see the events.
     NoLongerAdmitted(Box<Refused>),
     End,
 }
@@ -139,7 +148,7 @@ impl From<Option<Result<Arc<Event>, Compacted>>> for StreamStep {
 impl EventStream {
     /// The next chunk, and the stream unless that is its last.
     async fn next(mut self) -> Option<(String, Option<Self>)> {
-        if self.told.is_none() {
+        if self.last_sent.is_none() {
             // At once, so that a reader knows that it is connected, and where a new connection has to go on.
             let chunk = format!("retry: 1000\n: after revision {}\n", self.seen) + &self.place();
             return Some((chunk, Some(self)));
@@ -163,13 +172,13 @@ impl EventStream {
                 StreamStep::Compacted(compacted) => {
                     let problem = self.context.service.compacted(compacted);
                     let data = serde_json::to_string(&problem).unwrap_or_default();
-                    // Writing to a text can't fail.
+                    // Writing to a `String` can't fail.
                     let _ = write!(chunk, "event: compacted\ndata: {data}\n\n");
                     return Some((chunk, None));
                 }
                 StreamStep::NoLongerAdmitted(refused) => {
                     let data = serde_json::to_string(&refused.problem).unwrap_or_default();
-                    // Writing to a text can't fail.
+                    // Writing to a `String` can't fail.
                     let _ = write!(chunk, "event: {}\ndata: {data}\n\n", refused.problem.code.as_str());
                     return Some((chunk, None));
                 }
@@ -187,7 +196,7 @@ impl EventStream {
             biased;
             () = self.context.stop.cancelled() => StreamStep::End,
             () = self.gone.0.cancelled() => StreamStep::End,
-            // A node that doesn't lead any more may hear of nothing: its readers go on at the new leader.
+            // A node that has lost leadership may get no more events, so its readers reconnect to the new leader.
             _ = self.lead.wait_for(|lead| *lead != Lead::Here) => StreamStep::End,
             refused = self.context.service.no_longer_admitted(&self.admitted) => StreamStep::NoLongerAdmitted(refused),
             next = self.watch.next() => next.into(),
@@ -211,17 +220,17 @@ impl EventStream {
         }
         let body: EventBody = event_body(event);
         let data = serde_json::to_string(&body).unwrap_or_default();
-        // Writing to a text can't fail.
+        // Writing to a `String` can't fail.
         let _ = write!(chunk, "id: {}\nevent: {}\ndata: {data}\n\n", event.revision, body.kind);
-        self.told = Some(event.revision);
+        self.last_sent = Some(event.revision);
     }
 
-    /// An id without data: no event for the reader, but where it goes on, past what it didn't want.
+    /// An id without data. The reader gets no event, but its position moves past the events that it didn't want.
     fn place(&mut self) -> String {
-        if self.told == Some(self.seen) {
+        if self.last_sent == Some(self.seen) {
             return "\n".to_owned();
         }
-        self.told = Some(self.seen);
+        self.last_sent = Some(self.seen);
         format!("id: {}\n\n", self.seen)
     }
 }

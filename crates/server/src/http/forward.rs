@@ -1,7 +1,6 @@
 //! Forwards calls: a call is answered here when this node leads, and otherwise by the leader.
 //!
-//! Owns: a call's way there and back, whether a try took effect, and what its client is told when none does.
-//! Never: passes on what was passed on, or repeats a call that may have taken effect.
+//! A call is never forwarded twice, and never repeated if it may have taken effect.
 
 mod request_id;
 pub(super) mod tries;
@@ -39,7 +38,7 @@ use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tries::{ForwardOutcome, LeaderCall, deposed, unreached, until_answered};
 
-/// What a connection's peers agree on, and no call.
+/// Hop-by-hop headers, which belong to one connection and aren't forwarded.
 const OF_CONNECTION: [HeaderName; 8] = [
     header::CONNECTION,
     header::EXPECT,
@@ -65,7 +64,7 @@ pub(super) struct LeaderRoute {
 pub(super) enum AnswerTime {
     /// As soon as the log has it.
     AtOnce,
-    /// When others make way, or bit by bit. It ends when its client closes its side.
+    /// After a wait, or as a stream. The call ends when its client closes its side.
     WhileClientWaits,
 }
 
@@ -116,7 +115,7 @@ struct BufferedCall {
 impl LeaderCall for BufferedCall {
     type Answer = Response;
 
-    /// A hand-over or a quick election takes less than this, so nobody needs to hear of it.
+    /// A hand-over or a quick election takes less than this, so clients get no error for it.
     const LEADERLESS_MAX: Duration = Duration::from_millis(400);
     const TRIES_WITHIN: Duration = Duration::from_secs(1);
 
@@ -141,12 +140,12 @@ impl LeaderCall for BufferedCall {
         let connect = self.context.service.open_calls(node_id);
         let answered = tokio::select! {
             biased;
-            // Nobody waits for the answer any more: the leader is told by the end of the call.
+            // Nobody waits for the response any more. The leader notices when the forwarded call is dropped.
             () = self.gone.0.cancelled(), if waits => {
                 return ForwardOutcome::Over(self.unknown("the client closed the connection before its answer came"));
             }
             answered = pass_on(node_id, self.context.link.call(node_id, self.call(), connect, end)) => answered,
-            // A leader that is mute may still have a link. What only reads needn't wait for that to break.
+            // An unresponsive leader may still have a link. A read needn't wait for the link to break.
             () = deposed(changes, node_id), if is_read => return ForwardOutcome::InVain(self.unreached()),
             () = self.context.waits_end(), if waits => {
                 return ForwardOutcome::Over(self.unknown(
@@ -185,7 +184,7 @@ impl BufferedCall {
         let mut call = Call::new(Full::new(self.body.clone()));
         call.method_mut().clone_from(&self.parts.method);
         let path = self.parts.uri.path_and_query().map_or("/", PathAndQuery::as_str);
-        // What was a path and query is one again.
+        // A valid path and query always parse again.
         *call.uri_mut() = format!("http://leader{path}").parse().unwrap_or_default();
         let headers = call.headers_mut();
         headers.clone_from(&self.parts.headers);
@@ -235,7 +234,7 @@ impl BufferedCall {
         self.parts.method == Method::POST && path.starts_with("/locks/") && path.ends_with("/transfer")
     }
 
-    /// An acquire or a transfer has a request id from here on, so that its client can come back with it whatever happens.
+    /// Gives an acquire or a transfer a request id, so that its client can retry with it whatever happens.
     fn find_request_id(&mut self) {
         if (self.is_acquire() || self.is_transfer()) && self.request_id.is_none() {
             self.request_id = RequestId::of(&self.body);
@@ -250,7 +249,7 @@ impl BufferedCall {
         self.refusal(Problem::new(Code::OutcomeUnknown, detail))
     }
 
-    /// Nobody got to decide the call, so no other audit log knows that it was denied.
+    /// No leader decided the call, so no other audit log knows that it was denied.
     fn record_denied(&self, code: Code) {
         let Some(audit) = self.context.service.audit() else { return };
         let from = self.parts.extensions.get::<CallSource>().and_then(|from| from.address);
@@ -267,7 +266,7 @@ impl BufferedCall {
     }
 }
 
-/// Leaves out what was between two ends of one connection.
+/// Removes the hop-by-hop headers.
 fn without_connection(headers: &mut HeaderMap) {
     let named = headers.get_all(header::CONNECTION).iter();
     let named: Vec<HeaderName> = named

@@ -7,7 +7,7 @@ use axum::extract::State;
 use kunci_api::{Code, LiveBody, Problem, ReadyBody};
 use kunci_replica::Lead;
 
-/// The process runs and answers. Restart it when this fails.
+/// Check that the process is alive. Restart it when this fails.
 #[utoipa::path(
     get, path = "/livez", tag = "node",
     responses((status = 200, description = "It lives.", body = LiveBody))
@@ -17,7 +17,7 @@ pub(super) async fn livez(State(shared): State<HttpConnections>) -> Answer {
     ok(Ok(Stamped { body, position: shared.position() }))
 }
 
-/// The node serves requests about locks, by itself or through the leader. Send it none while this fails.
+/// Check that the node serves requests about locks, by itself or through the leader. Send it none while this fails.
 #[utoipa::path(
     get, path = "/readyz", tag = "node",
     responses(

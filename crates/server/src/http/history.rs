@@ -1,7 +1,7 @@
-//! Whose history a call speaks of.
+//! Refuses a call that names another cluster than this one.
 //!
-//! Revisions, tokens and places in a list mean something in the history of one cluster only. A call may name the cluster
-//! that it has them from, and another one refuses it. Owns: that comparison. Never: a call that names none.
+//! Revisions, tokens and list cursors have a meaning in only one cluster's history, so a call may name the cluster that it got
+//! them from.
 
 use super::answer::HttpRefusal;
 use super::connection::CLUSTER;

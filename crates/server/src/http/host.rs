@@ -1,7 +1,7 @@
 //! Checks the host name of a request, and the origin of the web page that sent it.
 //!
-//! Owns: that a web page of another site can't use this node through the browser of its visitor, even when the site's
-//! name leads here. Never: who may do what; programs are let through as they are.
+//! A page of another site must not be able to use this node through its visitor's browser, even when the site's name resolves to
+//! this node.
 
 use super::answer::HttpRefusal;
 use super::connections::HttpConnections;
@@ -39,7 +39,7 @@ impl HttpConnections {
                 );
             }
         }
-        // A link to the dashboard may stand anywhere.
+        // Any site may link to the dashboard.
         if header(SEC_FETCH_SITE) == Some(b"cross-site") && header(SEC_FETCH_MODE) != Some(b"navigate") {
             return Err(self.not_allowed("asked by a web page of another site", "NAME"));
         }

@@ -1,6 +1,4 @@
-//! `/cluster/init`: the only call that changes a node without a cluster.
-//!
-//! Owns: passing the call to the node, and its outcome back. Never: a data folder.
+//! `/cluster/init`: asks a node that belongs to no cluster to form one. No other call changes such a node.
 
 use super::answer::{Answer, HttpRefusal, ok};
 use super::connections::HttpConnections;
@@ -12,28 +10,28 @@ use kunci_types::{AccessTokenHash, AccessTokenId, Revision, ShownToken};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// A node that has a cluster has it by this call, or by another way: how long the first is waited for.
-const TOLD_WITHIN: Duration = Duration::from_millis(500);
+/// Once the node has a cluster, how long to wait for confirmation that this call formed it.
+const OUTCOME_WITHIN: Duration = Duration::from_millis(500);
 
 /// A request to form a cluster on this node. Dropping it means that the node has a cluster, or stops.
 #[derive(Debug)]
 pub struct FormRequest {
     /// Every token of the new cluster is larger than this.
     pub token_floor: Option<Revision>,
-    /// The first access token: clients have to prove who they are from the beginning.
+    /// The first access token. With it, clients have to authenticate from the start.
     pub admin_token: Option<(AccessTokenId, AccessTokenHash)>,
-    told: oneshot::Sender<Result<(), String>>,
+    outcome: oneshot::Sender<Result<(), String>>,
 }
 
 impl FormRequest {
     /// The cluster is formed. The server needs its service for the answer, by [`super::HttpServer::enter`].
     pub fn formed(self) {
-        drop(self.told.send(Ok(())));
+        drop(self.outcome.send(Ok(())));
     }
 
     /// It can't be formed. `why` is shown to the client.
     pub fn failed(self, why: String) {
-        drop(self.told.send(Err(why)));
+        drop(self.outcome.send(Err(why)));
     }
 }
 
@@ -58,22 +56,22 @@ pub(super) async fn init(
     if shared.service.initialized() {
         return Err(already(&shared));
     }
-    let (told, mut formed) = oneshot::channel();
-    if shared.forming.try_send(FormRequest { token_floor, admin_token, told }).is_err() {
+    let (outcome, mut formed) = oneshot::channel();
+    if shared.forming.try_send(FormRequest { token_floor, admin_token, outcome }).is_err() {
         let detail = "many ask this node to form a cluster: see with GET /cluster what came of it";
         return Err(shared.refuse(Problem::new(Code::Overloaded, detail)));
     }
     let otherwise = async {
         shared.service.wait().await;
-        sleep(TOLD_WITHIN).await;
+        sleep(OUTCOME_WITHIN).await;
     };
-    let told = tokio::select! {
+    let outcome = tokio::select! {
         biased;
-        told = &mut formed => told,
+        outcome = &mut formed => outcome,
         () = otherwise => return Err(already(&shared)),
         () = shared.stop.cancelled() => return Err(stopping(&shared)),
     };
-    match told {
+    match outcome {
         Ok(Ok(())) => ok(Ok(formed_body(shared.service.wait().await))),
         Ok(Err(why)) => Err(shared.refuse(Problem::new(Code::NoLeader, why))),
         Err(_) if shared.service.initialized() => Err(already(&shared)),

@@ -1,6 +1,4 @@
-//! Parses the bytes of a request.
-//!
-//! Owns: the resource in the path, the body's type, size and time. Never: a field of a body.
+//! Reads the resource name from a request's path, and reads its body within the limits on type, size and time.
 
 use super::answer::HttpRefusal;
 use super::connections::HttpConnections;
@@ -39,7 +37,7 @@ impl<S: Sync> FromRequestParts<S> for PeerClosed {
     }
 }
 
-/// Where this request comes from. For one that was passed on, the other member tells it.
+/// The source of this request. For a forwarded request, the other member supplies it.
 impl<S: Sync> FromRequestParts<S> for CallSource {
     type Rejection = Infallible;
 
@@ -99,8 +97,8 @@ impl HttpConnections {
     }
 }
 
-/// A body must be declared as JSON. A browser that shows a web page of another origin lends it every request that
-/// needs no permission, and those can't be declared so.
+/// A body must be declared as JSON. A browser lets a page of another origin send some requests without a CORS preflight, but none
+/// with that content type.
 pub(super) fn undeclared(parts: &Parts) -> Option<Problem> {
     let mut all = parts.headers.get_all(CONTENT_TYPE).iter();
     let (first, second) = (all.next(), all.next());

@@ -1,7 +1,6 @@
-//! Brings requests about keys to the leader, over the link that HTTP's calls take.
+//! Forwards requests about keys to the leader, over the same link as HTTP calls, and serves them there.
 //!
-//! Owns: their form on the link, at both ends, and which of them may be tried again. Never: serves a client; the path
-//! exists on links only.
+//! The path exists only on links between members, so no client can reach it.
 
 use super::answer::HttpRefusal;
 use super::connections::HttpConnections;
@@ -29,18 +28,19 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Takes the bytes of a request. Its answer is the revision in 8 bytes and then those of the reply, or a problem.
+/// The request's body is the encoded request. The response is the revision in 8 bytes followed by the encoded reply, or a
+/// problem.
 const PATH: &str = "/link/keys";
 const URI: &str = "http://leader/link/keys";
 /// Three times the largest transaction.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
 /// Twice what the ranges of a transaction can read.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
-/// How long a request waits for a leader. Clients of Redis and etcd go to no other node when they are refused, so it is
-/// longer than for HTTP, and shorter than the 2 s after which the least patient of them give up.
+/// How long a request waits for a leader. Clients of Redis and etcd try no other node after an error, so this is longer than for
+/// HTTP. It is shorter than 2 s, the shortest timeout among those clients.
 const LEADER_WITHIN: Duration = Duration::from_millis(1_500);
 
-/// The way of requests about keys to the leader. A clone is another handle to the same.
+/// The way of requests about keys to the leader. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct KeyRoute(pub(super) HttpConnections);
 
@@ -61,7 +61,7 @@ impl KeyRoute {
         self.0.service.wait().await
     }
 
-    /// How the node knows its clients.
+    /// How the node authenticates its clients.
     pub(crate) fn proof(&self) -> &ProofSettings {
         &self.0.limits.proof
     }
@@ -119,12 +119,12 @@ impl LeaderCall for KeyCall<'_> {
             let connect = self.service.open_calls(node_id);
             self.shared.link.call(node_id, self.call(), connect, end).await
         };
-        // Boxed, since a leader's own requests would carry its room otherwise.
+        // Boxed, because it would otherwise enlarge the future of a leader's own requests.
         let asked = Box::pin(async { Ok(read_answer(asked.await?).await) });
         let answered = tokio::select! {
             biased;
             answered = asked => answered,
-            // A leader that is mute may still have a link. What only reads needn't wait for that to break.
+            // An unresponsive leader may still have a link. A read needn't wait for the link to break.
             () = deposed(changes, node_id), if is_read => Ok(None),
         };
         let problem = match answered {
@@ -180,7 +180,7 @@ async fn read_answer(answer: http::Response<Incoming>) -> Option<DoorResult<KeyA
     Some(Ok(KeyAnswer { reply: KeyReply::decode(reply).ok()?, revision }))
 }
 
-/// The path at which other members pass requests on. It is served whichever doors this node has open.
+/// The path to which other members forward requests. It is served whichever protocols this node has enabled.
 pub(super) fn link_routes(shared: HttpConnections) -> Router {
     Router::new().route(PATH, post(answer)).with_state(shared)
 }

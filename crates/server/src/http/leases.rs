@@ -1,4 +1,4 @@
-//! The calls about many leases, and what protected resources report.
+//! The endpoints that renew many leases at once, and that take reports of stale tokens.
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
@@ -8,9 +8,9 @@ use kunci_api::{
     Code, FencingRejectionBody, FencingRejectionRequest, LEASES_MAX, Problem, RenewManyBody, RenewManyRequest,
 };
 
-/// Set many leases back to their full time, in one log entry.
+/// Renew many leases in one log entry.
 ///
-/// Each lease has its own result; one that isn't the caller's doesn't hold up the others.
+/// Each lease has its own result. A lease that isn't the caller's doesn't affect the others.
 #[utoipa::path(
     post, path = "/leases/renew", tag = "leases",
     request_body = RenewManyRequest,
@@ -29,7 +29,7 @@ pub(super) async fn renew_many(context: HandlerContext, from: CallSource, reques
     ok(context.service.renew_many(leases, &from).await)
 }
 
-/// A protected resource reports that it refused a stale token: counted and logged, by this node alone.
+/// Report that a protected resource refused a stale token. Only this node counts and logs the report.
 #[utoipa::path(
     post, path = "/fencing-rejections", tag = "leases",
     request_body = FencingRejectionRequest,

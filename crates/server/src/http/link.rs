@@ -1,7 +1,4 @@
-//! The kept connection to the leader, over which calls are passed on to it: HTTP/2, one for all calls.
-//!
-//! Owns: when it is made and given up, and what it may hold. Never: which calls go over it, or whether one is tried
-//! again.
+//! The link: one persistent HTTP/2 connection to the leader, which carries all forwarded calls.
 
 use super::HttpLimits;
 use axum::body::Bytes;
@@ -20,9 +17,9 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// A link that is silent for this long is asked whether it lives, at both ends and also while it is idle.
+/// A link that is silent for this long is pinged, from both ends and also while it is idle.
 pub(super) const ASK_AFTER: Duration = Duration::from_millis(250);
-/// And is dead without an answer in this time: 950 ms of silence in all, within the second of the contract.
+/// The link is dead without an answer in this time. That is 950 ms of silence in all, so a dead link is found within a second.
 pub(super) const ALIVE_WITHIN: Duration = Duration::from_millis(700);
 /// The most bytes in flight in one answer, unread by its client. Each call has its own window, so that a client that
 /// doesn't read holds up its own answer only.
@@ -31,18 +28,18 @@ const ANSWER_WINDOW_BYTES: u32 = 16 << 10;
 pub(super) const REQUEST_WINDOW_BYTES: u32 = 64 << 10;
 /// The largest window that HTTP/2 has.
 const WINDOW_BYTES_MAX: u32 = (1 << 31) - 1;
-/// How long a call that was given up is remembered, so that what is still on its way for it is known to be late.
+/// How long a cancelled call is remembered, so that its frames that are still in transit are recognized as late.
 const FORGET_AFTER: Duration = Duration::from_secs(2);
 
-/// `Kunci-Request-Id`, on a link only: the request id that the node of the client drew for an acquire that had none,
-/// so that it can tell its client even when the link breaks.
+/// `Kunci-Request-Id`, on a link only: the request id that the client's node generated for an acquire without one. So that node
+/// can give the id to its client even when the link breaks.
 pub(super) const DRAWN_REQUEST_ID: HeaderName = HeaderName::from_static("kunci-request-id");
 /// `Kunci-Client`, on a link only: address and port of the client, for the audit log.
 pub(super) const CLIENT: HeaderName = HeaderName::from_static("kunci-client");
-/// `Kunci-Refusal`, on a link only: the code of a refusal that is worth another try elsewhere.
+/// `Kunci-Refusal`, on a link only: the code of an error that is worth another try elsewhere.
 pub(super) const REFUSAL: HeaderName = HeaderName::from_static("kunci-refusal");
 
-/// A call that is passed on.
+/// A call that is forwarded.
 pub(super) type Call = Request<Full<Bytes>>;
 
 /// Why a call has no answer.
@@ -59,7 +56,7 @@ pub(super) enum Unanswered {
 /// The connection to the current leader.
 pub(super) struct LeaderLink {
     state: Mutex<LeaderLinkState>,
-    /// Connections that weren't made so far.
+    /// The number of failed connection attempts so far.
     failures: AtomicU64,
     calls_max: u32,
 }
@@ -70,7 +67,7 @@ struct LeaderLinkState {
     failed: Option<FailedConnect>,
 }
 
-/// The last connection that wasn't made.
+/// The last failed connection attempt.
 struct FailedConnect {
     node_id: NodeId,
     /// Which try it was, from 1.
@@ -84,8 +81,7 @@ impl LeaderLink {
         Self { state: Mutex::default(), failures: AtomicU64::new(0), calls_max }
     }
 
-    /// Passes a call on to a member; `connect` makes a connection to it when there is none that lives, until `end` at
-    /// most.
+    /// Forwards a call to a member; `connect` makes a connection to it when there is none that lives, until `end` at most.
     ///
     /// Dropping the answer, or this while it waits, ends the call at the other end.
     pub(super) async fn call(
@@ -117,7 +113,7 @@ impl LeaderLink {
         {
             return Ok(sender.clone());
         }
-        // Many calls find the link broken at the same time. One tries to connect for all that came until it knew.
+        // Many calls find the link broken at the same time. One connection attempt serves all calls that arrived before it ended.
         if let Some(failed) = &state.failed
             && failed.node_id == node_id
             && failed.number > known
@@ -155,7 +151,7 @@ impl LeaderLink {
             .initial_stream_window_size(ANSWER_WINDOW_BYTES)
             // No call waits because others aren't read.
             .initial_connection_window_size(all_answers)
-            // Clients go away at any time, many at once: that is no attack of the leader on this node.
+            // Clients may leave many at once, and the resulting resets must not be treated as an attack.
             .max_concurrent_reset_streams(calls_max)
             .reset_stream_duration(FORGET_AFTER)
             .max_local_error_reset_streams(None)
@@ -175,7 +171,7 @@ impl LeaderLink {
     }
 }
 
-/// Runs what a connection needs besides itself as tasks of this process.
+/// Runs a connection's background futures as tasks of this process.
 #[derive(Clone, Copy)]
 struct OwnTasks;
 

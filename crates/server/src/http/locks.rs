@@ -13,12 +13,12 @@ use kunci_api::{
     RenewBody, RenewRequest, StatusBody,
 };
 
-/// A page of this many when nothing is said.
+/// The default page size.
 const PAGE_DEFAULT: u64 = 100;
-/// A page never has more.
+/// The largest page size.
 const PAGE_MAX: u64 = 1_000;
 
-/// Set a lease back to its full time.
+/// Renew a lease, so that it lasts its full duration again.
 #[utoipa::path(
     post, path = "/locks/{resource}/renew", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -39,7 +39,7 @@ pub(super) async fn renew(
     ok(context.service.renew(renewed, &from).await)
 }
 
-/// End one's own lease. The release itself grants the resource to the first waiters that fit.
+/// Release your own lease. In the same step the resource is granted to the first waiters that can have it.
 #[utoipa::path(
     post, path = "/locks/{resource}/release", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -60,7 +60,7 @@ pub(super) async fn release(
     ok(context.service.release(resource, asked, &from).await)
 }
 
-/// End one's own lease: the same as `POST /locks/{resource}/release`.
+/// Release your own lease: the same as `POST /locks/{resource}/release`.
 #[utoipa::path(
     delete, path = "/locks/{resource}", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -79,10 +79,10 @@ pub(super) async fn delete(
     release(context, resource, from, request).await
 }
 
-/// Pass one's own lease on to another owner, past the queue.
+/// Transfer your own lease to another owner, ahead of the queue.
 ///
-/// The old lease ends, and a new one with another id and a larger token begins in the same step. The caller sends the answer
-/// on to the new holder. The same `requestId` again gets the same grant.
+/// The old lease ends, and a new one with another id and a larger token begins in the same step. The caller sends the response to
+/// the new holder. Repeating the call with the same `requestId` returns the same grant.
 #[utoipa::path(
     post, path = "/locks/{resource}/transfer", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -105,9 +105,9 @@ pub(super) async fn transfer_lease(
     ok(context.service.transfer(asked, &from).await)
 }
 
-/// Leave the queue, or make sure that a request never enters it.
+/// Cancel a request: remove it from the queue, or make sure that it never enters it.
 ///
-/// When the grant came first, the answer is that grant, and the caller releases it.
+/// If the request was already granted, the response is that grant, and the caller releases it.
 #[utoipa::path(
     post, path = "/locks/{resource}/cancel", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -130,10 +130,10 @@ pub(super) async fn cancel(
     ok(Ok(Stamped { body, position }))
 }
 
-/// Hear at once when a lease has ended: by an operator, by a transfer, or by time.
+/// Wait until a lease ends, by a forced release, a transfer or expiry.
 ///
-/// Held open for at most 20 s while the lease is current; then 200, and the holder calls again. It changes nothing: the lease is
-/// renewed by other calls.
+/// While the lease is current, the request is held open for at most 20 s. Then the response is 200, and the holder calls again.
+/// This call doesn't renew the lease.
 #[utoipa::path(
     post, path = "/locks/{resource}/ended", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -184,7 +184,7 @@ pub(super) async fn force_release(
     ok(context.service.force_release(resource, forced, &from).await)
 }
 
-/// How a resource stands; a free one is an answer too.
+/// Read the status of a resource. A free resource has a status too.
 #[utoipa::path(
     get, path = "/locks/{resource}", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -198,7 +198,7 @@ pub(super) async fn status(
     ok(context.service.status(resource, &from).await)
 }
 
-/// The waiters of a resource, in order.
+/// List the waiters of a resource, in order.
 #[utoipa::path(
     get, path = "/locks/{resource}/queue", tag = "locks",
     params(("resource" = String, Path, description = "The resource's name, percent-encoded.")),
@@ -208,7 +208,7 @@ pub(super) async fn queue(context: HandlerContext, Resource(resource): Resource,
     ok(context.service.queue(resource, &from).await)
 }
 
-/// What happened to a resource, as far back as events are kept.
+/// List the events of a resource, as far back as events are kept.
 #[utoipa::path(
     get, path = "/locks/{resource}/history", tag = "locks",
     params(
@@ -230,7 +230,7 @@ pub(super) async fn history(
     ok(context.service.last_events(resource, limit.unwrap_or(usize::MAX), &from).await)
 }
 
-/// The resources that are held, in a delay or waited for, in order of name.
+/// List the resources that are held, in a lock-delay or waited for, in order of name.
 #[utoipa::path(
     get, path = "/locks", tag = "locks",
     params(
@@ -247,7 +247,7 @@ pub(super) async fn list(context: HandlerContext, from: CallSource, RawQuery(que
     ok(context.service.list(prefix.as_deref().unwrap_or_default(), after.as_deref(), limit, &from).await)
 }
 
-/// The resources with the longest queues, longest first.
+/// List the resources with the longest queues, longest first.
 #[utoipa::path(
     get, path = "/hot", tag = "locks",
     params(("limit" = Option<u64>, Query, description = "The largest number of results: 1 to 1,000, default 100.")),
@@ -260,7 +260,7 @@ pub(super) async fn hot(context: HandlerContext, from: CallSource, RawQuery(quer
     ok(context.service.hot(limit, &from).await)
 }
 
-/// The resources whose leases or lock-delays end next, the next one first.
+/// List the resources whose leases or lock-delays end soonest, soonest first.
 ///
 /// A holder renews once a third of its lease's time has passed, so a lease that stays on this list has a late holder.
 #[utoipa::path(

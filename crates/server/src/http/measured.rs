@@ -9,7 +9,7 @@ use http::{Method, StatusCode};
 use kunci_api::Code;
 use tokio::time::Instant;
 
-/// A request that is being served. What another member passes on counts there.
+/// A request that is being served. A forwarded request is counted at the member that forwarded it.
 pub(super) struct Measured {
     op: Option<RequestOperation>,
     began: Instant,

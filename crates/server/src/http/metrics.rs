@@ -1,6 +1,4 @@
-//! `/metrics`: this node's numbers in Prometheus' text format.
-//!
-//! Never: which numbers there are; see `crate::metrics`.
+//! `/metrics`: this node's metrics in Prometheus' text format. `crate::metrics` defines them.
 
 use super::answer::Answer;
 use super::connections::HttpConnections;

@@ -1,4 +1,4 @@
-//! The OpenAPI document: made from the handlers and bodies themselves.
+//! The OpenAPI document, derived from the handlers and the types of their bodies.
 
 mod shapes;
 
@@ -72,7 +72,7 @@ use utoipa::OpenApi;
 struct Document;
 
 static JSON: LazyLock<String> = LazyLock::new(|| {
-    // The document is made of texts: JSON can say them all.
+    // Serializing the document can't fail.
     let mut document = serde_json::to_value(Document::openapi()).unwrap_or_default();
     shapes::complete(&mut document);
     format!("{document:#}\n")

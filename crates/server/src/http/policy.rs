@@ -1,4 +1,4 @@
-//! The calls about the limits.
+//! The endpoints that read and change the policy.
 
 use super::answer::{Answer, ok};
 use super::context::HandlerContext;
@@ -6,7 +6,7 @@ use crate::service::CallSource;
 use axum::extract::Request;
 use kunci_api::{PolicyAnswer, PolicyChangeRequest};
 
-/// The limits in force.
+/// Read the policy: the limits in force.
 #[utoipa::path(
     get, path = "/policy", tag = "policy",
     responses((status = 200, description = "The limits, and the revision at which they were set.", body = PolicyAnswer))
@@ -15,7 +15,7 @@ pub(super) async fn policy(context: HandlerContext, from: CallSource) -> Answer 
     ok(context.service.policy(&from).await)
 }
 
-/// Change the limits of the whole cluster.
+/// Change the policy: the limits of the whole cluster.
 #[utoipa::path(
     put, path = "/policy", tag = "policy",
     request_body = PolicyChangeRequest,

@@ -1,6 +1,4 @@
-//! Percent-encoding and query strings.
-//!
-//! Owns: that what is malformed, unknown or repeated is refused by name. Never: guesses.
+//! Parses percent-encoding and query strings. A malformed, unknown or repeated parameter is refused with an error that names it.
 
 use kunci_api::Invalid;
 
@@ -11,7 +9,7 @@ fn invalid(field: &str, text: impl Into<String>) -> Invalid {
 /// Decodes a percent-encoded text.
 ///
 /// # Errors
-/// When a `%` isn't followed by two hexadecimal digits, or the bytes aren't UTF-8.
+/// When a `%` isn't traced by two hexadecimal digits, or the bytes aren't UTF-8.
 pub(super) fn decode(field: &str, encoded: &str) -> Result<String, Invalid> {
     let has_digits = |after: &str| after.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     if !encoded.split('%').skip(1).all(has_digits) {

@@ -1,6 +1,4 @@
-//! The routes.
-//!
-//! Owns: the table of paths, and the answer for those that aren't in it.
+//! The table of HTTP routes, and the response for an unknown path.
 
 use super::agreement::of_this_agreement;
 use super::answer::HttpRefusal;
@@ -20,7 +18,7 @@ use axum::routing::{MethodRouter, any, get, post, put};
 use http::{Method, Uri};
 use kunci_api::{Code, Problem};
 
-/// Every path. Those about the node itself it answers by itself, and all others the leader.
+/// All routes. The node answers those about itself, and the leader answers all others.
 pub(super) fn router(shared: HttpConnections) -> Router {
     let way = |answer, bytes_max| {
         from_fn_with_state(LeaderRoute { shared: shared.clone(), answer, bytes_max }, to_leader)
@@ -65,7 +63,7 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .route("/readyz", get(health::readyz))
         .route("/metrics", get(metrics::metrics))
         .route("/openapi.json", get(openapi::openapi))
-        // Those above take no parameters, and those below say themselves which.
+        // The routes above take no query parameters. Those below check their own.
         .route_layer(from_fn_with_state(shared.clone(), without_parameters))
         .route("/locks", asked(get(locks::list)))
         .route("/locks/{resource}/history", asked(get(locks::history)))

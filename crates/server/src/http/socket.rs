@@ -1,7 +1,6 @@
-//! A connection with time limits: a read or write that takes too long is an error.
+//! A connection with time limits for its first byte, a request's head, idle time and an unread response.
 //!
-//! Owns: the times of a connection: its first byte, the head of a request, idleness, an unread answer. Never: the
-//! time of a body (the handler reads it) or of an answer that is waited for.
+//! A read or write that takes too long is an error. The handlers limit the time for a body and for a waiting call.
 
 use super::connections::HttpConnections;
 use crate::metrics::ProtocolMeasures;
@@ -17,7 +16,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
-/// How fast a peer has to read at least. Each byte that it takes buys it so much more time.
+/// The slowest rate at which a peer may read. Each byte that it reads extends its deadline accordingly.
 const READ_BYTES_A_SECOND_MIN: u32 = 4 << 10;
 
 const IDLE: u8 = 0;
@@ -28,7 +27,7 @@ const BUSY: u8 = 2;
 #[derive(Debug)]
 pub(super) struct Phase {
     now: AtomicU8,
-    /// The connection, to be asked again when its request ends: only then its idle time begins.
+    /// Wakes the connection when its request ends, because its idle time begins then.
     connection: AtomicWaker,
 }
 
@@ -50,7 +49,7 @@ impl Phase {
     }
 }
 
-/// A connection with its patience.
+/// A connection with its time limits.
 pub(super) struct Socket<S> {
     stream: Arc<S>,
     phase: Arc<Phase>,
@@ -61,7 +60,7 @@ pub(super) struct Socket<S> {
     write_left: Duration,
     /// The phase that is timed, and its end.
     read_end: Option<(u8, Pin<Box<Sleep>>)>,
-    /// Since when the peer takes nothing, and when its time is over.
+    /// When the peer stopped reading, and its deadline.
     unread: Option<(Instant, Pin<Box<Sleep>>)>,
     measures: Arc<ProtocolMeasures>,
 }
@@ -110,7 +109,8 @@ impl<S: ClientStream> Socket<S> {
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "no whole request in time")))
     }
 
-    /// A peer that takes a piece now and then must not keep an answer for ever, so a piece buys no more time than it is worth.
+    /// A peer that reads a little now and then must not keep a response open for ever, so each read extends the deadline only in
+    /// proportion to its size.
     fn bytes_went(&mut self, count: usize) {
         self.measures.sent.add(count as u64);
         if let Some((since, _)) = self.unread.take() {

@@ -1,7 +1,7 @@
 //! The lock of Terraform's and OpenTofu's http backend, at `/terraform/{resource}`.
 //!
-//! Owns: its methods and parameters, and the statuses that these clients understand. Never: their state, or a lock of its own
-//! kind: what they take is a lease like any other. OpenAPI has no words for `LOCK` and `UNLOCK`, so `docs/http.md` describes it.
+//! The lock is an ordinary lease; kunci doesn't store Terraform's state. OpenAPI can't describe the methods `LOCK` and `UNLOCK`,
+//! so `docs/http.md` does.
 
 use super::acquire::serve;
 use super::answer::{Answer, answer, ok};
@@ -97,7 +97,7 @@ pub(super) async fn terraform(
     not_locked(&context, resource, refusal.into_refused(), &from).await
 }
 
-/// Tells a conflict as lock info, which is the only body that the clients show to their user.
+/// Returns a conflict as Terraform's lock info, which is the only body that the clients show to their user.
 async fn not_locked(
     context: &HandlerContext,
     resource: ResourceName,

@@ -1,4 +1,4 @@
-//! `docs/metrics.md`.
+//! Generates `docs/metrics.md`.
 
 use super::row::{Label, MetricKind, Row, Section};
 use super::tables;
@@ -23,7 +23,7 @@ locks. `GET /hot` lists the locks with the longest queues ([http.md](http.md)).
 How to add up a metric over the nodes depends on what it counts:
 
 - **This node's clients and disk** (`kunci_request_duration_seconds`, `kunci_connections`, `kunci_fsync_duration_seconds`, …):
-  each node counts its own, so take the `sum`. A request that a node passes on to the leader counts at the node that the client
+  each node counts its own, so take the `sum`. A request that a node forwards to the leader counts at the node that the client
   asked.
 - **The log** (`kunci_events_total`, `kunci_renewals_total`, `kunci_lease_wait_seconds`, `kunci_leases`, …): every node applies
   every entry and counts it, so take the `max`. A node doesn't count the entries that its log has when it starts, nor those that
@@ -41,7 +41,7 @@ it differs.
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
     for Section { title, rows, below } in tables::ALL {
-        // Writing to a text can't fail.
+        // Writing to a `String` can't fail.
         let _ =
             write!(page, "\n## {title}\n\n| metric | type | labels | meaning |\n| --- | --- | --- | --- |\n");
         for Row { name, kind, labels, meaning, .. } in rows {

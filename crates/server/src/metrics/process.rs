@@ -1,6 +1,4 @@
-//! Figures of this process from the system.
-//!
-//! Owns: reading it from `/proc`. Never: an error; what can't be read isn't shown.
+//! Reads the metrics of this process from `/proc`. What can't be read is left out.
 
 use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
@@ -26,7 +24,7 @@ impl ProcessReadings {
         let system = fs::read_to_string("/proc/stat").ok()?;
         let booted_s: u64 =
             system.lines().find_map(|line| line.strip_prefix("btime "))?.trim().parse().ok()?;
-        // The program's name may have spaces and parentheses; what follows the last one are numbers, from the third on.
+        // The program's name may contain spaces and parentheses. The fields from the third on follow the last parenthesis.
         let (_, numbers) = stat.rsplit_once(')')?;
         let numbers: Vec<&str> = numbers.split_whitespace().collect();
         let number = |field: usize| numbers.get(field - 3)?.parse::<u64>().ok();

@@ -11,7 +11,7 @@ pub(crate) struct ProtocolMeasures {
     pub(crate) requests: Requests,
     /// Connections that were taken.
     pub(crate) opened: Counter,
-    /// Connections that were too many.
+    /// Connections that were refused because of the limit.
     pub(crate) too_many: Counter,
     /// Bytes that clients sent.
     pub(crate) received: Counter,
@@ -24,7 +24,7 @@ pub(crate) struct ProtocolMeasures {
     connections: Arc<SharedSlots>,
 }
 
-/// The measurements of the doors for Redis and etcd; none of one that is closed.
+/// The measurements of the Redis and etcd protocols; `None` for one that is off.
 #[derive(Debug)]
 pub(crate) struct DoorMeasures {
     pub(crate) redis: Option<Arc<ProtocolMeasures>>,
@@ -34,7 +34,7 @@ pub(crate) struct DoorMeasures {
 }
 
 impl ProtocolMeasures {
-    /// The measurements of a protocol whose connections have these places.
+    /// The measurements of a protocol whose connections use these slots.
     pub(crate) fn new(connections: &Arc<SharedSlots>) -> Arc<Self> {
         Arc::new(Self {
             requests: Requests::default(),

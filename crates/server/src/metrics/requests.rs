@@ -1,6 +1,4 @@
-//! How long requests took, by operation and outcome.
-//!
-//! Owns: the few words for what became of a request. Never: a lock or a look-up on the way of a request.
+//! Histograms of request durations, by operation and outcome. Recording a request takes no lock and no map look-up.
 
 use kunci_api::Code;
 use kunci_replica::measures::{Histogram, LATENCY_US};
@@ -24,7 +22,7 @@ pub(crate) enum RequestOperation {
     Transfer,
     /// A forced release.
     ForceRelease,
-    /// A look at locks.
+    /// A read of locks.
     Read,
 }
 
@@ -45,9 +43,9 @@ pub(crate) enum RequestOutcome {
     Cancelled,
     /// The caller doesn't hold the lease.
     Lost,
-    /// There is too much of something.
+    /// A limit was reached.
     Limited,
-    /// Nobody serves.
+    /// No node can serve the request.
     Unavailable,
     /// The client was sent to the leader.
     Moved,
@@ -120,7 +118,7 @@ impl RequestOutcome {
         }
     }
 
-    /// What a refusal with this code is.
+    /// The outcome for an error with this code.
     pub(crate) const fn refused(code: Code) -> Self {
         match code {
             Code::Held | Code::LockDelay | Code::Closed | Code::WaitersAhead => Self::Refused,
@@ -175,7 +173,7 @@ impl Default for Requests {
 }
 
 impl Requests {
-    /// Takes up a request that has ended.
+    /// Records a request that has ended.
     #[expect(
         clippy::as_conversions,
         reason = "the place of a word in its list, which is as long as its table"
@@ -193,13 +191,13 @@ impl Requests {
         })
     }
 
-    /// Those whose times are shown, which takes many lines: outcomes that were seen, and the usual ones.
+    /// The histograms that are shown. Each takes many lines, so these are only the usual outcomes and those that have occurred.
     pub(super) fn shown(&self) -> impl Iterator<Item = (RequestOperation, RequestOutcome, &Histogram)> {
         self.all().filter(|(op, outcome, histogram)| is_usual(*op, *outcome) || !histogram.is_empty())
     }
 }
 
-/// Whether the series is there from the start, so that its first step is a step too.
+/// Whether the series exists from the start, so that Prometheus sees its first increase.
 fn is_usual(op: RequestOperation, outcome: RequestOutcome) -> bool {
     match op {
         RequestOperation::Acquire => {

@@ -1,17 +1,15 @@
-//! One number's name and meaning, and how it is read.
-//!
-//! Owns: the form of a row of the table, and of the samples that it gives. Never: which rows there are.
+//! The types for one row of the table of metrics: its name, help text and labels, and the samples that it yields.
 
 use super::sources::Sources;
 use kunci_replica::measures::Histogram;
 use prometheus::proto::{self, MetricFamily, MetricType};
 
-/// One number, or one for each value of its labels.
+/// One metric, with a sample for each value of its labels.
 pub(super) struct Row {
     pub(super) name: &'static str,
     pub(super) kind: MetricKind,
     pub(super) labels: &'static [Label],
-    /// For people, in Markdown.
+    /// The help text, in Markdown.
     pub(super) meaning: &'static str,
     pub(super) read: fn(&Sources<'_>, &mut Samples),
 }
@@ -34,7 +32,7 @@ pub(super) struct Label {
     pub(super) values: &'static str,
 }
 
-/// Numbers under one heading of the page.
+/// The metrics under one heading of the page.
 pub(super) struct Section {
     pub(super) title: &'static str,
     pub(super) rows: &'static [Row],
@@ -75,7 +73,7 @@ impl Row {
         Self { name, kind: MetricKind::Histogram, labels, meaning, read }
     }
 
-    /// The lines about it; `None` when there are none.
+    /// The metric's family of samples; `None` when there are none.
     pub(super) fn family(&self, sources: &Sources<'_>) -> Option<MetricFamily> {
         let mut samples = Samples { kind: self.kind, of: Vec::new() };
         (self.read)(sources, &mut samples);
@@ -113,7 +111,7 @@ pub(super) enum Unit {
 }
 
 impl Unit {
-    /// A value in it as it is shown.
+    /// Converts a value in this unit to the one that is shown.
     pub(super) fn shown(self, value: u64) -> f64 {
         let parts = match self {
             Self::Micros => 1_000_000.0,
@@ -125,27 +123,27 @@ impl Unit {
 }
 
 impl Samples {
-    /// The one number.
+    /// Adds the only sample.
     pub(super) fn one(&mut self, value: u64) {
         self.labelled(&[], number(value));
     }
 
-    /// The one number, in another unit.
+    /// Adds the only sample, converted from a unit.
     pub(super) fn one_in(&mut self, unit: Unit, value: u64) {
         self.labelled(&[], unit.shown(value));
     }
 
-    /// 1 when it is so, else 0.
+    /// Adds the only sample: 1 for true, 0 for false.
     pub(super) fn is_so(&mut self, is_so: bool) {
         self.one(is_so.into());
     }
 
-    /// The number under these labels.
+    /// Adds a sample with these labels.
     pub(super) fn under(&mut self, labels: &[(&str, &str)], value: u64) {
         self.labelled(labels, number(value));
     }
 
-    /// The number under these labels, as it is.
+    /// Adds a floating-point sample with these labels.
     pub(super) fn labelled(&mut self, labels: &[(&str, &str)], value: f64) {
         let mut metric = metric(labels);
         match self.kind {
@@ -163,7 +161,7 @@ impl Samples {
         self.of.push(metric);
     }
 
-    /// A histogram under these labels.
+    /// Adds a histogram with these labels.
     pub(super) fn spread(&mut self, labels: &[(&str, &str)], unit: Unit, histogram: &Histogram) {
         let mut shown = proto::Histogram::default();
         let mut total = 0;

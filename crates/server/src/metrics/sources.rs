@@ -1,4 +1,4 @@
-//! What a scrape reads from.
+//! The sources from which a scrape reads the metrics.
 
 use super::process::ProcessReadings;
 use super::protocol::{DoorMeasures, ProtocolMeasures};
@@ -28,11 +28,11 @@ pub(crate) struct Sources<'a> {
 pub(crate) struct HttpNumbers {
     /// Answers by class of status, from 1xx.
     pub(crate) answers: Vec<(usize, u64)>,
-    /// Calls that were passed on.
+    /// Calls that were forwarded.
     pub(crate) passed_on: u64,
     /// Open streams of events.
     pub(crate) streams: usize,
-    /// Streams of events that were too many.
+    /// Streams of events that were refused because of the limit.
     pub(crate) streams_too_many: u64,
 }
 

@@ -1,6 +1,4 @@
-//! Taking connections.
-//!
-//! Owns: how many there are, and what happens beyond that. Never: reads a line.
+//! Accepts connections of the native protocol, and refuses those above the limit.
 
 use super::connection;
 use super::connections::{NativeConnections, at};
@@ -16,12 +14,12 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// How many connections are told at a time that there are too many; the rest is only closed.
+/// How many connections over the limit get an error response at a time. Further ones are just closed.
 const REFUSALS_AT_A_TIME: usize = 64;
-/// How long a peer has to read the last word.
+/// How long a peer has to read the final message.
 const LAST_WORD_WITHIN: Duration = Duration::from_secs(1);
 
-/// Takes connections for as long as they come, then waits for those that are open, for a bounded time.
+/// Accepts connections until their source ends, then waits for those that are open, for a bounded time.
 pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, shared: NativeConnections) {
     let tasks = TaskTracker::new();
     let cut = CancellationToken::new();
@@ -49,7 +47,7 @@ pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, shared:
             let line = too_many(&shared, no_place);
             kunci_process::spawn(tasks.track_future(async move {
                 let _permit = permit;
-                // An empty socket takes this much at once.
+                // An empty socket buffer accepts this much without blocking.
                 if stream.try_write(&line).is_ok() {
                     last_word(stream).await;
                 }
@@ -67,7 +65,7 @@ pub(super) async fn run<S: ClientStream>(mut streams: mpsc::Receiver<S>, shared:
     }
 }
 
-/// The answer for a connection too many, before any line was read.
+/// The response for a connection over the limit, sent before any line was read.
 fn too_many(shared: &NativeConnections, no_place: NoSlot) -> Vec<u8> {
     let detail =
         format!("{}; close some, or raise native_connections_max", no_place.detail("native connections"));
@@ -79,7 +77,7 @@ fn too_many(shared: &NativeConnections, no_place: NoSlot) -> Vec<u8> {
     line
 }
 
-/// Ends a connection from this side, once its peer has read the last word or has had time to.
+/// Ends a connection from this side, once its peer has read the final message or has had time to.
 pub(super) async fn last_word(stream: impl ClientStream) {
     drop(timeout(LAST_WORD_WITHIN, end(&stream)).await);
 }

@@ -1,6 +1,6 @@
-//! Batches of requests that arrived together: one read for many statuses, one command for many renewals.
+//! Batches requests that arrived together: one read for many statuses, one command for many renewals.
 //!
-//! Owns: which do. Never: makes one wait for another that hasn't come yet.
+//! A request never waits for a later one to fill its batch.
 
 use super::calls::{BatchKind, RequestEnd};
 use super::order::AnswerSlot;
@@ -11,7 +11,7 @@ use kunci_api::native::Outcome;
 use kunci_api::{RenewBody, RenewManyBody, RenewResult, Renewed};
 use kunci_types::ResourceName;
 
-/// More don't go at once: the locks stand still while they are looked at.
+/// The largest batch. The lock table can't change while a batch reads it.
 const AT_ONCE_MAX: usize = 256;
 
 /// How each of them ended.
@@ -41,7 +41,7 @@ impl RequestBatch {
         Self { service, places: vec![place], what, from }
     }
 
-    /// Adds one more; gives it back when it can't go with these.
+    /// Adds a request, or returns it when it can't join this batch.
     pub(super) fn add(&mut self, place: AnswerSlot, next: BatchKind) -> Result<(), (AnswerSlot, BatchKind)> {
         if self.places.len() >= AT_ONCE_MAX {
             return Err((place, next));

@@ -1,6 +1,4 @@
 //! Requests in progress, as one future for each call of the service.
-//!
-//! Owns: which requests a call answers. Never: what they are answered.
 
 use super::batch;
 use super::calls::RequestEnd;
@@ -9,9 +7,9 @@ use futures::future::BoxFuture;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-/// One or more requests that are under way.
+/// One or more requests that are in progress.
 pub(super) enum Call {
-    /// The place is there until it has ended.
+    /// A single request. It has its slot in the order of responses until it has ended.
     Alone(Option<AnswerSlot>, BoxFuture<'static, Option<RequestEnd>>),
     Together(batch::Ends),
 }

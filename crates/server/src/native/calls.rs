@@ -1,6 +1,4 @@
-//! From a request to its answer.
-//!
-//! Owns: what a request means as a call of the service, and what a call's end means as an answer. Never: a connection.
+//! Converts a native request to a call of the service, and the call's result to a response.
 
 use super::connections::NativeConnections;
 use super::route::refused;
@@ -39,12 +37,11 @@ impl RequestEnd {
 pub(super) struct WaitEnds {
     /// The peer has closed its side, or the connection is being closed: no answer goes out.
     pub(super) left: CancellationToken,
-    /// The node stops: the peer is told.
+    /// Cancelled when the node stops. The peer then gets an error.
     pub(super) stop: CancellationToken,
 }
 
-/// The owner of what is asked on this connection without naming one. Drawn at random, so that no connection ever, on
-/// whichever node, is taken for another.
+/// The default owner for this connection's requests. It is random, so that no connection on any node is mistaken for another.
 pub(super) fn own_name() -> std::io::Result<Owner> {
     // 48 bits: 15 digits, and no two alike among all that are open at a time.
     let number = kunci_process::random_u64()? >> 16;
@@ -53,17 +50,17 @@ pub(super) fn own_name() -> std::io::Result<Owner> {
 
 /// A request that was taken.
 pub(super) enum StartedRequest {
-    /// It goes by itself. Its end is none when nobody waits for it any more.
+    /// It runs alone. Its result is `None` when nobody waits for it any more.
     Alone(BoxFuture<'static, Option<RequestEnd>>),
-    /// It can go together with others of its kind.
+    /// It can be batched with others of its kind.
     Together(Service, BatchKind),
 }
 
 /// The client of a connection.
 pub(super) struct Peer {
-    /// The owner of what is asked without naming one.
+    /// The owner for requests that name none.
     pub(super) name: Owner,
-    /// Where its requests come from, and what it showed last to prove who it is.
+    /// Its address, and the credentials that it presented last.
     pub(super) source: CallSource,
 }
 
@@ -132,7 +129,7 @@ pub(super) fn begin(
     })
 }
 
-/// The trace of a request that changes something, when it is its turn to be followed.
+/// The trace of a request that changes something, if the request is sampled.
 fn followed(shared: &NativeConnections, request: &Request) -> Option<Trace> {
     match request {
         Request::Acquire(Acquire { key, .. }) => shared.traces.picked("acquire", key),
@@ -168,7 +165,7 @@ async fn acquire(
         Ok(Stamped { body: AcquireAnswer::Granted(body), position }) => {
             return Some(RequestEnd { outcome: Outcome::Granted(body), position, grant: Some(call) });
         }
-        // Nobody sends a call away that is held for as long as it takes.
+        // This can't happen, because a native call is held open without a time limit.
         Ok(Stamped { body: AcquireAnswer::Queued(_), .. }) => call.ended_early(),
         Err(why) => why,
     };
@@ -213,8 +210,8 @@ pub(super) fn unreadable(shared: &NativeConnections, why: &LineFault) -> Request
     RequestEnd::at((problem.into(), position))
 }
 
-/// Welcomes a client, unless it shows an access token that proves nobody. A node that doesn't lead may not know one that is
-/// new, so it says nothing against any; the leader decides about every request by itself.
+/// Welcomes a client, unless it presents an invalid access token. A node that doesn't lead may not know a new token yet, so it
+/// refuses none. The leader checks every request itself.
 async fn hello_from(
     shared: &NativeConnections,
     service: &Service,

@@ -1,6 +1,4 @@
-//! Serving one connection, from its first byte to its last.
-//!
-//! Owns: when it is read, when it is written, and when and how it ends. Never: what a request means.
+//! Serves one native connection: when it is read, when it is written, and how it ends.
 
 mod requests;
 
@@ -70,9 +68,9 @@ pub(super) async fn serve(stream: impl ClientStream, shared: &NativeConnections)
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reading {
     On,
-    /// No more, though more may come.
+    /// No longer read, though the peer may still send.
     Stopped,
-    /// Everything has come.
+    /// Read to its end.
     ToTheEnd,
 }
 
@@ -89,13 +87,13 @@ struct Connection<'a, S> {
     held: Option<(Line, Instant)>,
     changes: Option<watch::Receiver<Lead>>,
     calls: FuturesUnordered<Call>,
-    /// Requests that came one behind the other and will go together; none once all lines are taken.
+    /// Consecutive requests that will run as one batch; `None` once all lines are taken.
     batch: Option<RequestBatch>,
     order: AnswerOrder<Option<RequestEnd>>,
     output: Output,
     /// Ends of this connection's leases that it didn't ask for.
     ends: Ends,
-    /// Whether the peer still is who it proved to be.
+    /// Watches whether the peer's credentials are still valid.
     proof: ProofWatch,
     /// Nobody waits here any more: the peer has closed its side, or the connection is being closed.
     left: CancellationToken,
@@ -104,7 +102,7 @@ struct Connection<'a, S> {
     /// When a line began that hasn't ended.
     line_began: Option<Instant>,
     last_active: Instant,
-    /// When bytes came last: those of which requests are being taken.
+    /// When the bytes whose requests are being taken were read.
     read_at: Instant,
 }
 
@@ -144,7 +142,8 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             self.take_lines();
             self.take_ends()?;
             self.shared.measures.sent.add(self.output.flush(stream)?);
-            // Only now is the room known: answers that have just left have made some, and nothing would wake this task for it.
+            // Check for room only now: the responses that were just sent have made some, and nothing else would wake this task
+            // for it.
             if !self.is_drained && self.has_room() {
                 self.shared.next_turn().await;
                 continue;
@@ -158,7 +157,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             }
             self.rest();
             let due = self.due();
-            // One that goes off too early is set anew then; most are never reached.
+            // A timer that fires too early is set again then. Most deadlines are never reached.
             if due < timer.deadline() || timer.is_elapsed() {
                 timer.as_mut().reset(due);
             }
@@ -175,7 +174,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                 ready = poll_fn(|cx| stream.poll_writable(cx)), if self.output.len() > 0 => ready?,
                 () = changed(self.changes.as_mut()), if self.held.is_some() => {}
                 () = self.proof.lost(self.shared, &self.peer.source) => self.proof_ended(),
-                // Last: a peer that floods it keeps nothing else from happening.
+                // Polled last, so that a peer that floods the connection can't starve the other branches.
                 ready = poll_fn(|cx| stream.poll_readable(cx)), if self.is_to_be_read() => {
                     ready?;
                     // Long lines make a backlog without being many.
@@ -187,7 +186,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         }
     }
 
-    /// Nothing more is taken. Waits end without an answer, what is decided goes out, and the connection ends.
+    /// Stops taking requests. Waits end without a response, decided responses are sent, and the connection ends.
     fn stop_reading(&mut self) {
         self.reading = Reading::Stopped;
         self.lines.clear();
@@ -195,7 +194,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         self.left.cancel();
     }
 
-    /// Answers at once, in its turn.
+    /// Queues a response that is already known, in its proper order.
     fn answer(&mut self, subject: Subject, tag: Option<Tag>, end: RequestEnd) {
         let place = self.order.enter(subject, tag).since(self.read_at);
         self.answer_due(place, Some(end));
@@ -222,7 +221,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
 
     /// Answers whatever has ended.
     fn take_ends(&mut self) -> io::Result<()> {
-        // Later calls of this connection's task come back to what isn't ready.
+        // What isn't ready yet is polled again later by this connection's task.
         while let Some(Some(ended)) = self.calls.next().now_or_never() {
             self.end(ended)?;
         }
@@ -249,7 +248,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
     fn read(&mut self) -> io::Result<usize> {
         self.last_active = kunci_process::now();
         self.read_at = self.last_active;
-        // None is a false alarm.
+        // `None` is a spurious wake-up.
         let Some(count) = self.lines.read_from(self.stream)? else { return Ok(0) };
         if count == 0 {
             self.peer_left();
@@ -264,7 +263,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         self.left.cancel();
     }
 
-    /// What the peer proved itself with isn't in force any more.
+    /// The peer's credentials are no longer valid.
     fn proof_ended(&mut self) {
         let detail = "what this connection proved itself with isn't in force any more: say H with another access token";
         let Refused { problem, position } = *self.shared.refuse(Problem::new(Code::Unauthenticated, detail));
@@ -285,12 +284,12 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         is_taken && self.order.len() == 0 && self.output.len() == 0
     }
 
-    /// Nothing is under way. A request that waits is.
+    /// Whether no request is in progress. A waiting request counts as in progress.
     fn is_idle(&self) -> bool {
         self.order.len() == 0 && self.output.len() == 0 && self.held.is_none()
     }
 
-    /// Before it waits: gives back what it doesn't need meanwhile.
+    /// Frees the buffers that the connection doesn't need while it waits.
     fn rest(&mut self) {
         if self.order.len() == 0 {
             self.output.give_back();

@@ -1,6 +1,4 @@
-//! What all connections of this protocol share, whether or not this node belongs to a cluster.
-//!
-//! Owns: the server's limits, and the moment from which there is a service behind it. Never: a call.
+//! The limits, counters and service that all native connections share. The service exists once the node belongs to a cluster.
 
 use super::NativeLimits;
 use crate::metrics::ProtocolMeasures;
@@ -17,7 +15,7 @@ use tokio::sync::{Mutex, SetOnce};
 use tokio::task::yield_now;
 use tokio_util::sync::CancellationToken;
 
-/// What all connections of this protocol share. A clone is another handle to the same.
+/// What all connections of this protocol share. Clones share their state.
 #[derive(Clone)]
 pub(super) struct NativeConnections(Arc<NativeParts>);
 
@@ -25,9 +23,9 @@ pub(super) struct NativeParts {
     pub(super) limits: NativeLimits,
     /// How this node is reached.
     pub(super) me: Member,
-    /// How it agrees with the other nodes.
+    /// The replication mode.
     pub(super) agreement: AgreementName,
-    /// There once this node belongs to a cluster.
+    /// Set once this node belongs to a cluster.
     pub(super) service: SetOnce<Service>,
     /// The node stops: waiting calls end.
     pub(super) stop: CancellationToken,
@@ -75,7 +73,7 @@ impl NativeConnections {
         self.service.get().map(Service::position).unwrap_or_default()
     }
 
-    /// A refusal that no log entry decided.
+    /// An error that no log entry decided.
     pub(super) fn refuse(&self, problem: Problem) -> Box<Refused> {
         match self.service.get() {
             Some(service) => service.refuse(problem),
@@ -83,7 +81,7 @@ impl NativeConnections {
         }
     }
 
-    /// The refusal of a node that belongs to no cluster.
+    /// The error of a node that belongs to no cluster.
     pub(super) fn refuse_without_cluster(&self) -> Box<Refused> {
         let detail = "this node belongs to no cluster yet; nothing was proposed";
         self.refuse(Problem::new(Code::NoLeader, detail))

@@ -1,6 +1,4 @@
-//! Tells a connection when its leases end without a release.
-//!
-//! Owns: what the connection hears of them, and the line for it. Never: an answer, or a lease id.
+//! Notifies a connection when one of its leases ends without a release. The notification contains no lease id.
 
 use super::connections::{NativeConnections, at};
 use kunci_api::native::{Answer, Ended, Op, Outcome, Request, Subject, VERSION_WITH_ENDS};
@@ -14,10 +12,10 @@ use tokio::sync::mpsc;
 /// The ends of a connection's leases.
 #[derive(Default)]
 pub(super) enum Ends {
-    /// Nothing: its client hasn't said that it knows such a line, and would take it for an answer.
+    /// The client hasn't announced that it knows such notifications, and would mistake one for a response.
     #[default]
-    Untold,
-    Told(LeaseEndSender, mpsc::UnboundedReceiver<Arc<Event>>),
+    Unsubscribed,
+    Subscribed(LeaseEndSender, mpsc::UnboundedReceiver<Arc<Event>>),
 }
 
 impl Ends {
@@ -37,9 +35,9 @@ impl Ends {
     ) {
         match (outcome, subject) {
             (Outcome::Welcome(welcome), _) if welcome.version >= VERSION_WITH_ENDS => {
-                if let Self::Untold = self {
+                if let Self::Unsubscribed = self {
                     let (to, ends) = mpsc::unbounded_channel();
-                    *self = Self::Told(to, ends);
+                    *self = Self::Subscribed(to, ends);
                 }
             }
             // The grant that answers a transfer is for another process.
@@ -53,16 +51,16 @@ impl Ends {
     }
 
     fn listen(&mut self, shared: &NativeConnections, resource: &ResourceName, lease_id: LeaseId) {
-        if let (Self::Told(to, _), Some(service)) = (self, shared.service.get()) {
+        if let (Self::Subscribed(to, _), Some(service)) = (self, shared.service.get()) {
             service.tell_end(resource, lease_id, to);
         }
     }
 
-    /// Waits until a lease was ended by others, and gives the line that says so. Safe to drop while it waits.
+    /// Waits until a lease was ended by others, and returns the line that reports it. Cancel-safe.
     pub(super) async fn next(&mut self, shared: &NativeConnections) -> Answer {
         let ended = match self {
-            Self::Told(_, ends) => ends.recv().await,
-            Self::Untold => None,
+            Self::Subscribed(_, ends) => ends.recv().await,
+            Self::Unsubscribed => None,
         };
         // This holds a sender too, so that the channel never closes.
         let Some(ended) = ended else { return std::future::pending().await };

@@ -1,7 +1,6 @@
-//! The bytes of a connection, cut into lines.
+//! Splits a connection's input into lines.
 //!
-//! Owns: that a line has its limit before it is kept, and that a silent connection keeps no memory. Never: what a line
-//! means.
+//! A line's length is checked before the line is buffered, and an idle connection keeps no buffer.
 
 use crate::streams::ClientStream;
 use kunci_api::native::{BadLine, LINE_BYTES_MAX, Line, LineFault};
@@ -15,7 +14,7 @@ pub(super) const READ_BYTES: usize = 16 << 10;
 pub(super) struct LineBuffer {
     bytes: Vec<u8>,
     taken: usize,
-    /// The line that the bytes go on with was refused as too long.
+    /// The next bytes continue a line that was refused as too long.
     is_too_long: bool,
 }
 
@@ -31,8 +30,8 @@ pub(super) enum ReceivedLine {
 }
 
 impl LineBuffer {
-    /// Reads what has come, at most [`READ_BYTES`]; 0 is the end, and none a false alarm. Only for when [`Self::next`] gave
-    /// nothing more.
+    /// Reads at most [`READ_BYTES`]; 0 is the end, and `None` a spurious wake-up. Call it only after [`Self::next`] has returned
+    /// `None`.
     pub(super) fn read_from(&mut self, stream: &impl ClientStream) -> io::Result<Option<usize>> {
         self.bytes.drain(..self.taken);
         self.taken = 0;

@@ -6,7 +6,7 @@ use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use kunci_api::native;
 use tokio::time::Instant;
 
-/// Takes up that a request has ended at `now`; without an end nobody is told any more.
+/// Records that a request has ended at `now`. Without an end, its client is gone.
 pub(super) fn measured(
     measures: &ProtocolMeasures,
     place: &AnswerSlot,

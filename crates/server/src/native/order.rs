@@ -1,7 +1,7 @@
-//! The order of the answers on a connection.
+//! Orders the responses on a connection.
 //!
-//! Owns: that untagged requests with the same operation and key are answered in the order in which they came, and a tagged
-//! one at once. Never: what an answer says.
+//! Untagged requests with the same operation and key are answered in the order in which they came. A tagged request is answered
+//! as soon as it ends.
 
 use kunci_api::native::{Op, Subject, Tag};
 use std::collections::{HashMap, VecDeque};
@@ -73,7 +73,7 @@ impl<T> AnswerOrder<T> {
         self.count
     }
 
-    /// Takes up a request.
+    /// Adds a request.
     pub(super) fn enter(&mut self, subject: Subject, tag: Option<Tag>) -> AnswerSlot {
         self.count += 1;
         if let Some(tag) = tag {
@@ -132,7 +132,7 @@ mod tests {
         due.iter().map(|due| due.end).collect()
     }
 
-    /// Case C72: the same operation and key without a tag are told apart by their order alone.
+    /// Untagged requests with the same operation and key can be distinguished only by their order.
     #[test]
     fn untagged_requests_alike_are_answered_in_the_order_in_which_they_came() {
         let mut order = AnswerOrder::default();

@@ -1,7 +1,4 @@
-//! Answers to be written to the socket.
-//!
-//! Owns: how much of them is kept for a peer that reads slowly, and the moment from which a grant counts as handed out.
-//! Never: waits.
+//! Buffers a connection's responses without blocking, and marks a grant as delivered once its line is in the socket.
 
 use crate::service::OpenCall;
 use crate::streams::ClientStream;
@@ -10,7 +7,7 @@ use std::collections::VecDeque;
 use std::io;
 use tokio::time::Instant;
 
-/// From this many bytes that went out on, they are dropped from what is kept, though more is to come.
+/// Once this many bytes are sent, they are removed from the buffer, even if more are waiting.
 const SENT_BYTES_MAX: usize = 64 << 10;
 
 /// Answers that weren't written to the socket yet.
@@ -18,11 +15,11 @@ const SENT_BYTES_MAX: usize = 64 << 10;
 pub(super) struct Output {
     bytes: Vec<u8>,
     sent: usize,
-    /// Each grant with the end of its line, counted in all bytes of the connection's life.
+    /// Each grant with the offset at which its line ends, counted over the connection's whole life.
     grants: VecDeque<(u64, OpenCall)>,
     /// Bytes that went out and were dropped.
     before: u64,
-    /// Since when the peer takes nothing.
+    /// When the peer stopped reading.
     blocked: Option<Instant>,
 }
 
@@ -41,7 +38,7 @@ impl Output {
         self.bytes.len() - self.sent
     }
 
-    /// Since when the peer takes nothing though something waits.
+    /// When the peer stopped reading, if responses are waiting.
     pub(super) fn blocked_since(&self) -> Option<Instant> {
         self.blocked
     }
@@ -75,7 +72,7 @@ impl Output {
         Ok(written)
     }
 
-    /// Keeps no memory for a connection on which nothing is under way.
+    /// Keeps no memory for a connection on which nothing is in progress.
     pub(super) fn give_back(&mut self) {
         if self.bytes.is_empty() && self.bytes.capacity() > 0 {
             (self.bytes, self.grants) = (Vec::new(), VecDeque::new());
@@ -118,8 +115,7 @@ mod tests {
         (Answer { subject, outcome: Outcome::Granted(body), at: At::default(), tag: None }, Some(call))
     }
 
-    /// Section 3: a grant is never taken back once its answer was handed out, and abandoned after the waiter grace
-    /// when it was not.
+    /// A grant is never taken back once its answer was handed out, and abandoned after the waiter grace when it was not.
     #[tokio::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_line_is_in_the_socket() {
         let data = tempfile::tempdir().unwrap();

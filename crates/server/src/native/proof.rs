@@ -1,8 +1,7 @@
-//! Notices when a connection's client is no longer who it proved to be.
+//! Notices when the credentials of a connection's client stop being valid.
 //!
-//! In a cluster that is best effort it also notices a client that was never welcomed, and so was never told that.
-//!
-//! Never: decides about a request; the service does, for each.
+//! In a best-effort cluster it also tracks a client whose hello was refused, and which therefore doesn't know that the cluster is
+//! best effort. The service still checks each request itself.
 
 use super::connections::NativeConnections;
 use crate::service::CallSource;
@@ -14,17 +13,17 @@ use tokio::sync::watch;
 /// Waits for the end of a client's proof.
 #[derive(Default)]
 pub(super) enum ProofWatch {
-    /// Nothing was proved so far that could end.
+    /// The client hasn't authenticated, so there is nothing to watch.
     #[default]
     Nothing,
     /// The hello was refused by a node that is best effort. The access token may still come into force.
     Unwelcomed,
-    /// The client has proved a caller.
+    /// The client has authenticated.
     Proven(watch::Receiver<AccessInForce>),
 }
 
 impl ProofWatch {
-    /// Begins once the client has proved a caller.
+    /// Begins once the client has authenticated.
     pub(super) fn begin(&mut self, shared: &NativeConnections, source: &CallSource) {
         let has_shown = source.credentials.token.is_some() || !source.credentials.identities.is_empty();
         if let (Self::Nothing, true, Some(service)) = (&self, has_shown, shared.service.get()) {
@@ -52,7 +51,7 @@ impl ProofWatch {
         }
     }
 
-    /// Waits until the client's credentials prove nobody any more. Safe to drop while it waits.
+    /// Waits until the client's credentials are no longer valid. Cancel-safe.
     pub(super) async fn lost(&mut self, shared: &NativeConnections, source: &CallSource) {
         if let (Self::Proven(changes), Some(service)) = (&mut *self, shared.service.get()) {
             while changes.changed().await.is_ok() {

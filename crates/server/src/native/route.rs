@@ -1,6 +1,4 @@
-//! Whether this node answers a request, or names the leader.
-//!
-//! Owns: when a client is sent to the leader, and how long it is kept waiting for one. Never: passes a request on.
+//! Decides whether this node answers a native request, holds it until there is a leader, or redirects the client to the leader.
 
 use super::calls::Peer;
 use crate::audit::{Action, Denied};
@@ -14,7 +12,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// A hand-over or a quick election takes less than this, so nobody needs to hear of it.
+/// A hand-over or a quick election takes less than this, so clients get no error for it.
 const LEADERLESS_MAX: Duration = Duration::from_millis(400);
 
 /// Which node answers a request about a lock.
@@ -27,7 +25,7 @@ pub(super) enum RequestRoute {
     Elsewhere(Box<(Outcome, Position)>),
 }
 
-/// Finds out where a request goes; `waited` says until when it was put off before.
+/// Decides where a request goes. `waited` is its deadline, if it was already held back to wait for a leader.
 pub(super) fn route_of(
     service: &Service,
     request: &Request,
@@ -40,7 +38,7 @@ pub(super) fn route_of(
             RequestRoute::Elsewhere(Box::new(moved(service, request_id(request), address)))
         }
         Lead::Nobody { why, since } => {
-            // A leader that comes and goes doesn't make it longer.
+            // A leader that comes and goes doesn't extend the deadline.
             let until = waited.unwrap_or(since + LEADERLESS_MAX);
             if why != NoLead::Removed && kunci_process::now() < until {
                 return RequestRoute::Later(until);
@@ -53,7 +51,7 @@ pub(super) fn route_of(
     }
 }
 
-/// Nobody got to decide the request, so no other audit log knows that it was denied.
+/// No leader decided the request, so no other audit log knows that it was denied.
 fn record_denied(service: &Service, request: &Request, peer: &Peer, code: Code) {
     let Some(audit) = service.audit() else { return };
     let (action, key, given) = match request {
@@ -78,7 +76,7 @@ fn record_denied(service: &Service, request: &Request, peer: &Peer, code: Code) 
     });
 }
 
-/// A refusal as it goes out. One that only says that this node doesn't lead names the leader instead.
+/// Converts an error to a response. If the error only says that this node doesn't lead, the response names the leader instead.
 pub(super) async fn refused(service: &Service, refused: Refused) -> (Outcome, Position) {
     let Refused { problem, position } = refused;
     if problem.code == Code::NoLeader

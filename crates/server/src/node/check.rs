@@ -1,6 +1,6 @@
-//! Whether a node would start with its settings, without starting one.
+//! Checks the files that a node's settings name, without starting the node.
 //!
-//! Owns: reading the files that the settings name. Never: takes an address or the data folder; a node may be running there.
+//! It binds no address and doesn't open the data directory, because a node may be running there.
 
 use super::{beginning, listening};
 use crate::config::Settings;

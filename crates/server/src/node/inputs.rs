@@ -1,7 +1,4 @@
-//! The inputs of a node.
-//!
-//! Owns: what a node is given at its start, by its settings or by a simulated world. Never:
-//! opens anything.
+//! What a node is given at its start, from its settings or from the simulator.
 
 use crate::audit::Audit;
 use crate::certificates::Certificates;
@@ -14,15 +11,15 @@ use kunci_replica::{PeerEndpoint, Replica, ReplicaConfig};
 
 /// The inputs of a node: its listeners and its settings.
 pub struct NodeInputs {
-    /// Where clients come in.
+    /// The listener for clients.
     pub listener: Listener,
-    /// What the node proves itself with.
+    /// The node's certificates.
     pub certificates: Certificates,
-    /// Where other nodes come in, and the way to them.
+    /// Accepts connections from other nodes, and connects to them.
     pub peers: PeerEndpoint,
-    /// The data folder, how this node is reached, and its times.
+    /// The data directory, this node's addresses, and its timeouts.
     pub replica: ReplicaConfig,
-    /// The audit log, if one is kept. Its files are the system's, also in a simulated process.
+    /// The audit log, if one is kept. It uses real files, also in a simulated process.
     pub audit: Option<Audit>,
     /// Which protocols clients may speak.
     pub doors: DoorSettings,

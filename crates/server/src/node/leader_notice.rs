@@ -1,6 +1,4 @@
-//! Log lines about the current leader, for people.
-//!
-//! Owns: the words, and that each is said once for each change. Never: acts on what it tells.
+//! Logs who leads, once for each change.
 
 use kunci_replica::{Lead, NoLead, Replica};
 use kunci_types::NodeId;
@@ -9,10 +7,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// How long a node may take to serve before it says that this is odd.
+/// How long a node may take to start serving before it logs a warning.
 const SERVING_WITHIN: Duration = Duration::from_secs(10);
 
-/// Tells where the node is, once it serves.
+/// Logs the node's address, once it serves.
 pub(super) async fn announce(replica: Replica, listen: SocketAddr) {
     if replica.serving(SERVING_WITHIN).await {
         info!("serving clients on {listen}; try: kunci status demo --endpoints {listen}");
@@ -25,7 +23,7 @@ pub(super) async fn announce(replica: Replica, listen: SocketAddr) {
     }
 }
 
-/// Tells who leads, and each change of it.
+/// Logs who leads, and each change of leader.
 pub(super) async fn tell(replica: Replica, data: PathBuf) {
     let mut changes = replica.lead_changes();
     let mut said = None;

@@ -1,6 +1,4 @@
-//! The addresses that a node listens on, bound before anything else.
-//!
-//! Owns: binding them, and how the node is reached through them. Never: answers anybody.
+//! Binds the addresses that a node listens on, before anything else starts, and works out how others reach the node.
 
 use super::inputs::{Founding, NodeInputs};
 use super::secrets;
@@ -29,14 +27,14 @@ pub(super) enum ListenError {
     Peers { address: SocketAddr, source: io::Error },
 }
 
-/// How the members talk, as the settings say.
+/// The security of connections between members, from the settings.
 pub(super) fn security(settings: &Settings) -> Result<PeerSecurity, TlsError> {
     let Some(files) = &settings.peer_tls else { return Ok(PeerSecurity::Plain) };
     secrets::look_at(&files.key, &[&files.cert, &files.ca]);
     PeerTls::load(&files.ca, &files.cert, &files.key).map(PeerSecurity::Tls)
 }
 
-/// How clients are talked to, as the settings say.
+/// The TLS for clients, from the settings.
 pub(super) fn client_tls(settings: &Settings) -> Result<Option<ClientTls>, TlsError> {
     let Some(files) = &settings.client_tls else { return Ok(None) };
     let public: Vec<&Path> =
@@ -45,7 +43,7 @@ pub(super) fn client_tls(settings: &Settings) -> Result<Option<ClientTls>, TlsEr
     ClientTls::load(files.clone()).map(Some)
 }
 
-/// Takes the addresses.
+/// Binds the addresses.
 pub(super) fn open(
     settings: &Settings,
     certificates: Certificates,
@@ -85,7 +83,7 @@ pub(super) fn open(
         http_limits: settings.http_limits.clone(),
         native_limits: settings.native_limits.clone(),
         founding: match (settings.wait_for_cluster || awaits_operator, settings.is_on_loopback()) {
-            // Such a node has others, which may have given out the tokens that it would begin with.
+            // Such a node has peers, which may already have issued the tokens that it would start with.
             _ if settings.agreement.peers().is_some() => Founding::WhenAsked,
             (true, _) => Founding::WhenAsked,
             (false, true) => Founding::AtOnce,
@@ -99,10 +97,10 @@ fn say(settings: &Settings, listen: SocketAddr, me: &Member) {
     let (clients, members) = (over(settings.client_tls.is_some()), over(settings.peer_tls.is_some()));
     info!("clients on {listen}, reached at {}, {clients}; members at {}, {members}", me.address, me.peer);
     if let Some(peers) = settings.agreement.peers() {
-        warn!("agreement priority, in the order {peers}: {BEST_EFFORT}; see docs/availability.md");
+        warn!("replication mode priority, in the order {peers}: {BEST_EFFORT}; see docs/availability.md");
     }
     if settings.doors.open != OpenDoors::default() {
-        info!("open doors: {}", settings.doors.open);
+        info!("enabled protocols: {}", settings.doors.open);
     }
     if !listen.ip().is_loopback() && !settings.http_limits.proof.must_prove {
         warn!(

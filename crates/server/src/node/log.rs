@@ -1,6 +1,5 @@
-//! Log lines: to standard error, for people or for programs. With the feature `otlp`, spans too, to a collector.
-//!
-//! Owns: which form they have, and what is too much of a library. Never: what is said.
+//! Sets up logging to standard error, as text or JSON, and limits noisy libraries. With the feature `otlp` it also sends spans to
+//! a collector.
 
 use crate::config::LogFormat;
 use crate::stderr::{self, Stderr};
@@ -14,8 +13,8 @@ use tracing_subscriber::layer::{Context, Filter, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
-/// Libraries that speak of every step at `info`, and the consensus library at `warn` of each heartbeat that a member
-/// which is down doesn't get: twenty lines a second. A person who wants that names them in the directives.
+/// Quiets libraries that log every step at `info`, and the consensus library, which warns of each heartbeat that a stopped member
+/// misses: twenty lines a second. Naming them in the log directives turns them on again.
 const QUIET: &str = "openraft=error";
 
 /// How long a process that ends waits for its last lines to be read.
@@ -24,12 +23,12 @@ const READ_WITHIN: Duration = Duration::from_millis(500);
 /// A layer, whichever form it has.
 type AnyLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
-/// Which lines are written. A clone is another handle to the same.
+/// Which lines are written. Clones share their state.
 #[derive(Clone, Debug)]
 pub(super) struct Levels(reload::Handle<EnvFilter, Registry>);
 
 impl Levels {
-    /// From now on these. The settings were checked before.
+    /// Changes the levels. The settings were checked before.
     pub(super) fn change(&self, levels: &str) {
         // It fails only where another subscriber was there first, as in a test with two nodes.
         let _ = self.0.reload(filter(levels));
@@ -48,20 +47,19 @@ pub(super) struct Logs {
 /// Why spans can't be sent.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LogError {
-    /// This program can't.
+    /// This program was built without the feature `otlp`.
     #[cfg(not(feature = "otlp"))]
     #[error(
         "--otlp: this kunci was built without it; build it with `--features otlp`, or leave the setting out"
     )]
     NotBuilt,
-    /// It can, and something is wrong.
+    /// The exporter can't be set up.
     #[cfg(feature = "otlp")]
     #[error("--otlp: {0}")]
     Unusable(String),
 }
 
-/// From now on events are written. Once a process; later calls change nothing. `collector` is where spans go, `node` what
-/// they are told to be from.
+/// Starts logging. Only the first call in a process has an effect. `collector` is where spans go, and `node` names their source.
 pub(super) fn begin(
     format: LogFormat,
     levels: &str,
@@ -122,14 +120,14 @@ impl<S> Filter<S> for ConsensusThrottle {
 }
 
 fn filter(levels: &str) -> EnvFilter {
-    // The last directive for a target wins, so what the person says comes last.
+    // The last directive for a target wins, so the operator's directives come last.
     EnvFilter::try_new(format!("{QUIET},{levels}")).unwrap_or_else(|_| EnvFilter::new("info"))
 }
 
 #[cfg(feature = "otlp")]
 fn collected(collector: &str, node: &str, logs: Logs) -> Result<(Vec<AnyLayer>, Logs), LogError> {
     let (layer, exporting) = crate::otlp::layer(collector, node).map_err(LogError::Unusable)?;
-    // Only what is about a request that is followed, whatever the log shows.
+    // Export only the spans of traced requests, whatever the log level is.
     let requests = Targets::new().with_target("kunci::request", LevelFilter::DEBUG);
     Ok((vec![layer.with_filter(requests).boxed()], Logs { exporting: Some(exporting), ..logs }))
 }
@@ -140,7 +138,7 @@ fn collected(_: &str, _: &str, _: Logs) -> Result<(Vec<AnyLayer>, Logs), LogErro
 }
 
 impl Logs {
-    /// Lets out what isn't written yet.
+    /// Flushes what isn't written yet.
     pub(super) async fn end(self) {
         #[cfg(feature = "otlp")]
         if let Some(exporting) = self.exporting {
@@ -150,7 +148,7 @@ impl Logs {
     }
 }
 
-/// Before the process ends. Nobody may be reading, so this doesn't take long.
+/// Flushes the log before the process ends. Nobody may be reading, so it waits only briefly.
 pub(super) fn last_lines() {
     stderr::finish(READ_WITHIN);
 }

@@ -1,6 +1,4 @@
-//! Settings that change while a node runs.
-//!
-//! Owns: which of them need no restart, and telling which do. Never: a setting's check, or half of a change.
+//! Reloads the settings of a running node, and logs which changes need a restart. Invalid settings change nothing.
 
 use super::log::Levels;
 use crate::audit::Audit;
@@ -11,7 +9,7 @@ use tracing::{error, info};
 /// Reads the settings where they were read at the start.
 pub type ReadSettings = Box<dyn Fn() -> Result<Layers, ConfigError> + Send + Sync>;
 
-/// The settings that a running node takes up.
+/// The settings that can change without a restart.
 const WITHOUT_RESTART: [Setting; 4] =
     [Setting::LogLevel, Setting::AuditFileBytesMax, Setting::AuditFileHoursMax, Setting::AuditTotalBytesMax];
 
@@ -26,7 +24,7 @@ pub(super) struct Reload {
 }
 
 impl Reload {
-    /// Reads the settings and the files that they name, takes up what can be, and tells what was done.
+    /// Reads the settings and the files that they name, applies what can be applied, and logs the result.
     pub(super) fn run(&self) {
         let read = (self.read)().and_then(|layers| Ok((Settings::check(&layers)?, layers)));
         let (settings, layers) = match read {
@@ -48,7 +46,7 @@ impl Reload {
     }
 }
 
-/// Settings that differ and can't be taken up.
+/// The settings that have changed and need a restart.
 fn changed(began: &Layers, now: &Layers) -> Vec<Setting> {
     let text = |layers: &Layers, setting| layers.of(setting).map(|given| given.text.clone());
     let differs = |setting: &Setting| text(began, *setting) != text(now, *setting);

@@ -1,7 +1,6 @@
-//! Checks whether other accounts on this machine could read the secrets of a node: its lease ids, and the key of its
-//! certificate.
+//! Keeps a node's secrets, its lease ids and the key of its certificate, from other accounts on this machine.
 //!
-//! Owns: that no core is dumped, and a warning of files with loose rights. Never: changes a file that isn't the node's.
+//! It disables core dumps, makes new files private, and warns of existing files with loose permissions.
 
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -9,9 +8,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tracing::warn;
 
-/// A core would hold every lease id. 1 is the limit that also keeps the kernel from handing one to a program, which it
-/// does with 0. The hard limit stays, so that a person who wants a core dump can allow it while the node runs (`prlimit
-/// --core`), and debuggers and `/proc` work as ever.
+/// A core dump would contain every lease id. A limit of 1 also keeps the kernel from piping a dump to a program, which it does
+/// with 0. The hard limit stays, so that an operator can allow a dump while the node runs (`prlimit --core`). Debuggers and
+/// `/proc` still work.
 const CORE_BYTES_MAX: u64 = 1;
 
 /// From now on nobody else may read or write a file that this process makes, whichever library makes it.
@@ -19,7 +18,7 @@ pub fn make_files_private() {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
 }
 
-/// From now on the system keeps no picture of this process's memory when it dies.
+/// Disables core dumps of this process.
 pub fn leave_no_core() {
     let limit = getrlimit(Resource::Core);
     if limit.maximum == Some(0) {
@@ -30,7 +29,7 @@ pub fn leave_no_core() {
     }
 }
 
-/// Warns when every account of this machine could read a key, or change what this node is believed by.
+/// Warns when every account of this machine could read a key, or change one of the `public` files.
 pub(super) fn look_at(key: &Path, public: &[&Path]) {
     let (read_or_write, write) = (0o006, 0o002);
     let public = public.iter().map(|file| (*file, write));
@@ -45,7 +44,7 @@ pub(super) fn look_at(key: &Path, public: &[&Path]) {
     }
 }
 
-/// Whether everybody has one of these rights. A missing file is reported elsewhere.
+/// Whether all accounts have one of these permissions. A missing file is reported elsewhere.
 fn others_have(file: &Path, rights: u32) -> bool {
     std::fs::metadata(file).is_ok_and(|found| found.permissions().mode() & rights != 0)
 }

@@ -1,6 +1,4 @@
-//! The servers for clients, from the first answer to the last.
-//!
-//! Owns: the servers while a node runs, and the order in which it stops. Never: a request.
+//! Runs a node's servers for clients, and stops them and the replica in the right order.
 
 use super::NodeEnd;
 use super::inputs::StopSignals;
@@ -26,11 +24,11 @@ const STOP_WITHIN: Duration = Duration::from_secs(5);
 /// How long a stop waits for the last lines of the audit log.
 const AUDITED_WITHIN: Duration = Duration::from_secs(2);
 
-/// After a hand-over, how long a node goes on as before: the other members hear of the new leader with its heartbeats,
-/// and until then they pass calls on to this node, which sends them back.
+/// How long a node keeps serving after a hand-over. The other members learn of the new leader from its heartbeats, and until then
+/// they forward calls to this node, which sends them back.
 const HEARD_WITHIN: Duration = Duration::from_millis(250);
 
-/// The servers for both protocols. A clone is another handle to the same.
+/// The servers for both protocols. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Servers {
     pub(super) http: HttpServer,
@@ -81,7 +79,7 @@ impl RunningServers {
         );
     }
 
-    /// Why clients aren't answered any more, though nobody wanted that.
+    /// Waits until the servers end unexpectedly, and returns the reason.
     pub(super) async fn ended(&mut self) -> String {
         match self.served.join_next().await {
             Some(ended) => format!("{ended:?}"),
@@ -89,7 +87,7 @@ impl RunningServers {
         }
     }
 
-    /// Ends by a signal, in good order unless there is a second one.
+    /// Stops after a signal: gracefully, unless a second signal comes.
     pub(super) async fn stop(
         mut self,
         replica: Option<&Replica>,
@@ -128,7 +126,7 @@ impl RunningServers {
         info!("stopped");
     }
 
-    /// Lets out the answers that are under way; each server limits the time for this itself.
+    /// Sends the responses that are in progress. Each server limits the time for this itself.
     pub(super) async fn close(&mut self) {
         self.stop.cancel();
         while self.served.join_next().await.is_some() {}

@@ -1,6 +1,6 @@
-//! What a node tells systemd, if that has started it: that it is ready, what it does, and that it still works.
+//! Reports readiness, status and watchdog pings to systemd, if it started the node: see sd_notify(3).
 //!
-//! Owns: the messages of sd_notify(3). Never: waits for systemd on a thread that a lock needs.
+//! Sending can block, so it never happens on a thread that serves locks.
 
 use kunci_replica::{Lead, NoLead, Replica};
 use sd_notify::NotifyState;
@@ -56,6 +56,6 @@ async fn tell_ready(status: String) {
 /// A message blocks while systemd's queue is full.
 async fn notify(send: impl FnOnce() -> std::io::Result<()> + Send + 'static) {
     if let Ok(Err(error)) = kunci_process::blocking(send).await {
-        debug!(%error, "systemd wasn't told how this node is");
+        debug!(%error, "could not report this node's status to systemd");
     }
 }

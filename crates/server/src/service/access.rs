@@ -1,7 +1,4 @@
-//! The calls about who may do what.
-//!
-//! Owns: the way from a request to a change of access, and what is told of its state. Never: a secret; a session's is drawn
-//! by the protocol that hands it out.
+//! The calls that read and change access control. They handle only the hashes of secrets.
 
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, refusal};
 use kunci_api::{
@@ -59,7 +56,7 @@ impl Service {
         Ok(Stamped { body: AccessChangeBody { warnings, ..changed.body }, position: changed.position })
     }
 
-    /// Makes an access token of which its client has drawn the secret.
+    /// Registers an access token whose secret the client has generated.
     ///
     /// # Errors
     /// See [`Self::change_access`].
@@ -105,10 +102,10 @@ impl Service {
         Ok(removed)
     }
 
-    /// Checks that the client is a caller, where that is needed. A node that doesn't lead takes its word for now.
+    /// Checks that the client is authenticated, where that is required. A node that doesn't lead accepts it for now.
     ///
     /// # Errors
-    /// When its credentials prove nobody.
+    /// When its credentials are invalid.
     pub(crate) async fn check_caller(&self, from: &CallSource) -> Result<(), Box<Refused>> {
         match self.admit(from, CallKind::WhoAmI, ResourceScope::everything()).await {
             Err(refused) if refused.problem.code == Code::Unauthenticated => Err(refused),
@@ -164,11 +161,11 @@ impl Service {
         Ok(Stamped { body, position: answered.position })
     }
 
-    /// Begins the session of a browser for the caller that these credentials prove: an access token of its own, whose secret
-    /// the browser alone has.
+    /// Starts a browser session for the caller that these credentials belong to. The session is a separate access token, whose
+    /// secret only the browser has.
     ///
     /// # Errors
-    /// When they prove none; see [`Self::change_access`].
+    /// When the credentials are invalid; see also [`Self::change_access`].
     pub(crate) async fn begin_session(
         &self,
         id: AccessTokenId,
@@ -222,7 +219,7 @@ impl Service {
     }
 }
 
-/// What may not be meant.
+/// Warnings about rules that may cover more than was intended.
 fn warnings(change: &AccessChange) -> Vec<String> {
     let AccessChange::PutRole { rules, .. } = change else { return Vec::new() };
     let prefixes = rules.iter().filter_map(|rule| match &rule.scope {

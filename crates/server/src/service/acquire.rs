@@ -1,4 +1,4 @@
-//! An acquire for a client: opened, answered, delivered.
+//! An acquire in progress: it is proposed, waits for its answer, and is marked as delivered.
 
 use super::{AdmittedCall, CallKind, CallSource, Outcome, Refused, Service, Stamped, grant_body, refusal};
 use crate::trace;
@@ -18,7 +18,7 @@ pub struct OpenCall {
     admitted: AdmittedCall,
 }
 
-/// How an acquire ends well, or goes on in another call.
+/// The result of an acquire that wasn't refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AcquireAnswer {
     /// The resource is the caller's.
@@ -28,8 +28,8 @@ pub enum AcquireAnswer {
 }
 
 impl Service {
-    /// Opens a call: proposes the acquire and stands by for its answer. An acquire without a request id gets
-    /// `drawn_id`, when another node has drawn one for it, or one that is drawn here.
+    /// Opens a call: proposes the acquire and registers for its answer. An acquire without a request id gets `drawn_id`, if
+    /// another node has generated one for it, or else a new one.
     ///
     /// # Errors
     /// When nothing was proposed.
@@ -72,8 +72,7 @@ impl Service {
 }
 
 impl OpenCall {
-    /// Waits until the log has taken the request up: its answer, or `None` when it is in the queue from now on. May be
-    /// dropped while it waits.
+    /// Waits until the request's log entry is applied. Returns its answer, or `None` when it is now queued. Cancel-safe.
     ///
     /// # Errors
     /// As [`Self::answer`].
@@ -81,7 +80,7 @@ impl OpenCall {
         // The answer tells where the acquire took effect; a queued one has no answer yet.
         match trace::commit(self.call.decided(), |_| None).await {
             Ok(None) => Ok(None),
-            Ok(Some(outcome)) => self.told(outcome).map(Some),
+            Ok(Some(outcome)) => self.answer_of(outcome).map(Some),
             Err(refusal) => Err(self.unknown(refusal::undecided(refusal))),
         }
     }
@@ -105,12 +104,12 @@ impl OpenCall {
             }
         };
         match answered {
-            Ok(outcome) => self.told(outcome),
+            Ok(outcome) => self.answer_of(outcome),
             Err(refusal) => Err(self.unknown(refusal::undecided(refusal))),
         }
     }
 
-    fn told(&self, outcome: CallOutcome) -> Outcome<AcquireAnswer> {
+    fn answer_of(&self, outcome: CallOutcome) -> Outcome<AcquireAnswer> {
         let answered = match outcome {
             CallOutcome::Final(answered) => answered,
             CallOutcome::StillQueued(answered) => {
@@ -143,7 +142,7 @@ impl OpenCall {
         }
     }
 
-    /// The refusal for a caller whose call ends before its answer: the same request id finds it out.
+    /// The error for a call that ends before its answer. A retry with the same request id learns the outcome.
     pub fn ended_early(&self) -> Box<Refused> {
         self.unknown(Problem::new(
             Code::OutcomeUnknown,

@@ -1,7 +1,7 @@
-//! Admission: whether a call may be carried out for whoever sends it.
+//! Admission: checks that the access rules allow a call for its sender.
 //!
-//! Owns: that nothing reaches the replica without an [`AdmittedCall`], and that only the rules in force make one. Never: a rule;
-//! those are in the log, and `call_kind` says what a call needs.
+//! Nothing reaches the replica without an [`AdmittedCall`], and only a check against the rules in force makes one. `call_kind`
+//! says which right each call needs.
 
 mod keys;
 
@@ -19,12 +19,12 @@ use tokio::sync::watch;
 /// How many refused calls may wait for a quorum's confirmation at a time.
 pub(super) const REFUSALS_AT_ONCE: usize = 64;
 
-/// Where a call comes from, and what its client showed to prove who it is.
+/// The address and the credentials of a call's client.
 #[derive(Clone, Debug, Default)]
 pub struct CallSource {
     /// The address of the client.
     pub address: Option<ClientAddress>,
-    /// What it showed.
+    /// The credentials that it presented.
     pub credentials: Credentials,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct AdmittedCall {
 struct AccessDecision {
     caller: Option<ProvenCaller>,
     verdict: AccessVerdict,
-    /// Where the caller has the right, for one that it is refused.
+    /// For a refused call: the scopes in which the caller does have the right.
     elsewhere: Vec<ResourceScope>,
 }
 
@@ -59,7 +59,7 @@ impl CallSource {
 }
 
 impl AdmittedCall {
-    /// Whose requests it makes: the proven caller's, or else those of the owner that it names.
+    /// Who makes the requests: the authenticated caller, or else the owner that the client names.
     pub(super) fn caller(&self, owner: &Owner) -> Caller {
         match &self.caller {
             Some(proven) => Caller::Proven(proven.name.clone()),
@@ -67,7 +67,7 @@ impl AdmittedCall {
         }
     }
 
-    /// The proven caller.
+    /// The authenticated caller.
     pub(super) fn proven(&self) -> Option<&ProvenCaller> {
         self.caller.as_ref()
     }
@@ -133,7 +133,7 @@ impl Service {
             return Err(self.refuse(problem));
         }
         if let AccessVerdict::Refused(_) = decision.verdict {
-            // Boxed, since it is rare: every call would carry its room otherwise.
+            // Boxed, because it is rare and would otherwise enlarge the future of every call.
             decision = Box::pin(self.decide_as_leader(source, &need)).await?;
         }
         self.admitted(source, kind, need, decision)
@@ -179,8 +179,8 @@ impl Service {
         Ok(())
     }
 
-    /// Decides once this node has proved that it leads. A leader that was deposed and doesn't know it may have old rules. What
-    /// they allow it can't carry out, but it could refuse what newer ones allow.
+    /// Decides once this node has confirmed that it leads. A deposed leader that doesn't know it may have old rules. It can't
+    /// carry out what they allow, but it could refuse what newer ones allow.
     async fn decide_as_leader(
         &self,
         source: &CallSource,
@@ -215,11 +215,11 @@ impl Service {
         self.admitted(source, kind, need, decision)
     }
 
-    /// Admits calls about many resources, each on its own account: the refusals of those that aren't allowed, in the order of
-    /// the resources, and an [`AdmittedCall`] for all others.
+    /// Admits calls about many resources, each separately. Returns the errors for those that aren't allowed, in the order of the
+    /// resources, and an [`AdmittedCall`] for all others.
     ///
     /// # Errors
-    /// When the source proves nobody, or this node doesn't lead.
+    /// When the client isn't authenticated, or this node doesn't lead.
     pub(super) async fn admit_each(
         &self,
         source: &CallSource,
@@ -238,11 +238,11 @@ impl Service {
         let is_refused = |verdict: &AccessVerdict| matches!(verdict, AccessVerdict::Refused(_));
         let (mut caller, mut verdicts) = decide(&self.replica.access().borrow());
         if verdicts.iter().any(is_refused) {
-            // Boxed, since it is rare: every call would carry its room otherwise.
+            // Boxed, because it is rare and would otherwise enlarge the future of every call.
             (caller, verdicts) = Box::pin(self.read_rules(decide)).await?;
         }
         if let Some(AccessVerdict::Refused(AccessRefusal::Unauthenticated)) = verdicts.first() {
-            // So it is for all of them.
+            // This error applies to all the resources.
             self.record_denied(source, kind, &AccessNeed::AnyCaller, None, (Code::Unauthenticated, None));
             return Err(self.counted(Refused::without_state(refusal::not_proven(&source.credentials))));
         }
@@ -263,7 +263,7 @@ impl Service {
         ))
     }
 
-    /// Waits until the caller may no longer do what it was admitted for, and tells it so.
+    /// Waits until the caller loses the right that it was admitted with, and returns the error for it.
     pub(crate) async fn no_longer_admitted(&self, admitted: &AdmittedCall) -> Box<Refused> {
         #[cfg(kunci_inject)]
         if kunci_replica::injected::is(kunci_replica::injected::Bug::RightsOutlived) {
@@ -273,7 +273,7 @@ impl Service {
         loop {
             let refusal = admitted.refusal(&changes.borrow_and_update()).map(Box::new);
             if let Some(problem) = refusal {
-                // What waited may have taken effect: a grant that nobody hears of is ended after a while.
+                // The waiting request may have taken effect. A grant that is never delivered is ended after a while.
                 return self.refuse(Problem { applied: Applied::Unknown, ..*problem });
             }
             if changes.changed().await.is_err() {
@@ -283,7 +283,7 @@ impl Service {
         }
     }
 
-    /// The caller that these credentials prove, as this node knows.
+    /// The caller that these credentials belong to, according to this node's state.
     pub(crate) fn proven_here(&self, shown: &Credentials) -> Option<ProvenCaller> {
         self.replica.access().borrow().state.prove(shown)
     }
@@ -305,7 +305,7 @@ impl Service {
             let problem =
                 refusal::not_admitted(refusal, &source.credentials, &need, caller.as_ref(), &elsewhere);
             return Err(match refusal {
-                // A client that proves no caller learns nothing, not even how much happens here.
+                // A client that isn't authenticated learns nothing, not even how much happens here.
                 AccessRefusal::Unauthenticated => self.counted(Refused::without_state(problem)),
                 AccessRefusal::Forbidden => self.refuse(problem),
             });
@@ -313,7 +313,8 @@ impl Service {
         Ok(AdmittedCall { source: source.clone(), caller, need, also: Vec::new() })
     }
 
-    /// Counts a call against its caller's requests a second, whether or not the rules allow it; the refusal of one too many.
+    /// Counts a call against its caller's rate limit, whether or not the rules allow it. Returns the error if it is over the
+    /// limit.
     fn over_rate(
         &self,
         source: &CallSource,
@@ -330,7 +331,8 @@ impl Service {
         Some(refusal::rate_limited(max))
     }
 
-    /// The refusal, if it is one; counts and records what is refused, or would be if access were required.
+    /// Returns the error if the call is refused. It counts and records what is refused, or would be if access control were
+    /// required.
     fn recorded_refusal(
         &self,
         source: &CallSource,

@@ -1,6 +1,4 @@
-//! Backups, as the leader gives them out.
-//!
-//! Owns: who gets one, how many are under way, and for how long. Never: their bytes.
+//! Streams backups from the leader, and limits how many run at a time and for how long.
 
 use super::{CallKind, CallSource, Outcome, Service, Stamped};
 use bytes::Bytes;
@@ -14,9 +12,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// A backup keeps a frozen state in memory, which grows to the size of the table as that changes.
+/// A backup keeps a frozen copy of the state in memory, which grows up to the size of the table as the table changes.
 pub(super) const BACKUPS_AT_ONCE: usize = 2;
-/// A reader that takes longer is cut off, so that the memory and the place are free again.
+/// A reader that takes longer is disconnected, so that the memory and the slot are freed.
 const BACKUP_WITHIN: Duration = Duration::from_secs(15 * 60);
 
 impl Service {
@@ -36,7 +34,7 @@ impl Service {
             self.refuse(Problem::new(Code::Overloaded, detail))
         })?;
         let frozen = self.read(&admitted, |table| table.snapshot().without_outcomes()).await?;
-        // Before the first byte: a part of a backup has lease ids too.
+        // Recorded before the first byte, because even a partial backup contains lease ids.
         if let Some(audit) = &self.audit {
             audit.backup(admitted.origin(), frozen.revision.get());
         }

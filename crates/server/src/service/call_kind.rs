@@ -1,4 +1,4 @@
-//! The one table from every call of every protocol to what it needs.
+//! The table of the access right that each kind of call needs, for all protocols.
 
 use crate::audit::Action;
 use kunci_core::access::AccessNeed;
@@ -65,7 +65,7 @@ enum Needed {
 }
 
 impl CallKind {
-    /// The table.
+    /// The right that each kind of call needs.
     const fn needed(self) -> Needed {
         match self {
             Self::Acquire
@@ -93,8 +93,7 @@ impl CallKind {
                 Needed::Right(AccessRight::Cluster)
             }
             Self::Backup => Needed::Right(AccessRight::Backup),
-            // The limits concern every caller, and so does what it may do itself. Of the closures it is shown those
-            // that touch what it may read.
+            // Every caller may read the policy and its own rights. It sees only the closures that touch what it may read.
             Self::ListClosures | Self::ReadPolicy | Self::WhoAmI | Self::Login | Self::Logout => {
                 Needed::AnyCaller
             }

@@ -1,6 +1,6 @@
-//! Closing resources to new grants, and opening them.
+//! The calls for closures: maintenance blocks, which stop new grants of a resource or a prefix.
 //!
-//! Owns: who learns of a closure: those who may read something that it closes. Never: what a closure does to a request.
+//! A caller sees a closure only if it may read something that the closure covers.
 
 use super::read::stamped;
 use super::view::closure_body;
@@ -46,7 +46,8 @@ impl Service {
     /// # Errors
     /// When the caller lacks the right for a part of what is closed, or the node can't decide.
     pub(crate) async fn open_closure(&self, id: ClosureId, from: &CallSource) -> Outcome<OpenedBody> {
-        // Only the closure says where the right is needed. A caller that has it nowhere doesn't get to look.
+        // The right is needed for the closure's scope, which takes a read to find. A caller that has the right nowhere is refused
+        // before that.
         let anywhere =
             own_scopes(&self.replica.access().borrow().state, &from.credentials, AccessRight::Force).pop();
         let mut admitted =

@@ -1,6 +1,4 @@
-//! The cluster: who leads, who belongs to it, and what an operator should look at.
-//!
-//! Owns: the words of membership and leadership for callers. Never: decides a change; the replica does.
+//! The calls that show the cluster's leader and members, and that ask the replica to change them.
 
 mod warnings;
 
@@ -19,7 +17,7 @@ use std::io;
 use tokio::sync::{mpsc, watch};
 
 impl Service {
-    /// How the nodes of its cluster agree.
+    /// The replication mode of its cluster.
     pub fn agreement(&self) -> AgreementName {
         self.replica.agreement()
     }
@@ -29,12 +27,12 @@ impl Service {
         self.replica.lead()
     }
 
-    /// The same, with word of every change.
+    /// The same, with a notification at every change.
     pub fn lead_changes(&self) -> watch::Receiver<Lead> {
         self.replica.lead_changes()
     }
 
-    /// A new connection to another member, for calls that are passed on to it.
+    /// A new connection to another member, for calls that are forwarded to it.
     ///
     /// # Errors
     /// When it can't be reached.
@@ -47,7 +45,7 @@ impl Service {
         self.replica.take_calls()
     }
 
-    /// Notes that a member has passed on a call.
+    /// Notes that a member has forwarded a call.
     pub(crate) fn note_call_from(&self, node_id: NodeId) {
         self.replica.note_call_from(node_id);
     }
@@ -90,10 +88,10 @@ impl Service {
         Ok(Stamped { body, position: self.position() })
     }
 
-    /// Takes in the node of no cluster at `peer`.
+    /// Adds the node at `peer`, which belongs to no cluster.
     ///
     /// # Errors
-    /// When this node doesn't lead, or the change can't be made; so for every change here.
+    /// When this node doesn't lead, or the change can't be made. The same holds for every change here.
     pub async fn add_member(&self, peer: &str, from: &CallSource) -> Outcome<AddBody> {
         self.admit(from, CallKind::ChangeMembers, ResourceScope::everything()).await?;
         let added = self.changed(self.replica.add_member(peer).await)?;
@@ -101,7 +99,7 @@ impl Service {
         Ok(self.here(|revision| AddBody { node_id: node_id.get(), already, revision }))
     }
 
-    /// Lets the node of no cluster at `peer` take the place of a member, once it has caught up.
+    /// Replaces a member with the node at `peer`, which belongs to no cluster, once that has caught up.
     ///
     /// # Errors
     /// See [`Self::add_member`].

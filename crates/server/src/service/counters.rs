@@ -1,6 +1,4 @@
-//! Counters since the process started.
-//!
-//! Owns: the numbers behind `/metrics`. Never: a label that grows with resources or owners.
+//! The service's counters for `/metrics`, since the process started.
 
 use super::rejections::Rejections;
 use crate::wall_clock;
@@ -69,7 +67,7 @@ impl Counters {
         codes.into_iter().zip(self.in_trial.iter().map(|count| count.load(Ordering::Relaxed)))
     }
 
-    /// Counts a refusal that came of a limit.
+    /// Counts an error that a limit caused.
     pub(super) fn count_limit(&self, problem: &Problem) {
         let storage = (problem.code == Code::StorageLow).then_some(LimitName::Storage.as_str());
         let Some(limit) = problem.limit.as_deref().or(storage) else { return };
@@ -80,7 +78,7 @@ impl Counters {
         }
     }
 
-    /// Each limit with how often it was the reason for a refusal.
+    /// Each limit with how often it was the reason for an error.
     pub(crate) fn limits(&self) -> impl Iterator<Item = (&'static str, u64)> {
         LimitName::ALL
             .into_iter()

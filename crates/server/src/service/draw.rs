@@ -1,6 +1,6 @@
-//! Randomness: lease ids, request ids and attempts.
+//! Generates lease ids, request ids and attempt numbers.
 //!
-//! Owns: drawing from the system's CSPRNG, anew each time, so that a forked or cloned process repeats nothing.
+//! Each value comes straight from the system's CSPRNG, so that a forked or cloned process repeats nothing.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

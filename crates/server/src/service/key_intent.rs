@@ -1,13 +1,11 @@
-//! What a request about keys is for, in the words of leases.
-//!
-//! Owns: which requests count against a caller's rate, and how audit and metrics name them. Never: what a request does.
+//! Classifies a request about keys as an acquire, a renewal, a release or a read, for rate limits, the audit log and metrics.
 
 use super::CallKind;
 use kunci_core::key::{Compare, Compared, KeyOperation, KeyRequest, Relation, Transaction};
 use kunci_types::ResourceName;
 
-/// What a request about keys or sessions is for. Of several purposes the first here counts, so that a creation can't
-/// pass for something else.
+/// What a request about keys or sessions is for. If it has several purposes, the first one here counts, so that a creation can't
+/// be disguised as something else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum KeyIntent {
     /// To make a key or a session.
@@ -16,9 +14,9 @@ pub(crate) enum KeyIntent {
     Extend,
     /// To end keys or a session.
     End,
-    /// To look.
+    /// To read.
     Read,
-    /// It names no key, so it only shows whether its client proves a caller.
+    /// It names no key, so it only checks that its client is authenticated.
     Nothing,
 }
 
@@ -52,7 +50,7 @@ impl KeyIntent {
 
     fn of_transaction(transaction: &Transaction, is_there: impl Fn(&ResourceName) -> bool) -> Self {
         let Transaction { compares, then, otherwise, .. } = transaction;
-        // A poll of a held lock puts a key that is there, but only if it weren't.
+        // A poll of a held lock has a put of an existing key, but only on the condition that the key doesn't exist.
         let is_polled =
             |name: &ResourceName| compares.iter().any(|compare| compare.name == *name && wants_none(compare));
         let intents = then.iter().chain(otherwise).map(|operation| match operation {
@@ -65,7 +63,7 @@ impl KeyIntent {
     }
 }
 
-/// Whether it holds only for a key that isn't there.
+/// Whether the compare is true only for a key that doesn't exist.
 fn wants_none(compare: &Compare) -> bool {
     let (Compared::Created(number) | Compared::Changed(number) | Compared::Version(number)) = compare.with
     else {

@@ -1,7 +1,6 @@
-//! Keys and sessions, for the Redis door and the etcd door.
+//! The calls about keys and sessions, for the Redis and etcd protocols.
 //!
-//! Owns: the way from a request to the replica, and the words and the audit record of each refusal. Never: a value of
-//! a key in either.
+//! Neither an error nor an audit record contains the value of a key.
 
 use super::{CallSource, KeyIntent, Outcome, Refused, Service, Stamped, refusal};
 use crate::audit::Denied;
@@ -35,7 +34,7 @@ impl Service {
             Err(ref refusal) => refusal,
         };
         let problem = not_done(refusal);
-        // Most refusals are found by reading and have no log entry, so this node records all of them.
+        // Most errors are found by reading and have no log entry, so this node records all of them.
         if let Some(audit) = &self.audit {
             let resource = problem.resource.as_deref().map(ResourceName::from_log).or(denied.resource);
             let denied = Denied { outcome: problem.code.as_str(), resource, ..denied };
@@ -67,7 +66,7 @@ impl Service {
         self.replica.local_view(|_| ()).revision
     }
 
-    /// This node's events after a revision, which it may not have reached yet. The caller sees to the reader's rights.
+    /// This node's events after a revision, which it may not have reached yet. The caller must check the reader's rights.
     pub(crate) fn watch_here(&self, after: Revision) -> Result<Watch, Compacted> {
         self.replica.watch(Some(after))
     }
@@ -103,7 +102,7 @@ impl Service {
     }
 }
 
-/// The audit record of a request that is denied, without its outcome. Of several names the first stands for all.
+/// The audit record of a denied request, without its outcome. Of several names, only the first is recorded.
 fn denial_of(request: &KeyRequest, intent: KeyIntent, origin: Origin) -> Denied {
     let (resource, owner) = if let KeyRequest::Transact(asked) = request {
         let put = request.puts().next().map(|put| &put.name);
@@ -167,7 +166,7 @@ fn not_done(refusal: &KeyRefusal) -> Problem {
             Problem { field: Some("keysWithoutEnd".to_owned()), ..Problem::new(Code::OutOfPolicy, detail) }
         }
         KeyRefusal::OutOfPolicy(out) => {
-            // Clients of Redis and etcd see the words alone.
+            // Clients of Redis and etcd see only the message text.
             let problem = refusal::out_of_policy(*out);
             let limit = problem.field.as_ref().map(|field| format!("; the policy's {field} sets the limit"));
             Problem { detail: format!("{}{}", problem.detail, limit.unwrap_or_default()), ..problem }

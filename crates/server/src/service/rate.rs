@@ -7,11 +7,11 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A caller that was silent may send what it may send in this time at once.
+/// The burst size: a caller that was idle may send this much time's worth of requests at once.
 const BURST: Duration = Duration::from_secs(1);
-/// Callers that are remembered, until those that have been silent are forgotten.
+/// With more callers than this, the idle ones are forgotten.
 const REMEMBERED_MAX: usize = 20_000;
-/// The longest time for which a refusal is held back.
+/// The longest time for which an error is held back.
 const PAUSE_MS_MAX: u64 = 100;
 
 /// The requests of all callers that have a limit.
@@ -42,7 +42,7 @@ impl RequestRates {
         is_in_time
     }
 
-    /// Holds a refusal back. Clients that ask again as soon as they are refused would otherwise take more processor time than
+    /// Holds an error back. Clients that ask again as soon as they are refused would otherwise take more processor time than
     /// those that are served. The pauses differ, so that these clients don't all come back at the same moment.
     pub(super) async fn pause(&self) {
         let ms = 1 + self.pauses.fetch_add(1, Ordering::Relaxed) % PAUSE_MS_MAX;

@@ -22,7 +22,7 @@ impl Service {
         self.replica.read(view).await.map_err(|refusal| self.undecided(refusal))
     }
 
-    /// How a resource stands.
+    /// The status of a resource.
     ///
     /// # Errors
     /// When this node can't prove that it leads; so for every read here.
@@ -72,16 +72,16 @@ impl Service {
         Ok(Stamped { body: body.collect(), position })
     }
 
-    /// Has `to` told should the lease end without its holder's wish. Of one that isn't current nothing is told.
+    /// Notifies `to` if the lease ends other than by its holder's request. Nothing is sent for a lease that isn't current.
     pub(crate) fn tell_end(&self, resource: &ResourceName, lease_id: LeaseId, to: &LeaseEndSender) {
         // A holder that registers too late learns of the end when it renews.
         let _ = self.replica.tell_end(resource, &Proof::LeaseId(lease_id), to);
     }
 
-    /// Waits until the lease that `proof` is of has ended, for at most `hold`; how the resource stands when it hasn't.
+    /// Waits at most `hold` for the end of the lease that `proof` names. Returns the resource's status if it hasn't ended.
     ///
     /// # Errors
-    /// When the lease has ended, and how; as a renewal would be told.
+    /// When the lease has ended: the same error that a renewal would get.
     pub async fn until_ended(
         &self,
         resource: ResourceName,
@@ -93,13 +93,13 @@ impl Service {
         let proof = core_proof(proof, &admitted);
         // A node that doesn't lead may not know yet of the lease.
         self.read(&admitted, |_| ()).await?;
-        let (to, mut told) = mpsc::unbounded_channel();
+        let (to, mut notified) = mpsc::unbounded_channel();
         if self.replica.tell_end(&resource, &proof, &to).is_ok() {
             drop(to);
             tokio::select! {
                 biased;
-                // Told, or let go of because it ended otherwise.
-                _ = kunci_process::timeout(hold, told.recv()) => {}
+                // Wakes on the notification, or when the sender is dropped because the lease ended otherwise.
+                _ = kunci_process::timeout(hold, notified.recv()) => {}
                 refused = self.no_longer_admitted(&admitted) => return Err(refused),
             }
         }
@@ -154,7 +154,7 @@ impl Service {
         let admitted = self.admit_for(from, CallKind::History, &resource).await?;
         let answered = self.read(&admitted, |table| table.now().as_ms()).await?;
         let cluster_time_ms = answered.value;
-        // Read after the barrier: it may show more than the revision says, so that is cut off.
+        // Events read after the read barrier may be newer than the revision, so those are cut off.
         let events = self.replica.history(&resource, limit).into_iter();
         let events = events.filter(|event| event.revision <= answered.revision);
         let events = events.map(|event| event_body(&event)).collect();
@@ -254,7 +254,7 @@ impl Service {
         }
     }
 
-    /// The refusal for a watcher that fell behind what is kept.
+    /// The error for a watcher that fell behind what is kept.
     pub fn compacted(&self, compacted: kunci_replica::Compacted) -> Problem {
         Problem {
             oldest: Some(compacted.oldest.get()),

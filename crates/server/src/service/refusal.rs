@@ -1,6 +1,4 @@
-//! Refusals, in the form of the API.
-//!
-//! Owns: the one way from each refusal of the log to its code and fields. Never: decides a refusal.
+//! Converts each reason for which the state machine refuses a request to the API's error code and fields.
 
 use crate::audit::code_of_limit;
 use kunci_api::{Code, ModeFields, PolicyBody, Problem, TOKEN_NOT_IN_FORCE};
@@ -15,17 +13,17 @@ use kunci_types::{
     Quoted, ResourceName, ResourceScope, Revision,
 };
 
-/// A refusal, and its place in the order that histories are checked against.
+/// An error, and its place in the order that histories are checked against.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
-    /// What the caller is told.
+    /// What is sent to the caller.
     pub problem: Problem,
     /// Where it was decided.
     pub position: Position,
 }
 
 impl Refused {
-    /// The refusal of a node that belongs to no cluster, and so has no state.
+    /// The error of a node that belongs to no cluster, and so has no state.
     pub fn without_state(problem: Problem) -> Box<Self> {
         let problem = Problem { revision: Some(0), ..problem };
         Box::new(Self { problem, position: Position::default() })
@@ -44,7 +42,7 @@ pub(super) fn undecided(refusal: Refusal) -> Problem {
         Refusal::Overloaded => Code::Overloaded,
         Refusal::StorageLow => Code::StorageLow,
         Refusal::NotEnabled => {
-            // This passes once the operator has upgraded all nodes.
+            // This error ends once the operator has upgraded all nodes.
             return Problem {
                 retry_after_ms: Some(60_000),
                 ..Problem::new(Code::NotEnabled, refusal.to_string())
@@ -55,7 +53,7 @@ pub(super) fn undecided(refusal: Refusal) -> Problem {
     Problem::new(code, refusal.to_string())
 }
 
-/// `only` is the resource of a call that names just one, which its refusal needn't repeat.
+/// `only` is the resource of a call that names just one, which its error needn't repeat.
 pub(super) fn acquire(refusal: &AcquireRefusal, only: Option<&ResourceName>) -> Problem {
     match refusal {
         AcquireRefusal::Blocked { resource, by } => {
@@ -145,7 +143,7 @@ pub(super) fn lease_ended(how: LeaseEnd, token: Option<FencingToken>) -> Problem
         LeaseEnd::Released => "the lease was released",
         LeaseEnd::Expired => "the lease has expired",
         LeaseEnd::Forced => "an operator ended the lease",
-        LeaseEnd::Abandoned => "the lease was ended because nobody was told of it in time",
+        LeaseEnd::Abandoned => "the lease was ended because its grant wasn't delivered to a client in time",
         LeaseEnd::Transferred => "the lease was transferred to another owner",
     };
     Problem {
@@ -195,7 +193,7 @@ pub(super) fn not_held(meant: FencingToken) -> Problem {
 }
 
 pub(super) fn out_of_policy(out: OutOfPolicy) -> Problem {
-    // The words of `Policy`'s checks; another one only goes without a field name.
+    // Matches the texts of `Policy`'s checks. An unknown text just gets no field name.
     let field = match out.what {
         "lease duration" => Some("leaseDurationMs"),
         "wait" => Some("waitTimeoutMs"),
@@ -285,10 +283,10 @@ pub(super) fn code_of(refusal: AccessRefusal) -> Code {
     }
 }
 
-/// How many of a caller's scopes a refusal names.
+/// How many of a caller's scopes an error names.
 const SCOPES_NAMED: usize = 5;
 
-/// Whether the token is known, has ended or has another secret stays untold.
+/// The error doesn't reveal whether the token is unknown, has expired or has another secret.
 pub(super) fn unauthenticated() -> Problem {
     let detail =
         "the request doesn't prove who sends it: expected an access token or a certificate that is in force";

@@ -1,6 +1,4 @@
-//! Reports of protected resources about stale tokens that they refused.
-//!
-//! Owns: their count, and how many of them are logged. Never: changes anything; a report is an observation.
+//! Counts the reports of protected resources about stale tokens that they refused, and logs a limited number of them.
 
 use kunci_api::FencingRejection;
 use kunci_process::{SharedSlots, Slot};
@@ -10,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Log lines in a [`WINDOW`]. A late writer in a loop mustn't fill the disk; all reports are counted.
+/// The most log lines in a [`WINDOW`]. A stale writer in a loop mustn't fill the disk. All reports are still counted.
 const LINES_MAX: usize = 50;
 const WINDOW: Duration = Duration::from_secs(1);
 /// A node that doesn't lead may hear of a token before it has applied its grant. It is behind by less than this.
@@ -93,8 +91,8 @@ mod tests {
     fn a_flood_of_reports_is_logged_in_part_and_says_so() {
         let rejections = Rejections::default();
         let begun = kunci_process::now();
-        let told = (0..LINES_MAX + 7).filter_map(|_| rejections.next_line(None, begun));
-        assert_eq!(told.collect::<Vec<_>>(), vec![0; LINES_MAX]);
+        let logged = (0..LINES_MAX + 7).filter_map(|_| rejections.next_line(None, begun));
+        assert_eq!(logged.collect::<Vec<_>>(), vec![0; LINES_MAX]);
         assert_eq!(rejections.next_line(None, begun + WINDOW / 2), None);
         assert_eq!(rejections.next_line(None, begun + WINDOW), Some(8));
         assert_eq!(rejections.next_line(None, begun + WINDOW), Some(0));
@@ -113,8 +111,8 @@ mod tests {
         let rejections = Rejections::default();
         let from = |ip: &str| Some(ClientAddress::new(ip.parse().unwrap(), 7));
         let begun = kunci_process::now();
-        let told = (0..1_000).filter_map(|_| rejections.next_line(from("10.0.0.1"), begun));
-        assert_eq!(told.count(), LINES_MAX / 2);
+        let logged = (0..1_000).filter_map(|_| rejections.next_line(from("10.0.0.1"), begun));
+        assert_eq!(logged.count(), LINES_MAX / 2);
         assert!(rejections.next_line(from("10.0.0.2"), begun).is_some());
     }
 }

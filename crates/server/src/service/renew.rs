@@ -8,7 +8,7 @@ use kunci_replica::LogAnswer;
 use kunci_types::ResourceName;
 
 impl Service {
-    /// Sets one lease back to its full time.
+    /// Renews one lease for its full duration.
     ///
     /// # Errors
     /// When the lease isn't the caller's, has ended, or the node can't decide.
@@ -22,7 +22,7 @@ impl Service {
         }
     }
 
-    /// Sets many leases back to their full time, each on its own account, in one log entry.
+    /// Renews many leases in one log entry, each with its own result.
     ///
     /// # Errors
     /// When the node can't decide; a lease that isn't the caller's has its own result.

@@ -1,6 +1,6 @@
-//! Locks, waiters, closures and events in the words of the wire.
+//! Converts locks, waiters, closures and events to the API's bodies.
 //!
-//! Owns: which fields each has; a single exclusive lock has none about modes. Never: a lease id or a request id.
+//! A single exclusive lock has no fields about modes. No body here contains a lease id or a request id.
 
 use crate::wall_clock;
 use kunci_api::{ClosureBody, EventBody, HolderBody, ListedBody, ModeFields, WaiterBody, prefix_or_resource};
@@ -77,7 +77,7 @@ pub(super) fn closure_body(closure: &ClosureView) -> ClosureBody {
     }
 }
 
-/// An event in the words of the wire.
+/// An event as an API body.
 pub fn event_body(event: &Event) -> EventBody {
     let body = EventBody {
         revision: event.revision.get(),

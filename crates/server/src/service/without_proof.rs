@@ -1,6 +1,4 @@
-//! Calls for clients that keep nothing of their grant, as Terraform does: they know their own request id at most.
-//!
-//! Owns: the way from that to the lease, under the right that the whole call needs. Never: a command of its own.
+//! Calls for clients such as Terraform, which keep nothing of their grant and know at most their own request id.
 
 use super::view::listed;
 use super::{CallKind, CallSource, Outcome, Service, Stamped, not_released, refusal};
@@ -46,7 +44,7 @@ impl Service {
         Err(self.refused_at(not_released(problem), &answered))
     }
 
-    /// How a resource stands, for an operator who means to end its lease and doesn't know the token.
+    /// The status of a resource, for an operator who means to end its lease and doesn't know the token.
     ///
     /// # Errors
     /// When the caller may not end it, or this node can't prove that it leads.
@@ -61,7 +59,7 @@ impl Service {
         Ok(Stamped { body, position: answered.position })
     }
 
-    /// How a resource stands, if the caller may read it. The caller hasn't asked for this, so it isn't recorded as denied.
+    /// The status of a resource, if the caller may read it. The caller hasn't asked for this, so it isn't recorded as denied.
     pub(crate) async fn status_if_allowed(
         &self,
         resource: ResourceName,

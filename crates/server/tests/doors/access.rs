@@ -1,4 +1,4 @@
-//! Callers, rights and quotas hold at the foreign doors as at the others.
+//! Callers, rights and quotas apply to Redis and etcd clients as to all others.
 
 use crate::doors::support::{Resp, WholeNode, token};
 use kunci_harness::http_node::until;

@@ -1,4 +1,4 @@
-//! Doors at nodes that don't lead.
+//! Redis and etcd clients at nodes that don't lead.
 
 use crate::doors::support::WholeNode;
 use kunci_harness::http_node::until;
@@ -22,7 +22,7 @@ async fn a_redis_connection_at_a_follower_outlives_the_leader_and_so_does_its_lo
 
     leader.wire.cut();
 
-    // A read that was on its way to the dead leader is asked again; a slow election may outlast its patience.
+    // A read that was on its way to the dead leader is retried; a slow election may outlast its timeout.
     until("the same connection is answered", async || {
         let value = holder.say("GET job").await;
         assert!(value == "mine" || value.starts_with('-'), "{value:?}");

@@ -1,4 +1,4 @@
-//! Which connections are served: closed doors, limits, TLS, web pages, a stop.
+//! Which connections are served: disabled protocols, limits, TLS, web pages, a stop.
 
 use crate::doors::support::{Resp, WholeNode, doors, grant_over_grpc};
 use kunci_core::command::{AccessChange, ChangeAccess, Command};
@@ -22,8 +22,8 @@ const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 async fn the_doors_for_redis_and_etcd_are_closed_unless_they_are_opened() {
     let node = WholeNode::start_with(DoorSettings::default(), None).await;
     let redis = node.last_words(PING).await;
-    assert!(redis.starts_with("-ERR the redis door") && redis.contains("--doors"), "{redis}");
-    assert!(node.last_words(PREFACE).await.contains("add etcd to its setting doors"));
+    assert!(redis.starts_with("-ERR the redis protocol") && redis.contains("--protocols"), "{redis}");
+    assert!(node.last_words(PREFACE).await.contains("add etcd to its setting protocols"));
     let gateway = node.call("POST", "/v3/lease/grant", json!({"TTL": 30})).await;
     assert!(gateway.is(404, "not_found") && gateway.text.contains("add etcd"), "{}", gateway.text);
     node.stop().await;
@@ -33,7 +33,7 @@ async fn the_doors_for_redis_and_etcd_are_closed_unless_they_are_opened() {
 async fn a_node_without_its_own_doors_can_still_be_operated() {
     let node = WholeNode::start_with(doors("etcd"), None).await;
     let native = node.last_words(b"P\n").await;
-    assert!(native.starts_with("E ") && native.contains("--doors"), "{native}");
+    assert!(native.starts_with("E ") && native.contains("--protocols"), "{native}");
     for path in ["/", "/locks", "/locks/a", "/events", "/closures"] {
         let refused = node.get(path).await;
         assert!(

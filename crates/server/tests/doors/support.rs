@@ -43,7 +43,7 @@ pub(crate) fn doors(names: &str) -> DoorSettings {
 }
 
 impl WholeNode {
-    /// A cluster of one with every door open.
+    /// A cluster of one with every protocol enabled.
     pub(crate) async fn start() -> Self {
         Self::start_with(DoorSettings::of(OpenDoors::ALL), None).await
     }
@@ -54,7 +54,7 @@ impl WholeNode {
         node
     }
 
-    /// Three voters. The first leads, and has no foreign door.
+    /// Three voters. The first leads, and serves neither Redis nor etcd.
     pub(crate) async fn three() -> [Self; 3] {
         let first = Self::start_with(DoorSettings::default(), None).await;
         let (second, third) = (first.add().await, first.add().await);

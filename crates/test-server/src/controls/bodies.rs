@@ -1,6 +1,4 @@
-//! Reads the bodies of the controls.
-//!
-//! Owns: each field's name, default and bound. Never: ignores a field; a test with a misspelt fault would pass without it.
+//! Parses the bodies of the controls. An unknown field is an error, because a test with a misspelt fault would pass without it.
 
 use super::Controlled;
 use crate::answers::{AnswerFault, AnswerFaultName, AnswerRule, LockOp};
@@ -83,7 +81,7 @@ pub(super) fn answers(body: &[u8]) -> Controlled<AnswerRule> {
 
 fn refusal_code(word: &str) -> Controlled<Code> {
     match Code::read(word) {
-        // These come with a holder or a reason, and the next request would contradict them.
+        // These errors name a holder or a reason, and the next request would contradict them.
         Some(Code::Held | Code::LockDelay | Code::LeaseEnded | Code::NotHolder) => Err(invalid(
             "code",
             format!("{word} tells the state of a lock: make that state with hold or lose"),

@@ -1,6 +1,4 @@
-//! Tells what a request of HTTP is about, and whether a web page sent it.
-//!
-//! Owns: the paths that faults and the journal apply to, and who may use the controls. Never: answers.
+//! Finds the operation and resources of an HTTP request, and whether a web page sent it.
 
 use crate::answers::LockOp;
 use http::header::{CONTENT_TYPE, HOST, ORIGIN};

@@ -1,7 +1,6 @@
-//! The requests of one connection whose answers haven't gone to the client.
+//! Matches responses to the open requests of one connection, and decides when each may go to the client.
 //!
-//! Owns: which answer belongs to which request, and when it may go. Answers that a client can tell apart only by their
-//! order keep that order under every fault. Never: waits.
+//! Responses that a client can distinguish only by their order keep that order under every fault.
 
 use crate::answers::AnswerFault;
 use crate::journal::NotedRequest;

@@ -1,4 +1,4 @@
-//! What one connection can't make the node keep.
+//! Tests of the limits on the memory that one connection can use on the node.
 
 use super::streams::{create, next};
 use super::*;

@@ -1,4 +1,4 @@
-//! A gRPC client for tests, of the door and of a real etcd.
+//! A gRPC client for tests, both of kunci's etcd protocol and of a real etcd.
 
 use futures::channel::mpsc;
 use futures::{Stream, stream};

@@ -34,8 +34,8 @@ async fn a_watch_that_falls_behind_ends_with_the_revision_to_start_from_and_othe
     assert_eq!((ended.watch_id, ended.canceled, ended.compact_revision), (0, true, 8));
     drop((behind, requests));
     other.unbounded_send(deleted(&key(1, 4, 4), 11)).unwrap();
-    let told = next(&mut answers).await;
-    assert_eq!((told.watch_id, told.events[0].kv.as_ref().unwrap().mod_revision), (1, 11));
+    let response = next(&mut answers).await;
+    assert_eq!((response.watch_id, response.events[0].kv.as_ref().unwrap().mod_revision), (1, 11));
 }
 
 #[tokio::test(start_paused = true)]
@@ -68,10 +68,11 @@ async fn progress_is_sent_to_a_watch_that_asks_for_it_or_has_a_start_revision() 
 
     scene.far_ahead.cancel();
 
-    let told = [next(&mut answers).await, next(&mut answers).await];
-    let mut told = told.map(|told| (told.watch_id, told.header.unwrap().revision, told.events.len()));
-    told.sort_unstable();
-    assert_eq!(told, [(1, 9_000, 0), (2, 9_000, 0)]);
+    let response = [next(&mut answers).await, next(&mut answers).await];
+    let mut response = response
+        .map(|response| (response.watch_id, response.header.unwrap().revision, response.events.len()));
+    response.sort_unstable();
+    assert_eq!(response, [(1, 9_000, 0), (2, 9_000, 0)]);
     watches[0].2.unbounded_send(deleted(&key(1, 4, 4), 9_001)).unwrap();
     assert_eq!(next(&mut answers).await.events.len(), 1);
 }

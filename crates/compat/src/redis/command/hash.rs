@@ -1,7 +1,6 @@
 //! The commands on hashes, in which Redisson keeps a holder and how often it has taken the lock.
 //!
-//! Owns: fields and values as the parts of one value, in turn and in the order of their creation. Never: more than fits
-//! into the value of a key.
+//! A hash is stored in the value of one key, and must fit there. Fields and values alternate, in the order of their creation.
 
 use super::{integer, read_parts, write_parts};
 use crate::redis::answer::RedisAnswer;

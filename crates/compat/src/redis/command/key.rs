@@ -1,6 +1,4 @@
-//! The commands on a key of any form: whether it is there, its life, its end and its fencing token.
-//!
-//! Owns: how a life reads in Redis' numbers. Never: changes a value.
+//! The commands on a key of any type: whether it exists, its TTL, its deletion and its fencing token.
 
 use super::{TimeUnit, parts};
 use crate::redis::answer::RedisAnswer;
@@ -76,7 +74,7 @@ pub(super) fn persist(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResul
     Ok(RedisAnswer::number(has_end))
 }
 
-/// The client names its value, or its field of a hash: otherwise it could be told its successor's token.
+/// The client names its value, or its field of a hash. Otherwise it could get its successor's token.
 pub(super) fn token(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     let name = draft.name(&words[0])?;
     let Some(Occupant::Key(value)) = draft.look(&name)? else { return Ok(RedisAnswer::Nil) };

@@ -1,6 +1,4 @@
-//! The commands that wake waiting clients: short lists of signals, and messages.
-//!
-//! Owns: how each is kept in a key. Never: waits; the connection does.
+//! The commands that wake waiting clients: short lists of signals, and published messages. Both are stored in keys.
 
 use super::{read_parts, value, write_parts};
 use crate::redis::answer::RedisAnswer;

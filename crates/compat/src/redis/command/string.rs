@@ -1,6 +1,6 @@
-//! The commands on plain values: `SET` and `GET` in their spellings.
+//! The commands on plain values: `SET`, `GET` and their variants.
 //!
-//! Owns: their options. Never: a time of day; no lock here depends on a wall clock.
+//! Expiry at a time of day isn't supported, because no lock depends on a wall clock.
 
 use super::{TimeUnit, invalid_life, is, value};
 use crate::redis::answer::RedisAnswer;

@@ -1,7 +1,7 @@
-//! `SUBSCRIBE` and `UNSUBSCRIBE`, with which Redisson's waiters hear of a release.
+//! `SUBSCRIBE` and `UNSUBSCRIBE`, with which Redisson's waiters learn of a release.
 //!
-//! Owns: one watch for each channel of a connection. A message is a put of the channel's key, so it reaches the
-//! subscribers of every node. Never: skips a message; a subscriber that falls too far behind is cut off, as in Redis.
+//! A message is a put of the channel's key and a subscription is a watch, so a message reaches the subscribers of every node. No
+//! message is skipped: a subscriber that falls too far behind is disconnected, as in Redis.
 
 use super::waiting::watch_changes;
 use super::{Hangup, RedisConnection, Served};
@@ -106,7 +106,7 @@ pub(super) fn pong(text: Option<&Bytes>) -> RedisAnswer {
     RedisAnswer::List(vec![RedisAnswer::text("pong"), RedisAnswer::Text(text.cloned().unwrap_or_default())])
 }
 
-/// The message that a change carries. Another door may put a key or a lease under a channel's name.
+/// The message that a change carries. A client of another protocol may put a key or a lease under a channel's name.
 fn message_of(change: KeyEvent) -> Option<Bytes> {
     let value = change.after?.value;
     (value.form() == ValueForm::Message).then(|| Bytes::copy_from_slice(value.as_bytes()))

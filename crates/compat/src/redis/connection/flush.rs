@@ -1,6 +1,6 @@
 //! `KEYS`, `FLUSHDB` and `FLUSHALL`, which test suites need.
 //!
-//! Owns: that they are off unless the node's settings say otherwise. Never: touches a lease, or a key of a session.
+//! They are off unless the node's settings enable them. They don't touch leases, or keys that belong to a session.
 
 use super::{RedisConnection, Served};
 use crate::redis::answer::RedisAnswer;

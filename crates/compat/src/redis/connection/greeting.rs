@@ -1,6 +1,4 @@
-//! The commands with which clients set up a connection: who they are, and what they ask about the server.
-//!
-//! Owns: the owner's label, and the Redis that this door says it is. Never: judges an access token; the node does.
+//! The commands with which clients set up a connection: authentication, their name, and questions about the server.
 
 use super::{CONNECTION_COMMANDS, Hangup, RedisConnection, Served, Unanswered};
 use crate::DoorClient;
@@ -14,9 +12,9 @@ use bytes::Bytes;
 use kunci_api::Code;
 use kunci_types::Owner;
 
-/// The release whose answers this door gives. Clients choose their commands by it.
+/// The Redis version that this server reports. Clients choose their commands by it.
 const REDIS_VERSION: &str = "7.0.0";
-/// An owner shows only the beginning of a longer one.
+/// The longest client name. An owner shows only the beginning of a long one.
 const NAME_BYTES_MAX: usize = 1_024;
 
 impl RedisConnection {
@@ -103,7 +101,7 @@ impl RedisConnection {
     pub(super) fn reset(&mut self) -> RedisAnswer {
         let (keys, owner) = (self.door.node.keys_for(&self.client, None), owner(&self.client, None));
         self.user = KeyUser { keys, owner, database: RedisDatabase::default() };
-        // A stranger doesn't get more time by asking.
+        // An unauthenticated client doesn't get more time by sending `RESET`.
         self.stranger_until.get_or_insert_with(|| kunci_process::now() + ADMITTED_WITHIN);
         (self.name, self.multi, self.subscriptions) = Default::default();
         self.wire.version = RespVersion::Two;

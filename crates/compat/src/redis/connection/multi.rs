@@ -1,6 +1,4 @@
-//! `MULTI`, `EXEC`, `DISCARD` and `WATCH`.
-//!
-//! Owns: the queue of commands and its bounds. Never: runs them; together they are one job.
+//! `MULTI`, `EXEC`, `DISCARD` and `WATCH`. The queued commands become one job.
 
 use super::{RedisConnection, Served};
 use crate::redis::answer::RedisAnswer;

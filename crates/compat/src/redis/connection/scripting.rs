@@ -1,6 +1,4 @@
-//! `EVAL`, `EVALSHA` and `SCRIPT`.
-//!
-//! Owns: their arguments. Never: runs a script; it becomes a job.
+//! Parses `EVAL`, `EVALSHA` and `SCRIPT`. A script to run becomes a job.
 
 use super::RedisConnection;
 use crate::redis::answer::RedisAnswer;

@@ -1,7 +1,7 @@
 //! `BLPOP`: waits for a signal in a list.
 //!
-//! Owns: that no signal is missed, that a client that has left takes none, and that one signal costs a node few requests
-//! however many wait. Never: an order among waiters; the first whose transaction is committed gets the signal.
+//! No signal is missed, a client that has left takes none, and one signal costs a node few requests however many clients wait.
+//! Waiters aren't ordered: the first whose transaction is committed gets the signal.
 
 use super::{Hangup, RedisConnection, Served, until};
 use crate::redis::answer::RedisAnswer;
@@ -20,12 +20,13 @@ use tokio::sync::Mutex;
 use tokio::task::unconstrained;
 use tokio::time::Instant;
 
-/// A longer wait is one without end.
+/// A longer timeout means no timeout.
 const WAIT_SECONDS_MAX: f64 = 1e8;
-/// Keys share their turns by a hash. That bounds the memory, and costs another key's waiter one commit at times.
+/// Keys are hashed to this many turns. That bounds the memory, and sometimes delays the waiter of another key by one commit.
 const TURNS: usize = 256;
 
-/// A signal wakes all its waiters on a node. They try in turn, so that the later ones see that it is gone and don't ask.
+/// A signal wakes all its waiters on a node. They try one at a time, so that the later ones see that it is gone and send no
+/// request.
 pub(crate) struct PopTurns([Mutex<()>; TURNS]);
 
 impl Default for PopTurns {
@@ -115,7 +116,7 @@ impl RedisConnection {
                 biased;
                 () = self.stop.cancelled() => return Err(Hangup::NodeStops),
                 () = until(deadline) => return Ok(None),
-                // Before the client's bytes, so that no client can keep a turn by sending.
+                // Polled before the client's input, so that no client can keep its turn by sending bytes.
                 output = &mut awaited => return Ok(Some(output)),
                 read = self.wire.read() => read?,
             }

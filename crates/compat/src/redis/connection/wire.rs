@@ -1,6 +1,4 @@
-//! The bytes of one connection, in both directions.
-//!
-//! Owns: how many of them are kept, and how long a client may take over a command or an answer. Never: what they say.
+//! Buffers the input and output of one connection, and limits how long a client may take to send a command or read a response.
 
 use super::Hangup;
 use crate::redis::answer::{RedisAnswer, RespVersion};
@@ -14,7 +12,7 @@ use tokio::time::Instant;
 
 /// The room for one read: some dozen commands of a pipeline.
 const READ_BYTES: usize = 4 << 10;
-/// A word that hasn't arrived whole, or the commands behind one that waits.
+/// The most buffered input: an incomplete argument, or the commands after one that waits.
 const UNREAD_BYTES_MAX: usize = COMMAND.bytes_max + READ_BYTES;
 /// A socket that is closed with unread bytes is reset, and its peer may lose the last answer.
 const LINGER: Duration = Duration::from_millis(100);
@@ -24,7 +22,7 @@ pub(super) struct RespWire {
     pub(super) version: RespVersion,
     unread: BytesMut,
     frames: FrameReader,
-    /// Since when the rest of a command is waited for.
+    /// When the first bytes of an incomplete command arrived.
     command_began: Option<Instant>,
     unsent: Vec<u8>,
 }

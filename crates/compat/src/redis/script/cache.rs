@@ -1,7 +1,7 @@
-//! The scripts that a node keeps, by their SHA-1.
+//! A node's bounded cache of scripts, by their SHA-1.
 //!
-//! Owns: how many are kept, and that no client changes what another's `EVALSHA` runs. Never: replicates them; a client
-//! that is told `NOSCRIPT` sends the text.
+//! No client can change what another client's `EVALSHA` runs. Scripts aren't replicated: a client that gets `NOSCRIPT` sends the
+//! text.
 
 use super::LuaScript;
 use crate::redis::fault::{CommandFault, CommandResult};
@@ -11,7 +11,7 @@ use sha1::{Digest as _, Sha1};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The scripts of all connections. The one that was used longest ago makes room.
+/// The scripts of all connections. The least recently used one is evicted first.
 #[derive(Default)]
 pub(crate) struct ScriptCache(Mutex<KeptScripts>);
 
@@ -38,7 +38,7 @@ impl ScriptCache {
     fn load(&self, hash: &str, text: &Bytes) -> CommandResult<Arc<LuaScript>> {
         match self.get(hash) {
             Some(script) if script.text == text => return Ok(script),
-            // Two texts with one SHA-1 can be made.
+            // An attacker can construct two texts with the same SHA-1.
             Some(_) => return Err(CommandFault::refused("another script has the same SHA-1: change a byte")),
             None => {}
         }

@@ -1,7 +1,4 @@
-//! Runs a script on a draft of the keys.
-//!
-//! Owns: the count of steps, and how answers of commands and values of scripts turn into each other. Never: anything but
-//! the draft: no clock, nothing random.
+//! Runs a script on a draft of the keys, and counts its steps. It uses no clock and nothing random.
 
 use super::syntax::{LuaExpression, LuaFunction, LuaOperator, LuaStatement, Variable};
 use super::value::LuaValue;
@@ -39,7 +36,7 @@ enum BlockEnd {
 struct LuaEvaluator<'a, 'b> {
     draft: &'a mut KeyDraft<'b>,
     variables: Vec<LuaValue>,
-    /// None holds nil or a table.
+    /// No table contains nil or another table.
     tables: Vec<Vec<LuaValue>>,
 }
 

@@ -1,6 +1,4 @@
-//! Splits a script into its words, numbers, texts and signs.
-//!
-//! Owns: comments, quotes and escapes. Never: which words are known.
+//! Splits a script into tokens: words, numbers, strings and operators.
 
 use super::value::number_of;
 use super::{check_text, unreadable};

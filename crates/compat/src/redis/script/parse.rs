@@ -1,7 +1,4 @@
-//! Reads the tokens of a script.
-//!
-//! Owns: the grammar, the scopes of variables, and the bound on depth. Never: runs anything; a script with an unknown word
-//! is refused before its first command.
+//! Parses the tokens of a script. A script with an unknown word is refused here, before any of its commands runs.
 
 use super::lex::{LuaToken, unescaped};
 use super::syntax::{LuaExpression, LuaFunction, LuaOperator, LuaStatement, UNARY_RANK, Variable};

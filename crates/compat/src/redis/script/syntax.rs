@@ -1,6 +1,4 @@
-//! A script after it was read.
-//!
-//! Owns: the statements, expressions and functions that exist. Never: a name; each variable is a number by now.
+//! The syntax tree of a parsed script. Variables are numbers here, not names.
 
 use super::value::LuaValue;
 

@@ -1,6 +1,4 @@
-//! The values of a script, and Lua's rules for them.
-//!
-//! Owns: truth, equality, order, and the ways between numbers and texts. Never: the items of a table.
+//! The values of a script, with Lua's rules for truth, equality, order, and conversion between numbers and strings.
 
 use super::syntax::LuaOperator;
 use crate::redis::fault::{CommandFault, CommandResult};

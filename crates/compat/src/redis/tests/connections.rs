@@ -64,7 +64,7 @@ async fn a_client_that_reads_no_answers_is_read_no_more_and_cut_off() {
     let (command, mut sent) = (format!("*2\r\n$4\r\nECHO\r\n$1000\r\n{}\r\n", "a".repeat(1_000)), 0);
     while client.0.write_all(command.as_bytes()).await.is_ok() {
         sent += 1;
-        assert!(sent < 300, "the door keeps answers without a bound");
+        assert!(sent < 300, "the server keeps answers without a bound");
     }
     assert_eq!(since(began).as_secs(), WRITE_WITHIN.as_secs());
 }

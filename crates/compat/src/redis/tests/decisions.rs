@@ -196,7 +196,7 @@ async fn exec_changes_nothing_after_a_change_of_a_watched_key_or_a_refusal() {
     );
 }
 
-/// With its predecessor's token, a client that takes a lock over couldn't be told from it at a fence.
+/// If a client that takes over a lock kept its predecessor's token, a fence couldn't distinguish the two.
 #[tokio::test(start_paused = true)]
 async fn another_value_gets_a_larger_token_and_an_extension_keeps_its_own() {
     let node = FakeNode::default();

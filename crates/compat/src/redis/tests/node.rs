@@ -1,4 +1,4 @@
-//! A node whose keys are a map, and a client that talks to its door.
+//! A fake node whose keys are a map, and a Redis client that talks to it.
 
 use crate::redis::{RedisDoor, RedisSettings};
 use crate::{ClusterFacts, DoorClient, DoorNode, DoorResult, KeyAnswer, KeyWatch, Keys};

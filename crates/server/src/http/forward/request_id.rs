@@ -1,4 +1,4 @@
-//! The request id of a call that is passed on, for its client to come back with when the answer is lost.
+//! Finds or generates the request id of a forwarded call, so that its client can retry when the response is lost.
 
 use crate::service::draw_request_id;
 use kunci_api::parse;
@@ -8,7 +8,7 @@ use serde::Deserialize;
 pub(super) enum RequestId {
     /// The client's.
     Given(String),
-    /// Drawn here, since the client gave none.
+    /// Generated here, since the client gave none.
     Drawn(String),
 }
 

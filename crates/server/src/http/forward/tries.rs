@@ -1,7 +1,4 @@
-//! Tries a call until a leader has answered it.
-//!
-//! Owns: how long a call waits for a leader, and when it is tried again. Never: whether a try took effect; the call says
-//! that.
+//! Retries a call until a leader has answered it, or a time limit has passed.
 
 use crate::service::Service;
 use kunci_api::{Code, Problem};
@@ -17,9 +14,9 @@ const AGAIN_AFTER: Duration = Duration::from_millis(20);
 
 /// The outcome of one try.
 pub(in crate::http) enum ForwardOutcome<T> {
-    /// With the answer.
+    /// The call has its final answer.
     Over(T),
-    /// It took no effect, and another try may. This is the answer if there is none.
+    /// The try had no effect, so another try is safe. This is the answer if there is no other try.
     InVain(T),
 }
 
@@ -28,7 +25,7 @@ pub(in crate::http) trait LeaderCall: Send {
     /// What its client gets.
     type Answer: Send;
 
-    /// For how long a cluster may have had no leader, until the client is told so.
+    /// How long a cluster may be without a leader before the client gets an error.
     const LEADERLESS_MAX: Duration;
     /// How long it is tried again while it takes no effect.
     const TRIES_WITHIN: Duration;
@@ -47,7 +44,7 @@ pub(in crate::http) trait LeaderCall: Send {
     /// The answer while nobody leads.
     fn refuse(&mut self, problem: Problem) -> Self::Answer;
 
-    /// The last try was in vain.
+    /// Called when the last try had no effect.
     fn give_up(&self);
 }
 
@@ -79,7 +76,7 @@ pub(in crate::http) async fn until_answered<C: LeaderCall>(
                 ForwardOutcome::InVain(_) => (kunci_process::now() + AGAIN_AFTER).min(end),
             }
         };
-        // Whichever comes first: news of the leader, or time for another look.
+        // Waits for news of the leader, or for the next retry, whichever comes first.
         if let Ok(Err(_)) = timeout_at(until, changes.changed()).await {
             sleep_until(until).await;
         }
@@ -92,7 +89,7 @@ pub(in crate::http) async fn deposed(changes: &mut watch::Receiver<Lead>, node_i
     drop(changes.wait_for(|lead| !matches!(lead, Lead::At { node_id: at, .. } if *at == node_id)).await);
 }
 
-/// The refusal of a call that didn't get to the leader.
+/// The error of a call that didn't get to the leader.
 pub(in crate::http) fn unreached() -> Problem {
     Problem::new(Code::NoLeader, "this node can't reach the leader right now; nothing was proposed")
 }

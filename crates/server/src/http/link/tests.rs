@@ -89,7 +89,7 @@ impl Leader {
     }
 }
 
-/// While it is cut, nothing comes through, and nobody is told.
+/// While it is cut, nothing passes, and neither end gets an error.
 struct Wire {
     stream: DuplexStream,
     is_cut: Arc<AtomicBool>,
@@ -132,7 +132,7 @@ async fn one_connection_carries_all_calls_also_after_long_idleness() {
     assert_eq!(leader.made.load(Ordering::Relaxed), 1);
 }
 
-/// Section 3: a link is dead after a second of silence, and its calls end with it, at both ends.
+/// A link is dead after a second of silence, and its calls end with it, at both ends.
 #[tokio::test(start_paused = true)]
 async fn a_link_that_is_silent_for_a_second_ends_its_calls_at_both_ends() {
     let leader = Leader::new(HttpLimits::default());

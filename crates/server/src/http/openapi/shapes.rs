@@ -1,6 +1,8 @@
-//! What the derived document can't know: the form of each value, by its name, and the headers of every answer.
+//! Adds to the derived OpenAPI document what is the same everywhere: the constraints on values, the error responses and the
+//! response headers.
 //!
-//! Owns: one row for each name, which has the same form wherever it stands, and the few exceptions. Never: a limit of the policy.
+//! A constraint applies to every field or parameter of its name, with a few exceptions. The policy's limits are left out,
+//! because they can change.
 
 use kunci_types::{AccessRight, LockSet, ModeName, Permits, Revision};
 use serde_json::{Value, json};
@@ -15,12 +17,12 @@ const IDENTITY: &str = r"^(dns|uri|email):[^\x00-\x1f\x7f-\x9f]*[^\x00-\x20\x7f-
 const ADDRESS: &str = r"^([A-Za-z0-9._-]{1,253}|\[[0-9a-f:.]+\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$";
 /// Milliseconds since 1970, or a time since then in RFC 3339.
 const TIME: &str = r"^([0-9]{1,15}|(19[7-9][0-9]|[2-8][0-9]{3})-(0[1-9]|1[0-2])-(0[1-9]|1[0-9]|2[0-8])T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](\.[0-9]{1,9})?Z)$";
-/// The largest number that JSON carries exactly to everybody.
+/// The largest integer that every JSON parser reads exactly.
 const NUMBER_MAX: u64 = (1 << 53) - 1;
 /// The paths that list all their responses themselves.
 const WITHOUT_DEFAULT_RESPONSE: [&str; 4] = ["/livez", "/metrics", "/openapi.json", "/readyz"];
 
-/// Adds to the document what belongs to a value by its name, and to an answer because it is one.
+/// Adds the constraints on values, the error responses and the response headers to the document.
 pub(super) fn complete(document: &mut Value) {
     for (_, schema) in members(document["components"].get_mut("schemas")) {
         for part in parts(schema) {

@@ -1,4 +1,4 @@
-//! Clients' connections, and the bytes on them.
+//! Metrics of client connections and their traffic.
 
 use crate::metrics::row::{Row, Section, label};
 
@@ -8,7 +8,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_connections",
         &[label("protocol", "`http`, `native`")],
-        "Open connections of clients. `protocol` is also `redis` or `etcd` where that door is open, in every metric that has this label.",
+        "Open client connections. In every metric, `protocol` can also be `redis` or `etcd` if that protocol is on.",
         |from, out| {
             for (protocol, measures) in from.protocols() {
                 out.under(
@@ -21,7 +21,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_connections_max",
         &[label("protocol", "")],
-        "How many connections are allowed.",
+        "The limit on open connections.",
         |from, out| {
             for (protocol, measures) in from.protocols() {
                 out.under(
@@ -43,7 +43,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_key_watches",
         &[],
-        "Open watches of keys, for clients of Redis and etcd that wait.",
+        "Open watches of keys, which waiting Redis and etcd clients use.",
         |from, out| {
             let open = from.foreign.iter().map(|foreign| foreign.watches.taken());
             open.for_each(|watches| out.one(u64::try_from(watches).unwrap_or(u64::MAX)));
@@ -52,7 +52,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_received_bytes_total",
         &[label("protocol", "")],
-        "Bytes that clients sent.",
+        "Bytes received from clients.",
         |from, out| {
             from.protocols().for_each(|(protocol, measures)| {
                 out.under(&[("protocol", protocol)], measures.received.get());
@@ -62,7 +62,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_sent_bytes_total",
         &[label("protocol", "")],
-        "Bytes that clients were sent.",
+        "Bytes sent to clients.",
         |from, out| {
             from.protocols()
                 .for_each(|(protocol, measures)| out.under(&[("protocol", protocol)], measures.sent.get()));

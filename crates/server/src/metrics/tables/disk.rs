@@ -1,4 +1,4 @@
-//! What is on the disk, and how long it takes.
+//! Metrics of the log files, snapshots, backups and free disk space.
 
 use crate::metrics::row::{Row, Section, Unit};
 use kunci_replica::DISK_RESERVE_BYTES;
@@ -21,9 +21,14 @@ const ROWS: &[Row] = &[
     Row::gauge("kunci_snapshot_bytes", &[], "Size of the newest snapshot.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.readings.snapshot_bytes));
     }),
-    Row::gauge("kunci_snapshot_index", &[], "The last entry in the newest snapshot.", |from, out| {
-        from.member.iter().for_each(|member| out.one(member.readings.snapshot_index.get()));
-    }),
+    Row::gauge(
+        "kunci_snapshot_index",
+        &[],
+        "Index of the last log entry in the newest snapshot.",
+        |from, out| {
+            from.member.iter().for_each(|member| out.one(member.readings.snapshot_index.get()));
+        },
+    ),
     Row::counter(
         "kunci_snapshots_received_total",
         &[],
@@ -45,7 +50,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_backups_total",
         &[],
-        "Backups that this node has sent whole, as the leader.",
+        "Complete backups that this node has sent as the leader.",
         |from, out| {
             from.member.iter().for_each(|member| out.one(member.service.counters().backups.get()));
         },
@@ -53,7 +58,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_backup_time_seconds",
         &[],
-        "When this node sent the last of them, in seconds since 1970; 0 before the first.",
+        "When this node last sent a complete backup, in seconds since 1970; 0 before the first.",
         |from, out| {
             let members = from.member.iter();
             members.for_each(|member| out.one_in(Unit::Millis, member.service.counters().last_backup_ms()));
@@ -62,7 +67,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_disk_free_bytes",
         &[],
-        "Free space on the disk of the data folder, measured once a second.",
+        "Free space on the disk of the data directory, measured once a second.",
         |from, out| from.member.iter().for_each(|member| out.one(member.readings.disk_free_bytes)),
     ),
     Row::gauge(
@@ -71,7 +76,12 @@ const ROWS: &[Row] = &[
         "With less free space than this, new acquires are refused.",
         |_, out| out.one(DISK_RESERVE_BYTES),
     ),
-    Row::gauge("kunci_disk_stuck", &[], "1 while a sync takes longer than a second.", |from, out| {
-        from.member.iter().for_each(|member| out.is_so(member.readings.disk_stuck));
-    }),
+    Row::gauge(
+        "kunci_disk_stuck",
+        &[],
+        "1 while a sync to the disk takes longer than a second.",
+        |from, out| {
+            from.member.iter().for_each(|member| out.is_so(member.readings.disk_stuck));
+        },
+    ),
 ];

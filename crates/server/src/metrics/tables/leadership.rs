@@ -1,4 +1,4 @@
-//! Who leads, and how often that changes.
+//! Metrics of leadership, membership and elections.
 
 use crate::metrics::row::{Row, Section, Unit, label};
 use kunci_replica::{MemberStatus, NodeRole, NodeStatus, PendingChange};
@@ -6,7 +6,7 @@ use kunci_types::AgreementName;
 
 pub(super) const SECTION: Section = Section { title: "Leadership", rows: ROWS, below: "" };
 
-/// A node that is just being taken in is no member yet.
+/// A node that is being added isn't a member yet.
 fn members(status: &NodeStatus) -> impl Iterator<Item = &MemberStatus> {
     status.members.iter().filter(|member| member.pending != Some(PendingChange::Joins))
 }
@@ -15,7 +15,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_agreement",
         &[label("agreement", "`quorum`, `priority`")],
-        "1 for the agreement in this node's settings, 0 for the other. `priority` is best effort.",
+        "1 for the replication mode in this node's settings, 0 for the other. `priority` is best effort.",
         |from, out| {
             for agreement in AgreementName::ALL {
                 out.under(&[("agreement", agreement.as_str())], (from.agreement == agreement).into());
@@ -46,7 +46,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_term",
         &[],
-        "The term of the consensus, which grows with each election. In a priority cluster: the leader's block of tokens.",
+        "The Raft term, which grows with each election. In a priority cluster it identifies the leader's block of tokens.",
         |from, out| {
             from.member.iter().for_each(|member| out.one(member.readings.term.get()));
         },
@@ -58,7 +58,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_members_healthy",
         &[],
-        "Members that answered lately and whose disk works, as far as this node knows.",
+        "Members that responded recently and whose disk works, as far as this node knows.",
         |from, out| {
             let Some(member) = &from.member else { return };
             let healthy = members(&member.status).filter(|member| member.healthy).count();
@@ -76,7 +76,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_digests_differed_total",
         &[],
-        "Comparisons that found another state. A node stops instead if a majority agrees against it.",
+        "Comparisons that found a different state. If a majority agrees on a different state, the node stops instead.",
         |from, out| {
             from.member.iter().for_each(|member| out.one(member.service.measures().digests_differed.get()));
         },
@@ -90,7 +90,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_leader_changes_total",
         &[],
-        "How often this node saw the lead pass to another node.",
+        "How often this node saw leadership move to another node.",
         |from, out| {
             from.member.iter().for_each(|member| out.one(member.service.measures().leader_changes.get()));
         },
@@ -98,13 +98,13 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_merges_total",
         &[],
-        "How often two leaders of a priority cluster met and their leases were merged. A lock may have had two holders before.",
+        "How often two leaders of a priority cluster met and their leases were merged. A lock may have had two holders before the merge.",
         |from, out| from.member.iter().for_each(|member| out.one(member.service.measures().merges.get())),
     ),
     Row::histogram(
         "kunci_election_duration_seconds",
         &[],
-        "How long this node knew of no leader that serves, until it knew of one.",
+        "Length of each period in which this node knew of no serving leader.",
         |from, out| {
             let members = from.member.iter();
             members.for_each(|member| out.spread(&[], Unit::Micros, &member.service.measures().election));
@@ -113,7 +113,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_without_leader_seconds",
         &[],
-        "How long this node has known of no leader; 0 while it knows of one.",
+        "How long this node has now been without a known leader; 0 while it knows one.",
         |from, out| {
             let members = from.member.iter();
             members.for_each(|member| out.labelled(&[], member.readings.without_leader.as_secs_f64()));

@@ -1,4 +1,4 @@
-//! Leases, queues and what becomes of them.
+//! Metrics of leases, keys and queues.
 
 use crate::metrics::row::{Label, Row, Section, Unit, label};
 
@@ -12,11 +12,16 @@ A request for several resources counts for each of them among the leases, waiter
 const MODE: Label = label("mode", "`exclusive`, `shared`, `permits`");
 
 const ROWS: &[Row] = &[
-    Row::gauge("kunci_leases", &[], "Current leases and keys, which are the held locks.", |from, out| {
-        from.member
-            .iter()
-            .for_each(|member| out.one(member.status.counts.held + member.service.key_counts().0));
-    }),
+    Row::gauge(
+        "kunci_leases",
+        &[],
+        "Current leases, plus the keys of Redis and etcd clients. A lock with several holders has a lease for each.",
+        |from, out| {
+            from.member
+                .iter()
+                .for_each(|member| out.one(member.status.counts.held + member.service.key_counts().0));
+        },
+    ),
     Row::gauge("kunci_leases_by_mode", &[MODE], "Current leases of each mode, without keys.", |from, out| {
         let held = from.member.iter().flat_map(|member| member.readings.held_by_mode);
         held.for_each(|(mode, count)| out.under(&[("mode", mode.as_str())], count));
@@ -27,7 +32,7 @@ const ROWS: &[Row] = &[
     Row::gauge("kunci_sessions", &[], "Sessions of etcd clients, which etcd calls leases.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.key_counts().1));
     }),
-    Row::gauge("kunci_closures", &[], "Closures in force.", |from, out| {
+    Row::gauge("kunci_closures", &[], "Closures (maintenance blocks) in force.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.readings.closures));
     }),
     Row::gauge("kunci_waiters", &[], "Requests that wait in a queue.", |from, out| {
@@ -39,19 +44,19 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_remembered_requests",
         &[],
-        "Requests whose outcome is remembered, so that a repeated one takes effect once.",
+        "Requests whose outcome is remembered, so that a retried request takes effect only once.",
         |from, out| from.member.iter().for_each(|member| out.one(member.status.counts.requests)),
     ),
     Row::gauge(
         "kunci_state_bytes",
         &[],
-        "Leases, delays, waiters, keys and outcomes, as they count for the policy's `stateBytesMax`.",
+        "Size of the leases, lock-delays, waiters, keys and remembered requests, as counted against the policy's `stateBytesMax`.",
         |from, out| from.member.iter().for_each(|member| out.one(member.service.state_bytes())),
     ),
     Row::gauge(
         "kunci_revision",
         &[],
-        "Ownership and queue events in the cluster's life. No fencing token is larger.",
+        "The cluster's revision, which grows with each event. No fencing token is larger.",
         |from, out| from.member.iter().for_each(|member| out.one(member.status.revision.get())),
     ),
     Row::counter(

@@ -1,4 +1,4 @@
-//! From a command to its being applied.
+//! Metrics of batching, committing and applying log entries.
 
 use crate::metrics::row::{Row, Section, Unit, label};
 
@@ -8,7 +8,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_batcher_queue",
         &[label("kind", "`renewals`, `others`")],
-        "Commands that wait for a place in a log entry.",
+        "Commands that wait to be batched into a log entry.",
         |from, out| {
             let Some(member) = &from.member else { return };
             let readings = &member.readings;
@@ -34,7 +34,7 @@ const ROWS: &[Row] = &[
     Row::histogram(
         "kunci_commit_duration_seconds",
         &[],
-        "How long it took from proposing an entry until it was applied and, where there is a quorum, on its disks.",
+        "How long it took from proposing an entry until it was applied and, in a quorum cluster, stored by a majority.",
         |from, out| {
             let members = from.member.iter();
             members.for_each(|member| out.spread(&[], Unit::Micros, &member.service.measures().commit));
@@ -50,23 +50,28 @@ const ROWS: &[Row] = &[
     Row::counter("kunci_applied_bytes_total", &[], "Bytes of the applied entries.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.service.measures().applied_bytes.get()));
     }),
-    Row::gauge("kunci_log_last_index", &[], "The last entry in this node's log.", |from, out| {
+    Row::gauge("kunci_log_last_index", &[], "Index of the last entry in this node's log.", |from, out| {
         from.member.iter().for_each(|member| out.one(member.readings.last_index.get()));
     }),
     Row::gauge(
         "kunci_committed_index",
         &[],
-        "The last entry that this node knows to be committed.",
+        "Index of the last entry that this node knows to be committed.",
         |from, out| from.member.iter().for_each(|member| out.one(member.readings.committed_index.get())),
     ),
-    Row::gauge("kunci_applied_index", &[], "The last entry that this node has applied.", |from, out| {
-        from.member.iter().for_each(|member| out.one(member.status.applied_index.get()));
-    }),
+    Row::gauge(
+        "kunci_applied_index",
+        &[],
+        "Index of the last entry that this node has applied.",
+        |from, out| {
+            from.member.iter().for_each(|member| out.one(member.status.applied_index.get()));
+        },
+    ),
     Row::gauge(
         "kunci_apply_lag_entries",
         &[],
         "Entries that this node knows to be committed and hasn't applied. A node that is cut off doesn't know of new \
-         ones, so compare `kunci_applied_index` over the nodes, too.",
+         ones, so compare `kunci_applied_index` across the nodes, too.",
         |from, out| {
             let Some(member) = &from.member else { return };
             out.one(member.status.applied_index.lag_behind(member.readings.committed_index));

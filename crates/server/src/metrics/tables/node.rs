@@ -1,4 +1,4 @@
-//! What the node is, and what it uses.
+//! Metrics of the node's identity, certificates and process.
 
 use crate::certificates::Certificates;
 use crate::metrics::row::{Row, Section, Unit, label};
@@ -30,7 +30,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_certificate_ends_seconds",
         &[label("for", "`clients`, `members`")],
-        "How long this node's certificate is still good: 0 once it has ended, infinite where there is none.",
+        "Time until this node's certificate expires: 0 once it has expired, infinite if there is no certificate.",
         |from, out| {
             let ends = from.certificates.map(Certificates::ends).unwrap_or_default();
             for (whom, end) in ["clients", "members"].into_iter().zip(ends) {
@@ -42,7 +42,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_certificate_reloads_total",
         &[label("outcome", "`taken_up`, `refused`")],
-        "Changes in the files of TLS that this node took up, or couldn't use.",
+        "Changes of the TLS files that this node loaded (`taken_up`) or couldn't use (`refused`).",
         |from, out| {
             let reloads = from.certificates.map(Certificates::reloads).unwrap_or_default();
             for (outcome, count) in ["taken_up", "refused"].into_iter().zip(reloads) {
@@ -53,7 +53,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "process_start_time_seconds",
         &[],
-        "When the process began, in seconds since 1970.",
+        "When the process started, in seconds since 1970.",
         |from, out| from.process.iter().for_each(|process| out.one_in(Unit::Millis, process.started_ms)),
     ),
     Row::counter(

@@ -1,4 +1,4 @@
-//! What clients asked for, and what became of it.
+//! Metrics of client requests and their outcomes.
 
 use crate::metrics::row::{Row, Section, Unit, label};
 
@@ -19,8 +19,8 @@ const BELOW: &str = "
 | `lost` | all | `lease_ended` or `not_holder`: the caller doesn't hold the lease, or not any more. |
 | `limited` | all | `over_limit`, `rate_limited`, `overloaded` or `storage_low`: a limit was reached. |
 | `unavailable` | all | `no_leader`, `no_quorum`, `not_enabled` or `peer_unreachable`. |
-| `moved` | all, native | The client was told which node leads, and asks there. |
-| `rejected` | all | Any other refusal: the request was wrong. |
+| `moved` | all, native | The client was redirected to the leader. |
+| `rejected` | all | Any other error: the request was wrong. |
 | `unknown` | all | `outcome_unknown`: the request may have taken effect. |
 | `gone` | acquire | The client went away before its answer. |
 
@@ -33,7 +33,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_requests_total",
         &[label("protocol", "`http`, `native`"), label("op", ""), label("outcome", "")],
-        "Requests that were answered. Every outcome is there from the start, even one that this `op` can't have.",
+        "Requests that were answered. Every outcome has a series from the start, even one that this `op` can't have.",
         |from, out| {
             for (protocol, measures) in from.protocols() {
                 for (op, outcome, took) in measures.requests.all() {
@@ -46,8 +46,8 @@ const ROWS: &[Row] = &[
     Row::histogram(
         "kunci_request_duration_seconds",
         &[label("protocol", "`http`, `native`"), label("op", ""), label("outcome", "")],
-        "From a request's arrival to its answer, with the wait of an acquire in the queue. A rare outcome appears only once it \
-         has happened, so let alerts count `kunci_requests_total`.",
+        "Time from a request's arrival to its response, including any wait in the queue. A rare outcome appears only once it \
+         has happened, so base alerts on `kunci_requests_total`.",
         |from, out| {
             for (protocol, measures) in from.protocols() {
                 for (op, outcome, took) in measures.requests.shown() {
@@ -60,7 +60,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_refusals_total",
         &[label("code", "")],
-        "Refusals that this node gave, by their code in [errors.md](errors.md).",
+        "Errors that this node returned, by their code in [errors.md](errors.md).",
         |from, out| {
             let refusals = from.member.iter().flat_map(|member| member.service.counters().refusals());
             refusals.for_each(|(code, count)| out.under(&[("code", code.as_str())], count));
@@ -78,7 +78,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_limits_hit_total",
         &[label("limit", "")],
-        "Refusals because of a limit. `limit` is the limit's name in the policy, `closures`, or a limit of this node: \
+        "Requests refused because of a limit. `limit` is the limit's name in the policy, `closures`, or a limit of this node: \
          `batcher_queue`, `storage`, `event_streams`, `http_connections`, `native_connections`, `redis_connections`, `etcd_connections`, \
          `native_unread_answers`, `native_bad_lines`.",
         |from, out| {
@@ -117,7 +117,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_http_answers_total",
         &[label("class", "`1xx` to `5xx`")],
-        "HTTP answers by class of their status.",
+        "HTTP responses by status class.",
         |from, out| {
             for (class, count) in &from.more.answers {
                 out.under(&[("class", &format!("{class}xx"))], *count);
@@ -127,7 +127,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_http_passed_on_total",
         &[],
-        "Calls passed on to the leader. A call that is tried again after a change of leader counts again.",
+        "Calls forwarded to the leader. A call that is retried after a change of leader counts again.",
         |from, out| out.one(from.more.passed_on),
     ),
     Row::gauge("kunci_event_streams", &[], "Open streams of events.", |from, out| {

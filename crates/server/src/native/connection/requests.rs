@@ -1,6 +1,4 @@
-//! Taking the requests of a connection.
-//!
-//! Owns: how many lines are taken at a time, and whether each is begun, held or refused. Never: reads or writes the stream.
+//! Takes requests from a connection's input, a limited number at a time, and starts, delays or refuses each.
 
 use super::Connection;
 use crate::native::batch::RequestBatch;
@@ -16,7 +14,7 @@ use kunci_api::native::{BadLine, Hello, Line, Request, Subject, Tag};
 use kunci_api::{Code, Problem};
 use tokio::time::Instant;
 
-/// Lines that are taken at a time; then it is others' turn.
+/// The most lines taken at a time, before other connections get their turn.
 const LINES_AT_ONCE: usize = 128;
 /// While the peer hasn't read this many bytes, no further request of it is processed.
 const UNREAD_BYTES_MANY: usize = 64 << 10;
@@ -55,7 +53,7 @@ impl<S: ClientStream> Connection<'_, S> {
             && self.output.len() < UNREAD_BYTES_MANY
     }
 
-    /// Begins a request; `waited` says until when that was put off before.
+    /// Starts a request. `waited` is its deadline, if it was already held back to wait for a leader.
     fn take(&mut self, line: Line, waited: Option<Instant>) {
         let Line { request, tag } = line;
         let subject = request.subject();
@@ -71,7 +69,7 @@ impl<S: ClientStream> Connection<'_, S> {
                     self.held = Some((Line { request, tag }, until));
                     self.changes.get_or_insert_with(|| {
                         let mut changes = service.lead_changes();
-                        // One that was just missed counts too.
+                        // A change that was just missed counts too.
                         changes.mark_changed();
                         changes
                     });
@@ -82,7 +80,7 @@ impl<S: ClientStream> Connection<'_, S> {
         }
         self.changes = None;
         if let Request::Hello(Hello { token: Some(token), .. }) = &request {
-            // Requests that came before are carried out for whom the client was then.
+            // Earlier requests run with the credentials that the client had then.
             self.go();
             self.peer.source.credentials =
                 self.shared.limits.proof.credentials(Some(token.reveal()), self.stream.identities());
@@ -102,7 +100,7 @@ impl<S: ClientStream> Connection<'_, S> {
         }
     }
 
-    /// Lets a request go with those before it, if they are of its kind.
+    /// Adds a request to the current batch, if that is of its kind.
     fn join(&mut self, service: Service, place: AnswerSlot, kind: BatchKind) {
         let (place, kind) = match &mut self.batch {
             Some(batch) => match batch.add(place, kind) {
@@ -115,7 +113,7 @@ impl<S: ClientStream> Connection<'_, S> {
         self.batch = Some(RequestBatch::new(service, self.peer.source.clone(), place, kind));
     }
 
-    /// Begins what goes together.
+    /// Starts the current batch.
     fn go(&mut self) {
         self.calls.extend(self.batch.take().map(|batch| Call::Together(batch.begin())));
     }
@@ -145,7 +143,8 @@ impl<S: ClientStream> Connection<'_, S> {
         }
     }
 
-    /// A client that wasn't told of best effort gets no lock. Once its access token is in force, a new connection tells it.
+    /// A client that wasn't informed that the cluster is best effort gets no lock. Once its access token is valid, a new
+    /// connection informs it.
     fn refuse_unwelcomed(&mut self, subject: Subject, tag: Option<Tag>) {
         let proven =
             self.shared.service.get().and_then(|service| service.proven_here(&self.peer.source.credentials));

@@ -1,6 +1,4 @@
-//! Admission of requests about keys and sessions.
-//!
-//! Owns: which names a request needs its right for. Never: whose key it is; the log decides that.
+//! Admission of requests about keys and sessions: finds the names for which a request needs a right, and checks them.
 
 use super::{AccessDecision, AdmittedCall, CallSource};
 use crate::service::{CallKind, KeyIntent, Refused, Service};
@@ -62,8 +60,8 @@ impl Service {
         self.allows_here(source, &CallKind::ReadKeys.need(ResourceScope::Resource(name.clone())))
     }
 
-    /// Refuses a client that proves no caller where it has to, by this node's state. It goes with calls that are
-    /// admitted on their own, so one that is let through isn't counted again.
+    /// Refuses a client that has to authenticate and hasn't, according to this node's state. It accompanies calls that are
+    /// admitted separately, so a client that passes isn't counted again.
     pub(in crate::service) fn admit_beside(&self, source: &CallSource) -> Result<(), Box<Refused>> {
         let decision = AccessDecision::of(&self.replica.access().borrow(), source, &AccessNeed::AnyCaller);
         match decision.verdict {

@@ -1,6 +1,4 @@
-//! What an operator should look at in a cluster.
-//!
-//! Owns: the words, and which of them fit which agreement.
+//! The warnings for operators in the cluster's status, for each replication mode.
 
 use kunci_replica::{BLOCKS_A_DAY_MAX, MemberStatus, NodeRole, NodeStatus, PendingChange};
 use kunci_types::AgreementName;
@@ -27,7 +25,7 @@ pub(super) fn warnings(status: &NodeStatus) -> Vec<String> {
     warnings
 }
 
-/// The step of an upgrade that is still to be taken.
+/// The next step of an unfinished upgrade.
 fn unfinished_upgrade(status: &NodeStatus) -> Option<String> {
     let mut versions: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (id, version) in
@@ -114,7 +112,7 @@ fn of_quorum(status: &NodeStatus) -> Vec<String> {
     warnings
 }
 
-/// Members that treat clients differently: what one of them keeps out, another lets in.
+/// Warns of members that treat clients differently, so that one admits a client that another refuses.
 fn differing(members: &[MemberStatus]) -> Vec<String> {
     type Setting = (fn(&MemberStatus) -> bool, &'static str, &'static str);
     const SETTINGS: [Setting; 2] = [
@@ -122,7 +120,7 @@ fn differing(members: &[MemberStatus]) -> Vec<String> {
         (|member| member.must_prove, "clients have to prove who they are to", "needn't to"),
     ];
     let differs = |(is_set, with, without): Setting| {
-        // The settings of a member aren't known before it was heard.
+        // A member's settings aren't known before it has been heard from.
         let heard = members.iter().filter(|member| !member.address.is_empty());
         let (set, unset): (Vec<_>, Vec<_>) = heard.partition(|member| is_set(member));
         let ids = |members: &[&MemberStatus]| {

@@ -156,11 +156,11 @@ async fn a_closure_outlasts_a_restart_and_keeps_holders_and_waiters() {
         has(&refused.body, &json!({"code": "closed", "reason": "migration", "remainingMs": null}));
     }
     let mut native = node.connect().await;
-    for (line, told) in
+    for (line, expected) in
         [("A db2 - try\n", "code=closed applied=no reason=migration"), ("Q db2\n", "closed=true")]
     {
         native.send(line).await;
-        native.read_until(told).await;
+        native.read_until(expected).await;
     }
     let mut waiter = wait(&node, "/locks/db1/acquire", json!({})).await;
     node.attached("db1", 1).await;
