@@ -2,7 +2,9 @@
 #![expect(clippy::disallowed_methods, reason = "the test bounds itself by the machine's clock")]
 
 use kunci_harness::assert_latency;
+use kunci_harness::cluster::until;
 use kunci_harness::node::{Node, call, free_port};
+use kunci_harness::small_disk::SmallDisk;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -14,28 +16,6 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
 const PATIENCE: Duration = Duration::from_secs(30);
-
-/// Waits until something is so.
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let begun = Instant::now();
-    while begun.elapsed() < PATIENCE {
-        if let Some(seen) = look() {
-            return seen;
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    panic!("not so after {PATIENCE:?}: {what}");
-}
-
-fn start(data: &Path, port: u16, flags: &[&str]) -> Node {
-    let mut node = Node::spawn(data, port, &[&["--peer", "127.0.0.1:0"], flags].concat());
-    until("the node serves", || {
-        let ended = node.ended();
-        assert!(ended.is_none(), "the node ended: {ended:?}\n{}", node.words());
-        matches!(node.call("GET", "/readyz", None), Ok((200, _))).then_some(())
-    });
-    node
-}
 
 fn acquire(http: SocketAddr, resource: &str, owner: &str, id: &str) -> std::io::Result<(u16, Value)> {
     let body =
@@ -125,7 +105,7 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
     let (data, port) = (folder.path().join("data"), free_port());
     // Small files, so that the log is rotated.
     let flags = ["--audit-file-bytes-max", "65536"];
-    let mut node = start(&data, port, &flags);
+    let mut node = Node::serving(&data, port, &flags);
     let (http, received, stop) =
         (node.http(), Mutex::new(ReceivedAnswers::default()), CancellationToken::new());
     // The last node lives until it has recorded what it acknowledged.
@@ -150,7 +130,7 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
                     .unwrap();
                 file.write_all(b"{\"kind\":\"granted\",\"wallTi").unwrap();
             }
-            node = start(&data, port, &flags);
+            node = Node::serving(&data, port, &flags);
         }
         node
     });
@@ -200,7 +180,7 @@ fn after_kills_nothing_is_missing_and_nothing_is_there_twice() {
 fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
-    let node = start(&data, free_port(), &[]);
+    let node = Node::serving(&data, free_port(), &[]);
     let http = node.http();
     let (_, first) = acquire(http, "orders%2F42", "worker-7", "a").unwrap();
     let (_, refused) = acquire(http, "orders%2F42", "worker-8", "b").unwrap();
@@ -245,7 +225,7 @@ fn who_held_a_resource_at_a_time_is_answered_from_the_files() {
 fn records_are_followed_and_served() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
-    let node = start(&data, free_port(), &["--audit-file-bytes-max", "65536", "--audit-renewals"]);
+    let node = Node::serving(&data, free_port(), &["--audit-file-bytes-max", "65536", "--audit-renewals"]);
     let http = node.http();
     let (_, grant) = acquire(http, "followed", "w", "f").unwrap();
     recorded(&data, "granted", &grant["fencingToken"]);
@@ -284,7 +264,7 @@ fn records_are_followed_and_served() {
     let (status, body) = call(http, "GET", "/audit?frm=1", None).unwrap();
     assert_eq!((status, &body["code"]), (400, &json!("invalid")));
     drop(node);
-    let node = start(&data, free_port(), &["--audit=false"]);
+    let node = Node::serving(&data, free_port(), &["--audit=false"]);
     assert_eq!(node.call("GET", "/audit", None).unwrap().0, 404);
 }
 
@@ -293,9 +273,9 @@ fn records_are_followed_and_served() {
 #[test]
 fn a_full_disk_under_the_audit_log_stalls_no_lock() {
     let folder = tempfile::tempdir().unwrap();
-    let disk = SmallDisk::mount(folder.path());
+    let disk = SmallDisk::mount(folder.path(), 256);
     let data = folder.path().join("data");
-    let node = start(&data, free_port(), &["--audit-folder", &disk.path.display().to_string()]);
+    let node = Node::serving(&data, free_port(), &["--audit-folder", &disk.path.display().to_string()]);
     let http = node.http();
     std::fs::write(disk.path.join("ballast"), vec![1; 1 << 20]).unwrap_err();
     let mut tokens = Vec::new();
@@ -394,32 +374,4 @@ fn call_from(from: SocketAddr, to: SocketAddr, request: &str) -> String {
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();
     answer
-}
-
-/// A file system in memory of 256 KiB; gone when dropped.
-struct SmallDisk {
-    path: PathBuf,
-}
-
-impl SmallDisk {
-    fn mount(folder: &Path) -> Self {
-        let path = folder.join("disk");
-        std::fs::create_dir(&path).unwrap();
-        let mounted = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", "size=256k", "tmpfs"])
-            .arg(&path)
-            .status()
-            .unwrap();
-        assert!(
-            mounted.success(),
-            "this test mounts a small disk: run it as root, with `mount` (package mount)"
-        );
-        Self { path }
-    }
-}
-
-impl Drop for SmallDisk {
-    fn drop(&mut self) {
-        drop(Command::new("umount").arg("--lazy").arg(&self.path).status());
-    }
 }

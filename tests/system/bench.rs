@@ -5,7 +5,6 @@ use kunci_harness::node::{Node, free_port};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::Duration;
 use tempfile::TempDir;
 
 /// A node that serves.
@@ -17,16 +16,8 @@ struct Target {
 impl Target {
     fn start() -> Self {
         let data = tempfile::tempdir().unwrap();
-        let mut node = Node::spawn(&data.path().join("data"), free_port(), &["--peer", "127.0.0.1:0"]);
-        for _ in 0..400 {
-            if let Ok((200, _)) = node.call("GET", "/readyz", None) {
-                return Self { node, _data: data };
-            }
-            let ended = node.ended();
-            assert!(ended.is_none(), "the node ended at once: {ended:?}\n{}", node.words());
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        panic!("the node doesn't serve after 20 s:\n{}", node.words());
+        let node = Node::serving(&data.path().join("data"), free_port(), &[]);
+        Self { node, _data: data }
     }
 
     fn bench(&self, words: &str) -> Child {

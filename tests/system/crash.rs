@@ -5,6 +5,7 @@
 use kunci_harness::node;
 use kunci_harness::node::{Node, free_port};
 use kunci_harness::processes::until;
+use kunci_harness::small_disk::SmallDisk;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,20 +13,6 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-
-/// Starts a node on a port and waits until it serves.
-fn start_on(data: &Path, port: u16) -> Node {
-    let mut node = Node::spawn(data, port, &["--peer", "127.0.0.1:0"]);
-    for _ in 0..200 {
-        if let Ok((200, _)) = node.call("GET", "/readyz", None) {
-            return node;
-        }
-        let ended = node.ended();
-        assert!(ended.is_none(), "the node ended at once: {ended:?}\n{}", node.words());
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    panic!("the node doesn't serve after 10 s:\n{}", node.words());
-}
 
 const CLIENTS: usize = 8;
 const KILLS: usize = 10;
@@ -71,7 +58,7 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
     let port = free_port();
-    let mut node = start_on(&data, port);
+    let mut node = Node::serving(&data, port, &[]);
     let http = node.http();
     let (received, stop) =
         (Arc::new(Mutex::new(ReceivedAnswers::default())), Arc::new(AtomicBool::new(false)));
@@ -86,7 +73,7 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
         // The pauses differ, so that the node is killed at different moments, also while it starts.
         std::thread::sleep(Duration::from_millis(40 + 97 * (round as u64 % 7)));
         node.kill();
-        node = start_on(&data, port);
+        node = Node::serving(&data, port, &[]);
     }
     stop.store(true, Ordering::Relaxed);
     for client in clients {
@@ -128,9 +115,9 @@ fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
 #[test]
 fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let disk = SmallDisk::mount(folder.path());
+    let disk = SmallDisk::mount(folder.path(), DISK_MIB << 10);
     let data = disk.path.join("data");
-    let mut node = start_on(&data, free_port());
+    let mut node = Node::serving(&data, free_port(), &[]);
     let ballast = disk.path.join("ballast");
     let (mut granted, mut low, mut renewed_when_low) = (Vec::new(), 0_u64, 0_u64);
     let begun = Instant::now();
@@ -167,7 +154,7 @@ fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {
     drop(node);
     std::fs::remove_file(&ballast).unwrap();
 
-    let node = start_on(&data, free_port());
+    let node = Node::serving(&data, free_port(), &[]);
     assert!(granted.len() >= 50, "only {} grants before the disk was full", granted.len());
     for (id, body, grant) in granted {
         let (status, answer) = node.call("POST", &format!("/locks/{id}/acquire"), Some(&body)).unwrap();
@@ -181,32 +168,4 @@ const DISK_MIB: usize = 112;
 /// Makes a file this large, or as large as there is room.
 fn fill(file: &Path, mib: usize) {
     drop(std::fs::write(file, vec![1_u8; mib << 20]));
-}
-
-/// A file system in memory of [`DISK_MIB`]; gone when dropped.
-struct SmallDisk {
-    path: std::path::PathBuf,
-}
-
-impl SmallDisk {
-    fn mount(folder: &Path) -> Self {
-        let path = folder.join("disk");
-        std::fs::create_dir(&path).unwrap();
-        let mounted = std::process::Command::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={DISK_MIB}m"), "tmpfs"])
-            .arg(&path)
-            .status()
-            .unwrap();
-        assert!(
-            mounted.success(),
-            "this test mounts a small disk: run it as root, with `mount` (package mount)"
-        );
-        Self { path }
-    }
-}
-
-impl Drop for SmallDisk {
-    fn drop(&mut self) {
-        drop(std::process::Command::new("umount").arg("--lazy").arg(&self.path).status());
-    }
 }

@@ -6,7 +6,7 @@
 )]
 
 use kunci_harness::console::{is_as_shown, steps};
-use kunci_harness::node::{Node, call, free_port};
+use kunci_harness::node::{Node, free_port};
 use kunci_harness::redis_server::RedisServer;
 use redis::cmd;
 use serde_json::Value;
@@ -32,12 +32,9 @@ fn checked(server: &RedisServer) -> (i32, Value) {
 fn check_finds_a_token_that_the_cluster_has_not_given_out() {
     let folder = tempfile::tempdir().unwrap();
     let server = RedisServer::start(folder.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
-    let node = Node::spawn(&folder.path().join("data"), free_port(), &["--peer", "127.0.0.1:0"]);
+    let node = Node::serving(&folder.path().join("data"), free_port(), &[]);
     let url = format!("http://{}", node.http());
     let check = || kunci(&["check", "--redis", &server.url(), "--endpoints", &url]);
-    while !call(node.http(), "GET", "/readyz", None).is_ok_and(|(status, _)| status == 200) {
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
     assert_eq!(kunci(&["install", "--redis", &server.url()]).0, 0);
     assert_eq!(check(), (0, check().1, String::new()));
 
@@ -156,10 +153,7 @@ fn every_command_of_the_page_does_what_it_shows() {
     let folder = tempfile::tempdir().unwrap();
     let server = RedisServer::start(folder.path(), &["--appendonly", "yes", "--appendfsync", "always"]);
     let port = server.url().rsplit(':').next().unwrap().to_owned();
-    let node = Node::spawn(&folder.path().join("node"), free_port(), &["--peer", "127.0.0.1:0"]);
-    while !call(node.http(), "GET", "/readyz", None).is_ok_and(|(status, _)| status == 200) {
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+    let node = Node::serving(&folder.path().join("node"), free_port(), &[]);
 
     // In place of `redis-cli`, with the port: the jobs of `kunci exec` have shells of their own.
     let own = folder.path().join("bin");

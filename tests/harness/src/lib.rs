@@ -34,6 +34,7 @@ pub mod replica;
 #[cfg(feature = "replica")]
 pub mod replica_cluster;
 pub mod server;
+pub mod small_disk;
 
 pub use isolation::{is_in_own_process, is_in_own_process_under};
 

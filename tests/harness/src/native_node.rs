@@ -1,5 +1,7 @@
 //! Nodes that serve the native protocol on a real socket, and a client that sends lines.
 
+pub use crate::http_node::until;
+
 use kunci_replica::{Lead, Member, NodeRole, PeerEndpoint, PeerSecurity, Replica, ReplicaConfig};
 use kunci_server::clients;
 use kunci_server::http::{HttpLimits, HttpServer};
@@ -13,7 +15,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 /// Nothing in these tests takes this long.
@@ -159,16 +161,6 @@ pub async fn three() -> [Node; 3] {
             .await;
     }
     nodes
-}
-
-pub async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    for _ in 0..400 {
-        if is_so().await {
-            return;
-        }
-        sleep(Duration::from_millis(25)).await;
-    }
-    panic!("10 s passed, and still not: {what}");
 }
 
 pub struct Client {

@@ -9,6 +9,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a node may take to start on a busy machine.
+const READY_WITHIN: Duration = Duration::from_secs(20);
 
 /// A running `kunci server`; killed when dropped.
 pub struct Node {
@@ -39,6 +43,20 @@ impl Node {
             .spawn()
             .unwrap();
         Self { process, http, log }
+    }
+
+    /// Starts the only node of a cluster, with these extra flags, and waits until it is ready.
+    pub fn serving(data: &Path, port: u16, flags: &[&str]) -> Self {
+        // No peer connects to it, and tests run in parallel, so any free peer port will do.
+        let mut node = Self::spawn(data, port, &[&["--peer", "127.0.0.1:0"], flags].concat());
+        let began_at = Instant::now();
+        while !matches!(node.call("GET", "/readyz", None), Ok((200, _))) {
+            let ended = node.ended();
+            assert!(ended.is_none(), "the node ended: {ended:?}\n{}", node.words());
+            assert!(began_at.elapsed() < READY_WITHIN, "not ready after {READY_WITHIN:?}:\n{}", node.words());
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        node
     }
 
     /// One HTTP call on a connection of its own.

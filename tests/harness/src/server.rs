@@ -25,12 +25,7 @@ impl Server {
     }
 
     fn serving(data: TempDir, port: u16) -> Self {
-        let mut node = Node::spawn(&data.path().join("data"), port, &["--peer", "127.0.0.1:0"]);
-        until("the node serves", || {
-            let ended = node.ended();
-            assert!(ended.is_none(), "the node ended: {ended:?}\n{}", node.words());
-            matches!(node.call("GET", "/readyz", None), Ok((200, _)))
-        });
+        let node = Node::serving(&data.path().join("data"), port, &[]);
         let url = format!("http://{}", node.http());
         let native = node.http().to_string();
         Self { node, native, url, data }

@@ -5,7 +5,6 @@ use kunci_compat::etcd::wire::{
     HeaderResponse, Kv, LeaseGrantRequest, LeaseResponse, LockResponse, PutRequest, PutResponse,
     QueueRequest, RangeRequest, RangeResponse, SortOrder, SortTarget, UnlockRequest,
 };
-use kunci_harness::cluster::until;
 use kunci_harness::node::{Node, free_port};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -19,12 +18,7 @@ pub(crate) const DOORS: [&str; 2] = ["--doors", "http,native,etcd"];
 /// A cluster of one node that serves.
 pub(crate) fn lone_node() -> (Node, TempDir) {
     let folder = tempfile::tempdir().unwrap();
-    let flags = [DOORS, ["--peer", "127.0.0.1:0"]].concat();
-    let mut node = Node::spawn(&folder.path().join("data"), free_port(), &flags);
-    until("the node serves", || {
-        assert!(node.ended().is_none(), "{}", node.words());
-        node.call("GET", "/locks/none", None).ok().filter(|(status, _)| *status == 200)
-    });
+    let node = Node::serving(&folder.path().join("data"), free_port(), &DOORS);
     (node, folder)
 }
 

@@ -8,7 +8,6 @@ use kunci_harness::postgres::{Database, Server};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
-use std::time::Duration;
 
 /// The database server ends with this process: it stops when its standard input is closed.
 static SERVER: OnceLock<Server> = OnceLock::new();
@@ -20,14 +19,7 @@ fn empty(name: &str) -> Database {
 
 /// A node that serves.
 fn started(data: &Path) -> Node {
-    let node = Node::spawn(data, free_port(), &["--peer", "127.0.0.1:0"]);
-    for _ in 0..600 {
-        if matches!(node.call("GET", "/readyz", None), Ok((200, _))) {
-            return node;
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
-    panic!("the node doesn't serve: {}", node.words());
+    Node::serving(data, free_port(), &[])
 }
 
 /// A script as a reader would run it, with the built `kunci` first on the path, and its node and database in the

@@ -1,6 +1,5 @@
 //! A node that serves the Redis protocol, and a client that shows responses as they are on the wire.
 
-use kunci_harness::cluster::until;
 use kunci_harness::node::{Node, free_port};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -12,11 +11,7 @@ pub(crate) const DOORS: [&str; 2] = ["--doors", "http,native,redis"];
 /// A cluster of one node that serves.
 pub(crate) fn lone_node(flags: &[&str]) -> (Node, TempDir) {
     let folder = tempfile::tempdir().unwrap();
-    let flags = [&DOORS, &["--peer", "127.0.0.1:0"], flags].concat();
-    let node = Node::spawn(&folder.path().join("data"), free_port(), &flags);
-    until("the node serves", || {
-        node.call("GET", "/locks/none", None).ok().filter(|(status, _)| *status == 200)
-    });
+    let node = Node::serving(&folder.path().join("data"), free_port(), &[&DOORS, flags].concat());
     (node, folder)
 }
 

@@ -1,6 +1,7 @@
 //! What is acknowledged is on disk, by name and by content; and a full disk loses nothing.
 
 use kunci_harness::log_store::{append, at_once, entry, membership, small_files, texts, vote};
+use kunci_harness::small_disk::SmallDisk;
 use kunci_replica::data_folder::{DataFolder, Expected};
 use kunci_replica::log_store::{LogOptions, LogStore};
 use kunci_replica::raft_types::{LogId, SnapshotMeta, StoredMembership};
@@ -190,34 +191,12 @@ fn is_data(path: &str) -> bool {
     path.contains("/DATA/") && !["/lock", "/synced"].iter().any(|name| path.ends_with(name))
 }
 
-/// A small file system for one test.
-struct SmallDisk(tempfile::TempDir);
-
-impl SmallDisk {
-    fn mount() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let mount =
-            Command::new("mount").args(["-t", "tmpfs", "-o", "size=1m", "tmpfs"]).arg(folder.path()).output();
-        match mount {
-            Ok(output) if output.status.success() => Self(folder),
-            other => {
-                panic!("this test needs the right to mount a tmpfs (root, or a user namespace): {other:?}")
-            }
-        }
-    }
-}
-
-impl Drop for SmallDisk {
-    fn drop(&mut self) {
-        drop(Command::new("umount").arg(self.0.path()).status());
-    }
-}
-
 /// A full disk fails writes cleanly; with room again, the node starts with all it acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on() {
-    let disk = SmallDisk::mount();
-    let (folder, filler) = (disk.0.path().join("log"), disk.0.path().join("filler"));
+    let parent = tempfile::tempdir().unwrap();
+    let disk = SmallDisk::mount(parent.path(), 1_024);
+    let (folder, filler) = (disk.path.join("log"), disk.path.join("filler"));
     fs::create_dir(&folder).unwrap();
     fs::write(&filler, vec![1; 300 << 10]).unwrap();
     let (mut log, _) = LogStore::open(&folder, &LogOptions::default()).await.unwrap();
@@ -255,8 +234,9 @@ fn a_snapshot_that_finds_no_room_leaves_the_old_one_and_no_file() {
     use kunci_replica::ClusterId;
     use kunci_replica::snapshot_store::SnapshotStore;
 
-    let disk = SmallDisk::mount();
-    let store = at_once(SnapshotStore::open(disk.0.path(), ClusterId::random().unwrap(), None)).unwrap();
+    let parent = tempfile::tempdir().unwrap();
+    let disk = SmallDisk::mount(parent.path(), 1_024);
+    let store = at_once(SnapshotStore::open(&disk.path, ClusterId::random().unwrap(), None)).unwrap();
     let covering = |index| {
         let last = Some(LogId::new_term_index(1, index));
         SnapshotMeta { last_log_id: last, last_membership: StoredMembership::new(last, membership()) }
@@ -268,5 +248,5 @@ fn a_snapshot_that_finds_no_room_leaves_the_old_one_and_no_file() {
 
     assert!(failure.to_string().contains("No space left"), "{failure}");
     assert_eq!(store.newest().unwrap().meta(), &covering(1));
-    assert_eq!(fs::read_dir(disk.0.path()).unwrap().count(), 1);
+    assert_eq!(fs::read_dir(&disk.path).unwrap().count(), 1);
 }
