@@ -9,6 +9,8 @@ mod streamed;
 pub(crate) use events::{Events, SentEvent};
 pub(crate) use streamed::StreamedBody;
 
+pub(crate) use stream::OpenConnects;
+
 use crate::access_secret::AccessSecret;
 use crate::call_error::CallError;
 use crate::connector::NodeConnector;
@@ -51,6 +53,7 @@ const LONGEST_WAIT_MS: u64 = 3_600_000;
 pub(crate) struct HttpServer {
     url: Arc<str>,
     pool: Pool<Dialer, Full<Bytes>>,
+    pub(crate) connects: OpenConnects,
     longest_wait_ms: Arc<AtomicU64>,
     secret: AccessSecret,
     takes_best_effort: bool,
@@ -126,9 +129,11 @@ impl HttpServer {
     /// The server behind `http://host:port/prefix` or the same with `https`; connected when it is first asked.
     pub(crate) fn new(url: &str, connector: NodeConnector) -> Self {
         let (secret, takes_best_effort) = (connector.secret.clone(), connector.takes_best_effort);
-        let pool = Pool::builder(OwnTasks).pool_timer(TokioTimer::new()).build(Dialer(connector));
+        let connects = OpenConnects::default();
+        let dialer = Dialer { connector, connects: connects.clone() };
+        let pool = Pool::builder(OwnTasks).pool_timer(TokioTimer::new()).build(dialer);
         let longest_wait_ms = Arc::new(AtomicU64::new(LONGEST_WAIT_MS));
-        Self { url: url.into(), pool, longest_wait_ms, secret, takes_best_effort }
+        Self { url: url.into(), pool, connects, longest_wait_ms, secret, takes_best_effort }
     }
 
     /// `http://host:port/prefix`.

@@ -29,8 +29,8 @@ pub use inline::{poll_tasks_inline, wake_inline};
 pub use log_throttle::LogThrottle;
 pub use moment::Moment;
 pub use network::{
-    Arrivals, BoxedStream, ByteStream, Keepalive, Listener, Network, Readiness, SimulatedNetwork,
-    SimulatedStream, Stream, listen, timeout_after_lookup,
+    Arrivals, BoxedStream, ByteStream, Keepalive, LOOKUP_WITHIN, Listener, Network, Readiness,
+    SimulatedNetwork, SimulatedStream, Stream, listen, timeout_after_lookup,
 };
 pub use process::{Killed, Process};
 pub use random::{Randomness, fill_random, random_u64};

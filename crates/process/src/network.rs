@@ -15,7 +15,7 @@ use std::{fmt, io};
 use tokio::net::lookup_host;
 
 pub use listener::{Arrivals, Listener};
-pub use lookup::timeout_after_lookup;
+pub use lookup::{LOOKUP_WITHIN, timeout_after_lookup};
 pub use stream::{BoxedStream, ByteStream, Keepalive, Readiness, SimulatedStream, Stream};
 
 /// Listens at `address` on the network of the caller's process. Call it inside a runtime.

@@ -4,3 +4,4 @@ mod exec_as_root;
 mod exec_interrupt;
 mod exec_loss;
 mod silent;
+mod slow_lookup;

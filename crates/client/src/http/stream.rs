@@ -14,6 +14,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_util::task::TaskTracker;
 use tower_service::Service;
 
 /// How long a connect may take.
@@ -23,7 +24,22 @@ const SECURE_WITHIN: Duration = Duration::from_secs(5);
 
 /// Connects to the host of a URL.
 #[derive(Clone, Debug)]
-pub(super) struct Dialer(pub(super) NodeConnector);
+pub(super) struct Dialer {
+    pub(super) connector: NodeConnector,
+    pub(super) connects: OpenConnects,
+}
+
+/// The connects to one server that are under way.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OpenConnects(TaskTracker);
+
+impl OpenConnects {
+    /// Whether a call that has waited this long may still be waiting for the lookup of its server's name. Without a lookup its
+    /// connect would have ended.
+    pub(crate) fn may_await_lookup(&self, waited: Duration) -> bool {
+        waited > CONNECT_WITHIN && !self.0.is_empty()
+    }
+}
 
 impl Service<Uri> for Dialer {
     type Response = TokioIo<HttpStream>;
@@ -35,7 +51,7 @@ impl Service<Uri> for Dialer {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let connector = self.0.clone();
+        let (connector, connecting) = (self.connector.clone(), self.connects.0.token());
         Box::pin(async move {
             let usual_port = if uri.scheme() == Some(&Scheme::HTTPS) { 443 } else { 80 };
             let port = uri.port_u16().unwrap_or(usual_port);
@@ -45,6 +61,7 @@ impl Service<Uri> for Dialer {
             };
             let connected =
                 kunci_process::timeout_after_lookup(CONNECT_WITHIN, connector.connect(&address)).await;
+            drop(connecting);
             let stream = connected.map_err(|_| late("connection", CONNECT_WITHIN))??;
             let secured = timeout(SECURE_WITHIN, connector.secure(&address, stream)).await;
             Ok(TokioIo::new(HttpStream(secured.map_err(|_| late("TLS", SECURE_WITHIN))??)))

@@ -7,9 +7,9 @@ use super::over_http::HttpLinkKeeper;
 use crate::call_error::CallError;
 use crate::connector::NodeConnector;
 use crate::decision::Answered;
-use crate::http::HttpServer;
+use crate::http::{HttpServer, OpenConnects};
 use crate::request::Request;
-use kunci_process::{sleep_until, timeout};
+use kunci_process::{LOOKUP_WITHIN, sleep_until, timeout};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -84,6 +84,8 @@ pub(crate) struct Link {
     pub(super) address: Arc<str>,
     orders: mpsc::Sender<LinkRequest>,
     status: Arc<LinkStatus>,
+    /// Only over HTTP, where a call makes its own connection.
+    connects: Option<OpenConnects>,
 }
 
 /// The state of a connection, shared by its handles.
@@ -172,7 +174,7 @@ impl Link {
         let status = Arc::new(LinkStatus::new());
         let keeper = LinkKeeper { address: address.clone(), connector, cluster_view, status: status.clone() };
         kunci_process::spawn(async move { stop.run_until_cancelled(keeper.run(to_send)).await });
-        Self { id, address, orders, status }
+        Self { id, address, orders, status, connects: None }
     }
 
     /// Starts to ask the server over HTTP, until `stop`.
@@ -184,9 +186,10 @@ impl Link {
     ) -> Self {
         let (orders, to_send) = mpsc::channel(ORDERS_MAX);
         let (address, status) = (server.url(), Arc::new(LinkStatus::new()));
+        let connects = Some(server.connects.clone());
         let keeper = HttpLinkKeeper { server, cluster_view, status: status.clone() };
         kunci_process::spawn(async move { stop.run_until_cancelled(keeper.run(to_send)).await });
-        Self { id, address, orders, status }
+        Self { id, address, orders, status, connects }
     }
 
     pub(super) fn health(&self) -> Health {
@@ -223,7 +226,18 @@ impl Link {
                 .unwrap_or_else(|_| LinkOutcome::Failed(CallError::NoAnswer("the client is closed".into())))
         };
         let Some(within) = within else { return answered.await };
-        if let Ok(outcome) = timeout(within, answered).await {
+        let in_time = async {
+            let mut answered = std::pin::pin!(answered);
+            match timeout(within, answered.as_mut()).await {
+                Err(_)
+                    if self.connects.as_ref().is_some_and(|connects| connects.may_await_lookup(within)) =>
+                {
+                    timeout(LOOKUP_WITHIN, answered).await
+                }
+                ended => ended,
+            }
+        };
+        if let Ok(outcome) = in_time.await {
             return outcome;
         }
         self.doubt(sent_at);

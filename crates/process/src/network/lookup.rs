@@ -12,8 +12,8 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-/// Enough for a resolver's retry after 5 s.
-const LOOKUP_WITHIN: Duration = Duration::from_secs(10);
+/// How long the lookup of a host name may take: enough for a resolver's retry after 5 s.
+pub const LOOKUP_WITHIN: Duration = Duration::from_secs(10);
 
 thread_local! {
     /// Whether the future that was just polled on this thread waits for a lookup.
