@@ -98,7 +98,7 @@ const ROWS: &[Row] = &[
     Row::counter(
         "kunci_merges_total",
         &[],
-        "How often two leaders of a priority cluster met and their leases were merged. A lock may have had two holders before the merge.",
+        "How often two leaders of a priority cluster met and merged their leases. Until then a lock may have had two holders.",
         |from, out| from.member.iter().for_each(|member| out.one(member.service.measures().merges.get())),
     ),
     Row::histogram(

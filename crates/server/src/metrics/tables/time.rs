@@ -8,7 +8,7 @@ const ROWS: &[Row] = &[
     Row::gauge(
         "kunci_cluster_time_seconds",
         &[],
-        "Cluster time, by which leases expire. The leader reports its current value, other nodes that of their last applied entry.",
+        "Cluster time, by which leases expire. The leader reports it as of now, others as of their last applied entry.",
         |from, out| {
             let time = from.member.iter().map(|member| member.readings.cluster_time.as_ms());
             time.for_each(|ms| out.one_in(Unit::Millis, ms));
