@@ -25,7 +25,7 @@ fn a_lookup_of_five_seconds_fails_no_command_on_either_protocol() {
     std::fs::write(&source, SLOW_RESOLVER).unwrap();
     let built = run(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(&source));
     assert_eq!(built.code, Some(0), "{built:?}");
-    let node = Node::serving(&directory.path().join("data"), free_port(), &["--peer", "127.0.0.1:0"]);
+    let node = Node::serving(&directory.path().join("data"), free_port(), &[]);
     let endpoint = format!("localhost:{}", node.http().port());
 
     let commands = ["exec a -- true", "acquire b", "ls", "cluster status"];

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tonic::Status;
 
-pub(crate) const DOORS: [&str; 2] = ["--doors", "http,native,etcd"];
+pub(crate) const DOORS: [&str; 2] = ["--protocols", "http,native,etcd"];
 
 /// A cluster of one node that serves.
 pub(crate) fn lone_node() -> (Node, TempDir) {
