@@ -3,11 +3,13 @@
 //! Owns: the order start, form, watch, stop. Never: restarts a node that died, since people use it to see how the
 //! others go on.
 
+mod args;
 mod form;
 mod layout;
 mod nodes;
 
-use crate::args::DevClusterArgs;
+pub(crate) use args::DevClusterArgs;
+
 use crate::exit::{Exit, Failure};
 use crate::orphans::{Orphans, bury_all_but};
 use crate::output::Output;

@@ -4,12 +4,14 @@
 //! ended, or lets a hook or an HTTP client delay a renewal.
 
 mod answers;
+mod args;
 mod campaign;
 mod connections;
 mod hooks;
 mod standing;
 
-use crate::args::ElectArgs;
+pub(crate) use args::ElectArgs;
+
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::grace::Settings;

@@ -3,7 +3,7 @@
 //! Owns: their names, and reading them back in a `kunci` under such a command. Never: passes on a variable that names
 //! another cluster than the lock's, or an access token unasked.
 
-use crate::args::{TOKEN, TOKEN_FILE};
+use crate::flags::{TOKEN, TOKEN_FILE};
 use crate::target::Target;
 use kunci_api::lease_id_text;
 use kunci_client::HeldLock;

@@ -3,6 +3,7 @@
 //! Owns: the order acquire, start, supervise, release, and the exit code. Never: lets the command run without the lock,
 //! or releases the lock while a process of the command runs.
 
+mod args;
 mod checks;
 mod fence_postgres;
 mod guard;
@@ -14,7 +15,8 @@ mod supervise;
 mod taking;
 mod tree;
 
-use crate::args::ExecArgs;
+pub(crate) use args::ExecArgs;
+
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::grace::Settings;

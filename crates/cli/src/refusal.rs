@@ -2,8 +2,8 @@
 //!
 //! Owns: the exit code of a refusal, and the advice at its end. Never: prints.
 
-use crate::args::BEST_EFFORT_VARIABLE;
 use crate::exit::Exit;
+use crate::flags::BEST_EFFORT_VARIABLE;
 use kunci_api::{Applied, BEST_EFFORT_FIX, Code, Problem, TOKEN_NOT_IN_FORCE};
 
 /// The exit code for this refusal.

@@ -2,8 +2,8 @@
 //!
 //! Owns: the order option, environment, default. Never: connects.
 
-use crate::args::{BestEffortArgs, SecurityArgs};
 use crate::exit::Failure;
+use crate::flags::{BestEffortArgs, SecurityArgs};
 use kunci_client::unstable::Calls;
 use kunci_client::{Client, ClientBuilder, ENDPOINTS_DEFAULT, Endpoints};
 use std::path::Path;

@@ -2,8 +2,8 @@
 //!
 //! Owns: the names that kunci knows. Never: reads a value.
 
-use crate::args::{BEST_EFFORT_VARIABLE, VARIABLES};
 use crate::environment::OF_A_LOCK;
+use crate::flags::{BEST_EFFORT_VARIABLE, VARIABLES};
 use crate::target::ENDPOINTS;
 use kunci_server::config::{FILE_VARIABLE, Setting, nearest};
 

@@ -3,10 +3,10 @@
 //! Owns: asking for the holder during a wait, when the user is told, and the text, which is the same for each verb.
 //! Never: waits for the lock itself.
 
-use crate::args::WaitArguments;
 use crate::duration::human;
 use crate::environment::epoch_around;
 use crate::exit::Failure;
+use crate::flags::WaitArguments;
 use crate::kinds;
 use crate::output::{Output, quoted};
 use crate::refusal::with_fix;

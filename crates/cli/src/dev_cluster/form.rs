@@ -3,10 +3,10 @@
 //! Owns: waiting for the nodes before and after `kunci cluster form`. Never: touches a data folder.
 
 use super::layout::{Layout, NodeLayout};
+use crate::commands::cluster::WantedCluster;
 use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::target::Target;
-use crate::verbs::cluster::WantedCluster;
 use kunci_api::ClusterBody;
 use kunci_client::unstable::Calls;
 use kunci_process::boot_now;

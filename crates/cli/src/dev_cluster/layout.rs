@@ -2,8 +2,8 @@
 //!
 //! Owns: the folder `DIR`, and the check that it fits the options. Never: the contents of a node's data folder.
 
+use super::args::DevClusterArgs;
 use super::nodes::Nodes;
-use crate::args::DevClusterArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::{or_dash, table};
 use kunci_api::{BEST_EFFORT, ClusterBody, NodeBody};
@@ -223,10 +223,10 @@ impl Layout {
     }
 }
 
-fn cannot(verb: &str, path: &Path, error: &std::io::Error) -> Failure {
+fn cannot(action: &str, path: &Path, error: &std::io::Error) -> Failure {
     Failure::new(
         Exit::Refused,
-        format!("{verb} {}: {error}; name a folder to write to with --data", path.display()),
+        format!("{action} {}: {error}; name a folder to write to with --data", path.display()),
     )
 }
 

@@ -2,10 +2,11 @@
 //!
 //! Owns: that no lease and no waiter stays on the server if the command doesn't start. Never: starts the command.
 
+use super::args::ExecArgs;
 use super::lock::ExecLock;
 use super::{RELEASE_MAX, checks};
-use crate::args::{ExecArgs, WaitArguments};
 use crate::exit::{Exit, Failure};
+use crate::flags::WaitArguments;
 use crate::grace::Settings;
 use crate::names;
 use crate::output::Output;

@@ -16,12 +16,12 @@ use serde_json::Value;
 pub(crate) struct ConfigArgs {
     /// What to do.
     #[command(subcommand)]
-    verb: ConfigVerb,
+    command: ConfigCommand,
 }
 
 /// The verbs of `kunci config`.
 #[derive(Debug, Subcommand)]
-enum ConfigVerb {
+enum ConfigCommand {
     /// Show every setting that `kunci server` would use with the same flags, environment and file.
     Show(SettingsArgs),
     /// Check that `kunci server` could use its settings and the files that they name, such as before a restart.
@@ -44,20 +44,20 @@ struct SettingsArgs {
 impl ConfigArgs {
     /// Whether `--json` was given.
     pub(crate) fn form(&self) -> Form {
-        let (ConfigVerb::Show(args) | ConfigVerb::Check(args)) = &self.verb;
+        let (ConfigCommand::Show(args) | ConfigCommand::Check(args)) = &self.command;
         if args.json { Form::Json } else { Form::Human }
     }
 
     /// Whether it is to refuse all that a node refuses.
     pub(crate) fn is_check(&self) -> bool {
-        matches!(self.verb, ConfigVerb::Check(_))
+        matches!(self.command, ConfigCommand::Check(_))
     }
 }
 
 /// Runs the verb. Both refuse a value that a node would refuse, and print all settings under `--json`.
 pub(crate) fn run_config(args: ConfigArgs, output: &Output) -> Result<Exit, Failure> {
     let is_check = args.is_check();
-    let (ConfigVerb::Show(args) | ConfigVerb::Check(args)) = args.verb;
+    let (ConfigCommand::Show(args) | ConfigCommand::Check(args)) = args.command;
     let layers = layers(args.server)?;
     let settings = Settings::check(&layers).map_err(unusable)?;
     if is_check {

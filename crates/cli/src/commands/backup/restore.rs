@@ -1,0 +1,108 @@
+//! `kunci backup restore`.
+
+use super::file::{self, BackupJson};
+use crate::duration::{as_ms, human, parse};
+use crate::exit::{Exit, Failure};
+use crate::flags::agreement;
+use crate::output::{Output, card};
+use clap::Args;
+use kunci_api::is_best_effort;
+use kunci_server::backup::RestoreOptions;
+use kunci_server::node::make_files_private;
+use kunci_types::{AgreementName, CloseFor, Policy, Revision};
+use serde::Serialize;
+use std::path::PathBuf;
+
+/// `kunci backup restore`.
+#[derive(Debug, Args)]
+pub(super) struct RestoreArgs {
+    /// The backup.
+    file: PathBuf,
+    /// The data folder of the new cluster's first node. It must be empty or missing.
+    #[arg(long, value_name = "FOLDER")]
+    data: PathBuf,
+    /// The agreement of the new cluster, whichever the old one had: quorum or priority.
+    #[arg(long, default_value = "quorum", value_parser = agreement, value_name = "WORD")]
+    agreement: AgreementName,
+    /// Make every fencing token larger than N too, at most 2^52. Needed only when the lost cluster was restored from a later
+    /// backup than this one, or when it got a floor of its own after this backup.
+    #[arg(long, value_name = "N", value_parser = parse_floor)]
+    token_floor: Option<Revision>,
+    /// Grant nothing for so long after the new cluster begins to serve. Name the longest TTL that your clients use, or 0s if you
+    /// know that none holds a lock. Without it: the default TTL of the policy, or the longest TTL of an etcd lease in the backup.
+    #[arg(long, value_name = "DURATION", value_parser = parse_close_for)]
+    close_for: Option<CloseFor>,
+    /// Print the answer as JSON.
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+/// The answer under `--json`.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct RestoredJson {
+    data: String,
+    cluster_id: String,
+    agreement: &'static str,
+    revision: u64,
+    close_ms: u64,
+    backup: BackupJson,
+}
+
+/// Checks the whole backup before it touches the folder.
+pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Failure> {
+    let (backup, json) = file::read(&args.file, &args.file, output)?;
+    make_files_private();
+    let options = RestoreOptions {
+        token_floor: args.token_floor,
+        close_for: args.close_for,
+        agreement: args.agreement,
+    };
+    let restored = backup.restore(&args.data, options).await;
+    let restored = restored.map_err(|error| Failure::new(Exit::Refused, error.to_string()))?;
+    let body = RestoredJson {
+        data: args.data.display().to_string(),
+        cluster_id: restored.cluster_id.to_string(),
+        agreement: args.agreement.as_str(),
+        revision: restored.revision.get(),
+        close_ms: restored.close_for.as_ms(),
+        backup: json,
+    };
+    output.answer(&body, human_form)?;
+    Ok(Exit::Done)
+}
+
+fn human_form(body: &RestoredJson) -> String {
+    let closed = format!("for {} from its start, or until `kunci open --all`", human(body.close_ms));
+    let fields = [
+        ("cluster", Some(body.cluster_id.clone())),
+        ("tokens", Some(format!("above {}", body.revision))),
+        ("closed", (body.close_ms > 0).then_some(closed)),
+    ];
+    let next = match is_best_effort(body.agreement) {
+        true => {
+            "Start the first node of --peers with this folder. Then start the others with empty folders: they join by themselves"
+        }
+        false => {
+            "Start the node with this folder. Then start the others with empty folders, and add each: kunci cluster add"
+        }
+    };
+    format!(
+        "{}\n{}\n{next}",
+        body.backup.card("is restored"),
+        card(&format!("{} is node 1 of a new cluster", body.data), &fields),
+    )
+}
+
+fn parse_floor(text: &str) -> Result<Revision, String> {
+    let floor = text.parse().ok().and_then(Revision::new).filter(|floor| *floor <= Revision::FLOOR_MAX);
+    floor.ok_or_else(|| format!("expected a number from 0 to {}", Revision::FLOOR_MAX))
+}
+
+fn parse_close_for(text: &str) -> Result<CloseFor, String> {
+    let close_for = CloseFor::from_ms(as_ms(parse(text).map_err(|error| error.to_string())?));
+    if close_for.as_ms() > 0 {
+        Policy::check_closure(close_for).map_err(|error| error.to_string())?;
+    }
+    Ok(close_for)
+}

@@ -1,0 +1,51 @@
+//! `kunci cancel`.
+
+use crate::exit::{Exit, Failure};
+use crate::flags::{AskArgs, PatienceArgs};
+use crate::names;
+use crate::output::{Output, card};
+use crate::trouble::patiently;
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use kunci_api::{CancelAnswer, Cancelled};
+use kunci_types::{Owner, RequestId};
+
+/// `kunci cancel`.
+#[derive(Debug, Args)]
+pub(crate) struct CancelArgs {
+    /// The resource.
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) resource: String,
+    /// The owner that asked.
+    #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
+    pub(crate) owner: String,
+    /// The request to cancel.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    pub(crate) request_id: String,
+    #[command(flatten)]
+    pub(crate) retry: PatienceArgs,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Takes a request out of the queue, or learns that its grant came first.
+pub(crate) async fn run(args: &CancelArgs, output: &Output) -> Result<Exit, Failure> {
+    let resource = names::resource(&args.resource)?;
+    let cancelled = Cancelled {
+        owner: names::read("clientId", Owner::parse(&args.owner))?,
+        request_id: names::read("requestId", RequestId::parse(&args.request_id))?,
+    };
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let answer = patiently(&calls, patience, output, calls.cancel(resource, cancelled)).await?;
+    output.answer(&answer, |answer| human_form(&args.resource, answer))?;
+    Ok(Exit::Done)
+}
+
+fn human_form(resource: &str, answer: &CancelAnswer) -> String {
+    let CancelAnswer::Granted(grant) = answer else {
+        return format!("{resource}: the request is cancelled");
+    };
+    let title = format!("{resource}: the grant came first; give it back with `kunci release`");
+    let token = grant.fencing_token.to_string();
+    card(&title, &[("lease", Some(grant.lease_id.clone())), ("token", Some(token))])
+}

@@ -1,0 +1,229 @@
+//! `kunci cert`: the certificates of a cluster, without another tool.
+//!
+//! Owns: the files, and that no authority is overwritten. Never: the contents of a certificate; see `issue`.
+
+mod issue;
+
+use crate::exit::{Exit, Failure};
+use crate::files::{PUBLIC, SECRET, write};
+use crate::output::{Form, Output};
+use clap::{Args, Subcommand};
+use issue::{Authority, CertifiedNames, Issued};
+use serde::Serialize;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// A hundred years.
+const DAYS_MAX: i64 = 36_500;
+
+/// `kunci cert`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+  kunci cert ca                                      once for each cluster
+  kunci cert node 1 --host db1.example.org           for each node, by its id
+  kunci cert client jobs/report                      for each program or person
+  kunci server --peer-ca ca.pem --peer-cert node-1.pem --peer-key node-1.key \\
+    --tls-cert node-1.pem --tls-key node-1.key --client-ca ca.pem --client-cert-required …
+
+Keep ca.key where no node runs: it can make a certificate for every member. Copy ca.pem and its own two files to each node.")]
+pub(crate) struct CertArgs {
+    #[command(subcommand)]
+    command: CertCommand,
+}
+
+/// What to make.
+#[derive(Debug, Subcommand)]
+enum CertCommand {
+    /// Make an authority: ca.pem, which is public, and ca.key, which signs and stays secret.
+    Ca(CaArgs),
+    /// Make the certificate of one node, for its clients and for the other members: node-ID.pem and node-ID.key.
+    Node(NodeArgs),
+    /// Make the certificate of one client: client-NAME.pem and client-NAME.key.
+    Client(ClientArgs),
+}
+
+#[derive(Debug, Args)]
+struct CaArgs {
+    /// How many days it is valid.
+    #[arg(long, default_value_t = 3_650, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX), value_name = "N")]
+    days: u32,
+    #[command(flatten)]
+    place: CertFolder,
+}
+
+#[derive(Debug, Args)]
+struct ClientArgs {
+    /// The client's name: a program or a person, such as jobs/report.
+    #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    name: String,
+    #[command(flatten)]
+    issue: IssueArgs,
+}
+
+#[derive(Debug, Args)]
+struct NodeArgs {
+    /// The node's id. Ids are given out in order; `kunci cluster status --json` says the next one as nextNodeId.
+    #[arg(value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
+    id: u64,
+    /// A name or address by which clients reach the node; may be given again.
+    #[arg(long, value_name = "HOST")]
+    host: Vec<String>,
+    #[command(flatten)]
+    issue: IssueArgs,
+}
+
+/// The options of every certificate that an authority signs.
+#[derive(Debug, Args)]
+struct IssueArgs {
+    /// How many days it is valid.
+    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX), value_name = "N")]
+    days: u32,
+    /// Replace an existing certificate. The node uses the new one within 10 seconds.
+    #[arg(long)]
+    replace: bool,
+    #[command(flatten)]
+    place: CertFolder,
+}
+
+/// Where files are, and the form of the answer.
+#[derive(Debug, Args)]
+struct CertFolder {
+    /// The folder of ca.pem and ca.key, and of the new files.
+    #[arg(long, default_value = ".", value_name = "DIR")]
+    folder: PathBuf,
+    /// Print what was made as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+impl CertArgs {
+    /// Whether `--json` was given.
+    pub(crate) fn form(&self) -> Form {
+        let place = match &self.command {
+            CertCommand::Ca(args) => &args.place,
+            CertCommand::Node(args) => &args.issue.place,
+            CertCommand::Client(args) => &args.issue.place,
+        };
+        if place.json { Form::Json } else { Form::Human }
+    }
+}
+
+/// Makes the files, and prints their names.
+pub(crate) fn run(args: &CertArgs, output: &Output) -> Result<Exit, Failure> {
+    match &args.command {
+        CertCommand::Ca(args) => {
+            let made = Authority::make(args.days).map_err(|error| cannot_make(&error))?;
+            keep(&args.place.folder, "ca", &made, Existing::Kept, output)
+        }
+        CertCommand::Node(args) => {
+            let names = CertifiedNames::of_node(args.id, &args.host).map_err(unusable)?;
+            issue(&args.issue, &format!("node-{}", args.id), &names, output)
+        }
+        CertCommand::Client(args) => {
+            let names = CertifiedNames::of_client(&args.name).map_err(unusable)?;
+            let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
+            let file = args.name.replace(|letter| !is_plain(letter), "-");
+            issue(&args.issue, &format!("client-{file}"), &names, output)
+        }
+    }
+}
+
+/// Has the authority in the folder make a certificate.
+fn issue(args: &IssueArgs, file: &str, names: &CertifiedNames, output: &Output) -> Result<Exit, Failure> {
+    let folder = &args.place.folder;
+    let (cert, key) = (read(folder, "ca.pem")?, read(folder, "ca.key")?);
+    let authority = Authority::read(&cert, &key).map_err(|error| {
+        refused(format!("{}: {error}; expected what `kunci cert ca` made", folder.join("ca.pem").display()))
+    })?;
+    let made = authority.issue(names, args.days).map_err(|error| cannot_make(&error))?;
+    let existing = if args.replace { Existing::Replaced } else { Existing::Kept };
+    keep(folder, file, &made, existing, output)
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
+fn unusable(error: rcgen::Error) -> Failure {
+    Failure::usage(format!("a certificate can't hold that name: {error}"))
+}
+
+/// What happens to existing files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Existing {
+    /// They stay, and nothing is made.
+    Kept,
+    /// The new ones replace them.
+    Replaced,
+}
+
+/// The answer under `--json`.
+#[derive(Serialize)]
+struct CertificateJson<'a> {
+    certificate: String,
+    ends: String,
+    key: String,
+    names: &'a [String],
+}
+
+/// Writes certificate and key, and prints their names.
+fn keep(
+    folder: &Path,
+    name: &str,
+    made: &Issued,
+    existing: Existing,
+    output: &Output,
+) -> Result<Exit, Failure> {
+    let (cert, key) = (file_in(folder, &format!("{name}.pem")), file_in(folder, &format!("{name}.key")));
+    if existing == Existing::Kept
+        && let Some(there) = [&cert, &key].into_iter().find(|file| file.exists())
+    {
+        let what = if name == "ca" {
+            "every certificate that it has signed would be refused; choose another --folder for a new authority"
+        } else {
+            "say --replace to put a new certificate in its place"
+        };
+        return Err(refused(format!("{} is there already: {what}", there.display())));
+    }
+    std::fs::create_dir_all(folder).map_err(|error| cannot_write(folder, &error))?;
+    // The key is written first, since a node reloads both when the certificate has changed.
+    for (file, text, rights) in [(&key, &made.key, SECRET), (&cert, &made.certificate, PUBLIC)] {
+        write(file, text, rights).map_err(|error| cannot_write(file, &error))?;
+    }
+    let body = CertificateJson {
+        certificate: cert.display().to_string(),
+        ends: made.ends.to_string(),
+        key: key.display().to_string(),
+        names: &made.names,
+    };
+    output.answer(&body, |_| {
+        let names =
+            if made.names.is_empty() { String::new() } else { format!(" for {}", made.names.join(", ")) };
+        format!("{} and {}{names}, good until {}", cert.display(), key.display(), made.ends)
+    })?;
+    Ok(Exit::Done)
+}
+
+/// A file of the folder, as a person would name it.
+fn file_in(folder: &Path, name: &str) -> PathBuf {
+    if folder == Path::new(".") { PathBuf::from(name) } else { folder.join(name) }
+}
+
+fn read(folder: &Path, name: &str) -> Result<String, Failure> {
+    let file = file_in(folder, name);
+    kunci_process::text_file::read_pem(&file).map_err(|error| {
+        refused(format!(
+            "read {}: {error}; `kunci cert ca` makes it, and --folder says where it is",
+            file.display()
+        ))
+    })
+}
+
+fn refused(text: String) -> Failure {
+    Failure::new(Exit::Refused, text)
+}
+
+fn cannot_make(error: &rcgen::Error) -> Failure {
+    refused(format!("make a certificate: {error}"))
+}
+
+fn cannot_write(file: &Path, error: &io::Error) -> Failure {
+    refused(format!("write {}: {error}; name a folder to write to with --folder", file.display()))
+}

@@ -1,0 +1,83 @@
+//! `kunci close`.
+
+use crate::duration::{as_ms, parse_positive};
+use crate::exit::{CODES, Exit, Failure};
+use crate::flags::{AskArgs, ClosureScopeArgs, PatienceArgs};
+use crate::output::Output;
+use crate::trouble::patiently;
+use crate::{kinds, names};
+use clap::Args;
+use kunci_api::{CloseArguments, CloseRequest};
+use kunci_types::{CloseFor, ClosureId, Reason, ResourceScope};
+use std::time::Duration;
+use twox_hash::XxHash3_64;
+
+const ABOUT: &str = "\
+Holders keep their leases, and renew and release as ever; `kunci ls` shows when the last has gone.
+Waiters keep their places while their time runs, and a try is refused with the reason. It needs the
+right `force` for all that it closes.
+
+  kunci close orders/ --prefix --for 2h --reason migration   again, to change the time or reason
+  kunci closures                                             what is closed
+  kunci open orders/ --prefix                                before the time is over";
+
+/// `kunci close`.
+#[derive(Debug, Args)]
+#[command(after_help = format!("{ABOUT}\n\n{CODES}"))]
+pub(crate) struct CloseArgs {
+    #[command(flatten)]
+    scope: ClosureScopeArgs,
+    /// Why: for those who are refused, and for the audit log.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    reason: String,
+    /// Open it again after this long. Without it: only by `kunci open`.
+    #[arg(long = "for", value_parser = parse_positive, value_name = "DURATION")]
+    close_for: Option<Duration>,
+    /// A name for this closure, so that several of the same resources can begin and end apart. Without it: one that is
+    /// derived from the resource or prefix.
+    #[arg(long, value_parser = ClosureId::parse)]
+    id: Option<ClosureId>,
+    #[command(flatten)]
+    retry: PatienceArgs,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Makes a closure, or replaces the reason and the end of the one with this id.
+pub(crate) async fn run(args: &CloseArgs, output: &Output) -> Result<Exit, Failure> {
+    let scope = args.scope.read()?;
+    let id = args.id.as_ref().map_or_else(|| derived_id(&scope), ClosureId::to_string);
+    let request = CloseRequest::from(&CloseArguments {
+        scope,
+        reason: names::read("reason", Reason::parse(&args.reason))?,
+        close_for: args.close_for.map(as_ms).map(CloseFor::from_ms),
+    });
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let body = patiently(&calls, patience, output, calls.close(&id, &request)).await?;
+    output.answer(&body, |body| kinds::closure(&body.closure))?;
+    Ok(Exit::Done)
+}
+
+/// The id of a closure that was given none. It has a hash of the name, since a name may be longer than an id.
+pub(super) fn derived_id(scope: &ResourceScope) -> String {
+    let kind = match scope {
+        ResourceScope::Prefix(_) => "prefix",
+        ResourceScope::Resource(_) => "resource",
+    };
+    format!("{kind}-{:016x}", XxHash3_64::oneshot(scope.as_str().as_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A later version has to replace the closures of this one.
+    #[test]
+    fn a_derived_id_never_changes_and_fits_the_longest_name() {
+        assert_eq!(derived_id(&ResourceScope::everything()), "prefix-2d06800538d394c2");
+        let name = "n".repeat(256);
+        let of_resource = derived_id(&ResourceScope::Resource(names::resource(&name).unwrap()));
+        assert!(ClosureId::parse(&of_resource).is_ok());
+        assert_ne!(of_resource, derived_id(&ResourceScope::prefix(&name).unwrap()));
+    }
+}

@@ -1,0 +1,43 @@
+//! `kunci cluster`: one file for each verb.
+//!
+//! Owns: which node the verbs ask, and waiting for a new member. Never: decides whether a change is safe; the leader
+//! does.
+
+mod add;
+mod args;
+mod form;
+mod init;
+mod join;
+mod mend;
+mod named;
+mod raise_level;
+mod remove;
+mod replace;
+mod status;
+mod take_in;
+mod transfer;
+mod voter;
+
+pub(crate) use args::ClusterArgs;
+
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use args::ClusterCommand;
+
+pub(crate) use form::WantedCluster;
+
+/// Runs the verb.
+pub(crate) async fn run(args: &ClusterArgs, output: &Output) -> Result<Exit, Failure> {
+    match &args.command {
+        ClusterCommand::Status(args) => status::run(args, output).await,
+        ClusterCommand::Form(args) => form::run(args, output).await,
+        ClusterCommand::Mend(args) => mend::run(args, output).await,
+        ClusterCommand::Init(args) => init::run(args, output).await,
+        ClusterCommand::Add(args) => add::run(args, output).await,
+        ClusterCommand::Join(args) => join::run(args, output).await,
+        ClusterCommand::Remove(args) => remove::run(args, output).await,
+        ClusterCommand::Replace(args) => replace::run(args, output).await,
+        ClusterCommand::Transfer(args) => transfer::run(args, output).await,
+        ClusterCommand::RaiseLevel(args) => raise_level::run(args, output).await,
+    }
+}

@@ -1,0 +1,193 @@
+//! `kunci cluster form`: makes one cluster of the named nodes, whatever part of that is done already.
+//!
+//! Owns: the order of the steps. Never: forms a cluster while a named node is silent; that node may belong to one.
+
+use super::args::FormArgs;
+use super::init::admin_token;
+use super::join::own_peer;
+use super::named::{NamedNode, member_among};
+use super::take_in::{take_in, voters};
+use super::voter::{Joined, PAUSE, until_voter};
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::target::Target;
+use crate::trouble::patiently;
+use kunci_api::{ClusterBody, Code};
+use kunci_client::unstable::Calls;
+use kunci_process::boot_now;
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The cluster that is wanted.
+pub(crate) struct WantedCluster<'a> {
+    /// All its nodes. They get their ids in this order.
+    pub(crate) nodes: Target,
+    /// The file of its first access token; without one it is open.
+    pub(crate) admin_token_file: Option<&'a Path>,
+    /// Its tokens are larger than this, if it is formed now.
+    pub(crate) token_floor: Option<u64>,
+    /// How long a call is repeated.
+    pub(crate) patience: Duration,
+    /// How long one node may take to become a full member.
+    pub(crate) within: Duration,
+}
+
+/// Runs the verb.
+pub(super) async fn run(args: &FormArgs, output: &Output) -> Result<Exit, Failure> {
+    let wanted = WantedCluster {
+        nodes: args.ask.target()?,
+        admin_token_file: args.admin_token_file.as_deref(),
+        token_floor: args.token_floor,
+        patience: args.times.retry.patience,
+        within: args.times.within,
+    };
+    output.answer(&wanted.form(output).await?, |cluster| {
+        let id = cluster.cluster_id.as_deref().unwrap_or_default();
+        let voting = if cluster.is_best_effort() { "" } else { " as voters" };
+        format!("cluster {id} has all these nodes{voting}, and {} members", cluster.nodes.len())
+    })?;
+    Ok(Exit::Done)
+}
+
+impl WantedCluster<'_> {
+    /// Returns the cluster as a member tells it once every node is a full member.
+    pub(crate) async fn form(&self, output: &Output) -> Result<ClusterBody, Failure> {
+        let mut nodes = Vec::new();
+        for address in self.nodes.endpoints.addresses() {
+            nodes.push(self.ask(address, output).await?);
+        }
+        check_one_agreement(&nodes)?;
+        if let Some(first) = nodes.first().filter(|_| nodes.iter().all(|node| node.told.cluster_id.is_none()))
+        {
+            self.init(first.address, output).await?;
+            nodes[0] = self.ask(first.address, output).await?;
+        }
+        let none = || Failure::new(Exit::Unavailable, "no node belongs to a cluster yet; repeat the command");
+        let member = member_among(&nodes)?.ok_or_else(none)?;
+        let calls = self.calls_at(member.address)?;
+        if member.told.is_best_effort() {
+            for node in &nodes {
+                self.until_joined(&calls, node).await?;
+            }
+        } else {
+            self.make_voters(&calls, &member.told, &nodes, output).await?;
+        }
+        Ok(calls.cluster().status().await?)
+    }
+
+    async fn make_voters(
+        &self,
+        member: &Calls,
+        cluster: &ClusterBody,
+        nodes: &[NamedNode<'_>],
+        output: &Output,
+    ) -> Result<(), Failure> {
+        // Those that have an id first: a learner holds up every other change until it votes.
+        for node_id in nodes.iter().filter_map(|node| node.told.node_id) {
+            check_is_member(cluster, node_id)?;
+            if voters(cluster).all(|voter| voter.id != node_id) {
+                until_voter(member, Joined { node_id, within: self.within }, output).await?;
+            }
+        }
+        for new in
+            nodes.iter().filter(|node| node.told.cluster_id.is_none()).flat_map(|node| &node.told.nodes)
+        {
+            take_in(member, &new.peer, self.within, output).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the leader of a priority cluster has taken a node in, and the node serves.
+    async fn until_joined(&self, member: &Calls, node: &NamedNode<'_>) -> Result<(), Failure> {
+        let (peer, own) = (own_peer(&node.told).unwrap_or_default(), self.calls_at(node.address)?);
+        let give_up_at = boot_now().plus(self.within);
+        loop {
+            let cluster = member.cluster().status().await?;
+            let (exit, found) = match cluster.nodes.iter().find(|listed| listed.peer == peer) {
+                None => (
+                    Exit::Refused,
+                    "isn't in the --peers of the members; restart them with it, one at a time",
+                ),
+                Some(listed) if listed.healthy && own.cluster().status().await?.leader.is_some() => {
+                    return Ok(());
+                }
+                Some(_) if boot_now() >= give_up_at => {
+                    (Exit::Unknown, "hasn't joined in time; its log says why")
+                }
+                Some(_) => {
+                    sleep(PAUSE).await;
+                    continue;
+                }
+            };
+            let text = format!("the node at {}, with the peer address {peer}, {found}", node.address);
+            return Err(Failure::new(exit, text));
+        }
+    }
+
+    async fn ask<'a>(&self, address: &'a str, output: &Output) -> Result<NamedNode<'a>, Failure> {
+        let calls = self.calls_at(address)?;
+        let told = patiently(&calls, self.patience, output, calls.cluster().status()).await?;
+        Ok(NamedNode { address, told })
+    }
+
+    /// Calls as the cluster's admin, once there is one.
+    fn calls_at(&self, address: &str) -> Result<Calls, Failure> {
+        let node = self.nodes.at(address)?;
+        match self.admin_token_file.filter(|file| file.exists()) {
+            Some(file) => node.with_access_token_file(file).calls(self.patience),
+            None => node.calls(self.patience),
+        }
+    }
+
+    async fn init(&self, address: &str, output: &Output) -> Result<(), Failure> {
+        output.say(&format!("no node belongs to a cluster: forming one at {address}"));
+        let token = self.admin_token_file.map(admin_token).transpose()?;
+        // With the credentials that were given: from another machine this takes the node token.
+        let cluster = self.nodes.at(address)?.calls(self.patience)?.cluster();
+        match cluster.form(self.token_floor, token.as_ref()).await.map_err(Failure::from) {
+            // The same command may run twice at once, or an answer was lost.
+            Err(failure) if failure.code != Some(Code::AlreadyFormed) => Err(failure),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+}
+
+/// A cluster has one agreement, and a node that is started with the other would be waited for in vain.
+fn check_one_agreement(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
+    let Some([one, other]) =
+        nodes.array_windows().find(|[one, other]| one.told.agreement != other.told.agreement)
+    else {
+        return Ok(());
+    };
+    let text = format!(
+        "the node at {} has --agreement {}, and the one at {} has {}; start all with the same",
+        one.address, one.told.agreement, other.address, other.told.agreement
+    );
+    Err(Failure::new(Exit::Refused, text))
+}
+
+fn check_is_member(cluster: &ClusterBody, node_id: u64) -> Result<(), Failure> {
+    let is_given_out = cluster.next_node_id.is_some_and(|next| node_id < next);
+    // A node that has only just formed its cluster may count its own id before it lists any member.
+    if is_given_out && !cluster.nodes.is_empty() && cluster.nodes.iter().all(|member| member.id != node_id) {
+        let text = format!(
+            "node {node_id} was removed from the cluster, and ids are used once; leave it out, or start it with an empty folder"
+        );
+        return Err(Failure::new(Exit::Refused, text));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::cluster::status::tests::{cluster, node};
+
+    #[test]
+    fn a_node_was_removed_only_if_other_members_are_listed_without_it() {
+        assert!(check_is_member(&cluster(Vec::new()), 1).is_ok());
+        assert!(check_is_member(&cluster(vec![node(1, "leader", 7)]), 1).is_ok());
+        assert!(check_is_member(&cluster(vec![node(2, "leader", 7)]), 1).is_err());
+    }
+}

@@ -1,0 +1,100 @@
+//! `kunci cluster mend`: lets members whose data folder was emptied come back, under new ids.
+//!
+//! Owns: which members these are, and the wait before each. Never: touches a member that is only down, or forms a cluster.
+
+use super::args::MendArgs;
+use super::named::{NamedNode, member_among};
+use super::take_in::{NewVoter, take_in, voters};
+use super::voter::is_voter;
+use crate::duration::{as_ms, human};
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::target::Target;
+use futures::future::join_all;
+use kunci_api::{ClusterBody, NodeBody};
+use serde::Serialize;
+use std::time::Duration;
+
+/// The answer under `--json`.
+#[derive(Serialize)]
+struct MendedJson {
+    replaced: Vec<NewVoter>,
+}
+
+/// Replaces the emptied members, one at a time.
+pub(super) async fn run(args: &MendArgs, output: &Output) -> Result<Exit, Failure> {
+    let target = args.ask.target()?;
+    let nodes = answering(&target).await?;
+    let text = "no named node that answers belongs to a cluster; name a member with --endpoints. If all have lost their data: \
+                `kunci backup restore`";
+    let named = member_among(&nodes)?.ok_or_else(|| Failure::new(Exit::Refused, text))?;
+    let (member, cluster) = (target.at(named.address)?.calls(args.times.retry.patience)?, &named.told);
+    if cluster.is_best_effort() {
+        let text =
+            "nothing to do: in a priority cluster a node with an empty data folder joins again by itself";
+        output.answer(&MendedJson { replaced: Vec::new() }, |_| text.to_owned())?;
+        return Ok(Exit::Done);
+    }
+    let mut emptied = Vec::new();
+    for voter in voters(cluster) {
+        if is_emptied(&target, voter).await? {
+            emptied.push(voter);
+        }
+    }
+    check_quorum(cluster, &emptied)?;
+    if !emptied.is_empty() && !args.after.is_zero() {
+        let ids: Vec<_> = emptied.iter().map(|voter| format!("node {}", voter.id)).collect();
+        let after = human(as_ms(args.after));
+        output
+            .say(&format!("without data: {}; waiting {after}, in case a volume comes back", ids.join(", ")));
+        tokio::time::sleep(args.after).await;
+    }
+    let mut replaced = Vec::new();
+    for voter in emptied {
+        if is_emptied(&target, voter).await? {
+            replaced.push(take_in(&member, &voter.peer, args.times.within, output).await?);
+        }
+    }
+    output.answer(&MendedJson { replaced }, human_form)?;
+    Ok(Exit::Done)
+}
+
+/// The named nodes that answer; an error when none does.
+async fn answering(target: &Target) -> Result<Vec<NamedNode<'_>>, Failure> {
+    let ask = async |address| {
+        let told = target.at(address)?.calls(Duration::ZERO)?.cluster().status().await?;
+        Ok::<_, Failure>(NamedNode { address, told })
+    };
+    let asked = join_all(target.endpoints.addresses().iter().map(|address| ask(address))).await;
+    match asked.iter().any(Result::is_ok) {
+        true => Ok(asked.into_iter().flatten().collect()),
+        false => asked.into_iter().collect(),
+    }
+}
+
+/// Whether a node of no cluster has the addresses of this member.
+async fn is_emptied(target: &Target, member: &NodeBody) -> Result<bool, Failure> {
+    let told = target.at(&member.address)?.calls(Duration::ZERO)?.cluster().status().await;
+    Ok(told
+        .is_ok_and(|told| told.cluster_id.is_none() && told.nodes.iter().any(|new| new.peer == member.peer)))
+}
+
+fn check_quorum(cluster: &ClusterBody, emptied: &[&NodeBody]) -> Result<(), Failure> {
+    let all = voters(cluster).count();
+    let whole = all - emptied.len();
+    if whole * 2 > all {
+        return Ok(());
+    }
+    let text = format!(
+        "only {whole} of {all} voters have their data, which is no quorum, so acknowledged changes may be lost; see \"Lose the \
+         quorum\" in docs/operations.md"
+    );
+    Err(Failure::new(Exit::Refused, text))
+}
+
+fn human_form(body: &MendedJson) -> String {
+    if body.replaced.is_empty() {
+        return "no member that answers has lost its data".to_owned();
+    }
+    body.replaced.iter().map(|new| is_voter(new.node_id, new.replaces)).collect::<Vec<_>>().join("\n")
+}

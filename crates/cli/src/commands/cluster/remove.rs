@@ -1,0 +1,29 @@
+//! `kunci cluster remove`.
+
+use super::args::RemoveArgs;
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use crate::trouble::patiently;
+
+/// Takes a member out.
+pub(super) async fn run(args: &RemoveArgs, output: &Output) -> Result<Exit, Failure> {
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let cluster = calls.cluster();
+    let removing = async {
+        if args.force {
+            cluster.remove_by_force(args.node_id).await
+        } else {
+            cluster.remove(args.node_id).await
+        }
+    };
+    let removed = patiently(&calls, patience, output, removing).await?;
+    output.answer(&removed, |removed| match removed.already {
+        true => format!("node {} was removed before", args.node_id),
+        false => format!("node {} is removed", args.node_id),
+    })?;
+    output.say(
+        "stop its process if it still runs; before the machine is used for a node again, empty the data folder: \
+         the new node gets a new id",
+    );
+    Ok(Exit::Done)
+}

@@ -1,0 +1,100 @@
+//! `kunci doctor`: looks at a running cluster and its machines, and says what to do.
+//!
+//! Owns: what is asked of which node, and the output. Never: a judgement; `doctor/nodes.rs` and `doctor/cluster.rs` have those.
+
+mod cluster;
+mod finding;
+mod nodes;
+
+use crate::exit::{CODES, Exit, Failure};
+use crate::flags::AskArgs;
+use crate::output::Output;
+use crate::scrape::Scrape;
+use crate::target::Target;
+use clap::Args;
+use finding::DoctorFinding;
+use futures::future::join_all;
+use kunci_api::NodeBody;
+use kunci_client::unstable::PageRequest;
+use serde::Serialize;
+use std::time::Duration;
+
+const ABOUT: &str = "\
+It asks every member about its machine (clock, disk, open files, swap, certificates), and the cluster
+about members, backups, TTLs and queues. What a node tells covers the time since its start. It changes
+nothing, and needs the rights `monitor` and `read`. The exit code is 1 if there is a finding.";
+
+/// How many leases are looked at, from the beginning of the list.
+const LEASES_MAX: u64 = 1_000;
+/// How many of the longest queues are looked at.
+const QUEUES_MAX: usize = 5;
+
+/// `kunci doctor`.
+#[derive(Debug, Args)]
+#[command(after_help = format!("{ABOUT}\n\n{CODES}"))]
+pub(crate) struct DoctorArgs {
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// The answer under `--json`.
+#[derive(Serialize)]
+struct ReportJson {
+    findings: Vec<DoctorFinding>,
+}
+
+/// Prints every finding. What couldn't be looked at is one too, so that silence never passes for health.
+pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Failure> {
+    let (target, calls) = (args.ask.target()?, args.ask.reads()?);
+    let status = calls.cluster().status().await?;
+    let page = PageRequest { limit: Some(LEASES_MAX), ..PageRequest::default() };
+    let scrapes = join_all(status.nodes.iter().map(|node| scrape(&target, node)));
+    let (scrapes, leases, queues) = tokio::join!(scrapes, calls.list(&page), calls.hot(QUEUES_MAX));
+
+    let mut findings = cluster::members(&status);
+    let mut answered = Vec::new();
+    for (node, scrape) in status.nodes.iter().zip(scrapes) {
+        match scrape {
+            Ok(scrape) => {
+                findings.extend(nodes::findings(node.id, &scrape));
+                answered.push(scrape);
+            }
+            Err(why) => findings.push(DoctorFinding::not_checked("its machine", &why.text).of_node(node.id)),
+        }
+    }
+    findings.extend(cluster::backups(&answered));
+    findings.extend(cluster::short_ttls(&answered));
+    match leases.and_then(|leases| Ok((leases, queues?))) {
+        Ok((leases, queues)) => {
+            findings.extend(cluster::long_ttls(&answered, &leases.locks));
+            findings.extend(queues.locks.iter().filter_map(cluster::hot_resource));
+        }
+        Err(why) => findings.push(DoctorFinding::not_checked("leases and queues", &Failure::from(why).text)),
+    }
+
+    let exit = if findings.is_empty() { Exit::Done } else { Exit::Refused };
+    output.answer(&ReportJson { findings }, |report| human_form(&report.findings, answered.len()))?;
+    Ok(exit)
+}
+
+async fn scrape(target: &Target, node: &NodeBody) -> Result<Scrape, Failure> {
+    if node.address.is_empty() {
+        return Err(Failure::new(
+            Exit::Unavailable,
+            "its address isn't known before the asked node has heard it",
+        ));
+    }
+    Ok(Scrape::read(&target.at(&node.address)?.calls(Duration::ZERO)?.metrics().await?))
+}
+
+fn human_form(findings: &[DoctorFinding], node_count: usize) -> String {
+    let nodes = if node_count == 1 { "1 node".to_owned() } else { format!("{node_count} nodes") };
+    let verdict = match findings.len() {
+        0 => "nothing to do".to_owned(),
+        1 => "1 finding".to_owned(),
+        count => format!("{count} findings"),
+    };
+    let paragraphs =
+        findings.iter().map(DoctorFinding::card).chain([format!("looked at {nodes}: {verdict}")]);
+    paragraphs.collect::<Vec<_>>().join("\n\n")
+}

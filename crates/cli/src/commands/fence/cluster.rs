@@ -1,0 +1,72 @@
+//! Checking that a fence has no tokens of another cluster.
+//!
+//! A cluster grants no token above its revision. If a fence keeps a larger one, the token comes from another cluster,
+//! for example from the lost one that this cluster replaces. The fence then refuses the new cluster's holders and
+//! admits the old one's. Owns: this comparison.
+
+use crate::exit::Failure;
+use crate::flags::SecurityArgs;
+use crate::target::Target;
+use clap::Args;
+use std::time::Duration;
+
+/// The cluster that grants the tokens of a fence.
+#[derive(Debug, Args)]
+pub(super) struct ComparedCluster {
+    /// The nodes of the cluster that grants the tokens, such as 127.0.0.1:7400. The check then also finds tokens of
+    /// another cluster in the fence.
+    #[arg(long, value_name = "ADDRESSES", env = "KUNCI_ENDPOINTS")]
+    endpoints: Option<String>,
+    #[command(flatten)]
+    security: SecurityArgs,
+}
+
+/// The revision of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Revision(u64);
+
+impl ComparedCluster {
+    /// Whether a cluster was named.
+    pub(super) fn is_named(&self) -> bool {
+        self.endpoints.is_some()
+    }
+
+    /// Asks the cluster's leader; `None` if no cluster was named. Read the fence first: the cluster grants new tokens
+    /// all the time.
+    pub(super) fn revision(&self) -> Result<Option<Revision>, Failure> {
+        let Some(endpoints) = &self.endpoints else { return Ok(None) };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|error| Failure::usage(format!("start the runtime: {error}")))?;
+        // Every read that the leader answers has the revision, so any would do.
+        let answer = runtime.block_on(async {
+            let calls = Target::find(Some(endpoints), None)?.with(&self.security).calls(Duration::ZERO)?;
+            calls.cluster().policy().await.map_err(Failure::from)
+        })?;
+        Ok(Some(Revision(answer.revision)))
+    }
+}
+
+impl Revision {
+    /// The message if a fence can't have this token from the cluster.
+    pub(super) fn fault(self, kept: u64) -> Option<String> {
+        let Self(revision) = self;
+        (kept > revision).then(|| {
+            format!(
+                "token {kept} is kept, and the cluster has given out none above {revision}: the fence remembers another \
+                 cluster, and refuses this one's holders; form this one anew with `kunci cluster init --token-floor {kept}`, \
+                 or let the fence forget (docs/fencing.md#a-cluster-that-was-formed-anew)"
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_that_the_cluster_has_not_given_out_is_of_another_one() {
+        assert_eq!(Revision(7).fault(7), None);
+        assert!(Revision(7).fault(8).unwrap().contains("--token-floor 8"));
+    }
+}

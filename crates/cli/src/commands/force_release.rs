@@ -1,0 +1,58 @@
+//! `kunci force-release`.
+
+use crate::exit::{Exit, Failure};
+use crate::flags::{AskArgs, PatienceArgs};
+use crate::names;
+use crate::output::Output;
+use crate::trouble::patiently;
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use kunci_api::{Code, Forced, Invalid};
+use kunci_client::Error;
+use kunci_client::unstable::problem;
+use kunci_types::{FencingToken, Reason};
+
+/// `kunci force-release`.
+#[derive(Debug, Args)]
+pub(crate) struct ForceReleaseArgs {
+    /// The resource.
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) resource: String,
+    /// The fencing token of the lease to end, so that no later lease is ended by mistake; `kunci status` shows it.
+    /// Other holders of the resource keep their leases. A lease on several resources ends for all of them.
+    #[arg(long, value_name = "N")]
+    pub(crate) token: u64,
+    /// The reason, for the audit log.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    pub(crate) reason: String,
+    #[command(flatten)]
+    pub(crate) retry: PatienceArgs,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Ends the lease with this token.
+pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit, Failure> {
+    let resource = names::resource(&args.resource)?;
+    let token = FencingToken::presented(args.token)
+        .map_err(|cause| names::invalid(Invalid::Token { field: "fencingToken".to_owned(), cause }))?;
+    let forced = Forced { token, reason: names::read("reason", Reason::parse(&args.reason))? };
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let body = patiently(&calls, patience, output, calls.force_release(&resource, &forced))
+        .await
+        .map_err(refused)?;
+    output.answer(&body, |_| format!("{resource}: the lease with token {token} is ended"))?;
+    Ok(Exit::Done)
+}
+
+/// The usual advice for a wrong token is meant for a holder, not for an operator.
+fn refused(error: Error) -> Failure {
+    let wrong_token = problem(&error).filter(|problem| problem.code == Code::NotHolder);
+    let text =
+        wrong_token.map(|problem| format!("{}; `kunci status` shows each holder's token", problem.detail));
+    let failure = Failure::from(error);
+    match text {
+        Some(text) if failure.exit == Exit::Refused => Failure { text, ..failure },
+        _ => failure,
+    }
+}

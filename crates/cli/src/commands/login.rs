@@ -1,0 +1,99 @@
+//! `kunci login`, `kunci logout` and `kunci whoami`.
+//!
+//! Owns: reading an access token without showing it. Never: takes one as an argument, where every account of the machine sees it.
+
+use crate::exit::{CODES, Exit, Failure};
+use crate::flags::{AskArgs, EndpointsArgs};
+use crate::login_file::Logins;
+use crate::output::Output;
+use clap::Args;
+use kunci_api::WhoAmIBody;
+use kunci_client::unstable::Calls;
+use std::io::IsTerminal as _;
+
+/// `kunci login`.
+#[derive(Debug, Args)]
+#[command(after_help = CODES, after_long_help = "\
+  kunci login --endpoints db1:7400                  asks for the access token
+  kunci login --endpoints db1:7400 <token.txt       reads it from a file
+
+The token is kept in ~/.config/kunci/access-tokens, where only your account can read it, for commands that name the same
+addresses, or some of them. A login over TLS keeps the authority of --ca too, and its token is never sent in plain text.
+Programs name a file outright, with --access-token-file or KUNCI_ACCESS_TOKEN_FILE.")]
+pub(crate) struct LoginArgs {
+    #[command(flatten)]
+    cluster: EndpointsArgs,
+}
+
+/// `kunci logout`.
+#[derive(Debug, Args)]
+pub(crate) struct LogoutArgs {
+    #[command(flatten)]
+    cluster: EndpointsArgs,
+}
+
+/// `kunci whoami`.
+#[derive(Debug, Args)]
+#[command(after_help = CODES)]
+pub(crate) struct WhoAmIArgs {
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Reads an access token, shows it to the cluster, and keeps it.
+pub(crate) async fn login(args: &LoginArgs, output: &Output) -> Result<Exit, Failure> {
+    let target = args.cluster.target()?;
+    let token = read_token().map_err(|error| Failure::usage(format!("read the access token: {error}")))?;
+    let token = token.trim();
+    let client = target.builder()?.access_token(token).build(target.endpoints.addresses())?;
+    let me = Calls::of(&client).who_am_i().await?;
+    Logins::own()
+        .ok_or_else(|| std::io::Error::other("neither HOME nor XDG_CONFIG_HOME is set"))
+        .and_then(|logins| logins.keep(&target.endpoints, target.ca(), token))
+        .map_err(|error| Failure::new(Exit::Refused, format!("keep the access token: {error}")))?;
+    output.line(&format!("logged in at {} as {}", target.addresses(), name(&me)))?;
+    Ok(Exit::Done)
+}
+
+/// From a terminal without showing it; otherwise all of standard input.
+fn read_token() -> std::io::Result<String> {
+    if std::io::stdin().is_terminal() {
+        return rpassword::prompt_password("access token: ");
+    }
+    kunci_process::text_file::read_from(std::io::stdin())
+}
+
+/// Forgets the access token of a cluster. It stays good: `kunci access token remove` ends it.
+pub(crate) fn logout(args: &LogoutArgs, output: &Output) -> Result<Exit, Failure> {
+    let target = args.cluster.target()?;
+    let was_there = Logins::own()
+        .map_or(Ok(false), |logins| logins.forget(&target.endpoints))
+        .map_err(|error| Failure::new(Exit::Refused, format!("remove the access token: {error}")))?;
+    output.line(&match was_there {
+        true => format!("logged out at {}", target.addresses()),
+        false => format!("nobody was logged in at {}", target.addresses()),
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Shows who the cluster takes one for.
+pub(crate) async fn who_am_i(args: &WhoAmIArgs, output: &Output) -> Result<Exit, Failure> {
+    let me = args.ask.reads()?.who_am_i().await?;
+    output.answer(&me, human_form)?;
+    Ok(Exit::Done)
+}
+
+fn name(me: &WhoAmIBody) -> &str {
+    me.caller.as_deref().unwrap_or("nobody in particular: this cluster asks for no proof")
+}
+
+fn human_form(me: &WhoAmIBody) -> String {
+    let by = match (me.by.as_deref(), &me.token_id) {
+        (Some(by), Some(id)) => format!(", by {} {id}", by.replace('_', " ")),
+        (Some(by), None) => format!(", by {}", by.replace('_', " ")),
+        (None, _) => String::new(),
+    };
+    let roles = if me.roles.is_empty() { String::new() } else { format!("\nroles: {}", me.roles.join(", ")) };
+    let rules: String = me.rules.iter().map(|rule| format!("\nmay {rule}")).collect();
+    format!("{}{by}{roles}{rules}", name(me))
+}

@@ -1,0 +1,60 @@
+//! `kunci ls`.
+
+use crate::duration::human;
+use crate::exit::{Exit, Failure};
+use crate::flags::AskArgs;
+use crate::kinds;
+use crate::output::{Output, or_dash, quoted, table_with_extras};
+use clap::Args;
+use kunci_api::{ListBody, ListedBody};
+use kunci_client::unstable::PageRequest;
+
+/// `kunci ls`.
+#[derive(Debug, Args)]
+pub(crate) struct LsArgs {
+    /// Only resources whose name begins with this.
+    pub(crate) prefix: Option<String>,
+    /// Only resources after this one, the last of the previous page.
+    #[arg(long, value_name = "RESOURCE", allow_hyphen_values = true)]
+    pub(crate) after: Option<String>,
+    /// At most this many.
+    #[arg(long, value_name = "N")]
+    pub(crate) limit: Option<u64>,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Lists one page of resources.
+pub(crate) async fn run(args: &LsArgs, output: &Output) -> Result<Exit, Failure> {
+    let page = PageRequest { prefix: args.prefix.clone(), after: args.after.clone(), limit: args.limit };
+    let body = args.ask.reads()?.list(&page).await?;
+    output.answer(&body, human_form)?;
+    if let Some(next) = &body.next {
+        output.say(&format!("there are more: repeat with --after {next}"));
+    }
+    Ok(Exit::Done)
+}
+
+fn human_form(body: &ListBody) -> String {
+    let row = |lock: &ListedBody| {
+        vec![
+            quoted(&lock.resource),
+            or_dash(lock.holder.as_deref().map(quoted)),
+            or_dash(lock.fencing_token),
+            or_dash(lock.remaining_ms.map(human)),
+            lock.queue_length.to_string(),
+            or_dash(
+                kinds::mode(lock.mode.as_deref(), lock.permits_used, lock.permits_of)
+                    .or(kinds::key(lock.key)),
+            ),
+            or_dash(lock.holder_count),
+            or_dash(lock.lock_delay_ms.map(human)),
+            or_dash(lock.closure.as_ref().map(|closure| quoted(&closure.reason))),
+        ]
+    };
+    table_with_extras(
+        &["RESOURCE", "HOLDER", "TOKEN", "ENDS IN", "WAITING"],
+        &["MODE", "HOLDERS", "DELAY", "CLOSED"],
+        &body.locks.iter().map(row).collect::<Vec<_>>(),
+    )
+}

@@ -1,0 +1,27 @@
+//! `kunci man`.
+
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use clap::Args;
+use std::path::PathBuf;
+
+/// `kunci man`.
+#[derive(Debug, Args)]
+pub(crate) struct ManArgs {
+    /// The folder; made if it isn't there.
+    pub(crate) folder: PathBuf,
+}
+
+/// Writes one page for `kunci` and one for each verb.
+pub(crate) fn run(args: &ManArgs, root: clap::Command, output: &Output) -> Result<Exit, Failure> {
+    let folder = &args.folder;
+    std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(root, folder)).map_err(
+        |error| {
+            let text =
+                format!("write manual pages to {}: {error}; name a folder to write to", folder.display());
+            Failure::new(Exit::Refused, text)
+        },
+    )?;
+    output.say(&format!("read them with: man {}", folder.join("kunci.1").display()));
+    Ok(Exit::Done)
+}

@@ -1,0 +1,91 @@
+//! `kunci open`.
+//!
+//! Owns: which closures belong to a resource or prefix. Never: ends a wider or a narrower closure than was named.
+
+use super::close::derived_id;
+use crate::exit::{CODES, Exit, Failure};
+use crate::flags::{AskArgs, ClosureScopeArgs, PatienceArgs};
+use crate::kinds;
+use crate::output::Output;
+use crate::trouble::patiently;
+use clap::Args;
+use kunci_api::{ClosureBody, access_scope};
+use kunci_client::Error;
+use kunci_client::unstable::Calls;
+use kunci_types::{ClosureId, ResourceScope};
+use serde::Serialize;
+
+const ABOUT: &str = "\
+It ends the closures of exactly this resource or prefix, and names the others that still cover it, or
+a part of it. For a resource it also ends what is left of an --at-least, but never a lock-delay: that
+protects from a holder that may still write. It needs the right `force`.
+
+  kunci open orders/ --prefix   after `kunci close orders/ --prefix`
+  kunci open nightly-report     let a job run again before its --at-least is over";
+
+/// `kunci open`.
+#[derive(Debug, Args)]
+#[command(after_help = format!("{ABOUT}\n\n{CODES}"))]
+pub(crate) struct OpenArgs {
+    #[command(flatten)]
+    scope: ClosureScopeArgs,
+    /// End only its closure with this id, and nothing else.
+    #[arg(long, value_parser = ClosureId::parse)]
+    id: Option<ClosureId>,
+    #[command(flatten)]
+    retry: PatienceArgs,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// What the calls of one `kunci open` did together.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct OpenedJson {
+    /// Always `true`, as in the server's answer to each call.
+    opened: bool,
+    /// Whether there was nothing to end.
+    already: bool,
+    /// The closures that still cover the scope or a part of it.
+    still_closed: Vec<ClosureBody>,
+}
+
+/// Ends what keeps the resource or prefix closed, and tells what else does.
+pub(crate) async fn run(args: &OpenArgs, output: &Output) -> Result<Exit, Failure> {
+    let scope = args.scope.read()?;
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let body = patiently(&calls, patience, output, open(&calls, &scope, args.id.as_ref())).await?;
+    output.answer(&body, |body| human_form(&scope, body))?;
+    Ok(Exit::Done)
+}
+
+async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) -> Result<OpenedJson, Error> {
+    let closures = calls.closures().await?.closures;
+    // A caller may close what it may not read, and then its closure isn't listed.
+    let expected = only.map_or_else(|| derived_id(scope), ClosureId::to_string);
+    let mut ids = Vec::from_iter(closures.iter().all(|closure| closure.id != expected).then_some(expected));
+    let mut still_closed = Vec::new();
+    for closure in closures {
+        let Ok(closed) = access_scope(closure.prefix.as_deref(), closure.resource.as_deref()) else {
+            continue;
+        };
+        if closed == *scope && only.is_none_or(|id| id.as_str() == closure.id) {
+            ids.push(closure.id);
+        } else if closed.overlaps(scope) {
+            still_closed.push(closure);
+        }
+    }
+    let mut already = true;
+    for id in ids {
+        already &= calls.open(&id).await?.already;
+    }
+    if let (ResourceScope::Resource(resource), None) = (scope, only) {
+        already &= calls.open_resource(resource).await?.already;
+    }
+    Ok(OpenedJson { opened: true, already, still_closed })
+}
+
+fn human_form(scope: &ResourceScope, body: &OpenedJson) -> String {
+    let done = format!("{scope}: {}", if body.already { "nothing to open" } else { "opened" });
+    body.still_closed.iter().fold(done, |text, closure| format!("{text}\n  but {}", kinds::closure(closure)))
+}

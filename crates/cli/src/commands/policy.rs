@@ -1,0 +1,140 @@
+//! `kunci policy`.
+
+use crate::duration::{as_ms, human, parse};
+use crate::exit::{CODES, Exit, Failure};
+use crate::flags::AskArgs;
+use crate::names;
+use crate::output::{Output, table};
+use clap::Args;
+use kunci_api::{PolicyAnswer, PolicyChangeRequest};
+use serde_json::Value;
+
+/// `kunci policy`.
+#[derive(Debug, Args)]
+#[command(after_help = CODES, after_long_help = "\
+  kunci policy                                     the limits in force
+  kunci policy ttlMsMax=10m ownerTokenProof=false  change two of them
+
+A change is replicated like a lock, and holds on every node at once. What is held or waits already stays.")]
+pub(crate) struct PolicyArgs {
+    /// Limits to change; without any the policy is shown. Names are those of `kunci policy`, intervals such as 30s or 1h, bytes
+    /// such as 512MiB or 2GiB.
+    #[arg(value_name = "LIMIT=VALUE", value_parser = change)]
+    changes: Vec<(String, Value)>,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Shows the policy, or changes it and shows what it is then.
+pub(crate) async fn run(args: &PolicyArgs, output: &Output) -> Result<Exit, Failure> {
+    let calls = args.ask.reads()?;
+    let mut answer = calls.cluster().policy().await?;
+    if !args.changes.is_empty() {
+        // If another client has changed the policy in between, the server refuses, and that change stays.
+        let change = PolicyChangeRequest::new(answer.policy_revision, args.changes.iter().cloned().collect());
+        // This isn't repeated: a second attempt would be refused because of the change that the first one made.
+        answer = calls.change_policy(&change.map_err(names::invalid)?).await?;
+    }
+    output.answer(&answer, human_form)?;
+    Ok(Exit::Done)
+}
+
+/// Reads an argument such as `ttlMsMax=10m`.
+fn change(argument: &str) -> Result<(String, Value), String> {
+    let Some((name, value)) = argument.split_once('=') else {
+        return Err("expected LIMIT=VALUE, such as ttlMsMax=10m".to_owned());
+    };
+    if let Some(bytes) = with_unit(value).filter(|_| name.contains("Bytes")) {
+        return Ok((name.to_owned(), bytes.into()));
+    }
+    let value = match (value.parse::<u64>(), value.parse::<bool>(), parse(value)) {
+        (Ok(number), _, _) => number.into(),
+        (_, Ok(flag), _) => flag.into(),
+        (_, _, Ok(duration)) if is_interval(name) => as_ms(duration).into(),
+        _ => {
+            // Every limit takes one of these two values, so what refuses both is the name.
+            let with =
+                |value: Value| PolicyChangeRequest::new(0, [(name.to_owned(), value)].into_iter().collect());
+            with(1.into()).or_else(|_| with(true.into())).map_err(|error| error.to_string())?;
+            return Err(format!(
+                "found `{value}`, expected a number, an interval such as 10m, bytes such as 2GiB, true or false"
+            ));
+        }
+    };
+    Ok((name.to_owned(), value))
+}
+
+/// The bytes of a value such as `2GB` or `1.5 GiB`, rounded down.
+fn with_unit(value: &str) -> Option<u64> {
+    let (number, unit) = value.split_at(value.find(char::is_alphabetic)?);
+    let factor: u64 = match unit.to_ascii_lowercase().as_str() {
+        "b" => 1,
+        "kb" => 1_000,
+        "mb" => 1_000_000,
+        "gb" => 1_000_000_000,
+        "kib" => 1 << 10,
+        "mib" => 1 << 20,
+        "gib" => 1 << 30,
+        _ => return None,
+    };
+    let (whole, fraction) = number.trim().split_once('.').unwrap_or((number.trim(), ""));
+    let digits: u64 = format!("{whole}{fraction}").parse().ok()?;
+    Some(digits.checked_mul(factor)? / 10_u64.checked_pow(fraction.len().try_into().ok()?)?)
+}
+
+fn is_interval(name: &str) -> bool {
+    name.contains("Ms")
+}
+
+fn human_form(answer: &PolicyAnswer) -> String {
+    // The table shows each limit under the name by which it is changed.
+    let limits = serde_json::to_value(&answer.policy).unwrap_or_default();
+    let row = |(name, value): (&String, &Value)| {
+        let value = match value.as_u64() {
+            Some(ms) if is_interval(name) => human(ms),
+            _ => value.to_string(),
+        };
+        vec![name.clone(), value]
+    };
+    let rows: Vec<_> = limits.as_object().into_iter().flatten().map(row).collect();
+    let since = match answer.policy_revision {
+        0 => "the defaults".to_owned(),
+        revision => format!("set at revision {revision}"),
+    };
+    format!("{}\n{since}", table(&["LIMIT", "VALUE"], &rows))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_have_decimal_or_binary_units_in_either_case() {
+        assert_eq!(["2GB", "1.5GiB", "64 mib"].map(with_unit), [2_000_000_000, 3 << 29, 64 << 20].map(Some));
+        assert_eq!(["2G", "1,5GiB", "-1GB", "GB"].map(with_unit), [None; 4]);
+    }
+
+    #[test]
+    fn a_wrong_name_is_blamed_and_not_its_value() {
+        let error = change("ttlMax=1h").unwrap_err();
+        assert!(error.contains("`ttlMax`") && error.contains("ttlMsMax"), "{error}");
+    }
+
+    #[test]
+    fn a_change_is_a_name_and_a_value_with_its_unit() {
+        assert_eq!(change("ttlMsMax=10m"), Ok(("ttlMsMax".to_owned(), 600_000.into())));
+        assert_eq!(change("waitersMax=7"), Ok(("waitersMax".to_owned(), 7.into())));
+        assert_eq!(change("ownerTokenProof=false"), Ok(("ownerTokenProof".to_owned(), false.into())));
+        assert_eq!(change("stateBytesMax=3MiB"), Ok(("stateBytesMax".to_owned(), 3_145_728.into())));
+        for wrong in [
+            "ttlMsMax",
+            "waitersMax=1KiB",
+            "stateBytesMax=99999999999GiB",
+            "waitersMax=10m",
+            "ttlMsMax=soon",
+            "ttlMsMax=",
+        ] {
+            assert!(change(wrong).is_err(), "{wrong}");
+        }
+    }
+}

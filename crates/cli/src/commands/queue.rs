@@ -1,0 +1,47 @@
+//! `kunci queue`.
+
+use crate::duration::human;
+use crate::exit::{Exit, Failure};
+use crate::flags::AskArgs;
+use crate::kinds;
+use crate::names;
+use crate::output::{Output, or_dash, quoted, table_with_extras};
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use kunci_api::{QueueBody, WaiterBody};
+
+/// `kunci queue`.
+#[derive(Debug, Args)]
+pub(crate) struct QueueArgs {
+    /// The resource.
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) resource: String,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Shows who waits, in order.
+pub(crate) async fn run(args: &QueueArgs, output: &Output) -> Result<Exit, Failure> {
+    let body = args.ask.reads()?.queue(&names::resource(&args.resource)?).await?;
+    output.answer(&body, human_form)?;
+    Ok(Exit::Done)
+}
+
+fn human_form(body: &QueueBody) -> String {
+    let row = |waiter: &WaiterBody| {
+        vec![
+            waiter.position.to_string(),
+            quoted(&waiter.owner),
+            human(waiter.waited_ms),
+            human(waiter.wait_remaining_ms),
+            if waiter.attached { "yes" } else { "no" }.to_owned(),
+            or_dash(kinds::mode(waiter.mode.as_deref(), waiter.permits, waiter.permits_of)),
+            or_dash(waiter.resource_count),
+        ]
+    };
+    table_with_extras(
+        &["POSITION", "OWNER", "WAITED", "WAITS FOR", "ATTACHED"],
+        &["MODE", "RESOURCES"],
+        &body.waiters.iter().map(row).collect::<Vec<_>>(),
+    )
+}

@@ -1,0 +1,48 @@
+//! `kunci release`.
+
+use crate::duration::{as_ms, human, parse_positive};
+use crate::exit::{Exit, Failure};
+use crate::flags::{AskArgs, PatienceArgs, ProofArgs};
+use crate::names;
+use crate::output::Output;
+use crate::trouble::patiently;
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use std::time::Duration;
+
+/// `kunci release`.
+#[derive(Debug, Args)]
+pub(crate) struct ReleaseArgs {
+    /// The resource.
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) resource: String,
+    #[command(flatten)]
+    pub(crate) proof: ProofArgs,
+    /// Keep the resource closed until this long after the grant, so that a job doesn't run again too soon. If the policy
+    /// allows less, nothing is released. `kunci open` ends it early.
+    #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
+    pub(crate) at_least: Option<Duration>,
+    #[command(flatten)]
+    pub(crate) retry: PatienceArgs,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Releases the lock.
+pub(crate) async fn run(args: &ReleaseArgs, output: &Output) -> Result<Exit, Failure> {
+    let (resource, proof) = (names::resource(&args.resource)?, args.proof.read(&args.resource)?);
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let releasing = async {
+        match args.at_least {
+            Some(at_least) => calls.release_and_stay_closed(resource, proof, at_least).await,
+            None => calls.release(resource, proof).await,
+        }
+    };
+    let body = patiently(&calls, patience, output, releasing).await?;
+    output.answer(&body, |body| match args.at_least.map(as_ms).map(human) {
+        _ if body.already => format!("{} was released before", args.resource),
+        Some(at_least) => format!("{} released, and closed until {at_least} after its grant", args.resource),
+        None => format!("{} released", args.resource),
+    })?;
+    Ok(Exit::Done)
+}

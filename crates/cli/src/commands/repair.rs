@@ -1,0 +1,58 @@
+//! `kunci repair`.
+
+use crate::exit::{Exit, Failure};
+use crate::output::Output;
+use clap::Args;
+use kunci_server::node::make_files_private;
+use kunci_server::{RepairReport, repair};
+use serde::Serialize;
+use std::path::PathBuf;
+
+/// `kunci repair`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "An ordinary start makes the same cut; this is for people who want to see it first.\n\
+    A whole record is never taken away, not even a damaged one: it may have been acknowledged."
+)]
+pub(crate) struct RepairArgs {
+    /// The data folder.
+    #[arg(long, env = "KUNCI_DATA", default_value = "./kunci-data", value_name = "DIR")]
+    pub(crate) data: PathBuf,
+    /// Write the report as JSON.
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Cuts off an unfinished record at the end of the log, and prints a report.
+pub(crate) fn run(args: &RepairArgs, output: &Output) -> Result<Exit, Failure> {
+    make_files_private();
+    let report = repair(&args.data).map_err(|error| Failure::new(Exit::Refused, error.to_string()))?;
+    output.answer(&body(&report), |_| report.to_string())?;
+    Ok(Exit::Done)
+}
+
+/// A file whose end was cut off.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct CutJson {
+    cut_bytes: u64,
+    file: String,
+    whole_bytes: u64,
+}
+
+/// The answer under `--json`.
+#[derive(Serialize)]
+struct RepairJson {
+    cut: Vec<CutJson>,
+    files: usize,
+    records: u64,
+}
+
+fn body(report: &RepairReport) -> RepairJson {
+    let cut = report.cut.iter().map(|end| CutJson {
+        cut_bytes: end.cut_bytes,
+        file: end.file.display().to_string(),
+        whole_bytes: end.whole_bytes,
+    });
+    RepairJson { cut: cut.collect(), files: report.files, records: report.records }
+}

@@ -1,0 +1,79 @@
+//! `kunci status`.
+
+use crate::duration::human;
+use crate::exit::{Exit, Failure};
+use crate::flags::AskArgs;
+use crate::kinds;
+use crate::names;
+use crate::output::{Output, card, or_dash, quoted, table_with_extras};
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use kunci_api::{HolderBody, StatusBody};
+
+/// `kunci status`.
+#[derive(Debug, Args)]
+pub(crate) struct StatusArgs {
+    /// The resource. The exit code is 0 even if it is free.
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) resource: String,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Shows who holds the resource, or that it is free.
+pub(crate) async fn run(args: &StatusArgs, output: &Output) -> Result<Exit, Failure> {
+    let resource = names::resource(&args.resource)?;
+    let body = args.ask.reads()?.whole_status(&resource).await?;
+    output.answer(&body, |body| human_form(&args.resource, body))?;
+    Ok(Exit::Done)
+}
+
+fn human_form(resource: &str, body: &StatusBody) -> String {
+    let status = &body.status;
+    let mode = ("mode", kinds::mode(status.mode.as_deref(), status.permits_used, status.permits_of));
+    let waiting = ("waiting", Some(status.queue_length.to_string()));
+    let closure = ("closure", status.closure.as_deref().map(kinds::closure));
+    if !status.held {
+        let state =
+            if status.lock_delay_ms.is_some() || status.closure.is_some() { "closed" } else { "free" };
+        let opens_in = ("opens in", status.lock_delay_ms.map(human));
+        return card(&format!("{resource} is {state}"), &[mode, opens_in, waiting, closure]);
+    }
+    let title = format!("{resource} is held");
+    let Some(count) = status.holder_count else {
+        let fields = [
+            ("holder", status.holder.clone()),
+            ("held as", kinds::key(status.key)),
+            ("token", status.fencing_token.map(|token| token.to_string())),
+            ("ends in", status.remaining_ms.map(human)),
+            ("held for", status.held_ms.map(human)),
+            ("ttl", status.ttl_ms.map(human)),
+            waiting,
+            ("metadata", status.metadata.clone()),
+            closure,
+        ];
+        return card(&title, &fields);
+    };
+    let count = match body.holders.len() {
+        shown if (shown as u64) < count => format!("{count}, the oldest {shown} below"),
+        _ => count.to_string(),
+    };
+    let epoch = ("epoch", status.fence_epoch.map(|epoch| epoch.to_string()));
+    let card = card(&title, &[mode, ("holders", Some(count)), epoch, waiting, closure]);
+    format!("{card}\n\n{}", holders(&body.holders))
+}
+
+fn holders(holders: &[HolderBody]) -> String {
+    let row = |holder: &HolderBody| {
+        vec![
+            quoted(&holder.holder),
+            holder.fencing_token.to_string(),
+            human(holder.remaining_ms),
+            human(holder.held_ms),
+            or_dash(holder.permits),
+            or_dash(holder.metadata.as_deref().map(quoted)),
+        ]
+    };
+    let rows: Vec<_> = holders.iter().map(row).collect();
+    table_with_extras(&["HOLDER", "TOKEN", "ENDS IN", "HELD FOR"], &["PERMITS", "METADATA"], &rows)
+}

@@ -1,0 +1,88 @@
+//! `kunci top`: the cluster and its locks on a terminal, live; or once, for pipes.
+//!
+//! Owns: which nodes are asked, live or plain output, and the end of a run. Never: the output itself; see `draw` and
+//! `plain`.
+
+mod args;
+mod ask;
+mod clean;
+mod draw;
+mod json;
+mod keys;
+mod live;
+mod model;
+mod numbers;
+mod plain;
+mod told;
+mod words;
+
+pub(crate) use args::TopArgs;
+
+use crate::exit::{CHECK, Exit, Failure};
+use crate::output::{Form, Output};
+use crate::target::{ENDPOINTS, Target};
+use ask::{Clients, LockQuery};
+use kunci_process::boot_now;
+use model::Model;
+use std::io::IsTerminal as _;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+/// The time between the two samples of `--once`, from which rates are computed.
+const BETWEEN: Duration = Duration::from_secs(1);
+
+/// Shows the cluster until the user quits.
+pub(crate) async fn run(args: &TopArgs, output: &Output) -> Result<Exit, Failure> {
+    let target = Target::find(args.endpoints.as_deref(), std::env::var(ENDPOINTS).ok().as_deref())?;
+    let target = target.with(&args.security);
+    let model = Model::new(&target.urls(), args.prefix.as_deref().unwrap_or_default(), args.every);
+    let is_dumb = std::env::var_os("TERM").is_none_or(|term| term.is_empty() || term == "dumb");
+    if args.once || args.json || is_dumb || !std::io::stdout().is_terminal() {
+        return once(model, &target, output).await;
+    }
+    live::run(model, target, args.every).await
+}
+
+/// Takes two samples, a second apart, and prints one screen.
+async fn once(mut model: Model, target: &Target, output: &Output) -> Result<Exit, Failure> {
+    // The first answers name the other members.
+    look(&mut model, target).await;
+    look(&mut model, target).await;
+    sleep(BETWEEN).await;
+    look(&mut model, target).await;
+    let now = boot_now();
+    let wanted = wanted(&model, None);
+    for (asked_at, news) in ask::locks_once(&mut Clients::like(target), &wanted).await {
+        model.take(asked_at, boot_now(), news);
+    }
+    match output.form() {
+        Form::Human => output.line(&plain::text(&model, boot_now()))?,
+        Form::Json => output.answer(&json::screen(&model, boot_now()), |_| String::new())?,
+    }
+    match model.view(now) {
+        Some(_) => Ok(Exit::Done),
+        None => Err(Failure::new(Exit::Unavailable, format!("no node answers; {CHECK}")).without_body()),
+    }
+}
+
+/// Asks every known node once, all at the same time.
+async fn look(model: &mut Model, target: &Target) {
+    let mut asking = JoinSet::new();
+    for url in model.urls() {
+        let mut clients = Clients::like(target);
+        asking.spawn(async move { ask::node_once(&mut clients, &url).await });
+    }
+    while let Some(learned) = asking.join_next().await {
+        if let Ok((asked_at, news)) = learned {
+            model.take(asked_at, boot_now(), news);
+        }
+    }
+}
+
+/// What to ask about locks, and which nodes.
+fn wanted(model: &Model, opened: Option<String>) -> LockQuery {
+    let now = boot_now();
+    let revision = model.view(now).map_or(0, |view| view.revision);
+    LockQuery { prefix: model.prefix.clone(), opened, ways: model.ways(now), dead: model.dead(), revision }
+}

@@ -1,0 +1,73 @@
+//! `kunci transfer`.
+
+use super::acquire::grant_card;
+use crate::duration::parse_positive;
+use crate::exit::{CODES, Exit, Failure};
+use crate::flags::{AskArgs, LeaseIdArgs, PatienceArgs};
+use crate::names;
+use crate::output::{Output, quoted};
+use crate::trouble::patiently;
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use kunci_client::NextHolder;
+use std::time::Duration;
+
+const ABOUT: &str = "\
+The lease ends, and in the same step a new one begins, with a new lease id and a larger token: the lock
+is never free in between. Stop the work first. Then give the new lease id to the next holder, which has
+to renew it within its TTL. After a refusal the old lease goes on.
+
+  kunci transfer deploy --lease-file build.lease --to rollout --ttl 5m
+
+For `kunci exec` the transfer of its lease is a loss, at which it ends its command.";
+
+/// `kunci transfer`.
+#[derive(Debug, Args)]
+#[command(after_help = format!("{ABOUT}\n\n{CODES}"))]
+pub(crate) struct TransferLeaseArgs {
+    /// The resource; of a lease on several, any one.
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    resource: String,
+    #[command(flatten)]
+    lease: LeaseIdArgs,
+    /// The owner of the new lease.
+    #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
+    to: String,
+    /// The caller that the new lease belongs to, where the cluster has access rules. Without it: you.
+    #[arg(long, value_name = "CALLER")]
+    to_caller: Option<String>,
+    /// How long the new lease lasts without renewal. Without it: the TTL of the old one.
+    #[arg(long, value_parser = parse_positive, value_name = "DURATION")]
+    ttl: Option<Duration>,
+    /// The id by which a repeated transfer gets the same new lease. Without it: 128 random bits.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    request_id: Option<String>,
+    #[command(flatten)]
+    retry: PatienceArgs,
+    #[command(flatten)]
+    pub(crate) ask: AskArgs,
+}
+
+/// Ends the lease, and prints the new one.
+pub(crate) async fn run(args: &TransferLeaseArgs, output: &Output) -> Result<Exit, Failure> {
+    let (resource, lease_id) = (names::resource(&args.resource)?, args.lease.read(&args.resource)?);
+    let mut next = NextHolder::new(&args.to);
+    if let Some(caller) = &args.to_caller {
+        next = next.caller(caller);
+    }
+    if let Some(ttl) = args.ttl {
+        next = next.ttl(ttl);
+    }
+    if let Some(request_id) = &args.request_id {
+        next = next.request_id(request_id);
+    }
+    let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
+    let grant = patiently(&calls, patience, output, calls.transfer_to(resource, lease_id, next)).await?;
+    let title = format!("{} is transferred to {}", args.resource, quoted(&args.to));
+    // Unlike `acquire`, this doesn't release an unread lease: that would let in the waiters that it is to keep out.
+    output.answer(&grant, |grant| grant_card(&title, grant)).map_err(|unwritten| {
+        unwritten
+            .with_loss(&format!("to read the new lease id, repeat with --request-id {}", grant.request_id))
+    })?;
+    Ok(Exit::Done)
+}

@@ -1,0 +1,36 @@
+//! The arguments of `kunci dev-cluster`.
+
+use crate::flags::agreement;
+use clap::Args;
+use kunci_server::config::ValueKind;
+use kunci_server::protocols::OpenDoors;
+use kunci_types::AgreementName;
+use std::path::PathBuf;
+
+/// `kunci dev-cluster`.
+#[derive(Debug, Args)]
+#[command(after_help = crate::dev_cluster::AFTER_HELP)]
+pub(crate) struct DevClusterArgs {
+    /// How the nodes agree: quorum, or priority, where one living node is enough and a lock may get two holders.
+    #[arg(long, default_value = "quorum", value_parser = agreement, value_name = "WORD")]
+    pub(crate) agreement: AgreementName,
+    /// How many nodes: 1 to 9, and 2 to 8 with --agreement priority.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9), value_name = "N")]
+    pub(crate) nodes: u16,
+    /// Where the nodes keep their data; a later start goes on with it.
+    #[arg(long, default_value = "./kunci-dev", value_name = "DIR")]
+    pub(crate) data: PathBuf,
+    /// The first port. Node i, counted from 0, serves clients at this port + 10 * i and its peers at the next port.
+    #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..), value_name = "PORT")]
+    pub(crate) base_port: u16,
+    /// The protocols that clients may speak, with commas between them: http, native, redis, etcd.
+    #[arg(long, default_value_t, value_parser = doors, value_name = "DOOR,…")]
+    pub(crate) doors: OpenDoors,
+    /// Let the Redis door take KEYS, FLUSHDB and FLUSHALL, which test suites send.
+    #[arg(long)]
+    pub(crate) redis_flush: bool,
+}
+
+fn doors(text: &str) -> Result<OpenDoors, String> {
+    OpenDoors::parse(text).ok_or_else(|| format!("expected {}", ValueKind::Doors.expected()))
+}

@@ -1,0 +1,13 @@
+//! The flag that limits how long a call is retried.
+
+use crate::duration::parse;
+use clap::Args;
+use std::time::Duration;
+
+/// How long a call is repeated while no node or no quorum answers.
+#[derive(Debug, Args)]
+pub(crate) struct PatienceArgs {
+    /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
+    #[arg(long, default_value = "5s", value_parser = parse, value_name = "DURATION")]
+    pub(crate) patience: Duration,
+}
