@@ -12,7 +12,7 @@ const PREFIX: &str = "KUNCI_";
 /// Finds misspelt names, and the known name that each resembles. Other names are ignored: an orchestrator sets some for
 /// a service called kunci, such as `KUNCI_SERVICE_HOST`.
 pub(crate) fn misspelt(names: impl Iterator<Item = String>) -> Vec<String> {
-    let settings = Setting::ALL.into_iter().map(Setting::variable);
+    let settings = Setting::ALL.into_iter().flat_map(Setting::variables);
     let others = [ENDPOINTS, FILE_VARIABLE, BEST_EFFORT_VARIABLE]
         .into_iter()
         .chain(VARIABLES)
@@ -52,7 +52,7 @@ mod tests {
         for name in service.map(|name| format!("KUNCI_{name}")) {
             assert_eq!(said(&name), [""; 0], "{name}");
         }
-        for name in ["KUNCI_ENDPOINTS", "KUNCI_DATA", "KUNCI_OWNER", "PATH", "KUNCI_"] {
+        for name in ["KUNCI_ENDPOINTS", "KUNCI_DOORS", "KUNCI_PROTOCOLS", "KUNCI_OWNER", "PATH", "KUNCI_"] {
             assert_eq!(said(name), [""; 0], "{name}");
         }
     }

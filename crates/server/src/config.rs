@@ -36,6 +36,33 @@ pub struct GivenValue {
     pub origin: Origin,
 }
 
+impl GivenValue {
+    /// Reads a setting from the environment, by its name or its alias. `variable` looks up one variable.
+    ///
+    /// # Errors
+    /// When both variables are set, to different values.
+    pub fn from_environment(
+        setting: Setting,
+        variable: impl Fn(&str) -> Option<OsString>,
+    ) -> Result<Option<Self>, ConfigError> {
+        let mut values = setting.variables().filter_map(|name| {
+            // An empty variable counts as unset, since compose files and unit files unset one that way.
+            let text = variable(&name).filter(|text| !text.is_empty())?;
+            Some(Self { text, origin: Origin::Environment(name) })
+        });
+        let Some(first) = values.next() else { return Ok(None) };
+        values.try_for_each(|other| first.check_equals(&other, setting))?;
+        Ok(Some(first))
+    }
+
+    fn check_equals(&self, other: &Self, setting: Setting) -> Result<(), ConfigError> {
+        if self.text == other.text {
+            return Ok(());
+        }
+        Err(ConfigError::Conflict { setting, first: self.origin.clone(), second: other.origin.clone() })
+    }
+}
+
 /// The unchecked value of every setting. One without a value and without a default isn't in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layers {
@@ -47,30 +74,28 @@ impl Layers {
     /// that `file` or the environment names, then the defaults.
     ///
     /// # Errors
-    /// When the file can't be read, isn't TOML, or has a key that is no setting.
+    /// When the file can't be read, isn't TOML, or has an unknown key, and when one layer gives a setting and its alias
+    /// different values.
     pub fn read(
         flags: BTreeMap<Setting, OsString>,
         file: Option<PathBuf>,
         variable: impl Fn(&str) -> Option<OsString>,
     ) -> Result<Self, ConfigError> {
-        // An empty variable is one that isn't set: that is how compose files and unit files say so.
-        let variable = |name: &str| variable(name).filter(|text| !text.is_empty());
-        let file = file.or_else(|| variable(FILE_VARIABLE).map(PathBuf::from));
+        let file =
+            file.or_else(|| variable(FILE_VARIABLE).filter(|text| !text.is_empty()).map(PathBuf::from));
         let mut in_file = file.map(|path| file::read(&path)).transpose()?.unwrap_or_default();
         let mut flags = flags;
-        let given = Setting::ALL.into_iter().map(|setting| {
+        let mut given = BTreeMap::new();
+        for setting in Setting::ALL {
             let from_flag =
                 flags.remove(&setting).map(|text| GivenValue { text, origin: Origin::Flag(setting.flag()) });
-            let from_variable = || {
-                let name = setting.variable();
-                variable(&name).map(|text| GivenValue { text, origin: Origin::Environment(name) })
-            };
+            let from_variable = GivenValue::from_environment(setting, &variable)?;
             let by_default =
                 || setting.default().map(|text| GivenValue { text: text.into(), origin: Origin::Default });
-            let given = from_flag.or_else(from_variable).or_else(|| in_file.remove(&setting));
-            Some((setting, given.or_else(by_default)?))
-        });
-        Ok(Self { given: given.flatten().collect() })
+            let value = from_flag.or(from_variable).or_else(|| in_file.remove(&setting)).or_else(by_default);
+            given.extend(value.map(|value| (setting, value)));
+        }
+        Ok(Self { given })
     }
 
     /// The given value of a setting, or its default; `None` when it has neither.

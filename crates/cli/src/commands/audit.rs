@@ -12,6 +12,7 @@ use crate::output::{Form, Output};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use kunci_server::audit::{Backward, Forward, SearchFilter, files_of, now_ms, time_ms};
+use kunci_server::config::{GivenValue, Setting};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -32,8 +33,8 @@ pub(crate) struct AuditArgs {
     /// The data folder of the node.
     #[arg(long, env = "KUNCI_DATA", default_value = "./kunci-data", value_name = "DIR")]
     data: PathBuf,
-    /// The folder of the audit log, if it isn't the data folder.
-    #[arg(long, env = "KUNCI_AUDIT_FOLDER", value_name = "DIR")]
+    /// The folder of the audit log, if it isn't the data folder. Also: KUNCI_AUDIT_DIR, or its alias KUNCI_AUDIT_FOLDER
+    #[arg(long = "dir", visible_alias = "folder", value_name = "DIR")]
     folder: Option<PathBuf>,
     /// Only records of resources whose name begins with this.
     #[arg(long, value_name = "PREFIX", allow_hyphen_values = true, conflicts_with = "resource")]
@@ -79,6 +80,16 @@ impl AuditArgs {
         if self.json { Form::Json } else { Form::Human }
     }
 
+    /// The directory of the audit log: from the flag, else from the environment, else the data directory.
+    fn directory(&self) -> Result<PathBuf, Failure> {
+        if let Some(directory) = &self.folder {
+            return Ok(directory.clone());
+        }
+        let given = GivenValue::from_environment(Setting::AuditFolder, |name| std::env::var_os(name));
+        let given = given.map_err(|error| Failure::usage(error.to_string()))?;
+        Ok(given.map_or_else(|| self.data.clone(), |given| given.text.into()))
+    }
+
     fn sought(&self) -> SearchFilter {
         SearchFilter {
             resource: self.resource.clone(),
@@ -113,12 +124,12 @@ fn past_time(text: &str) -> Result<u64, String> {
 
 /// Prints the records, or who held a resource.
 pub(crate) fn run(args: &AuditArgs, output: &Output) -> Result<Exit, Failure> {
-    let folder = args.folder.as_deref().unwrap_or(&args.data);
+    let folder = &args.directory()?;
     let places = files_of(folder).map_err(|error| unreadable(folder, &error))?;
     if places.is_empty() {
         let text = format!(
             "there is no audit log in {}: name the data folder of a node with --data, or the folder of its audit log with \
-             --folder",
+             --dir",
             folder.display()
         );
         return Err(Failure::usage(text));

@@ -89,7 +89,7 @@ struct IssueArgs {
 #[derive(Debug, Args)]
 struct CertFolder {
     /// The folder of ca.pem and ca.key, and of the new files.
-    #[arg(long, default_value = ".", value_name = "DIR")]
+    #[arg(long = "dir", visible_alias = "folder", default_value = ".", value_name = "DIR")]
     folder: PathBuf,
     /// Print what was made as JSON.
     #[arg(long)]
@@ -176,7 +176,7 @@ fn keep(
         && let Some(there) = [&cert, &key].into_iter().find(|file| file.exists())
     {
         let what = if name == "ca" {
-            "every certificate that it has signed would be refused; choose another --folder for a new authority"
+            "every certificate that it has signed would be refused; choose another --dir for a new authority"
         } else {
             "say --replace to put a new certificate in its place"
         };
@@ -210,7 +210,7 @@ fn read(folder: &Path, name: &str) -> Result<String, Failure> {
     let file = file_in(folder, name);
     kunci_process::text_file::read_pem(&file).map_err(|error| {
         refused(format!(
-            "read {}: {error}; `kunci cert ca` makes it, and --folder says where it is",
+            "read {}: {error}; `kunci cert ca` makes it, and --dir says where it is",
             file.display()
         ))
     })
@@ -225,5 +225,5 @@ fn cannot_make(error: &rcgen::Error) -> Failure {
 }
 
 fn cannot_write(file: &Path, error: &io::Error) -> Failure {
-    refused(format!("write {}: {error}; name a folder to write to with --folder", file.display()))
+    refused(format!("write {}: {error}; name a folder to write to with --dir", file.display()))
 }

@@ -8,10 +8,10 @@ mod args;
 mod form;
 mod init;
 mod join;
-mod mend;
 mod named;
 mod raise_level;
 mod remove;
+mod repair;
 mod replace;
 mod status;
 mod take_in;
@@ -31,7 +31,7 @@ pub(crate) async fn run(args: &ClusterArgs, output: &Output) -> Result<Exit, Fai
     match &args.command {
         ClusterCommand::Status(args) => status::run(args, output).await,
         ClusterCommand::Form(args) => form::run(args, output).await,
-        ClusterCommand::Mend(args) => mend::run(args, output).await,
+        ClusterCommand::Repair(args) => repair::run(args, output).await,
         ClusterCommand::Init(args) => init::run(args, output).await,
         ClusterCommand::Add(args) => add::run(args, output).await,
         ClusterCommand::Join(args) => join::run(args, output).await,

@@ -20,7 +20,10 @@ pub(crate) struct WatchArgs {
     #[arg(long, value_name = "REVISION")]
     pub(crate) after: Option<u64>,
     /// How long to try again while there is no node.
-    #[arg(long, default_value = "30s", value_parser = parse, value_name = "DURATION")]
+    #[arg(
+        long = "retry-timeout", visible_alias = "patience", default_value = "30s",
+        value_parser = parse, value_name = "DURATION"
+    )]
     pub(crate) patience: Duration,
     #[command(flatten)]
     pub(crate) ask: AskArgs,

@@ -12,9 +12,12 @@ use std::path::PathBuf;
 #[command(after_help = crate::dev_cluster::AFTER_HELP)]
 pub(crate) struct DevClusterArgs {
     /// How the nodes agree: quorum, or priority, where one living node is enough and a lock may get two holders.
-    #[arg(long, default_value = "quorum", value_parser = agreement, value_name = "WORD")]
+    #[arg(
+        long = "replication", visible_alias = "agreement", default_value = "quorum",
+        value_parser = agreement, value_name = "WORD"
+    )]
     pub(crate) agreement: AgreementName,
-    /// How many nodes: 1 to 9, and 2 to 8 with --agreement priority.
+    /// How many nodes: 1 to 9, and 2 to 8 with --replication priority.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9), value_name = "N")]
     pub(crate) nodes: u16,
     /// Where the nodes keep their data; a later start goes on with it.
@@ -24,7 +27,7 @@ pub(crate) struct DevClusterArgs {
     #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1..), value_name = "PORT")]
     pub(crate) base_port: u16,
     /// The protocols that clients may speak, with commas between them: http, native, redis, etcd.
-    #[arg(long, default_value_t, value_parser = doors, value_name = "DOOR,…")]
+    #[arg(long = "protocols", visible_alias = "doors", default_value_t, value_parser = doors, value_name = "PROTOCOL,…")]
     pub(crate) doors: OpenDoors,
     /// Let the Redis door take KEYS, FLUSHDB and FLUSHALL, which test suites send.
     #[arg(long)]

@@ -117,7 +117,7 @@ impl Layout {
         let peers: Vec<_> = self.nodes.iter().map(|node| node.peer().to_string()).collect();
         let peers =
             (self.agreement == AgreementName::Priority).then(|| format!("--peers={}", peers.join(",")));
-        [format!("--agreement={}", self.agreement.as_str())].into_iter().chain(peers).collect()
+        [format!("--replication={}", self.agreement.as_str())].into_iter().chain(peers).collect()
     }
 
     /// One node.

@@ -108,7 +108,10 @@ pub(crate) struct LockArgs {
     #[command(flatten)]
     pub(crate) best_effort: BestEffortArgs,
     /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
-    #[arg(long, default_value = "10s", value_parser = parse, value_name = "DURATION")]
+    #[arg(
+        long = "retry-timeout", visible_alias = "patience", default_value = "10s",
+        value_parser = parse, value_name = "DURATION"
+    )]
     pub(crate) patience: Duration,
 }
 

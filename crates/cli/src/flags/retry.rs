@@ -8,6 +8,9 @@ use std::time::Duration;
 #[derive(Debug, Args)]
 pub(crate) struct PatienceArgs {
     /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
-    #[arg(long, default_value = "5s", value_parser = parse, value_name = "DURATION")]
+    #[arg(
+        long = "retry-timeout", visible_alias = "patience", default_value = "5s",
+        value_parser = parse, value_name = "DURATION"
+    )]
     pub(crate) patience: Duration,
 }

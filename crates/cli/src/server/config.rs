@@ -84,12 +84,17 @@ struct SettingsJson {
     settings: Vec<SettingJson>,
 }
 
+/// Programs look a setting up by this name, so a renamed setting keeps its old one here.
+fn shown_name(setting: Setting) -> &'static str {
+    setting.alias().unwrap_or(setting.name())
+}
+
 fn body(layers: &Layers) -> SettingsJson {
     let one = |(setting, given): (Setting, Option<&GivenValue>)| {
         let origin = given.map_or(&Origin::Default, |given| &given.origin);
         SettingJson {
             from: origin.to_string(),
-            name: setting.name(),
+            name: shown_name(setting),
             origin: origin.kind(),
             value: given.map(|given| value(setting, given)),
         }
@@ -122,7 +127,7 @@ fn human(layers: &Layers) -> String {
         let origin = given.map_or(&Origin::Default, |given| &given.origin);
         // A setting without a value and without a default is shown as `-`.
         let value = given.map_or_else(|| "-".to_owned(), |given| given.text.to_string_lossy().into_owned());
-        vec![setting.name().to_owned(), value, origin.to_string()]
+        vec![shown_name(setting).to_owned(), value, origin.to_string()]
     });
     table(&["SETTING", "VALUE", "FROM"], &rows.collect::<Vec<_>>())
 }

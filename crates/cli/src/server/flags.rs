@@ -4,6 +4,7 @@
 //! name, a default or a help text itself.
 
 use super::AFTER_HELP;
+use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, value_parser};
 use kunci_server::config::{FILE_VARIABLE, Setting, ValueKind};
 use std::collections::BTreeMap;
@@ -44,8 +45,19 @@ impl FromArgMatches for ServerArgs {
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        let text = |setting: Setting| matches.get_one::<OsString>(setting.name()).cloned();
-        self.given.extend(Setting::ALL.into_iter().filter_map(|setting| Some((setting, text(setting)?))));
+        for setting in Setting::ALL {
+            let mut values = matches.get_many::<OsString>(setting.name()).into_iter().flatten();
+            let Some(first) = values.next() else { continue };
+            if let Some(second) = values.find(|value| *value != first) {
+                let alias = setting.alias().unwrap_or_default().replace('_', "-");
+                let (flag, first, second) = (setting.flag(), first.display(), second.display());
+                let text = format!(
+                    "{flag} (alias --{alias}) is given as `{first}` and as `{second}`; give it only once"
+                );
+                return Err(Error::raw(ErrorKind::ArgumentConflict, text));
+            }
+            self.given.insert(setting, first.clone());
+        }
         self.file = matches.get_one(FILE).cloned().or(self.file.take());
         Ok(())
     }
@@ -53,9 +65,13 @@ impl FromArgMatches for ServerArgs {
 
 fn flag(setting: Setting) -> Arg {
     let long = setting.flag().trim_start_matches('-').to_owned();
-    let arg =
-        Arg::new(setting.name()).long(long).value_parser(value_parser!(OsString)).action(ArgAction::Set);
-    let variable = setting.variable();
+    let arg = Arg::new(setting.name()).long(long).value_parser(value_parser!(OsString));
+    let arg = match setting.alias() {
+        // Both names may be given, if their values are equal.
+        Some(alias) => arg.visible_alias(alias.replace('_', "-")).action(ArgAction::Append),
+        None => arg.action(ArgAction::Set),
+    };
+    let variable = setting.variables().collect::<Vec<_>>().join(" or ");
     let default = setting.default().map(|default| format!(" [default: {default}]")).unwrap_or_default();
     match setting.kind() {
         ValueKind::Switch => arg
@@ -79,7 +95,7 @@ fn value_name(kind: ValueKind) -> &'static str {
         ValueKind::Name { .. } => "NAME",
         ValueKind::Hosts => "HOST,…",
         ValueKind::Peers => "HOST:PORT,…",
-        ValueKind::Doors => "DOOR,…",
+        ValueKind::Doors => "PROTOCOL,…",
         ValueKind::Switch => "BOOL",
         ValueKind::Word(_) => "WORD",
         ValueKind::Levels => "LEVEL",

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by a panic, in its helpers too")]
 
 mod acquire;
+mod aliases;
 mod exec_codes;
 mod exec_signals;
 mod exec_terminal;

@@ -45,6 +45,21 @@ pub enum ConfigError {
         nearest: Option<&'static str>,
     },
 
+    /// A setting that has one value under its name and another under its alias, in the same layer.
+    #[error(
+        "{first} and {second} give different values to the setting `{}` (alias `{}`); remove one of them",
+        setting.name(),
+        setting.alias().unwrap_or_default()
+    )]
+    Conflict {
+        /// The setting.
+        setting: Setting,
+        /// Where one value was given.
+        first: Origin,
+        /// Where the other was given.
+        second: Origin,
+    },
+
     /// A value of the wrong kind or out of bounds.
     #[error("{}: found {found}, expected {expected}", SettingPlace(*setting, origin))]
     BadValue {
@@ -80,7 +95,7 @@ pub enum ConfigError {
 
     /// A setting of the agreement that this node doesn't have.
     #[error(
-        "{}: only a node with --agreement {} takes this setting; leave it out, or change --agreement",
+        "{}: only a node with --replication {} takes this setting; leave it out, or change --replication",
         SettingPlace(*setting, origin),
         needs.as_str()
     )]
@@ -94,7 +109,7 @@ pub enum ConfigError {
     },
 
     /// A priority cluster without its nodes.
-    #[error("--agreement priority is given without --peers: expected {}", Setting::Peers.kind().expected())]
+    #[error("--replication priority is given without --peers: expected {}", Setting::Peers.kind().expected())]
     WithoutPeers,
 
     /// A list of peers without this node.
@@ -177,7 +192,7 @@ impl fmt::Display for Suggestion {
         match self.0 {
             Some(name) => write!(f, "did you mean `{name}`?"),
             None => {
-                let names: Vec<_> = Setting::ALL.into_iter().map(Setting::name).collect();
+                let names: Vec<_> = Setting::ALL.into_iter().flat_map(Setting::keys).collect();
                 write!(f, "expected one of {}", names.join(", "))
             }
         }

@@ -22,7 +22,10 @@ pub(super) struct RestoreArgs {
     #[arg(long, value_name = "FOLDER")]
     data: PathBuf,
     /// The agreement of the new cluster, whichever the old one had: quorum or priority.
-    #[arg(long, default_value = "quorum", value_parser = agreement, value_name = "WORD")]
+    #[arg(
+        long = "replication", visible_alias = "agreement", default_value = "quorum",
+        value_parser = agreement, value_name = "WORD"
+    )]
     agreement: AgreementName,
     /// Make every fencing token larger than N too, at most 2^52. Needed only when the lost cluster was restored from a later
     /// backup than this one, or when it got a floor of its own after this backup.

@@ -19,7 +19,7 @@ Or step by step:
   kunci cluster add c:7401 --endpoints a:7400
   kunci cluster status --endpoints a:7400
 A new node is a learner until it has caught up, then a voter. One change goes on at a time.
-Nodes with --agreement priority need only `form` or `init`: their --peers names the members.
+Nodes with --replication priority need only `form` or `init`: their --peers names the members.
 `kunci dev-cluster` does all this on one machine.";
 
 /// `kunci cluster`.
@@ -44,12 +44,12 @@ pub(crate) enum ClusterCommand {
     /// of a priority cluster join by themselves, so there it only waits for them.
     #[command(after_help = CODES)]
     Form(FormArgs),
-    /// Let members that have lost their data come back under new ids. Meant to be run every few minutes.
+    /// Bring back members that have lost their data, under new ids.
     ///
     /// It replaces each voter at whose addresses a node with an empty data folder answers, one at a time, and only while the others
-    /// are a quorum. With TLS between members, that node keeps its certificate.
-    #[command(after_help = CODES)]
-    Mend(MendArgs),
+    /// are a quorum. With TLS between members, that node keeps its certificate. You can run this command every few minutes.
+    #[command(visible_alias = "mend", after_help = CODES)]
+    Repair(ClusterRepairArgs),
     /// Form a cluster with the node at --endpoints, which belongs to none yet, as its only member.
     #[command(after_help = CODES)]
     Init(InitArgs),
@@ -82,7 +82,7 @@ impl ClusterArgs {
         match &self.command {
             ClusterCommand::Status(args) => &args.ask,
             ClusterCommand::Form(args) => &args.ask,
-            ClusterCommand::Mend(args) => &args.ask,
+            ClusterCommand::Repair(args) => &args.ask,
             ClusterCommand::Init(args) => &args.ask,
             ClusterCommand::Add(args) => &args.ask,
             ClusterCommand::Join(args) => &args.ask,
@@ -120,9 +120,9 @@ pub(crate) struct FormArgs {
     pub(crate) ask: AskArgs,
 }
 
-/// `kunci cluster mend`.
+/// `kunci cluster repair`.
 #[derive(Debug, Args)]
-pub(crate) struct MendArgs {
+pub(crate) struct ClusterRepairArgs {
     /// Wait so long before a member is replaced, in case its volume comes back. Afterwards its old data is of no use.
     #[arg(long, default_value = "5m", value_parser = parse, value_name = "DURATION")]
     pub(crate) after: Duration,

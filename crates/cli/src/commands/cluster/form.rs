@@ -161,7 +161,7 @@ fn check_one_agreement(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
         return Ok(());
     };
     let text = format!(
-        "the node at {} has --agreement {}, and the one at {} has {}; start all with the same",
+        "the node at {} has --replication {}, and the one at {} has {}; start all with the same",
         one.address, one.told.agreement, other.address, other.told.agreement
     );
     Err(Failure::new(Exit::Refused, text))

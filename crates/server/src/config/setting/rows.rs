@@ -44,7 +44,7 @@ impl Setting {
                 "The same for the address of --peer: how the other members reach this one",
             ),
             Self::Doors => (
-                "doors",
+                "protocols",
                 Some("http,native"),
                 ValueKind::Doors,
                 "The protocols that clients may speak, with commas between them: http, native, redis (lock clients of Redis) \
@@ -73,7 +73,7 @@ impl Setting {
                 ("tls13_required", Some("false"), ValueKind::Switch, "Refuse clients that offer only TLS 1.2")
             }
             Self::Agreement => (
-                "agreement",
+                "replication",
                 Some(AgreementName::Quorum.as_str()),
                 AGREEMENTS,
                 "How the nodes agree: quorum, or priority, where the first living node of --peers serves alone and a lock may \
@@ -83,20 +83,20 @@ impl Setting {
                 "peers",
                 None,
                 ValueKind::Peers,
-                "With --agreement priority: the peer addresses of all nodes, this one included; an earlier one leads first. A \
+                "With --replication priority: the peer addresses of all nodes, this one included; an earlier one leads first. A \
                  node's id is its place, so write - for one that has left",
             ),
             Self::PreemptMs => (
                 "preempt_ms",
                 Some("10000"),
                 ValueKind::NumberOrOff { least: 100, most: 86_400_000 },
-                "With --agreement priority: how long an earlier node of --peers is in sync before it gets the lead; off for never",
+                "With --replication priority: how long an earlier node of --peers is in sync before it gets the lead; off for never",
             ),
             Self::FlushMs => (
                 "flush_ms",
                 Some("50"),
                 ValueKind::Number { least: 1, most: 10_000 },
-                "With --agreement priority: how long a change may wait before it is written to disk; no answer waits for that",
+                "With --replication priority: how long a change may wait before it is written to disk; no answer waits for that",
             ),
             Self::Zone => (
                 "zone",
@@ -109,7 +109,7 @@ impl Setting {
                 "priority",
                 Some("0"),
                 ValueKind::Number { least: 0, most: 255 },
-                "With --agreement quorum: leadership moves to the healthy member with the largest",
+                "With --replication quorum: leadership moves to the healthy member with the largest",
             ),
             Self::PeerCa => (
                 "peer_ca",
@@ -191,7 +191,7 @@ impl Setting {
                 "Record who got, gave back and was denied which lock: docs/audit.md; --audit=false records nothing",
             ),
             Self::AuditFolder => (
-                "audit_folder",
+                "audit_dir",
                 None,
                 ValueKind::Folder,
                 "The folder of the audit log; without it, the data folder",

@@ -89,11 +89,11 @@ mod tests {
     fn a_setting_of_the_other_agreement_is_refused() {
         assert_eq!(read(&[]), Ok(AgreementSettings::Quorum));
         for given in [(Setting::Peers, PEERS), (Setting::PreemptMs, "10000"), (Setting::FlushMs, "50")] {
-            let start = format!("{}: only a node with --agreement priority takes", given.0.flag());
+            let start = format!("{}: only a node with --replication priority takes", given.0.flag());
             assert!(read(&[given]).unwrap_err().starts_with(&start), "{start}");
         }
         let refused = priority(&[(Setting::Priority, "3")]).unwrap_err();
-        assert!(refused.starts_with("--priority: only a node with --agreement quorum takes"), "{refused}");
+        assert!(refused.starts_with("--priority: only a node with --replication quorum takes"), "{refused}");
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! `kunci cluster mend`: lets members whose data folder was emptied come back, under new ids.
+//! `kunci cluster repair`: lets members whose data folder was emptied come back, under new ids.
 //!
 //! Owns: which members these are, and the wait before each. Never: touches a member that is only down, or forms a cluster.
 
-use super::args::MendArgs;
+use super::args::ClusterRepairArgs;
 use super::named::{NamedNode, member_among};
 use super::take_in::{NewVoter, take_in, voters};
 use super::voter::is_voter;
@@ -22,7 +22,7 @@ struct MendedJson {
 }
 
 /// Replaces the emptied members, one at a time.
-pub(super) async fn run(args: &MendArgs, output: &Output) -> Result<Exit, Failure> {
+pub(super) async fn run(args: &ClusterRepairArgs, output: &Output) -> Result<Exit, Failure> {
     let target = args.ask.target()?;
     let nodes = answering(&target).await?;
     let text = "no named node that answers belongs to a cluster; name a member with --endpoints. If all have lost their data: \
