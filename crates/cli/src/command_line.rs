@@ -35,10 +35,14 @@ use crate::dev_cluster::DevClusterArgs;
 use crate::elect::ElectArgs;
 use crate::exec::ExecArgs;
 use crate::exit::CODES;
+use crate::flags::with_plain_lease_ids;
 use crate::output::Form;
+use crate::overview;
 use crate::server::{ConfigArgs, ServerArgs};
 use crate::test_server::TestServerArgs;
-use clap::{Parser, Subcommand};
+use clap::error::{ContextKind, ContextValue};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use std::ffi::OsString;
 
 /// Locks for jobs on many machines: one holder at a time, and a fencing token with each grant.
 #[derive(Debug, Parser)]
@@ -49,25 +53,51 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-/// One verb for each thing that a client does, and one that runs a node.
+impl Cli {
+    /// Parses the arguments of a process. As usual with clap, a request for help is an error too.
+    pub(crate) fn read(arguments: impl Iterator<Item = OsString>) -> Result<Self, clap::Error> {
+        let mut root = overview::with_grouped_help(Self::command());
+        let mut matches = root.try_get_matches_from_mut(with_plain_lease_ids(arguments)).map_err(with_tip)?;
+        Self::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut root))
+    }
+}
+
+/// Names the right command for `lock` and `unlock`, which clap's search for similar spellings can't find.
+fn with_tip(mut error: clap::Error) -> clap::Error {
+    let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) else { return error };
+    let tip = match name.as_str() {
+        "lock" => {
+            "`kunci exec` runs a command under a lock, and `kunci acquire` takes a lock that you release yourself"
+        }
+        "unlock" => {
+            "`kunci release` releases your lock, and `kunci force-release` ends another client's lease"
+        }
+        _ => return error,
+    };
+    error.remove(ContextKind::SuggestedSubcommand);
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    error
+}
+
+/// The commands. Each also needs a place in a group of `overview`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a command while holding a lock.
     Exec(ExecArgs),
-    /// Take part in an election, and tell a program beside this one whether it leads.
+    /// Run a leader election, and notify a program whether it leads.
     Elect(ElectArgs),
-    /// Get a lock, waiting for it if need be.
+    /// Acquire a lock, and wait for it if necessary.
     #[command(after_help = CODES)]
     Acquire(AcquireArgs),
-    /// Give a lease its full time again.
+    /// Renew a lease for its full TTL.
     #[command(after_help = CODES)]
     Renew(RenewArgs),
-    /// Give a lock back.
+    /// Release a lock.
     #[command(after_help = CODES)]
     Release(ReleaseArgs),
-    /// Pass a lock on to another owner, past the queue.
+    /// Transfer a lock to another owner, ahead of the queue.
     Transfer(TransferLeaseArgs),
-    /// Take a waiting request out of the queue.
+    /// Remove a waiting request from the queue.
     #[command(after_help = CODES)]
     Cancel(CancelArgs),
     /// Show who holds a resource.
@@ -79,73 +109,73 @@ pub(crate) enum Command {
     /// Show who waits for a resource, in order.
     #[command(after_help = CODES)]
     Queue(QueueArgs),
-    /// Show what happened to a resource.
+    /// Show the past events of a resource.
     History(HistoryArgs),
-    /// Follow what happens to locks.
+    /// Print lock events as they happen.
     #[command(after_help = CODES)]
     Watch(WatchArgs),
-    /// Look at the cluster and its locks, live.
+    /// Show a live view of the cluster and its locks.
     #[command(after_help = CODES)]
     Top(TopArgs),
-    /// Look for what is unwise in a cluster and on its machines, and say what to do.
+    /// Check a cluster and its machines for problems, and suggest fixes.
     Doctor(DoctorArgs),
-    /// End another client's lease, as an operator.
+    /// End another client's lease.
     ///
     /// A holder that is connected is told at once: `kunci exec`, and programs on kunci's client, know it within a second. Any
     /// other holder learns it when it renews next, which may be a third of its lease's time later: 10 s with a lease of 30 s, 20
     /// minutes with one of an hour. The next in the queue has the lock meanwhile, so let what it protects compare fencing tokens.
     #[command(after_help = CODES)]
     ForceRelease(ForceReleaseArgs),
-    /// Stop new grants of a resource or a prefix, as an operator.
+    /// Block new grants of a resource or prefix, for maintenance.
     Close(CloseArgs),
-    /// Let a closed resource or prefix be granted again.
+    /// Allow grants of a closed resource or prefix again.
     Open(OpenArgs),
-    /// List what operators have closed.
+    /// List the maintenance blocks (closures) made by `kunci close`.
     Closures(ClosuresArgs),
     /// Show the limits that apply to all clients, or change them.
     Policy(PolicyArgs),
     /// Run a node.
     Server(ServerArgs),
-    /// Ask a node whether it serves requests about locks. Send it none while it doesn't.
+    /// Check that a node serves lock requests (readiness probe).
     Ready(ProbeArgs),
-    /// Ask a node whether its process works. Restart it when it doesn't.
+    /// Check that a node's process responds (liveness probe).
     Live(ProbeArgs),
     /// Form a cluster, change its members, show its state.
     #[command(arg_required_else_help = true)]
     Cluster(ClusterArgs),
-    /// Save the state of a cluster to a file, check such a file, or begin a new cluster from one.
+    /// Save a backup, verify it, or restore a cluster from it.
     #[command(arg_required_else_help = true)]
     Backup(BackupArgs),
-    /// Make the certificates by which the members know each other.
+    /// Create TLS certificates for nodes and clients.
     #[command(arg_required_else_help = true)]
     Cert(CertArgs),
-    /// Say who may do what: callers, roles and access tokens.
+    /// Manage callers, roles and access tokens.
     #[command(arg_required_else_help = true)]
     Access(AccessArgs),
-    /// Keep an access token for a cluster.
+    /// Store an access token for a cluster.
     Login(LoginArgs),
-    /// Forget the access token that `kunci login` kept.
+    /// Delete the access token that `kunci login` stored.
     Logout(LogoutArgs),
-    /// Show who the cluster takes you for, and what you may do.
+    /// Show your identity and your rights in the cluster.
     Whoami(WhoAmIArgs),
-    /// Run a whole cluster on this machine, for trying out.
+    /// Run a whole cluster on this machine, to try kunci.
     DevCluster(DevClusterArgs),
-    /// Run a node for your program's tests: they can move its clock, end leases and drop answers.
+    /// Run a node for tests, which can move its clock, end leases and drop responses.
     TestServer(TestServerArgs),
     /// Put load on a cluster and measure it.
     Bench(BenchArgs),
-    /// Compare fencing tokens where writes land, so that late ones are turned away.
+    /// Make PostgreSQL, Redis or an HTTP service refuse writes with stale tokens.
     #[command(arg_required_else_help = true)]
     Fence(FenceArgs),
     /// Check a node's settings, or show them and where each comes from.
     Config(ConfigArgs),
-    /// Look at the log of a node that isn't running, and cut what a crash left unfinished at its end.
+    /// Check a stopped node's log, and cut off a record that a crash left unfinished.
     Repair(RepairArgs),
-    /// Read a node's audit log: who got, gave back and was denied which lock, and who held one at a time.
+    /// Read a node's audit log: who acquired, released or was denied which lock.
     Audit(AuditArgs),
     /// Write a completion script for a shell to standard output.
     Completions(CompletionsArgs),
-    /// Write the manual pages into a folder.
+    /// Write the manual pages into a directory.
     Man(ManArgs),
 }
 
@@ -191,12 +221,53 @@ impl Command {
 mod tests {
     use super::*;
     use crate::flags::WaitArguments;
-    use clap::CommandFactory as _;
     use std::time::Duration;
 
     #[test]
     fn the_command_line_is_well_formed() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn every_command_is_in_exactly_one_group() {
+        let mut root = Cli::command();
+        root.build();
+        let mut commands: Vec<_> = root.get_subcommands().map(clap::Command::get_name).collect();
+        let mut grouped: Vec<_> =
+            overview::GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+        commands.sort_unstable();
+        grouped.sort_unstable();
+        assert_eq!(grouped, commands);
+    }
+
+    fn message(words: &str) -> String {
+        Cli::read(words.split(' ').map(OsString::from)).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn the_help_shows_an_example_before_the_groups() {
+        let help = message("kunci --help");
+        let (before, groups) = help.split_once("\nCommands for locks:\n  exec ").unwrap();
+        assert!(before.contains("  kunci exec ") && groups.contains("--version"), "{help}");
+        assert!(help.lines().all(|line| line.chars().count() <= 100), "{help}");
+    }
+
+    #[test]
+    fn lock_and_unlock_suggest_the_right_commands() {
+        let (lock, unlock) = (message("kunci lock a"), message("kunci unlock a"));
+        assert!(lock.contains("`kunci exec`") && lock.contains("`kunci acquire`"), "{lock}");
+        assert!(unlock.contains("`kunci release`"), "{unlock}");
+        assert!(message("kunci aquire a").contains("'acquire'"));
+    }
+
+    #[test]
+    fn the_short_help_of_server_fits_a_screen_and_the_long_one_has_every_setting() {
+        let (short, long) = (message("kunci server -h"), message("kunci server --help"));
+        assert!(short.lines().count() <= 40, "{short}");
+        assert!(short.lines().all(|line| line.chars().count() <= 100), "{short}");
+        for setting in kunci_server::config::Setting::ALL {
+            assert!(long.contains(&setting.flag()), "{setting:?}");
+        }
     }
 
     /// C99: "try once" and "no limit" are separate options.

@@ -20,6 +20,7 @@ mod login_file;
 mod names;
 mod orphans;
 mod output;
+mod overview;
 mod parent;
 mod proc;
 mod refusal;
@@ -33,7 +34,7 @@ mod trouble;
 mod variables;
 mod waiting;
 
-use clap::{CommandFactory as _, Parser as _};
+use clap::CommandFactory as _;
 use command_line::{Cli, Command};
 use exit::{Exit, Failure};
 use output::Output;
@@ -42,7 +43,7 @@ use std::process::ExitCode;
 /// Runs the command that the arguments of this process name.
 pub fn main() -> ExitCode {
     core_dump::switch_off();
-    let cli = match Cli::try_parse_from(flags::with_plain_lease_ids(std::env::args_os())) {
+    let cli = match Cli::read(std::env::args_os()) {
         Ok(cli) => cli,
         Err(error) => {
             // If this can't be printed, no other message can.

@@ -12,6 +12,7 @@ mod setting;
 mod settings;
 mod value;
 
+pub use address::advertised;
 pub use error::ConfigError;
 pub use kunci_replica::PEERS_MAX;
 pub use nearest::nearest;

@@ -69,11 +69,16 @@ fn output(kunci: &Path, arguments: &[&str]) -> anyhow::Result<String> {
     run::captured(command)
 }
 
-/// The names below `Commands:` in a help, and their aliases.
+/// The lines below each heading such as `Commands:` or `Commands for locks:`, without their indent.
+fn command_lines(help: &str) -> impl Iterator<Item = &str> {
+    let lists = help.split("\n\n").filter(|section| section.starts_with("Commands"));
+    lists.flat_map(|list| list.lines().skip(1).map_while(|line| line.strip_prefix("  ")))
+}
+
+/// The commands that a help lists, and their aliases.
 fn subcommands(help: &str) -> Vec<&str> {
-    let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
     let mut names = Vec::new();
-    for line in list.map_while(|line| line.strip_prefix("  ")) {
+    for line in command_lines(help) {
         names.extend(line.split(' ').next().filter(|name| !name.is_empty()));
         let aliases = line.split_once("[alias").and_then(|(_, rest)| rest.split_once(": "));
         names.extend(aliases.into_iter().flat_map(|(_, list)| list.trim_end_matches(']').split(", ")));
@@ -93,8 +98,7 @@ mod tests {
 
     #[test]
     fn an_alias_is_a_command_and_a_wrapped_line_is_none() {
-        let help =
-            "Commands:\n  list  List\n        them [aliases: ls, dir]\n  rm    Remove\n\nOptions:\n  -h\n";
+        let help = "Commands:\n  list  List\n        them [aliases: ls, dir]\n\nCommands for files:\n  rm    Remove\n\nOptions:\n  -h\n";
 
         assert_eq!(subcommands(help), ["list", "ls", "dir", "rm"]);
     }

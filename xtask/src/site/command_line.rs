@@ -47,10 +47,11 @@ fn help(kunci: &Path, words: &[&str]) -> anyhow::Result<String> {
     run::captured(command)
 }
 
-/// The names below `Commands:` in a help.
+/// The names below each heading such as `Commands:` or `Commands for locks:`.
 fn commands(help: &str) -> Vec<&str> {
-    let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let names = list.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
+    let lists = help.split("\n\n").filter(|section| section.starts_with("Commands"));
+    let names =
+        lists.flat_map(|list| list.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()));
     names.filter(|name| !matches!(*name, "" | "help")).collect()
 }
 
@@ -60,7 +61,7 @@ mod tests {
 
     #[test]
     fn neither_a_wrapped_line_nor_an_option_nor_help_is_a_command() {
-        let help = "Commands:\n  save  Save it\n        to a file\n  ls    List\n  help  Print\n\nOptions:\n  -h  Help\n";
+        let help = "Commands:\n  save  Save it\n        to a file\n\nCommands for files:\n  ls    List\n  help  Print\n\nOptions:\n  -h  Help\n";
 
         assert_eq!(commands(help), ["save", "ls"]);
         assert_eq!(commands("Options:\n  -h  Help\n"), [""; 0]);

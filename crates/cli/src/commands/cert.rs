@@ -2,6 +2,7 @@
 //!
 //! Owns: the files, and that no authority is overwritten. Never: the contents of a certificate; see `issue`.
 
+mod cluster;
 mod issue;
 
 use crate::exit::{Exit, Failure};
@@ -19,6 +20,9 @@ const DAYS_MAX: i64 = 36_500;
 /// `kunci cert`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
+All files for a new cluster at once:
+  kunci cert cluster db1 db2 db3
+Or one at a time:
   kunci cert ca                                      once for each cluster
   kunci cert node 1 --host db1.example.org           for each node, by its id
   kunci cert client jobs/report                      for each program or person
@@ -34,6 +38,11 @@ pub(crate) struct CertArgs {
 /// What to make.
 #[derive(Debug, Subcommand)]
 enum CertCommand {
+    /// Create all files for a new secured cluster, and print the commands that start it.
+    ///
+    /// It writes the certificate authority (ca.pem, ca.key) and the node token (node.token). For each host it writes a directory
+    /// of that name, with the node's certificate, its key, ca.pem and kunci.toml. If any of these exists, it writes nothing.
+    Cluster(cluster::CertClusterArgs),
     /// Make an authority: ca.pem, which is public, and ca.key, which signs and stays secret.
     Ca(CaArgs),
     /// Make the certificate of one node, for its clients and for the other members: node-ID.pem and node-ID.key.
@@ -100,6 +109,7 @@ impl CertArgs {
     /// Whether `--json` was given.
     pub(crate) fn form(&self) -> Form {
         let place = match &self.command {
+            CertCommand::Cluster(args) => &args.place,
             CertCommand::Ca(args) => &args.place,
             CertCommand::Node(args) => &args.issue.place,
             CertCommand::Client(args) => &args.issue.place,
@@ -111,6 +121,7 @@ impl CertArgs {
 /// Makes the files, and prints their names.
 pub(crate) fn run(args: &CertArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
+        CertCommand::Cluster(args) => cluster::run(args, output),
         CertCommand::Ca(args) => {
             let made = Authority::make(args.days).map_err(|error| cannot_make(&error))?;
             keep(&args.place.folder, "ca", &made, Existing::Kept, output)

@@ -13,6 +13,10 @@ use std::path::PathBuf;
 
 const FILE: &str = "config";
 
+const AFTER_SHORT_HELP: &str = "\
+These are the common settings. --help lists all of them, with their environment variables.
+`kunci cert cluster` writes the settings and certificates of a secured cluster.";
+
 /// The flags of a node that were given.
 #[derive(Debug, Default)]
 pub(crate) struct ServerArgs {
@@ -29,7 +33,11 @@ impl Args for ServerArgs {
             .value_name("FILE")
             .value_parser(value_parser!(PathBuf))
             .help(format!("A TOML file with settings [env: {FILE_VARIABLE}]"));
-        command.arg(file).args(Setting::ALL.map(flag)).after_help(AFTER_HELP)
+        command
+            .arg(file)
+            .args(Setting::ALL.map(flag))
+            .after_help(AFTER_SHORT_HELP)
+            .after_long_help(AFTER_HELP)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -73,17 +81,39 @@ fn flag(setting: Setting) -> Arg {
     };
     let variable = setting.variables().collect::<Vec<_>>().join(" or ");
     let default = setting.default().map(|default| format!(" [default: {default}]")).unwrap_or_default();
-    match setting.kind() {
-        ValueKind::Switch => arg
-            .num_args(0..=1)
-            .require_equals(true)
-            .default_missing_value("true")
-            .value_name("BOOL")
-            .help(format!("{} [env: {variable}]", setting.help())),
-        kind => {
-            arg.value_name(value_name(kind)).help(format!("{} [env: {variable}]{default}", setting.help()))
-        }
+    let arg = arg.value_name(value_name(setting.kind()));
+    let (arg, default) = match setting.kind() {
+        ValueKind::Switch => (arg.num_args(0..=1).require_equals(true).default_missing_value("true"), ""),
+        _ => (arg, default.as_str()),
+    };
+    let full = format!("{} [env: {variable}]{default}", setting.help());
+    match summary(setting) {
+        Some(summary) => arg.help(format!("{summary}{default}")).long_help(full),
+        None => arg.help(full).hide_short_help(true),
     }
+}
+
+/// The line of a common setting in `-h`. The other settings appear only in `--help`.
+fn summary(setting: Setting) -> Option<&'static str> {
+    Some(match setting {
+        Setting::Data => "The data directory",
+        Setting::Listen => "The address for clients",
+        Setting::Peer => "The address for the other nodes",
+        Setting::Advertise => "How clients reach this node, if not at --listen",
+        Setting::AdvertisePeer => "How the other nodes reach this one, if not at --peer",
+        Setting::Doors => "Any of http, native, redis and etcd",
+        Setting::TlsCert => "The certificate for TLS with clients",
+        Setting::TlsKey => "The key of --tls-cert",
+        Setting::PeerCa => "The certificate authority for TLS between nodes",
+        Setting::PeerCert => "The certificate for TLS between nodes",
+        Setting::PeerKey => "The key of --peer-cert",
+        Setting::WaitForCluster => "With no data, wait for `kunci cluster form`",
+        Setting::ExpectData => "Refuse to start with an empty data directory",
+        Setting::NodeTokenFile => "A file with the secret that allows forming a cluster",
+        Setting::LogFormat => "text or json",
+        Setting::LogLevel => "error, warn, info, debug or trace",
+        _ => return None,
+    })
 }
 
 fn value_name(kind: ValueKind) -> &'static str {

@@ -76,7 +76,10 @@ fn an_empty_folder_where_data_is_expected_is_refused() {
     let first = start(&data, &[]);
     acquire(first.http(), "a", "w");
     until("it says so", || first.words().contains("its fencing tokens begin at 1").then_some(()));
-    assert!(first.words().contains("WARN"), "{}", first.words());
+    let log = first.words();
+    let line = log.lines().find(|line| line.contains("tokens begin at 1")).unwrap();
+    assert!(line.contains("INFO") && line.contains("--expect-data"), "{line}");
+    assert!(log.contains(&format!("dashboard at http://{}/", first.http())), "{log}");
     first.kill();
 
     let expecting = start(&data, &["--expect-data"]);

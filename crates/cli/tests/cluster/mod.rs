@@ -11,6 +11,7 @@ mod dev;
 mod exec;
 mod kept;
 mod secrets;
+mod secure_page;
 mod systemd;
 mod tls;
 mod tracing;

@@ -17,8 +17,8 @@ pub(super) fn listened(text: &str) -> Option<SocketAddr> {
     }
 }
 
-/// How others reach a node: a host that isn't "everywhere", and a port that isn't "any".
-pub(super) fn advertised(text: &str) -> Option<String> {
+/// Checks a `host:port` by which others reach a node. A wildcard address and port 0 are refused.
+pub fn advertised(text: &str) -> Option<String> {
     let (host, port) = text.rsplit_once(':')?;
     let port: u16 = port.parse().ok().filter(|port| *port != 0)?;
     let in_brackets = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));

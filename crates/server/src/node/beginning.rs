@@ -15,7 +15,7 @@ use kunci_types::{
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
-use tracing::{info, warn};
+use tracing::info;
 
 /// A node that accepts connections.
 pub(super) struct Beginning<'a> {
@@ -29,28 +29,28 @@ pub(super) struct Beginning<'a> {
 impl Beginning<'_> {
     /// Goes on where this node left off, or forms a cluster of its own in an empty folder.
     pub(super) async fn at_once(self) -> Result<Replica, OpenError> {
-        let data = self.config.data.clone();
+        let (data, dashboard) = (self.config.data.clone(), self.dashboard());
         if !Replica::has_identity(&data) {
             let replica = Replica::form(self.config, self.peers, None).await?;
-            // Nobody has said that this folder may be empty.
-            warn!(
-                "{}, and its fencing tokens begin at 1. If this node had data before, stop it and look whether its volume is \
-                 mounted: its locks are forgotten here, and protected resources refuse its tokens until they are larger \
-                 than the old ones. --expect-data keeps a node from starting like this",
+            info!(
+                "{}, and its fencing tokens begin at 1. From the next start on, --expect-data guards against a missing volume",
                 formed(&data, &replica)
             );
+            info!("dashboard at {dashboard}");
             self.servers.enter(&replica);
             return Ok(replica);
         }
         let replica = Replica::open(self.config, self.peers).await?;
         let (folder, cluster) = (data.display(), replica.cluster_id());
         info!("data folder {folder}: node {} of cluster {cluster}", replica.node_id());
+        info!("dashboard at {dashboard}");
         self.servers.enter(&replica);
         Ok(replica)
     }
 
     /// Waits until a client asks this node to form a cluster, or a member invites it.
     pub(super) async fn wait(self, listen: SocketAddr) -> Result<Replica, OpenError> {
+        info!("dashboard at {}", self.dashboard());
         self.say_what_is_awaited(listen);
         let Self { config, mut peers, servers, .. } = self;
         let (data, me, agreement) = (config.data.clone(), config.member.clone(), config.agreement.clone());
@@ -92,6 +92,12 @@ impl Beginning<'_> {
                 Ok(replica)
             }
         }
+    }
+
+    /// The URL of this node's dashboard.
+    fn dashboard(&self) -> String {
+        let member = &self.config.member;
+        format!("{}://{}/", if member.tls { "https" } else { "http" }, member.address)
     }
 
     fn say_what_is_awaited(&self, listen: SocketAddr) {

@@ -1,0 +1,242 @@
+//! `kunci cert cluster`: writes the certificates, the node token and the settings of a new secured cluster.
+//!
+//! It never replaces a file: if one of its names is taken, it writes nothing.
+
+use super::issue::{Authority, CertifiedNames, Issued};
+use super::{CertFolder, DAYS_MAX, cannot_make, cannot_write, file_in, refused, unusable};
+use crate::exit::{Exit, Failure};
+use crate::files::{PUBLIC, SECRET, draft};
+use crate::output::Output;
+use clap::{Args, value_parser};
+use kunci_server::config::advertised;
+use serde::Serialize;
+use std::fs::DirBuilder;
+use std::io::{self, Write as _};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
+
+/// The names beside the nodes' directories. `kunci cluster form` writes the last one.
+const SHARED_FILES: [&str; 4] = ["ca.key", "ca.pem", "node.token", "admin.token"];
+/// The authority is valid at least this long, as by default with `kunci cert ca`.
+const AUTHORITY_DAYS: u32 = 3_650;
+
+/// `kunci cert cluster`.
+#[derive(Debug, Args)]
+pub(super) struct CertClusterArgs {
+    /// The name or IP address of each node's machine, as clients and the other nodes reach it. The first becomes node 1.
+    #[arg(required = true, value_name = "HOST", value_parser = host)]
+    hosts: Vec<String>,
+    /// The port for clients. The nodes talk to each other on the next port.
+    #[arg(long, default_value_t = 7400, value_parser = value_parser!(u16).range(1..65_535), value_name = "PORT")]
+    port: u16,
+    /// How many days the nodes' certificates are valid.
+    #[arg(long, default_value_t = 365, value_parser = value_parser!(u32).range(1..=DAYS_MAX), value_name = "N")]
+    days: u32,
+    #[command(flatten)]
+    pub(super) place: CertFolder,
+}
+
+/// The output under `--json`.
+#[derive(Serialize)]
+struct ClusterFilesJson {
+    commands: Vec<String>,
+    ends: String,
+    files: Vec<String>,
+}
+
+/// A file to write: its path below `--dir`, its text and its permissions.
+type NewFile = (String, String, u32);
+
+/// Writes the files, and prints the next commands.
+pub(super) fn run(args: &CertClusterArgs, output: &Output) -> Result<Exit, Failure> {
+    let directory = &args.place.folder;
+    check_names_are_free(directory, &args.hosts)?;
+    let ca = Authority::make(args.days.max(AUTHORITY_DAYS)).map_err(|error| cannot_make(&error))?;
+    let authority = Authority::read(&ca.certificate, &ca.key).map_err(|error| cannot_make(&error))?;
+    let token = node_token()?;
+    let mut files = vec![
+        ("ca.key".to_owned(), ca.key.clone(), SECRET),
+        ("ca.pem".to_owned(), ca.certificate.clone(), PUBLIC),
+        ("node.token".to_owned(), token.clone(), SECRET),
+    ];
+    let mut ends = ca.ends;
+    for (id, host) in (1..).zip(&args.hosts) {
+        let names = CertifiedNames::of_node(id, std::slice::from_ref(host)).map_err(unusable)?;
+        let node = authority.issue(&names, args.days).map_err(|error| cannot_make(&error))?;
+        ends = ends.min(node.ends);
+        // The cluster is formed at the first node, so only that one needs the node token.
+        files.extend(node_files(host, args.port, node, &ca, (id == 1).then_some(token.as_str())));
+    }
+    std::fs::create_dir_all(directory).map_err(|error| cannot_write(directory, &error))?;
+    for path in args.hosts.iter().map(|host| file_in(directory, host)) {
+        DirBuilder::new().mode(0o700).create(&path).map_err(|error| cannot_write(&path, &error))?;
+    }
+    let mut written = Vec::new();
+    for (name, text, rights) in &files {
+        let path = file_in(directory, name);
+        write_new(&path, text, *rights).map_err(|error| cannot_write(&path, &error))?;
+        written.push(path.display().to_string());
+    }
+    let body = ClusterFilesJson { commands: next_commands(args), ends: ends.to_string(), files: written };
+    output.answer(&body, |body| summary(directory, body))?;
+    Ok(Exit::Done)
+}
+
+/// Accepts a host that is also safe as the name of a directory, in TOML and in a shell.
+fn host(text: &str) -> Result<String, String> {
+    let is_host = advertised(&address(text, 1)).is_some() && !text.starts_with(['-', '.', '[']);
+    if is_host {
+        Ok(text.to_owned())
+    } else {
+        Err("expected a host name or an IP address, without a port".to_owned())
+    }
+}
+
+fn address(host: &str, port: u16) -> String {
+    if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+fn check_names_are_free(directory: &Path, hosts: &[String]) -> Result<(), Failure> {
+    let names: Vec<&str> = SHARED_FILES.into_iter().chain(hosts.iter().map(String::as_str)).collect();
+    for (index, name) in names.iter().enumerate() {
+        if names[..index].contains(name) {
+            return Err(Failure::usage(format!("{name} is named twice: each node needs its own host")));
+        }
+        let path = file_in(directory, name);
+        if path.symlink_metadata().is_ok() {
+            return Err(refused(format!(
+                "{} already exists, so nothing was written; choose another --dir for a new cluster, or add a node to an \
+                 existing one with `kunci cert node`",
+                path.display()
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// 256 random bits as a line of hexadecimal digits.
+fn node_token() -> Result<String, Failure> {
+    let mut random = [[0; 16]; 2];
+    kunci_process::fill_random(random.as_flattened_mut())
+        .map_err(|error| refused(format!("generate a node token: {error}")))?;
+    let [high, low] = random.map(u128::from_be_bytes);
+    Ok(format!("{high:032x}{low:032x}\n"))
+}
+
+fn node_files(host: &str, port: u16, node: Issued, ca: &Issued, token: Option<&str>) -> Vec<NewFile> {
+    let mut files = vec![
+        (format!("{host}/node.key"), node.key, SECRET),
+        (format!("{host}/node.pem"), node.certificate, PUBLIC),
+        (format!("{host}/ca.pem"), ca.certificate.clone(), PUBLIC),
+        (format!("{host}/kunci.toml"), settings(host, port, token.is_some()), PUBLIC),
+    ];
+    files.extend(token.map(|token| (format!("{host}/node.token"), token.to_owned(), SECRET)));
+    files
+}
+
+/// The IP address to listen on. It is the wildcard except for loopback, since a host's address may belong to a NAT.
+fn listening_ip(host: &str) -> IpAddr {
+    match host.parse::<IpAddr>() {
+        Ok(ip) if ip.is_loopback() => ip,
+        Ok(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+        Err(_) if host == "localhost" => Ipv4Addr::LOCALHOST.into(),
+        Ok(IpAddr::V4(_)) | Err(_) => Ipv4Addr::UNSPECIFIED.into(),
+    }
+}
+
+/// The text of a node's `kunci.toml`.
+fn settings(host: &str, port: u16, has_token: bool) -> String {
+    let [listen, peer] = [port, port + 1].map(|port| SocketAddr::new(listening_ip(host), port));
+    let [advertise, advertise_peer] = [port, port + 1].map(|port| address(host, port));
+    let token = if has_token { format!("node_token_file = \"{host}/node.token\"\n") } else { String::new() };
+    format!(
+        r#"# Paths are relative to the working directory. Start the node with: kunci server --config {host}/kunci.toml
+data = "{host}/data"
+listen = "{listen}"
+advertise = "{advertise}"
+peer = "{peer}"
+advertise_peer = "{advertise_peer}"
+wait_for_cluster = true
+tls_cert = "{host}/node.pem"
+tls_key = "{host}/node.key"
+peer_ca = "{host}/ca.pem"
+peer_cert = "{host}/node.pem"
+peer_key = "{host}/node.key"
+{token}"#
+    )
+}
+
+/// Writes a file in one step, and fails if it exists.
+fn write_new(path: &Path, text: &str, rights: u32) -> io::Result<()> {
+    let mut draft = draft(path, rights)?;
+    draft.write_all(text.as_bytes())?;
+    draft.as_file().sync_all()?;
+    draft.persist_noclobber(path)?;
+    Ok(())
+}
+
+/// The commands that copy the directories, start each node, and form the cluster.
+fn next_commands(args: &CertClusterArgs) -> Vec<String> {
+    let hosts = &args.hosts;
+    // scp would take the first colon of an IPv6 address for the end of a host name.
+    let operands =
+        if hosts.iter().any(|host| host.contains(':')) { r#"./$host "[$host]:""# } else { "$host $host:" };
+    let endpoints: Vec<_> = hosts.iter().map(|host| address(host, args.port)).collect();
+    let mut commands = vec![format!("for host in {}; do scp -rp {operands}; done", hosts.join(" "))];
+    commands.extend(hosts.iter().map(|host| format!("kunci server --config {host}/kunci.toml")));
+    commands.push(format!(
+        "kunci cluster form --endpoints {} --ca ca.pem --access-token-file node.token --admin-token-file admin.token",
+        endpoints.join(",")
+    ));
+    commands
+}
+
+fn summary(directory: &Path, body: &ClusterFilesJson) -> String {
+    let [copy, starts @ .., form] = body.commands.as_slice() else { return String::new() };
+    let place = if directory == Path::new(".") {
+        "this directory".to_owned()
+    } else {
+        directory.display().to_string()
+    };
+    format!(
+        "Wrote ca.pem, ca.key, node.token and a directory for each node. The nodes' certificates expire at {}.\n\
+         Keep ca.key secret, and off the nodes.\n\n\
+         From {place}, copy each node's directory to its machine:\n  {copy}\n\
+         Start each node on its machine:\n  {}\n\
+         From {place}, form the cluster. This writes the administrator's access token to admin.token:\n  {form}",
+        body.ends,
+        starts.join("\n  ")
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_has_no_port_and_nothing_that_a_path_or_a_shell_would_interpret() {
+        for good in ["db1", "db1.example.org", "10.0.0.1", "fd00::1"] {
+            assert!(host(good).is_ok(), "{good}");
+        }
+        for bad in ["", "db1:7400", "..", "a/b", "-a", "a b", "a\"b", "$a", "0.0.0.0", "::", "[fd00::1]"] {
+            assert!(host(bad).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_node_listens_on_all_addresses_unless_its_host_is_loopback() {
+        for (host, listen, advertise) in [
+            ("db1", "0.0.0.0:7400", "db1:7400"),
+            ("fd00::1", "[::]:7400", "[fd00::1]:7400"),
+            ("127.0.0.2", "127.0.0.2:7400", "127.0.0.2:7400"),
+            ("localhost", "127.0.0.1:7400", "localhost:7400"),
+        ] {
+            let text = settings(host, 7400, false);
+            assert!(
+                text.contains(&format!("listen = \"{listen}\"\nadvertise = \"{advertise}\"\n")),
+                "{text}"
+            );
+        }
+    }
+}
