@@ -1,6 +1,4 @@
-//! The command line.
-//!
-//! Owns: verbs, options, their help. Never: does anything.
+//! Parses the command line: lists the commands, each of which defines its own arguments.
 
 use crate::commands::access::AccessArgs;
 use crate::commands::acquire::AcquireArgs;
@@ -121,7 +119,7 @@ pub(crate) enum Command {
     Doctor(DoctorArgs),
     /// End another client's lease.
     ///
-    /// A holder that is connected is told at once: `kunci exec`, and programs on kunci's client, know it within a second. Any
+    /// A holder that is connected is notified at once: `kunci exec`, and programs on kunci's client, know it within a second. Any
     /// other holder learns it when it renews next, which may be a third of its lease's time later: 10 s with a lease of 30 s, 20
     /// minutes with one of an hour. The next in the queue has the lock meanwhile, so let what it protects compare fencing tokens.
     #[command(after_help = CODES)]
@@ -270,7 +268,7 @@ mod tests {
         }
     }
 
-    /// C99: "try once" and "no limit" are separate options.
+    /// "try once" and "no limit" are separate options.
     #[test]
     fn without_wait_and_try_an_acquire_waits_as_long_as_it_takes() {
         let wait =

@@ -1,6 +1,6 @@
-//! Core dumps, which would hold access tokens, keys and lease ids.
+//! Switches off core dumps of this process, which would contain access tokens, keys and lease ids.
 //!
-//! Owns: that this process leaves none, and the limit that it began with. Never: decides for the command of `exec`.
+//! The original limit is saved, so that the command of `exec` can get it back.
 
 use rustix::process::{Resource, Rlimit, getrlimit};
 use std::sync::LazyLock;

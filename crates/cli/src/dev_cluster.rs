@@ -1,7 +1,6 @@
-//! `kunci dev-cluster`: a whole cluster on one machine, for trying out.
+//! `kunci dev-cluster`: starts a cluster on one machine, forms it, watches it and stops it.
 //!
-//! Owns: the order start, form, watch, stop. Never: restarts a node that died, since people use it to see how the
-//! others go on.
+//! A node that dies isn't restarted, since people kill nodes to see how the others continue.
 
 mod args;
 mod form;
@@ -21,13 +20,13 @@ use nodes::{EndedNode, Nodes};
 /// What `kunci dev-cluster --help` says after its options.
 pub(crate) const AFTER_HELP: &str = "\
 Each node is a process of its own, `kunci server`, and keeps in DIR/node-<i>:
-  data/  its data folder    pid  its process id, while it runs    log  what it says
+  data/  its data directory    pid  its process id, while it runs    log  what it says
 Kill one with `kill -9 $(cat DIR/node-0/pid)` and see the others go on. It isn't started again:
 stop dev-cluster with Ctrl-C, which stops all nodes, and start it again with the same DIR.
 
 Exit codes:
    0  stopped, as TERM, INT, QUIT or the end of its terminal asked
-   1  not started: a port is in use, or a node or the folder can't be used
+   1  not started: a port is in use, or a node or the directory can't be used
    2  usage: an argument can't be used as given
   70  every node has ended by itself: their logs say why";
 

@@ -1,6 +1,4 @@
-//! Durations as people write them.
-//!
-//! Owns: reading and writing texts such as `30s`. Never: a limit of an option; each has its own.
+//! Parses and formats durations such as `30s`.
 
 use jiff::{SignedDuration, Span, SpanRelativeTo};
 use std::time::Duration;
@@ -109,7 +107,7 @@ mod tests {
         }
     }
 
-    /// C99: asking once and waiting without a limit are separate options, not a magic zero.
+    /// Asking once and waiting without a limit are separate options, not a magic zero.
     #[test]
     fn a_wait_of_nothing_is_refused_and_names_both_meanings() {
         let said = parse_wait("0s").unwrap_err();

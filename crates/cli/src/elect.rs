@@ -1,7 +1,7 @@
-//! `kunci elect`: a candidate in an election, beside a program in any language.
+//! `kunci elect`: takes part in a leader election on behalf of a program in any language.
 //!
-//! Owns: the order acquire, `--on-gain`, step down, `--on-loss`, release. Never: releases the lock before `--on-loss` has
-//! ended, or lets a hook or an HTTP client delay a renewal.
+//! The order is acquire, `--on-gain`, step down, `--on-loss`, release. The lock is never released before `--on-loss` has ended,
+//! and neither a hook nor an HTTP client can delay a renewal.
 
 mod answers;
 mod args;

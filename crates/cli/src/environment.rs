@@ -1,7 +1,6 @@
-//! The variables of a command that runs under a lock.
+//! Sets the environment variables of a command that runs under a lock, and reads them in a nested `kunci`.
 //!
-//! Owns: their names, and reading them back in a `kunci` under such a command. Never: passes on a variable that names
-//! another cluster than the lock's, or an access token unasked.
+//! The command inherits no variable that names another cluster, and gets an access token only if the user asks for that.
 
 use crate::flags::{TOKEN, TOKEN_FILE};
 use crate::target::Target;

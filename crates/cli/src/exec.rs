@@ -1,7 +1,6 @@
-//! `kunci exec`: a command that runs only while a lock is held.
+//! `kunci exec`: acquires a lock, runs and supervises a command, and releases the lock.
 //!
-//! Owns: the order acquire, start, supervise, release, and the exit code. Never: lets the command run without the lock,
-//! or releases the lock while a process of the command runs.
+//! The command never runs without the lock, and the lock isn't released while a process of the command runs.
 
 mod args;
 mod checks;
@@ -166,7 +165,7 @@ mod tests {
         Failure::refusal(&Problem::new(code, "no"))
     }
 
-    /// C73, C90: each way of not getting the lock has a code that the command can hardly have.
+    /// Each way of not getting the lock has a code that the command can hardly have.
     #[test]
     fn a_busy_lock_is_told_from_no_quorum_and_from_other_refusals() {
         for code in

@@ -1,6 +1,4 @@
-//! How a run ends.
-//!
-//! Owns: the meaning of each exit code, and failures. Never: prints.
+//! Defines the exit codes, and the failures that lead to them.
 
 use crate::refusal;
 use kunci_api::{Applied, Code, Problem};
@@ -15,7 +13,7 @@ pub(crate) const DONE: u8 = 0;
 /// The code of a command line that can't be understood.
 pub(crate) const USAGE: u8 = 2;
 
-/// The exit codes in the `--help` of every verb except `exec`.
+/// The exit codes in the `--help` of every command except `exec`.
 pub(crate) const CODES: &str = "\
 Exit codes:
    0  done

@@ -1,6 +1,4 @@
-//! Files that this program writes for people.
-//!
-//! Owns: their rights, and that nobody reads half of one. Never: what stands in them.
+//! Writes files atomically and with the right permissions.
 
 use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
@@ -19,7 +17,7 @@ pub(crate) fn write(file: &Path, text: &str, rights: u32) -> io::Result<()> {
     put_in_place(&draft, file).inspect_err(|_| discard(&draft))
 }
 
-/// Writes a draft of a file into the same folder, and returns its name.
+/// Writes a draft of a file into the same directory, and returns its name.
 pub(crate) fn write_beside(file: &Path, text: &str, rights: u32) -> io::Result<PathBuf> {
     let mut draft = draft(file, rights)?;
     draft.write_all(text.as_bytes())?;
@@ -27,7 +25,7 @@ pub(crate) fn write_beside(file: &Path, text: &str, rights: u32) -> io::Result<P
     Ok(draft.into_temp_path().keep()?)
 }
 
-/// Begins a draft of a file in the same folder. It is removed when it is dropped.
+/// Begins a draft of a file in the same directory. It is removed when it is dropped.
 pub(crate) fn draft(file: &Path, rights: u32) -> io::Result<NamedTempFile> {
     let mut prefix = file.file_name().unwrap_or_default().to_owned();
     prefix.push(".new-");
@@ -44,7 +42,7 @@ pub(crate) fn put_in_place(draft: &Path, file: &Path) -> io::Result<()> {
 
 /// Removes a draft.
 pub(crate) fn discard(draft: &Path) {
-    // One that stays does no harm, and the user is told of the failure that came before.
+    // One that stays does no harm, and the user sees the failure that came before.
     let _ = std::fs::remove_file(draft);
 }
 

@@ -1,6 +1,4 @@
-//! The time that work gets to stop before its lease ends.
-//!
-//! Owns: which `--ttl` and `--grace` fit together, for `exec` and `elect` alike. Never: reads a clock.
+//! Checks `--ttl` against `--grace`, the time that work gets to stop before its lease ends.
 
 use kunci_client::unstable::safety_margin;
 use kunci_process::Moment;
@@ -58,7 +56,7 @@ impl Settings {
         Ok(settings)
     }
 
-    /// The safety margin that is subtracted from each remaining time that the server tells, since the clocks of two
+    /// The safety margin that is subtracted from each remaining time that the server reports, since the clocks of two
     /// machines run at different speeds.
     pub(crate) fn margin(self) -> Duration {
         safety_margin(self.ttl)
@@ -74,7 +72,7 @@ impl Settings {
         self.grace
     }
 
-    /// How long before the deadline the work is told to stop.
+    /// How long before the deadline the work is asked to stop.
     pub(crate) fn notice(self) -> Duration {
         self.grace + KILL_TAKES
     }
@@ -94,7 +92,7 @@ pub(crate) fn kill_at(deadline: Moment) -> Moment {
 mod tests {
     use super::*;
 
-    /// C70: each refusal names the two values that don't fit.
+    /// Each refusal names the two values that don't fit.
     #[test]
     fn times_that_cannot_work_together_are_refused() {
         let ms = Duration::from_millis;

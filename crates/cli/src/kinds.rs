@@ -1,6 +1,4 @@
-//! Modes, transfers and closures as people read them.
-//!
-//! Owns: their texts, which are the same in every verb. Never: says anything of a plain exclusive lock.
+//! Formats lock modes, transfers and closures (maintenance blocks) in the same way for every command.
 
 use crate::duration::human;
 use crate::output::quoted;

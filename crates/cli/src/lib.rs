@@ -1,7 +1,6 @@
-//! The `kunci` binary: a node under `kunci server`, and one verb for each thing that a client does.
+//! The `kunci` program: parses the command line, runs the command, and returns its exit code.
 //!
-//! Owns: reading the command line, choosing the verb, the exit code. Never: a rule of the locks, or output that
-//! isn't in `--json` too.
+//! The lock rules are in the server. Whatever a command prints for people is also in its `--json` output.
 
 mod command_line;
 mod commands;
@@ -97,7 +96,7 @@ fn run(cli: Cli, output: &Output) -> Result<Exit, Failure> {
     }
 }
 
-/// The verbs that talk to a server.
+/// The commands that talk to a server.
 async fn talk(command: Command, output: &Output) -> Result<Exit, Failure> {
     match command {
         Command::Acquire(args) => commands::acquire::run(&args, output).await,

@@ -1,7 +1,6 @@
-//! Access tokens that `kunci login` kept.
+//! Stores the access tokens of `kunci login` in the account's configuration directory.
 //!
-//! Owns: their files, in the folder for settings of this account, and to which addresses one may be shown. Never: whom
-//! one proves.
+//! A token is sent only to the addresses for which it was stored.
 
 use crate::files::{self, SECRET};
 use kunci_client::Endpoints;
@@ -10,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// Rights of a folder that only its owner may enter.
+/// Rights of a directory that only its owner may enter.
 const PRIVATE: u32 = 0o700;
 
 /// The kinds of files for an address: its token for TLS, its token for plain text, and its authority.

@@ -1,6 +1,4 @@
-//! Names from the command line.
-//!
-//! Owns: refusing an invalid name before a server is asked, with the message that the server would send.
+//! Refuses an invalid name before a server is asked, with the message that the server would send.
 
 use crate::exit::Failure;
 use kunci_api::{Invalid, Problem};

@@ -1,8 +1,7 @@
-//! Orphans: processes whose parent has ended.
+//! Collects orphans: ended processes whose parent has gone.
 //!
-//! The system gives them to the first process of their PID namespace, such as a container's, and keeps each ended one
-//! in its list until that process collects it. Owns: collecting them. Never: collects a child that this process
-//! started; the code that started it waits for it.
+//! The system gives them to the first process of their PID namespace, such as a container's, and keeps each in its process
+//! table until that process collects it. A child that this process started is left to the code that waits for it.
 
 use crate::proc;
 use rustix::process::{Pid, WaitOptions, getpid, waitpid};

@@ -1,7 +1,6 @@
-//! Where output goes: answers to standard output, messages to standard error.
+//! Writes results to standard output, as text or JSON, and messages to standard error.
 //!
-//! Owns: both outputs, `--json`, closed pipes, and that no escape sequence in other people's text reaches a terminal.
-//! Never: chooses the text.
+//! No escape sequence in other people's text reaches a terminal.
 
 use crate::exit::{Exit, Failure};
 use kunci_types::{Escaped, Quoted, Visible};
@@ -94,7 +93,7 @@ impl Output {
         let is_writable = poll(&mut ready, Some(&Timespec { tv_sec: seconds, tv_nsec: 0 })).is_ok()
             && ready.iter().any(|stderr| stderr.revents().contains(PollFlags::OUT));
         if is_writable {
-            // If standard error is closed, nobody can be told.
+            // If standard error is closed, the message can't be reported anywhere.
             let _ = stderr.lock().write_all(format!("kunci: {}\n", visible_lines(text)).as_bytes());
         }
     }
@@ -180,7 +179,7 @@ mod tests {
         assert_eq!(card("held", &fields), "held\n  token    7\n  ends in  3s");
     }
 
-    /// C147: text that others wrote into a lock never controls the operator's terminal, and never forges a line.
+    /// Text that others wrote into a lock never controls the operator's terminal, and never forges a line.
     #[test]
     fn a_value_cannot_forge_a_line_or_drive_the_terminal() {
         let value = "x\n  token    99\u{1b}[2J";

@@ -1,6 +1,4 @@
-//! Children that end with their parent.
-//!
-//! Owns: the tie between the two. Never: starts a child.
+//! Makes a child process end when its parent does.
 
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};

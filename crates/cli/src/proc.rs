@@ -1,6 +1,4 @@
-//! The processes of this machine, as /proc lists them.
-//!
-//! Owns: reading /proc. Never: decides to which command a process belongs.
+//! Reads the processes of this machine from /proc.
 
 use rustix::process::Pid;
 use std::io;
@@ -37,7 +35,7 @@ pub(crate) fn all() -> io::Result<Vec<Process>> {
             continue;
         }
         let path = std::path::Path::new("/proc").join(name).join("stat");
-        // The process has ended since the folder was listed.
+        // The process has ended since the directory was listed.
         if let Ok(bytes) = std::fs::read(path) {
             all.extend(process(&String::from_utf8_lossy(&bytes)));
         }

@@ -1,6 +1,4 @@
-//! The server's refusals on the command line.
-//!
-//! Owns: the exit code of a refusal, and the advice at its end. Never: prints.
+//! Turns an error from the server into an exit code and a message with advice.
 
 use crate::exit::Exit;
 use crate::flags::BEST_EFFORT_VARIABLE;
@@ -67,7 +65,7 @@ fn fix(code: Code) -> Option<&'static str> {
 mod tests {
     use super::*;
 
-    /// C90: a script can tell apart a refusal, a mistake in the arguments, a missing quorum and an unknown outcome.
+    /// A script can tell apart a refusal, a mistake in the arguments, a missing quorum and an unknown outcome.
     #[test]
     fn each_kind_of_refusal_has_its_exit_code() {
         for (code, wanted) in [

@@ -1,6 +1,4 @@
-//! Reading `/metrics`.
-//!
-//! Owns: the part of Prometheus' text format that kunci writes. Never: the meaning of a number.
+//! Parses `/metrics`: the part of Prometheus' text format that kunci writes.
 
 use std::collections::BTreeMap;
 

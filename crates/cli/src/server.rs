@@ -1,6 +1,4 @@
-//! `kunci server`, and `kunci config` beside it.
-//!
-//! Owns: passing the settings to the node, and the exit code of a node. Never: knows what a setting means.
+//! `kunci server`: passes the settings to a node, runs it, and returns its exit code.
 
 mod config;
 mod flags;
@@ -18,15 +16,15 @@ use kunci_server::stderr;
 /// What `kunci server --help` says after its options.
 const AFTER_HELP: &str = "\
 A setting is a flag (--log-format), an environment variable (KUNCI_LOG_FORMAT) and a key in the
-settings file (log_format = \"json\"). The first of these that says something counts, then the
+settings file (log_format = \"json\"). The first of these that is set counts, and otherwise the
 default. `kunci config show` says which one it was.
 
-HUP has the settings read again: log_level, the limits of the audit log's files and the files of TLS
-are taken up, and the log says what needs a restart.
+HUP reloads the settings: log_level, the limits of the audit log's files and the files of TLS
+take effect, and the log says what needs a restart.
 
 Exit codes:
    0  stopped, as TERM, INT, QUIT or the end of its terminal asked
-   1  not started: the data folder or the address can't be used
+   1  not started: the data directory or the address can't be used
    2  usage: a setting can't be used as given
   70  ended by itself: the log says why; start it again
  128 + signal: ended at once, by a second signal";

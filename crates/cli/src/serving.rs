@@ -1,7 +1,4 @@
-//! Signals and the terminal of a process that serves until it is stopped.
-//!
-//! Owns: the messages about signals without effect, and that no terminal stops the process. Never: what the process
-//! serves.
+//! Handles signals and the terminal for a process that serves until it is stopped.
 
 use crate::output::Output;
 use kunci_server::signals::{SignalAction, Signals};

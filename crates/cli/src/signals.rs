@@ -1,7 +1,4 @@
-//! Signals that this process gets.
-//!
-//! Owns: which signals are caught, who sent them, their order, and stopping as Ctrl-Z does. Never: the reaction to a
-//! signal.
+//! Catches the signals that this process gets, records who sent them, and stops the process as Ctrl-Z does.
 
 mod inherited;
 

@@ -1,6 +1,4 @@
-//! The cluster that a verb asks.
-//!
-//! Owns: the order option, environment, default. Never: connects.
+//! Finds the cluster that a command talks to: from the flag, else from the environment, else the default.
 
 use crate::exit::Failure;
 use crate::flags::{BestEffortArgs, SecurityArgs};
@@ -21,7 +19,7 @@ pub(crate) enum NamedBy {
     Environment,
 }
 
-/// The cluster that a verb asks.
+/// The cluster that a command asks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Target {
     /// Its addresses.
@@ -58,7 +56,7 @@ impl Target {
         Self { security: security.or_environment(&self.endpoints), ..self }
     }
 
-    /// The same cluster, for a verb that takes locks.
+    /// The same cluster, for a command that takes locks.
     pub(crate) fn for_locks(self, best_effort: BestEffortArgs) -> Self {
         Self { best_effort, ..self }
     }

@@ -1,6 +1,4 @@
-//! `kunci test-server`: a node for the tests of programs that use kunci.
-//!
-//! Owns: its options, its one line of output, and when it ends. Never: a control.
+//! `kunci test-server`: runs a node for the tests of programs that use kunci, and prints one line with its address.
 
 use crate::exit::{Exit, Failure};
 use crate::output::Output;

@@ -7,7 +7,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The time before the user is told. A leader change takes less, even on a busy machine.
+/// The time before the delay is reported. A leader change takes less, even on a busy machine.
 const SAID_AFTER: Duration = Duration::from_secs(3);
 
 /// Waits for an answer. If the cluster hasn't answered after 3 s, this tells the user the reason once. `patience` is
@@ -34,7 +34,7 @@ async fn say(calls: &Calls, patience: Duration, output: &Output) -> Infallible {
         let now = trouble.borrow_and_update().clone();
         if let Some(now) = now.filter(|now| now.since == begun.since) {
             output.say(&format!("{} (trying again for {patience:?})", now.why));
-            // After the trouble has ended, the user is told of the next one too.
+            // After the trouble has ended, the next trouble is reported too.
             if trouble.wait_for(Option::is_none).await.is_err() {
                 return std::future::pending().await;
             }

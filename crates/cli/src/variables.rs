@@ -1,6 +1,4 @@
-//! Misspelt variables in the environment.
-//!
-//! Owns: the names that kunci knows. Never: reads a value.
+//! Finds misspelt `KUNCI_` variables in the environment. It reads only their names.
 
 use crate::environment::OF_A_LOCK;
 use crate::flags::{BEST_EFFORT_VARIABLE, VARIABLES};

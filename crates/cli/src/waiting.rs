@@ -1,7 +1,4 @@
-//! Telling the user who holds the lock that they wait for.
-//!
-//! Owns: asking for the holder during a wait, when the user is told, and the text, which is the same for each verb.
-//! Never: waits for the lock itself.
+//! Reports who holds a lock while the user waits for it.
 
 use crate::duration::human;
 use crate::environment::epoch_around;
@@ -18,7 +15,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// How long a wait lasts before the user is told of the holder.
+/// How long a wait lasts before the holder is reported.
 const SAID_AFTER: Duration = Duration::from_millis(500);
 /// The longest pause between two questions. Each pause is twice the one before, since many may wait for hours.
 const LOOK_EVERY_MAX: Duration = Duration::from_secs(30);
@@ -38,7 +35,7 @@ enum WaitCause {
     WaitersAhead,
 }
 
-/// A wait for a lock, and what the user was told about it.
+/// A wait for a lock, and what was reported about it.
 pub(crate) struct Queueing<'a> {
     calls: Calls,
     locks: &'a LockSet,
@@ -46,7 +43,7 @@ pub(crate) struct Queueing<'a> {
     output: &'a Output,
     /// Whether the cluster has refused to tell this caller who holds the lock.
     is_status_forbidden: bool,
-    /// The best place so far. Nobody jumps the queue, so a worse one is an old answer.
+    /// The best place so far. Nobody jumps the queue, so a worse place comes from a stale response.
     place_at_most: u64,
 }
 

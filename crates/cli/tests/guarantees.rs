@@ -6,7 +6,7 @@ use std::path::Path;
 
 const PLAYS: &str = "renewer.txt";
 
-/// The links of a page to tests: the name and the file, as ``[`name`](../file.rs)``. A play of the renewer is a test too.
+/// The links of a page to tests: the name and the file, as ``[`name`](../file.rs)``. A scenario of the renewer is a test too.
 fn named_tests(page: &str) -> Vec<(&str, &str)> {
     let links = page.split("[`").skip(1).filter_map(|link| {
         let (name, rest) = link.split_once("`](")?;

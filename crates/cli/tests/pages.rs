@@ -132,9 +132,9 @@ fn events_have_the_same_kinds_on_both_pages() {
         row.split_once("by kind as in").unwrap().1.split('`').skip(3).step_by(2).collect();
     let at = http.find("\n| `queued` | ").unwrap();
     let table = http[at + 1..].lines().take_while(|line| line.starts_with("| "));
-    let told: BTreeSet<_> =
+    let documented: BTreeSet<_> =
         table.flat_map(|line| line.split(" | ").next().unwrap().split('`').skip(1).step_by(2)).collect();
-    assert_eq!(counted, told);
+    assert_eq!(counted, documented);
 }
 
 /// Each library's own check runs the examples of its README.

@@ -1,7 +1,4 @@
-//! A node's settings, their sources and their meaning.
-//!
-//! Owns: the layers (flag over environment over file over default) and the check of every value. Never: acts on a
-//! setting.
+//! Reads a node's settings and checks them. A flag overrides the environment, which overrides the file and then the default.
 
 mod address;
 mod error;

@@ -1,6 +1,4 @@
-//! `kunci access`: who may do what.
-//!
-//! Owns: the verbs, and what they print. Never: whether something is allowed; the cluster decides that.
+//! `kunci access`: manages callers, roles, access tokens and the access mode. The cluster decides what is allowed.
 
 mod args;
 mod token;
@@ -13,7 +11,7 @@ use args::{AccessCommand, CallerCommand, RoleCommand, TokenCommand};
 use kunci_api::{AccessBody, AccessChangeBody, CallerRequest, LimitsBody, ModeRequest, RoleRequest};
 pub(crate) use token::{draw, write_token};
 
-/// Does what is asked.
+/// Runs the command.
 pub(crate) async fn run(args: &AccessArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
         AccessCommand::Status { ask } => {
@@ -63,7 +61,7 @@ pub(crate) async fn run(args: &AccessArgs, output: &Output) -> Result<Exit, Fail
     Ok(Exit::Done)
 }
 
-/// Says what is so now, and what may not be meant.
+/// Prints the result of a change, with warnings about effects that may be unintended.
 fn changed(done: &AccessChangeBody, fact: &str, output: &Output) -> Result<(), Failure> {
     output.answer(done, |_| fact.to_owned())?;
     done.warnings.iter().for_each(|warning| output.say(warning));

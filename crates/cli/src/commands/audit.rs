@@ -1,6 +1,4 @@
-//! `kunci audit`: reads the audit log of a node on this machine, whether it runs or not.
-//!
-//! Owns: choosing the records and printing them. Never: changes a file.
+//! `kunci audit`: prints records from the audit log of a node on this machine, running or not. It changes no file.
 
 mod follow;
 mod held;
@@ -30,10 +28,10 @@ Of each node the log has the decisions of the whole cluster, and what this node 
 pub(crate) struct AuditArgs {
     /// Only records of this resource.
     resource: Option<String>,
-    /// The data folder of the node.
+    /// The data directory of the node.
     #[arg(long, env = "KUNCI_DATA", default_value = "./kunci-data", value_name = "DIR")]
     data: PathBuf,
-    /// The folder of the audit log, if it isn't the data folder. Also: KUNCI_AUDIT_DIR, or its alias KUNCI_AUDIT_FOLDER
+    /// The directory of the audit log, if it isn't the data directory. Also: KUNCI_AUDIT_DIR, or its alias KUNCI_AUDIT_FOLDER
     #[arg(long = "dir", visible_alias = "folder", value_name = "DIR")]
     folder: Option<PathBuf>,
     /// Only records of resources whose name begins with this.
@@ -42,7 +40,7 @@ pub(crate) struct AuditArgs {
     /// Only records of this owner.
     #[arg(long, value_name = "OWNER", allow_hyphen_values = true)]
     owner: Option<String>,
-    /// Only records of this kind, such as granted, released, expired, forced, transferred, closed, denied; may be given again.
+    /// Only records of this kind, such as granted, released, expired, forced, transferred, closed, denied; may be repeated.
     #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(kunci_api::audit_kinds()), hide_possible_values = true)]
     kind: Vec<String>,
     /// Only records of the lease with this fencing token.
@@ -128,7 +126,7 @@ pub(crate) fn run(args: &AuditArgs, output: &Output) -> Result<Exit, Failure> {
     let places = files_of(folder).map_err(|error| unreadable(folder, &error))?;
     if places.is_empty() {
         let text = format!(
-            "there is no audit log in {}: name the data folder of a node with --data, or the folder of its audit log with \
+            "there is no audit log in {}: name the data directory of a node with --data, or the directory of its audit log with \
              --dir",
             folder.display()
         );

@@ -30,7 +30,7 @@ enum BackupCommand {
     /// Check that backups can be restored, and show what they hold. Needs no cluster.
     #[command(after_help = CODES)]
     Verify(VerifyArgs),
-    /// Make the data folder of a new cluster from a backup, when the old cluster is lost for good.
+    /// Make the data directory of a new cluster from a backup, when the old cluster is lost for good.
     ///
     /// Stop all nodes of the old cluster first. Then restore on one machine only, start its node, and add the others with
     /// `kunci cluster add`. The new cluster has a new id, and its fencing tokens are larger than the old ones. It has the policy,
@@ -52,7 +52,7 @@ impl BackupArgs {
     }
 }
 
-/// Runs the verb.
+/// Runs the command.
 pub(crate) async fn run(args: &BackupArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
         BackupCommand::Save(args) => save::run(args, output).await,

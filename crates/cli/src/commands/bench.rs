@@ -1,6 +1,4 @@
-//! `kunci bench`.
-//!
-//! Owns: which cluster is measured, Ctrl-C, and printing the figures. Never: the load itself; that is `kunci_bench`.
+//! `kunci bench`: runs `kunci_bench` against a cluster, handles Ctrl-C, and prints the results.
 
 mod args;
 

@@ -1,6 +1,4 @@
-//! `kunci cert`: the certificates of a cluster, without another tool.
-//!
-//! Owns: the files, and that no authority is overwritten. Never: the contents of a certificate; see `issue`.
+//! `kunci cert`: writes the certificates and keys of a cluster. It never overwrites a certificate authority.
 
 mod cluster;
 mod issue;
@@ -74,7 +72,7 @@ struct NodeArgs {
     /// The node's id. Ids are given out in order; `kunci cluster status --json` says the next one as nextNodeId.
     #[arg(value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     id: u64,
-    /// A name or address by which clients reach the node; may be given again.
+    /// A name or address by which clients reach the node; may be repeated.
     #[arg(long, value_name = "HOST")]
     host: Vec<String>,
     #[command(flatten)]
@@ -97,7 +95,7 @@ struct IssueArgs {
 /// Where files are, and the form of the answer.
 #[derive(Debug, Args)]
 struct CertFolder {
-    /// The folder of ca.pem and ca.key, and of the new files.
+    /// The directory of ca.pem and ca.key, and of the new files.
     #[arg(long = "dir", visible_alias = "folder", default_value = ".", value_name = "DIR")]
     folder: PathBuf,
     /// Print what was made as JSON.
@@ -139,7 +137,7 @@ pub(crate) fn run(args: &CertArgs, output: &Output) -> Result<Exit, Failure> {
     }
 }
 
-/// Has the authority in the folder make a certificate.
+/// Has the authority in the directory make a certificate.
 fn issue(args: &IssueArgs, file: &str, names: &CertifiedNames, output: &Output) -> Result<Exit, Failure> {
     let folder = &args.place.folder;
     let (cert, key) = (read(folder, "ca.pem")?, read(folder, "ca.key")?);
@@ -212,7 +210,7 @@ fn keep(
     Ok(Exit::Done)
 }
 
-/// A file of the folder, as a person would name it.
+/// A file of the directory, as a person would name it.
 fn file_in(folder: &Path, name: &str) -> PathBuf {
     if folder == Path::new(".") { PathBuf::from(name) } else { folder.join(name) }
 }
@@ -236,5 +234,5 @@ fn cannot_make(error: &rcgen::Error) -> Failure {
 }
 
 fn cannot_write(file: &Path, error: &io::Error) -> Failure {
-    refused(format!("write {}: {error}; name a folder to write to with --dir", file.display()))
+    refused(format!("write {}: {error}; name a directory to write to with --dir", file.display()))
 }

@@ -27,13 +27,13 @@ right `force` for all that it closes.
 pub(crate) struct CloseArgs {
     #[command(flatten)]
     scope: ClosureScopeArgs,
-    /// Why: for those who are refused, and for the audit log.
+    /// The reason, shown to clients that are refused and written to the audit log.
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     reason: String,
     /// Open it again after this long. Without it: only by `kunci open`.
     #[arg(long = "for", value_parser = parse_positive, value_name = "DURATION")]
     close_for: Option<Duration>,
-    /// A name for this closure, so that several of the same resources can begin and end apart. Without it: one that is
+    /// A name for this closure (maintenance block), so that several on the same resources can overlap. Without it: one that is
     /// derived from the resource or prefix.
     #[arg(long, value_parser = ClosureId::parse)]
     id: Option<ClosureId>,

@@ -1,7 +1,4 @@
-//! `kunci cluster`: one file for each verb.
-//!
-//! Owns: which node the verbs ask, and waiting for a new member. Never: decides whether a change is safe; the leader
-//! does.
+//! `kunci cluster`: dispatches to one file for each command. The leader decides whether a change of members is safe.
 
 mod add;
 mod args;
@@ -26,7 +23,7 @@ use args::ClusterCommand;
 
 pub(crate) use form::WantedCluster;
 
-/// Runs the verb.
+/// Runs the command.
 pub(crate) async fn run(args: &ClusterArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
         ClusterCommand::Status(args) => status::run(args, output).await,

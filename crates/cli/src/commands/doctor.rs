@@ -1,6 +1,4 @@
-//! `kunci doctor`: looks at a running cluster and its machines, and says what to do.
-//!
-//! Owns: what is asked of which node, and the output. Never: a judgement; `doctor/nodes.rs` and `doctor/cluster.rs` have those.
+//! `kunci doctor`: collects data from a running cluster, and prints the findings of the checks with advice.
 
 mod cluster;
 mod finding;
@@ -43,7 +41,7 @@ struct ReportJson {
     findings: Vec<DoctorFinding>,
 }
 
-/// Prints every finding. What couldn't be looked at is one too, so that silence never passes for health.
+/// Prints every finding. A check that couldn't run is a finding too, so that it isn't mistaken for a pass.
 pub(crate) async fn run(args: &DoctorArgs, output: &Output) -> Result<Exit, Failure> {
     let (target, calls) = (args.ask.target()?, args.ask.reads()?);
     let status = calls.cluster().status().await?;

@@ -1,6 +1,4 @@
-//! `kunci fence`: one file for each place that compares tokens.
-//!
-//! Owns: choosing the verb. Never: compares tokens; that is `kunci_fence`.
+//! `kunci fence`: dispatches to one file for each kind of fence. The fences themselves are in `kunci_fence`.
 
 mod cluster;
 pub(crate) mod postgres;
@@ -43,7 +41,7 @@ impl FenceArgs {
     }
 }
 
-/// Runs the verb.
+/// Runs the command.
 pub(crate) fn run(args: &FenceArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
         FenceCommand::Postgres(args) => postgres::run(args, output),

@@ -1,6 +1,6 @@
 //! `kunci login`, `kunci logout` and `kunci whoami`.
 //!
-//! Owns: reading an access token without showing it. Never: takes one as an argument, where every account of the machine sees it.
+//! An access token is read without echo, and never from an argument, which every account of the machine can see.
 
 use crate::exit::{CODES, Exit, Failure};
 use crate::flags::{AskArgs, EndpointsArgs};
@@ -76,7 +76,7 @@ pub(crate) fn logout(args: &LogoutArgs, output: &Output) -> Result<Exit, Failure
     Ok(Exit::Done)
 }
 
-/// Shows who the cluster takes one for.
+/// Shows which caller the cluster identifies the user as.
 pub(crate) async fn who_am_i(args: &WhoAmIArgs, output: &Output) -> Result<Exit, Failure> {
     let me = args.ask.reads()?.who_am_i().await?;
     output.answer(&me, human_form)?;

@@ -8,17 +8,17 @@ use std::path::PathBuf;
 /// `kunci man`.
 #[derive(Debug, Args)]
 pub(crate) struct ManArgs {
-    /// The folder; made if it isn't there.
+    /// The directory; made if it isn't there.
     pub(crate) folder: PathBuf,
 }
 
-/// Writes one page for `kunci` and one for each verb.
+/// Writes one page for `kunci` and one for each command.
 pub(crate) fn run(args: &ManArgs, root: clap::Command, output: &Output) -> Result<Exit, Failure> {
     let folder = &args.folder;
     std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(root, folder)).map_err(
         |error| {
             let text =
-                format!("write manual pages to {}: {error}; name a folder to write to", folder.display());
+                format!("write manual pages to {}: {error}; name a directory to write to", folder.display());
             Failure::new(Exit::Refused, text)
         },
     )?;

@@ -1,6 +1,4 @@
-//! `kunci open`.
-//!
-//! Owns: which closures belong to a resource or prefix. Never: ends a wider or a narrower closure than was named.
+//! `kunci open`: ends the closures (maintenance blocks) of exactly the named resource or prefix, not wider or narrower ones.
 
 use super::close::derived_id;
 use crate::exit::{CODES, Exit, Failure};
@@ -29,7 +27,7 @@ protects from a holder that may still write. It needs the right `force`.
 pub(crate) struct OpenArgs {
     #[command(flatten)]
     scope: ClosureScopeArgs,
-    /// End only its closure with this id, and nothing else.
+    /// End only the closure (maintenance block) with this id, and nothing else.
     #[arg(long, value_parser = ClosureId::parse)]
     id: Option<ClosureId>,
     #[command(flatten)]

@@ -52,7 +52,7 @@ fn change(argument: &str) -> Result<(String, Value), String> {
         (_, Ok(flag), _) => flag.into(),
         (_, _, Ok(duration)) if is_interval(name) => as_ms(duration).into(),
         _ => {
-            // Every limit takes one of these two values, so what refuses both is the name.
+            // Every limit accepts one of these two values, so if both are refused, the name is wrong.
             let with =
                 |value: Value| PolicyChangeRequest::new(0, [(name.to_owned(), value)].into_iter().collect());
             with(1.into()).or_else(|_| with(true.into())).map_err(|error| error.to_string())?;

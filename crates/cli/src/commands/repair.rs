@@ -11,11 +11,11 @@ use std::path::PathBuf;
 /// `kunci repair`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "An ordinary start makes the same cut; this is for people who want to see it first.\n\
-    A whole record is never taken away, not even a damaged one: it may have been acknowledged."
+    after_help = "A normal start cuts off the same record; use this command to see the result first.\n\
+    A complete record is never removed, not even a damaged one: it may have been acknowledged."
 )]
 pub(crate) struct RepairArgs {
-    /// The data folder.
+    /// The data directory.
     #[arg(long, env = "KUNCI_DATA", default_value = "./kunci-data", value_name = "DIR")]
     pub(crate) data: PathBuf,
     /// Write the report as JSON.

@@ -1,7 +1,4 @@
-//! `kunci top`: the cluster and its locks on a terminal, live; or once, for pipes.
-//!
-//! Owns: which nodes are asked, live or plain output, and the end of a run. Never: the output itself; see `draw` and
-//! `plain`.
+//! `kunci top`: shows the cluster and its locks live on a terminal, or prints them once for a pipe.
 
 mod args;
 mod ask;
@@ -13,7 +10,7 @@ mod live;
 mod model;
 mod numbers;
 mod plain;
-mod told;
+mod responses;
 mod words;
 
 pub(crate) use args::TopArgs;

@@ -19,7 +19,7 @@ pub(crate) struct WatchArgs {
     /// Begin after this revision. Without it: with the next event.
     #[arg(long, value_name = "REVISION")]
     pub(crate) after: Option<u64>,
-    /// How long to try again while there is no node.
+    /// How long to retry while no node is reachable.
     #[arg(
         long = "retry-timeout", visible_alias = "patience", default_value = "30s",
         value_parser = parse, value_name = "DURATION"
@@ -31,7 +31,7 @@ pub(crate) struct WatchArgs {
 
 /// Prints events until it is stopped. After a broken connection it continues with the next event.
 ///
-/// If a new cluster was formed at the same address, its revisions begin again. The user is then told so, and gets all
+/// If a new cluster was formed at the same address, its revisions begin again. The command then reports that, and prints all
 /// events of the new cluster.
 pub(crate) async fn run(args: &WatchArgs, output: &Output) -> Result<Exit, Failure> {
     let mut watch = args.ask.reads()?.watch(args.prefix.clone(), args.after);

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 #[command(after_help = crate::dev_cluster::AFTER_HELP)]
 pub(crate) struct DevClusterArgs {
-    /// How the nodes agree: quorum, or priority, where one living node is enough and a lock may get two holders.
+    /// The replication mode: quorum, or priority, where one running node is enough and a lock may get two holders.
     #[arg(
         long = "replication", visible_alias = "agreement", default_value = "quorum",
         value_parser = agreement, value_name = "WORD"
@@ -29,7 +29,7 @@ pub(crate) struct DevClusterArgs {
     /// The protocols that clients may speak, with commas between them: http, native, redis, etcd.
     #[arg(long = "protocols", visible_alias = "doors", default_value_t, value_parser = doors, value_name = "PROTOCOL,…")]
     pub(crate) doors: OpenDoors,
-    /// Let the Redis door take KEYS, FLUSHDB and FLUSHALL, which test suites send.
+    /// Let the Redis protocol accept KEYS, FLUSHDB and FLUSHALL, which test suites send.
     #[arg(long)]
     pub(crate) redis_flush: bool,
 }

@@ -1,6 +1,4 @@
-//! Forming a cluster of the started nodes.
-//!
-//! Owns: waiting for the nodes before and after `kunci cluster form`. Never: touches a data folder.
+//! Waits for the started nodes, forms a cluster of them, and waits until all of them serve.
 
 use super::layout::{Layout, NodeLayout};
 use crate::commands::cluster::WantedCluster;
@@ -18,7 +16,7 @@ const STEP_WITHIN: Duration = Duration::from_secs(60);
 /// The pause between two questions to a node.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// Waits for the nodes, forms a cluster of those that have none, and returns its state as a member tells it in the end.
+/// Waits for the nodes, forms a cluster of those that have none, and returns its state as a member reports it in the end.
 pub(super) async fn form(layout: &Layout, output: &Output) -> Result<ClusterBody, Failure> {
     let mut all = Vec::new();
     for node in layout.nodes() {

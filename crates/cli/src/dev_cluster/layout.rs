@@ -1,6 +1,4 @@
-//! Where each node of a dev-cluster has its folder and its ports.
-//!
-//! Owns: the folder `DIR`, and the check that it fits the options. Never: the contents of a node's data folder.
+//! Assigns each node of a dev-cluster its directory and ports, and checks that an existing `DIR` fits the options.
 
 use super::args::DevClusterArgs;
 use super::nodes::Nodes;
@@ -39,7 +37,7 @@ pub(super) struct NodeLayout {
     port: u16,
     /// The protocols that its clients may speak.
     pub(super) doors: OpenDoors,
-    /// Whether its Redis door lists and deletes all keys.
+    /// Whether its Redis clients may list and delete all keys.
     pub(super) redis_flush: bool,
 }
 
@@ -54,7 +52,7 @@ impl NodeLayout {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.port.saturating_add(1)))
     }
 
-    /// Its data folder. It is apart from pid and log, so that it holds only the node's data.
+    /// Its data directory. It is apart from pid and log, so that it holds only the node's data.
     pub(super) fn data(&self) -> PathBuf {
         self.folder.join("data")
     }
@@ -112,7 +110,7 @@ impl Layout {
         &self.nodes
     }
 
-    /// The arguments of `kunci server` that say how the nodes agree.
+    /// The arguments of `kunci server` that set the replication mode.
     pub(super) fn agreement_arguments(&self) -> Vec<String> {
         let peers: Vec<_> = self.nodes.iter().map(|node| node.peer().to_string()).collect();
         let peers =
@@ -125,7 +123,7 @@ impl Layout {
         self.nodes.get(index)
     }
 
-    /// Checks that ports and folder can be used, and makes the folders.
+    /// Checks that ports and directory can be used, and makes the directories.
     pub(super) fn prepare(&self) -> Result<(), Failure> {
         self.check_earlier_life()?;
         for node in &self.nodes {
@@ -226,7 +224,7 @@ impl Layout {
 fn cannot(action: &str, path: &Path, error: &std::io::Error) -> Failure {
     Failure::new(
         Exit::Refused,
-        format!("{action} {}: {error}; name a folder to write to with --data", path.display()),
+        format!("{action} {}: {error}; name a directory to write to with --data", path.display()),
     )
 }
 

@@ -1,7 +1,4 @@
-//! The processes of a dev-cluster.
-//!
-//! Owns: starting them, their pid files, and that none of them outlives this process. Never: talks to a node except by
-//! signals.
+//! Starts and stops the processes of a dev-cluster, and writes their pid files. No node outlives this process.
 
 use super::layout::{Layout, NodeLayout};
 use crate::exit::{Exit, Failure};

@@ -1,6 +1,4 @@
-//! `GET /leader` and `GET /events`.
-//!
-//! Owns: their statuses, and the names of the events. Never: asks the cluster, or keeps events for a reader.
+//! Serves `GET /leader` and `GET /events` from local state, without asking the cluster or buffering events.
 
 use super::standing::{CandidateRole, LeaderJson, Standing};
 use bytes::Bytes;

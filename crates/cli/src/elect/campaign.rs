@@ -1,7 +1,6 @@
-//! The time in which a candidate doesn't lead.
+//! Waits for the lock, retrying after temporary errors, and meanwhile asks who leads.
 //!
-//! Owns: waiting for the lock through every error that may pass, and asking who leads meanwhile. Never: takes the
-//! cluster's word that this candidate leads; only a held lock says so.
+//! A candidate leads only when it holds the lock itself. A status that names it as the holder isn't enough.
 
 use super::PAUSE;
 use super::standing::{KnownHolder, Standing};

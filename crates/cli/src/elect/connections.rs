@@ -1,7 +1,4 @@
-//! The connections at `--listen`.
-//!
-//! Owns: how many there are, and how long each may take. Never: lets silent or slow clients keep a new one from its
-//! answer.
+//! Limits the number and duration of connections at `--listen`, so that slow or silent clients can't block a new one.
 
 use super::answers::LeaderPaths;
 use hyper::server::conn::http1;

@@ -1,7 +1,6 @@
-//! The commands of `--on-gain` and `--on-loss`.
+//! Runs the commands of `--on-gain` and `--on-loss`, and kills a hook's process group when it times out or is abandoned.
 //!
-//! Owns: starting one, and killing it with its process group when its time is over or nobody waits for it any more.
-//! Never: ends what a finished hook has left running, since starting a service is what `--on-gain` is for.
+//! Processes that a finished hook leaves behind keep running, since `--on-gain` is meant to start services.
 
 use crate::core_dump;
 use crate::environment::Environment;

@@ -1,7 +1,7 @@
-//! Whether this candidate leads, and who does otherwise.
+//! Tracks whether this candidate leads, and otherwise who does.
 //!
-//! Owns: the moment at which a leader steps down. Never: answers without reading the clock, since after a pause of the
-//! process a request may be served before any timer; or leads again under a lease after it has stepped down.
+//! Every query reads the clock, because after a pause of the process a request may be served before any timer fires. A
+//! candidate that has stepped down never leads again under the same lease.
 
 use crate::duration::as_ms;
 use crate::grace::Settings;
@@ -51,7 +51,7 @@ impl LeaderJson {
     }
 }
 
-/// The part that a candidate has.
+/// A candidate's role.
 pub(super) enum CandidateRole {
     /// It leads for as long as enough of this lease is left.
     Leader(Arc<HeldLock>),
@@ -82,7 +82,7 @@ impl Standing {
         self.settings.ttl()
     }
 
-    /// Tells when the role has changed. Only [`Self::now`] says what it is.
+    /// Signals when the role has changed. Only [`Self::now`] says what it is.
     pub(super) fn changes(&self) -> watch::Receiver<CandidateRole> {
         self.role.subscribe()
     }

@@ -1,7 +1,6 @@
-//! Mistakes that are found before the lock is asked for.
+//! Asks the cluster about mistakes in the options before the lock is requested.
 //!
-//! Owns: the questions to the cluster that find them. Never: refuses because a question got no answer; the acquire has
-//! the patience for that.
+//! A question without a response is no error, since the acquire that follows has its own retries.
 
 use crate::duration::{as_ms, human};
 use crate::environment::epoch_around;

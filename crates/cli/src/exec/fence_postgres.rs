@@ -1,6 +1,4 @@
-//! `--fence-postgres`: passing the token to programs that connect to PostgreSQL with libpq, or read its variables.
-//!
-//! Owns: the text of `PGOPTIONS`. Never: connects; the guard in the database compares tokens.
+//! `--fence-postgres`: builds the `PGOPTIONS` that pass the token to programs that use libpq or read its variables.
 
 use crate::exit::Failure;
 use kunci_types::LockSet;

@@ -1,7 +1,6 @@
-//! The end of a lease while this process is stopped.
+//! Kills a command that was stopped by Ctrl-Z before its lease ends.
 //!
-//! Owns: a child process that sleeps beside a command stopped by Ctrl-Z, and kills the command before the lease ends.
-//! Never: exists while this process runs.
+//! A child process does that, because this process is stopped too. The child exists only during the stop.
 
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, setpgid, waitpid};
@@ -52,7 +51,7 @@ fn kill_later(processes: &[Pid], mut left: Timespec) -> ! {
         left = rest;
     }
     for process in processes {
-        // Nobody could be told of an error. The parent sees the processes when it continues.
+        // An error couldn't be reported to anybody. The parent sees the processes when it continues.
         let _ = kill_process(*process, Signal::KILL);
     }
     #[expect(unsafe_code, reason = "an ordinary exit would run what belongs to the parent")]

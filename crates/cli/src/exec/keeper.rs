@@ -1,7 +1,6 @@
-//! When to stop the command: decisions without a clock, a process or a network.
+//! Decides when the command gets TERM and KILL, so that it ends before the lock's deadline.
 //!
-//! Owns: the order TERM, KILL, deadline. Never: reads the time, or knows how the lease is renewed; the caller passes in
-//! the state of the lock.
+//! It does no I/O: the caller passes in the time and the state of the lock.
 
 use crate::grace::{Settings, kill_at};
 use kunci_process::Moment;
@@ -57,7 +56,7 @@ enum EndStage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
     Open,
-    Told,
+    Reported,
 }
 
 /// Decides about the command under one lock.
@@ -90,7 +89,7 @@ impl Keeper {
                     self.stage = EndStage::Killed;
                     return Step::Kill(why);
                 }
-                let end = if is_news { End::Told } else { end };
+                let end = if is_news { End::Reported } else { end };
                 self.stage = EndStage::Stopping { kill_at, why, end };
                 Step::Wait(kill_at.min(facts.deadline))
             }
@@ -102,7 +101,7 @@ impl Keeper {
         let (kill_at, terminate_at) = (kill_at(facts.deadline), self.settings.terminate_at(facts.deadline));
         if let Some(text) = &facts.ended {
             let kill_at = now.plus(self.settings.grace().min(ENDED_GRACE_MAX));
-            self.stop(kill_at, StopReason::Ended(text.clone()), End::Told)
+            self.stop(kill_at, StopReason::Ended(text.clone()), End::Reported)
         } else if now >= kill_at {
             // This process was paused and missed the moment for TERM.
             self.stage = EndStage::Killed;
@@ -145,7 +144,7 @@ mod tests {
             Self { keeper: Keeper::new(settings), now: at(0.0), facts }
         }
 
-        /// Sleeps as told until there is something to do, and returns when and what.
+        /// Sleeps as the keeper says until there is something to do, and returns when and what.
         fn step(&mut self) -> (f64, Step) {
             loop {
                 match self.keeper.next(self.now, &self.facts) {
@@ -175,7 +174,7 @@ mod tests {
         assert_eq!(fixture.step(), (29.58, Step::Kill(StopReason::NotRenewed)));
     }
 
-    /// C92: on resuming after the deadline there is no time left for an orderly end.
+    /// On resuming after the deadline there is no time left for an orderly end.
     #[test]
     fn after_a_pause_past_the_deadline_the_group_gets_kill_at_once() {
         let mut fixture = Fixture::new();

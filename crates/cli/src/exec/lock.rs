@@ -1,7 +1,4 @@
-//! The lock that a command runs under.
-//!
-//! Owns: the state that the supervisor sees, and the release. Never: renews, which the client does; or decides what a
-//! loss means for the command.
+//! Reports the state of the command's lock to the supervisor, and releases the lock. The client library renews it.
 
 use super::RELEASE_MAX;
 use super::keeper::LockFacts;
@@ -14,7 +11,7 @@ use kunci_process::{Moment, boot_now};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// A change in how renewals go, to be told to the user.
+/// A change in how renewals go, to be reported to the user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RenewalNotice {
     /// Renewals begin to fail.
@@ -72,7 +69,7 @@ impl ExecLock {
         }
     }
 
-    /// Releases the lock, trying for up to `at_most`, and tells the user if that failed.
+    /// Releases the lock, trying for up to `at_most`, and reports if that failed.
     pub(super) async fn give_back(self, at_most: Duration, output: &Output) {
         let Self { held, client, resources, .. } = self;
         let giving_back = async {
@@ -90,7 +87,7 @@ impl ExecLock {
         }
     }
 
-    /// Releases the lock so that it stays closed until `at_least` after its grant, and tells the user if that failed.
+    /// Releases the lock so that it stays closed until `at_least` after its grant, and reports if that failed.
     pub(super) async fn give_back_closed(self, at_least: Duration, output: &Output) {
         let why = match timeout(RELEASE_MAX, self.held.release_and_stay_closed(at_least)).await {
             Ok(Ok(())) => return,

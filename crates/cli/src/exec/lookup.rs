@@ -1,6 +1,4 @@
-//! Looking whether a command exists.
-//!
-//! Owns: looking in `PATH` as a shell does. Never: runs anything.
+//! Looks for a command in `PATH` as a shell does, without running it.
 
 use rustix::fs::{Access, access};
 use std::ffi::OsStr;
@@ -12,13 +10,13 @@ use std::path::{Path, PathBuf};
 pub(super) enum CommandLookup {
     /// A file that can be run.
     Executable,
-    /// A file that can't be run, or a folder.
+    /// A file that can't be run, or a directory.
     NotExecutable,
     /// Nothing.
     Nothing,
 }
 
-/// Looks for `command`, in the folders of `path` when its name has no slash.
+/// Looks for `command`, in the directories of `path` when its name has no slash.
 pub(super) fn look_up(command: &OsStr, path: Option<&OsStr>) -> CommandLookup {
     if command.as_bytes().contains(&b'/') {
         return look_at(Path::new(command));

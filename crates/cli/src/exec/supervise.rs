@@ -1,7 +1,4 @@
-//! The command while it runs.
-//!
-//! Owns: the loop that takes signals, the lock's state and the keeper's decisions until the last process of the command
-//! is gone. Never: decides when to end it; see `keeper`.
+//! Supervises the command until its last process is gone: handles signals, watches the lock, and does what `keeper` decides.
 
 use super::keeper::{Keeper, LockFacts, Step, StopReason};
 use super::lock::{ExecLock, RenewalNotice};
@@ -66,7 +63,7 @@ struct Progress {
     leftovers_since: Option<Moment>,
     /// This process was continued. The command is continued too if the lock is still held.
     goes_on: bool,
-    was_told_out_of_reach: bool,
+    was_out_of_reach_reported: bool,
 }
 
 impl Supervisor<'_> {
@@ -165,7 +162,7 @@ impl Supervisor<'_> {
         }
         self.warn(sent, progress);
         let is_ending = self.tree.ended().is_some() || progress.killed_at.is_some();
-        now.plus(match (is_ending, progress.was_told_out_of_reach) {
+        now.plus(match (is_ending, progress.was_out_of_reach_reported) {
             (true, _) => LOOK_EVERY,
             // A command may become another user a moment after its start.
             (false, false) => RIGHTS_EVERY,
@@ -198,9 +195,9 @@ impl Supervisor<'_> {
 
     fn warn(&self, sent: Result<(), Errno>, progress: &mut Progress) {
         if let Err(why) = sent
-            && !progress.was_told_out_of_reach
+            && !progress.was_out_of_reach_reported
         {
-            progress.was_told_out_of_reach = true;
+            progress.was_out_of_reach_reported = true;
             self.output.say(&format!("{}, should the lock be lost", out_of_reach(why)));
         }
     }
@@ -227,7 +224,7 @@ impl Supervisor<'_> {
         ));
     }
 
-    /// Tells the user that renewals fail or work again, unless the command is already being stopped.
+    /// Reports that renewals fail or work again, unless the command is already being stopped.
     fn talk_about(&mut self, news: RenewalNotice) {
         let deadline = self.lock.facts().deadline;
         let resource = self.lock.resources();

@@ -1,6 +1,4 @@
-//! Acquiring the lock.
-//!
-//! Owns: that no lease and no waiter stays on the server if the command doesn't start. Never: starts the command.
+//! Acquires the lock for `kunci exec`. If the command doesn't start, no lease and no waiter remains on the server.
 
 use super::args::ExecArgs;
 use super::lock::ExecLock;

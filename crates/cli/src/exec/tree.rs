@@ -1,11 +1,8 @@
-//! The processes of the command.
+//! Starts the command, signals all its processes, finds those that still run, and collects those that have ended.
 //!
-//! Owns: starting the command, signals to all its processes, which of them still run, and collecting ended ones. Never:
-//! decides when to signal.
-//!
-//! On a terminal the command stays in this process's group, so that keys, job control and the rest of a pipeline work
-//! as without us. Without a terminal it leads a group of its own, so that a signal to our group doesn't reach it twice.
-//! In both cases its processes are found by their descent, not by their group.
+//! On a terminal the command stays in this process's group, so that keys, job control and the rest of a pipeline work as
+//! without us. Without a terminal it leads a group of its own, so that a signal to our group doesn't reach it twice. In both
+//! cases its processes are found by their descent, not by their group.
 
 use super::guard::Guard;
 use crate::core_dump;
@@ -137,9 +134,10 @@ impl Tree {
         let group = (self.place == ProcessGroup::OwnGroup && self.ended.is_none()).then_some(self.command);
         let mut result = group.map_or(Ok(()), |group| is_sent(kill_process_group(group, signal)));
         for process in self.alive().unwrap_or_else(|_| Vec::new()) {
-            let is_told = group.is_some() && process.group == group;
+            let is_signalled = group.is_some() && process.group == group;
             // The signal to the group succeeds if it reaches any process, so each one is tested.
-            let sent = if is_told { test_kill_process(process.id) } else { kill_process(process.id, signal) };
+            let sent =
+                if is_signalled { test_kill_process(process.id) } else { kill_process(process.id, signal) };
             result = result.and(is_sent(sent));
         }
         result

@@ -1,4 +1,4 @@
-//! The option by which a verb takes locks from a cluster without a quorum.
+//! The option by which a command takes locks from a cluster without a quorum.
 
 use clap::Args;
 

@@ -1,6 +1,4 @@
-//! Lease ids that begin with a dash.
-//!
-//! Owns: telling them from options. Never: checks one; the server does.
+//! Keeps a lease id that begins with a dash from being read as an option.
 
 use std::ffi::OsString;
 

@@ -1,4 +1,4 @@
-//! The option that names the cluster: the same for every verb.
+//! The option that names the cluster: the same for every command.
 
 use super::SecurityArgs;
 use crate::exit::Failure;
@@ -33,7 +33,7 @@ impl EndpointsArgs {
 pub(crate) struct AskArgs {
     #[command(flatten)]
     cluster: EndpointsArgs,
-    /// Print the answer as JSON, refusals included.
+    /// Print the result as JSON, errors included.
     #[arg(long)]
     json: bool,
 }

@@ -1,4 +1,4 @@
-//! The options of the verbs that ask for a lock.
+//! The options of the commands that ask for a lock.
 
 use super::BestEffortArgs;
 use crate::duration::{parse, parse_wait};
@@ -107,7 +107,7 @@ pub(crate) struct LockArgs {
     lease: LeaseArgs,
     #[command(flatten)]
     pub(crate) best_effort: BestEffortArgs,
-    /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
+    /// How long to retry while no node or no quorum is reachable; a retried request is applied only once.
     #[arg(
         long = "retry-timeout", visible_alias = "patience", default_value = "10s",
         value_parser = parse, value_name = "DURATION"

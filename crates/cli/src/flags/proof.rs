@@ -1,6 +1,4 @@
-//! The proof that the caller holds a lease.
-//!
-//! Owns: where the lease id is read from, and owner and token instead of it. Never: checks a proof; the server does.
+//! The flags that prove that the caller holds a lease: its id, or its owner and token. The server checks the proof.
 
 use crate::environment::{FENCING_TOKEN, HELD, LEASE, RESOURCE, epoch_in};
 use crate::exit::Failure;
@@ -166,7 +164,7 @@ mod tests {
         }
     }
 
-    /// C155: nobody who lists processes sees the proof, and under `kunci exec` nothing needs to be named.
+    /// Nobody who lists processes sees the proof, and under `kunci exec` nothing needs to be named.
     #[test]
     fn a_lease_id_can_come_from_a_file_or_the_environment() {
         let folder = tempfile::tempdir().unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 /// How long a call is repeated while no node or no quorum answers.
 #[derive(Debug, Args)]
 pub(crate) struct PatienceArgs {
-    /// How long to try again while there is no node or no quorum; a request that is tried again applies once.
+    /// How long to retry while no node or no quorum is reachable; a retried request is applied only once.
     #[arg(
         long = "retry-timeout", visible_alias = "patience", default_value = "5s",
         value_parser = parse, value_name = "DURATION"

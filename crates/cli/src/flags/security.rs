@@ -1,6 +1,4 @@
-//! The files for TLS, and the access token: the same options for every verb that asks a cluster.
-//!
-//! Owns: the order option, environment. Never: opens a file.
+//! The flags for TLS files and the access token. A flag overrides the environment, which overrides `kunci login`.
 
 use crate::exit::Failure;
 use crate::login_file::Logins;

@@ -1,6 +1,4 @@
-//! `kunci config`: whether a node would start with its settings, and where each value comes from.
-//!
-//! Owns: the table and its JSON. Never: starts anything.
+//! `kunci config`: checks a node's settings, or shows them with the source of each value. It starts nothing.
 
 use super::{ServerArgs, layers, unusable};
 use crate::exit::{Exit, Failure};
@@ -19,15 +17,15 @@ pub(crate) struct ConfigArgs {
     command: ConfigCommand,
 }
 
-/// The verbs of `kunci config`.
+/// The commands of `kunci config`.
 #[derive(Debug, Subcommand)]
 enum ConfigCommand {
     /// Show every setting that `kunci server` would use with the same flags, environment and file.
     Show(SettingsArgs),
     /// Check that `kunci server` could use its settings and the files that they name, such as before a restart.
     ///
-    /// It starts nothing, and takes neither an address nor the data folder. Run it as the node's account. The exit code is 2 for a
-    /// setting that can't be used, and 1 for such a file.
+    /// It starts nothing, and takes neither an address nor the data directory. Run it as the node's account. The exit code is 2
+    /// for a setting that can't be used, and 1 for such a file.
     Check(SettingsArgs),
 }
 
@@ -54,7 +52,7 @@ impl ConfigArgs {
     }
 }
 
-/// Runs the verb. Both refuse a value that a node would refuse, and print all settings under `--json`.
+/// Runs the command. Both refuse a value that a node would refuse, and print all settings under `--json`.
 pub(crate) fn run_config(args: ConfigArgs, output: &Output) -> Result<Exit, Failure> {
     let is_check = args.is_check();
     let (ConfigCommand::Show(args) | ConfigCommand::Check(args)) = args.command;

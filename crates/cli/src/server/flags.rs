@@ -1,7 +1,4 @@
-//! The settings as options.
-//!
-//! Owns: one flag for each setting, made from the table of settings, so that none can be forgotten. Never: defines a
-//! name, a default or a help text itself.
+//! Generates one flag for each entry in the table of settings, so that none can be forgotten.
 
 use super::AFTER_HELP;
 use clap::error::ErrorKind;

@@ -1,6 +1,4 @@
-//! The signals that were ignored or blocked when this process was started.
-//!
-//! Owns: remembering them, and ignoring and blocking the same ones in a child. Never: catches a signal.
+//! Remembers the signals that were ignored or blocked when this process started, and restores that state in a child.
 
 use rustix::process::Signal;
 use std::io;

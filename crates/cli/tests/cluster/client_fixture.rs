@@ -228,7 +228,7 @@ async fn the_server_ends_when_it_is_closed_or_dropped() {
     assert!(is_closed(stream).await);
 }
 
-/// C63 over HTTP: a dropped acquire leaves neither a waiter nor a lease behind, also when the grant comes at the same
+/// Over HTTP, a dropped acquire leaves neither a waiter nor a lease behind, also when the grant comes at the same
 /// time.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_acquire_over_http_that_is_dropped_leaves_nothing_behind() {

@@ -1,4 +1,4 @@
-//! The data folder of a node: its file rights, and what happens when it is empty.
+//! The data directory of a node: its file rights, and what happens when it is empty.
 
 use kunci_harness::cluster::{acquire, cluster, done, until};
 use kunci_harness::node::{Node, free_port};
@@ -27,7 +27,7 @@ fn mode(path: &Path) -> u32 {
     std::fs::metadata(path).unwrap().permissions().mode() & 0o777
 }
 
-/// Case C142: a lease id is proof of ownership, so no other account may read one, whatever the umask.
+/// A lease id is proof of ownership, so no other account may read one, whatever the umask.
 #[test]
 fn no_other_account_can_read_the_data_of_a_node() {
     let folder = tempfile::tempdir().unwrap();
@@ -67,7 +67,7 @@ fn no_other_account_can_read_the_data_of_a_node() {
     });
 }
 
-/// A volume that isn't mounted looks like the empty folder of a new node: the node warns, and refuses to start if the
+/// A volume that isn't mounted looks like the empty directory of a new node: the node logs that, and refuses to start if the
 /// settings say that it isn't new.
 #[test]
 fn an_empty_folder_where_data_is_expected_is_refused() {

@@ -5,7 +5,7 @@ use kunci_harness::cluster::{
 };
 use std::net::TcpListener;
 
-/// Defends S2 and L4, cases C33 and C50: the cluster survives the death of its leader, and dev-cluster doesn't restart
+/// Defends S2 and L4: the cluster survives the death of its leader, and dev-cluster doesn't restart
 /// the node.
 #[test]
 fn three_nodes_from_one_command_go_on_without_their_leader() {
@@ -61,7 +61,7 @@ fn a_leader_whose_process_has_ended_is_not_shown_as_healthy() {
     assert!(!is_healthy());
 }
 
-/// Case C50: all nodes are stopped and started again, and locks and tokens are as they were.
+/// All nodes are stopped and started again, and locks and tokens are as they were.
 #[test]
 fn a_second_start_goes_on_with_the_data() {
     let folder = tempfile::tempdir().unwrap();
@@ -80,7 +80,7 @@ fn a_second_start_goes_on_with_the_data() {
     assert_eq!(held, ("w".to_owned(), grant["fencingToken"].as_u64().unwrap()));
 }
 
-/// Case C86: a node that lost its data replaces its old self under a new id.
+/// A node that lost its data replaces its old self under a new id.
 #[test]
 fn a_node_with_an_emptied_folder_comes_back_under_a_new_id() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! `kunci exec` and the verbs on three nodes: redirects, and a leader that dies.
+//! `kunci exec` and the commands on three nodes: redirects, and a leader that dies.
 
 use kunci_harness::cluster::{Dev, cluster, done, free_base_port, holder, signal, until};
 use std::process::{Child, Command, Output, Stdio};
@@ -28,7 +28,7 @@ fn finish(child: Child) -> Output {
     output
 }
 
-/// C83: a leader that dies costs nobody a lock or a place in the queue.
+/// A leader that dies costs nobody a lock or a place in the queue.
 #[test]
 fn a_leader_is_killed_and_the_commands_under_locks_live_on() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! The data folders and backups that earlier releases wrote: see tests/upgrade/README.md.
+//! The data directories and backups that earlier releases wrote: see tests/upgrade/README.md.
 
 use kunci_harness::cluster::{acquire, done, holder, refused, until};
 use kunci_harness::node::{Node, free_port};
@@ -28,7 +28,7 @@ fn copy(from: &Path, to: &Path) {
     assert!(Command::new("chmod").args(["-R", "go="]).arg(to).status().unwrap().success());
 }
 
-/// Writes a backup, and for each agreement the folder of a killed node: a snapshot from that backup, and a log behind it.
+/// Writes a backup, and for each agreement the directory of a killed node: a snapshot from that backup, and a log behind it.
 fn keep(release: &Path) {
     let (folder, backup) = (tempfile::tempdir().unwrap(), release.join("backup"));
     let first = start(&folder.path().join("first"), "quorum");

@@ -1,7 +1,6 @@
-//! Several nodes as processes on one machine: what an operator does with them, and what the clients see of it.
+//! Tests with several nodes as processes on one machine: `kunci cluster`, `kunci dev-cluster`, TLS and clean stops.
 //!
-//! Owns: `kunci cluster`, `kunci dev-cluster`, and stopping in good order. Never: faults of networks and disks; see
-//! tests/faults.
+//! Faults of networks and disks are tested in tests/faults.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test that can't go on should fail on the spot")]
 
 mod client_fixture;

@@ -24,7 +24,7 @@ fn bearer(secret: &str) -> String {
     format!("authorization: Bearer {secret}\r\n")
 }
 
-/// Every file below a folder that has this text in it.
+/// Every file below a directory that has this text in it.
 fn files_with(folder: &Path, secret: &str) -> Vec<String> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(folder).unwrap().flatten() {

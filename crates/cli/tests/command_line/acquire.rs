@@ -24,7 +24,6 @@ fn a_wait_goes_on_with_the_same_request_id_until_the_grant() {
     assert!(asked.iter().all(|body| body["requestId"] == asked[0]["requestId"]), "{asked:?}");
 }
 
-/// C57, C99
 #[test]
 fn a_wait_ends_when_it_is_over_and_a_try_at_once() {
     let fake = Fake::start();
@@ -85,7 +84,6 @@ fn each_acquire_has_a_request_id_of_its_own() {
     assert_ne!(asked[0]["requestId"], asked[1]["requestId"]);
 }
 
-/// C56, C93
 #[test]
 fn an_interrupted_wait_leaves_nothing_in_the_queue_even_when_the_first_cancels_get_lost() {
     let fake = Fake::start();

@@ -5,7 +5,6 @@ use kunci_harness::fake::commands::{exec, kunci, run};
 use kunci_harness::fake::{Fake, NodeCondition, lease};
 use std::os::unix::fs::PermissionsExt as _;
 
-/// C90
 #[test]
 fn the_commands_own_end_is_the_end_of_exec() {
     let fake = Fake::start();
@@ -18,7 +17,6 @@ fn the_commands_own_end_is_the_end_of_exec() {
     }
 }
 
-/// C90
 #[test]
 fn a_command_that_is_not_there_is_127_and_one_that_cannot_be_executed_126() {
     let fake = Fake::start();
@@ -36,7 +34,7 @@ fn a_command_that_is_not_there_is_127_and_one_that_cannot_be_executed_126() {
     assert!(fake.is_free(), "the lock was given back");
 }
 
-/// C73, C90: the command never starts without the lock.
+/// The command never starts without the lock.
 #[test]
 fn without_the_lock_the_command_is_not_started() {
     let fake = Fake::start();
@@ -68,7 +66,6 @@ fn the_command_finds_token_lease_resource_owner_and_endpoints_in_its_environment
     assert_eq!(ran.stdout, format!("1 {} r w-7 {}\n", lease(1), fake.url()));
 }
 
-/// C68, C90
 #[test]
 fn a_release_that_fails_takes_5_s_at_most_and_does_not_hide_the_commands_code() {
     let fake = Fake::start();

@@ -24,7 +24,6 @@ fn a_job_in_a_session_of_its_own_has_ended_before_the_lock_is_released() {
     assert!(!job.into_iter().any(is_alive));
 }
 
-/// C88
 #[test]
 fn a_signal_to_the_wrapper_reaches_the_whole_group_and_the_lock_is_released_after_its_end() {
     for (name, code) in
@@ -45,7 +44,6 @@ fn a_signal_to_the_wrapper_reaches_the_whole_group_and_the_lock_is_released_afte
     }
 }
 
-/// C77, C88
 #[test]
 fn a_command_that_takes_its_time_after_term_keeps_the_lock_until_it_has_ended() {
     let fake = Fake::start();
@@ -55,10 +53,10 @@ fn a_command_that_takes_its_time_after_term_keeps_the_lock_until_it_has_ended() 
         format!("trap 'sleep 1.5; exit 4' TERM; echo $$ >> {}; while :; do sleep 0.05; done", file.display());
     let wrapper = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
     pids(&file, 1);
-    let told_at = Instant::now();
+    let signalled_at = Instant::now();
     signal(wrapper.id(), "TERM");
-    while told_at.elapsed() < Duration::from_millis(1200) {
-        assert!(!fake.is_free(), "released after {:?}, the command still ends", told_at.elapsed());
+    while signalled_at.elapsed() < Duration::from_millis(1200) {
+        assert!(!fake.is_free(), "released after {:?}, the command still ends", signalled_at.elapsed());
         std::thread::sleep(Duration::from_millis(5));
     }
     let ran = finish(wrapper);
@@ -66,7 +64,6 @@ fn a_command_that_takes_its_time_after_term_keeps_the_lock_until_it_has_ended() 
     assert!(fake.is_free());
 }
 
-/// C88
 #[test]
 fn when_the_wrapper_gets_kill_its_command_dies_too() {
     let fake = Fake::start();
@@ -115,7 +112,7 @@ fn stop_and_continue_in_time_harm_nothing() {
     assert_eq!(finish(wrapper).code, Some(6));
 }
 
-/// C143: short children that are orphaned at once, a third of them after they left the session.
+/// Short children that are orphaned at once, a third of them after they left the session.
 #[test]
 fn whoever_the_command_orphans_is_buried_while_it_runs() {
     let fake = Fake::start();
@@ -142,7 +139,7 @@ fn children_from_before_the_command_are_left_alone() {
     until("the log is written", || std::fs::read_to_string(&log).is_ok_and(|text| text == "done\n"));
 }
 
-/// C150: every signal that was ignored at the start stays ignored, not only HUP under `nohup`.
+/// Every signal that was ignored at the start stays ignored, not only HUP under `nohup`.
 #[test]
 fn signals_are_ignored_and_blocked_for_the_command_as_they_were_for_the_wrapper() {
     let fake = Fake::start();
@@ -163,7 +160,7 @@ fn signals_are_ignored_and_blocked_for_the_command_as_they_were_for_the_wrapper(
     }
 }
 
-/// C150: a job in a script's background, and Ctrl-C.
+/// A job in a script's background, and Ctrl-C.
 #[test]
 fn a_signal_that_was_ignored_at_the_start_ends_neither_wrapper_nor_command() {
     let fake = Fake::start();

@@ -75,7 +75,6 @@ fn sleeper(file: &Path, seconds: &str) -> String {
     format!("echo $$ >> {}; sleep {seconds}; exit 5", file.display())
 }
 
-/// C88
 #[test]
 fn the_command_reads_the_terminal_and_gets_ctrl_c_once() {
     let fake = Fake::start();
@@ -94,7 +93,7 @@ fn the_command_reads_the_terminal_and_gets_ctrl_c_once() {
     assert!(fake.is_free());
 }
 
-/// C88. The lock is kept, and the command goes on where it was.
+/// The lock is kept, and the command goes on where it was.
 #[test]
 fn ctrl_z_stops_command_and_wrapper_and_going_on_in_time_harms_nothing() {
     let fake = Fake::start();
@@ -115,7 +114,7 @@ fn ctrl_z_stops_command_and_wrapper_and_going_on_in_time_harms_nothing() {
     hang_up(session);
 }
 
-/// C88, C92. The stopped wrapper can't end the command at the deadline, so it starts a guard before.
+/// The stopped wrapper can't end the command at the deadline, so it starts a guard before.
 #[test]
 fn a_command_stopped_by_ctrl_z_is_dead_before_its_lease_ends_and_never_goes_on() {
     let fake = Fake::start();
@@ -261,7 +260,6 @@ fn a_command_that_is_stopped_without_job_control_keeps_its_lock_and_hears_term()
     assert!(fake.is_free() && !is_alive(command));
 }
 
-/// C88
 #[test]
 fn closing_the_terminal_ends_the_command_and_releases_the_lock() {
     let fake = Fake::start();

@@ -1,4 +1,4 @@
-//! Renew, release, cancel, status, and the options that all verbs share.
+//! Renew, release, cancel, status, and the options that all commands share.
 
 use kunci_harness::fake::commands::{Ran, kunci, run};
 use kunci_harness::fake::{Fake, NodeCondition, lease};
@@ -39,7 +39,6 @@ fn a_free_resource_is_an_answer() {
     assert_eq!(fake.state().log[0].0, "/locks/orders%2F42");
 }
 
-/// C90
 #[test]
 fn a_refusal_is_1_with_the_servers_body_under_json() {
     let fake = Fake::start();
@@ -52,7 +51,6 @@ fn a_refusal_is_1_with_the_servers_body_under_json() {
     assert_eq!((refused.code, json(&refused)["reason"].as_str()), (Some(1), Some("unknown_lease")));
 }
 
-/// C90
 #[test]
 fn an_argument_that_cannot_be_used_is_2_and_says_how_to_write_it() {
     let fake = Fake::start();
@@ -74,7 +72,6 @@ fn an_argument_that_cannot_be_used_is_2_and_says_how_to_write_it() {
     assert!(fake.state().log.is_empty());
 }
 
-/// C90
 #[test]
 fn no_quorum_and_no_node_are_69_and_say_that_nothing_was_applied() {
     let fake = Fake::start();
@@ -92,7 +89,6 @@ fn no_quorum_and_no_node_are_69_and_say_that_nothing_was_applied() {
     }
 }
 
-/// C90
 #[test]
 fn an_outcome_that_stays_unknown_is_3_and_names_the_request_to_repeat() {
     let fake = Fake::start();

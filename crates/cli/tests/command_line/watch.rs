@@ -33,7 +33,7 @@ fn a_broken_stream_is_resumed_after_the_last_revision_and_410_is_explained() {
     assert_eq!(asked, ["/events?prefix=orders%2F&after=3", "/events?prefix=orders%2F&after=7&cluster=c1"]);
 }
 
-/// C145: the node was started anew with an empty folder, or another node has its address now.
+/// The node was started anew with an empty directory, or another node has its address now.
 #[test]
 fn of_another_cluster_it_says_so_and_begins_with_what_is_kept_there() {
     let fake = Fake::start();

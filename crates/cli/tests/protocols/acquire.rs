@@ -18,7 +18,6 @@ fn waiting(server: &Server, options: &str) -> Child {
     child
 }
 
-/// C56, C93
 #[test]
 fn an_interrupted_wait_leaves_nothing_in_the_queue() {
     let server = Server::start();

@@ -11,7 +11,7 @@ fn acquire_with(server: &Server, body: &Value) -> Value {
     answer
 }
 
-/// C147: text that others wrote into a lock controls nobody's terminal, and forges neither a line nor a column.
+/// Text that others wrote into a lock controls nobody's terminal, and forges neither a line nor a column.
 #[test]
 fn what_others_wrote_into_a_lock_is_only_text_on_a_terminal() {
     let server = Server::start();
@@ -50,7 +50,7 @@ fn an_acquire_whose_answer_cannot_be_written_gives_the_lock_back() {
     }
 }
 
-/// C155: the proof can be kept off the command line.
+/// The proof can be kept off the command line.
 #[test]
 fn under_exec_a_lock_is_renewed_without_naming_its_lease() {
     let server = Server::start();

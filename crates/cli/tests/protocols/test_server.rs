@@ -29,7 +29,7 @@ impl Server {
         let mut process = kunci(None, &format!("test-server {flags}")).stdin(Stdio::piped()).spawn().unwrap();
         let mut first_line = String::new();
         BufReader::new(process.stdout.as_mut().unwrap()).read_line(&mut first_line).unwrap();
-        let endpoint = told(&first_line, "endpoint");
+        let endpoint = field_of(&first_line, "endpoint");
         Self { process, first_line, endpoint }
     }
 
@@ -67,7 +67,7 @@ impl Server {
         Talk(BufReader::new(TcpStream::connect(&self.endpoint).unwrap()))
     }
 
-    /// A connection that is told when its leases end. The leader that it hears of is the address with the faults.
+    /// A connection that is notified when its leases end. The leader that it hears of is the address with the faults.
     fn client(&self) -> Talk {
         let mut client = self.connect();
         client.ask("H 2", &format!("W H … leader={} …", self.endpoint));
@@ -83,7 +83,7 @@ impl Server {
     }
 }
 
-fn told(first_line: &str, field: &str) -> String {
+fn field_of(first_line: &str, field: &str) -> String {
     serde_json::from_str::<Value>(first_line).unwrap()[field].as_str().unwrap().to_owned()
 }
 

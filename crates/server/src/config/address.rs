@@ -1,6 +1,4 @@
-//! Addresses: where a node listens, and how others reach it.
-//!
-//! Owns: which texts are addresses. Never: looks a name up, but for this machine's own.
+//! Parses the addresses at which a node listens and at which others reach it. No name is looked up in DNS.
 
 use kunci_types::host_of;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -53,7 +51,7 @@ pub(super) fn by_default(listening: SocketAddr) -> String {
     }
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let named = advertised(&format!("{name}:{}", listening.port()));
-    // A machine without a usable name can be told one by --advertise-…; alone, it reaches itself.
+    // A machine without a usable name can be given one with --advertise-…; alone, it reaches itself.
     named.unwrap_or_else(|| format!("localhost:{}", listening.port()))
 }
 
@@ -61,7 +59,7 @@ pub(super) fn by_default(listening: SocketAddr) -> String {
 mod tests {
     use super::*;
 
-    /// C140: an address that only means something on the node itself is never named to others.
+    /// An address that only means something on the node itself is never named to others.
     #[test]
     fn an_address_for_others_is_one_host_and_one_port() {
         for text in ["db1:7400", "db1.example.org:7400", "10.0.0.1:1", "[2001:db8::1]:7400", "127.0.0.1:7400"]

@@ -1,6 +1,4 @@
-//! Errors in the settings.
-//!
-//! Owns: the words. Each says where the value stands, what it is, and what was expected.
+//! Errors in the settings. Each says where the value was given, what it is, and what was expected.
 
 use super::{Origin, Setting};
 use kunci_replica::Peers;
@@ -93,7 +91,7 @@ pub enum ConfigError {
         missing: Setting,
     },
 
-    /// A setting of the agreement that this node doesn't have.
+    /// A setting of the replication mode that this node doesn't have.
     #[error(
         "{}: only a node with --replication {} takes this setting; leave it out, or change --replication",
         SettingPlace(*setting, origin),
@@ -104,7 +102,7 @@ pub enum ConfigError {
         setting: Setting,
         /// Where it stands.
         origin: Origin,
-        /// The agreement that it belongs to.
+        /// The replication mode that it belongs to.
         needs: AgreementName,
     },
 

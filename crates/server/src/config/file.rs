@@ -1,6 +1,4 @@
-//! The settings file.
-//!
-//! Owns: TOML, and the line of every value. Never: what a value means.
+//! Reads the TOML settings file, and records the line of every value.
 
 use super::nearest::nearest;
 use super::{ConfigError, GivenValue, Origin, Setting, ValueKind};

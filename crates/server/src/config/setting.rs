@@ -1,7 +1,6 @@
-//! The settings of a node.
+//! Lists the settings of a node, with their names, defaults and help.
 //!
-//! Owns: their names, defaults and help. A setting has one name in three spellings: `log_format` in the file,
-//! `--log-format` on the command line, `KUNCI_LOG_FORMAT` in the environment. Never: a value.
+//! A name has three spellings: `log_format` in the file, `--log-format` as a flag, `KUNCI_LOG_FORMAT` in the environment.
 
 mod rows;
 
@@ -10,11 +9,11 @@ use super::ValueKind;
 /// One setting of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Setting {
-    /// The data folder.
+    /// The data directory.
     Data,
-    /// Where clients come to.
+    /// The address for clients.
     Listen,
-    /// Where the other members come to.
+    /// The address for the other members.
     Peer,
     /// How clients reach this node.
     Advertise,
@@ -32,7 +31,7 @@ pub enum Setting {
     ClientCertRequired,
     /// Whether clients that offer only TLS 1.2 are refused.
     Tls13Required,
-    /// How the nodes agree.
+    /// The replication mode.
     Agreement,
     /// The nodes of a priority cluster, in their order.
     Peers,
@@ -50,9 +49,9 @@ pub enum Setting {
     PeerCert,
     /// The key of that certificate.
     PeerKey,
-    /// An empty data folder waits to be told.
+    /// An empty data directory waits for a cluster.
     WaitForCluster,
-    /// An empty data folder is refused.
+    /// An empty data directory is refused.
     ExpectData,
     /// Other machines may be talked to in plain text.
     WithoutTls,
@@ -70,7 +69,7 @@ pub enum Setting {
     Otlp,
     /// Whether an audit log is kept.
     Audit,
-    /// The folder of the audit log.
+    /// The directory of the audit log.
     AuditFolder,
     /// Whether renewals are recorded.
     AuditRenewals,
@@ -98,17 +97,17 @@ pub enum Setting {
     HttpIdleMsMax,
     /// Time without progress in writing an answer.
     HttpWriteMsMax,
-    /// Native connections at once.
+    /// Concurrent native connections.
     NativeConnectionsMax,
     /// Time with nothing under way on a native connection.
     NativeIdleMsMax,
     /// Time without progress in writing native answers.
     NativeWriteMsMax,
-    /// Connections of the Redis door at once.
+    /// Concurrent Redis connections.
     RedisConnectionsMax,
-    /// Whether the Redis door lists and deletes all keys.
+    /// Whether Redis clients may list and delete all keys.
     RedisFlush,
-    /// gRPC connections of the etcd door at once.
+    /// Concurrent gRPC connections of etcd clients.
     EtcdConnectionsMax,
     /// Commands that wait for a log entry.
     QueuedCommandsMax,

@@ -1,7 +1,6 @@
-//! The settings with their meaning.
+//! Parses the values of the settings, and checks their bounds and their combinations.
 //!
-//! Owns: parsing and bounds of every value, and the rules that a node listens only on loopback by default, and that TLS
-//! is whole or not there. Never: where a value was given; the layers know.
+//! By default a node listens only on loopback. A TLS configuration must be complete or absent.
 
 mod agreement;
 
@@ -30,7 +29,7 @@ pub enum LogFormat {
 /// The settings of a node.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// The data folder.
+    /// The data directory.
     pub data: PathBuf,
     /// Where clients connect to.
     pub listen: SocketAddr,
@@ -40,7 +39,7 @@ pub struct Settings {
     pub advertise: Option<String>,
     /// The same for the other members.
     pub advertise_peer: Option<String>,
-    /// How the nodes agree.
+    /// The replication mode.
     pub agreement: AgreementSettings,
     /// The failure zone, if one is set: 1 to 128 bytes.
     pub zone: Option<String>,
@@ -50,9 +49,9 @@ pub struct Settings {
     pub peer_tls: Option<PeerFiles>,
     /// What the node proves itself to its clients with, and takes as their proof; without it they talk in plain text.
     pub client_tls: Option<ClientTlsFiles>,
-    /// An empty data folder waits to be told, on loopback too.
+    /// An empty data directory waits for a cluster, on loopback too.
     pub wait_for_cluster: bool,
-    /// Whether an empty data folder is refused.
+    /// Whether an empty data directory is refused.
     pub expect_data: bool,
     /// How log lines look.
     pub log_format: LogFormat,

@@ -5,7 +5,7 @@ use kunci_replica::PEERS_MAX;
 /// The form of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueKind {
-    /// A folder; the flag's value is called DIR.
+    /// A directory; the flag's value is called DIR.
     Folder,
     /// A file; the flag's value is called FILE.
     File,
@@ -24,7 +24,7 @@ pub enum ValueKind {
     Hosts,
     /// `HOST:PORT` of each node of a priority cluster, with commas between them.
     Peers,
-    /// Names of doors, with commas between them.
+    /// Names of protocols, with commas between them.
     Doors,
     /// One of these words.
     Word(&'static [&'static str]),
@@ -53,7 +53,7 @@ impl ValueKind {
     /// A description of valid values.
     pub fn expected(self) -> String {
         match self {
-            Self::Folder => "the path of a folder".to_owned(),
+            Self::Folder => "the path of a directory".to_owned(),
             Self::File => "the path of a file".to_owned(),
             Self::Address => "an IP address and a port, such as 127.0.0.1:7400 or [::1]:7400".to_owned(),
             Self::Advertised => {

@@ -1,7 +1,6 @@
-//! How a node gets its cluster: it belongs to one already, forms one, or is invited to one.
+//! Gives a starting node its cluster: the node reopens its own, forms a new one, or is invited to one.
 //!
-//! Owns: which of the three it is, and that it is exactly one. Never: a cluster made where another one could have meant
-//! the node for another one (see docs/decisions/0009).
+//! Exactly one of the three happens. A node that may be meant for another cluster never forms one by itself (docs/design.md).
 
 use super::inputs::Founding;
 use super::servers::Servers;
@@ -22,12 +21,12 @@ pub(super) struct Beginning<'a> {
     pub(super) config: ReplicaConfig,
     pub(super) founding: Founding,
     pub(super) peers: PeerEndpoint,
-    /// They show the cluster as soon as there is one.
+    /// The servers for clients, which are given the cluster as soon as there is one.
     pub(super) servers: &'a Servers,
 }
 
 impl Beginning<'_> {
-    /// Goes on where this node left off, or forms a cluster of its own in an empty folder.
+    /// Reopens this node's data, or forms a cluster of its own in an empty directory.
     pub(super) async fn at_once(self) -> Result<Replica, OpenError> {
         let (data, dashboard) = (self.config.data.clone(), self.dashboard());
         if !Replica::has_identity(&data) {
@@ -42,7 +41,7 @@ impl Beginning<'_> {
         }
         let replica = Replica::open(self.config, self.peers).await?;
         let (folder, cluster) = (data.display(), replica.cluster_id());
-        info!("data folder {folder}: node {} of cluster {cluster}", replica.node_id());
+        info!("data directory {folder}: node {} of cluster {cluster}", replica.node_id());
         info!("dashboard at {dashboard}");
         self.servers.enter(&replica);
         Ok(replica)
@@ -67,7 +66,7 @@ impl Beginning<'_> {
                         {
                             asked.failed(format!(
                                 "the cluster is formed, and this node can't write down its first access token ({why}): empty its \
-                                 data folder and ask again"
+                                 data directory and ask again"
                             ));
                             return Ok(replica);
                         }
@@ -103,13 +102,13 @@ impl Beginning<'_> {
     fn say_what_is_awaited(&self, listen: SocketAddr) {
         if self.config.agreement.name() == AgreementName::Priority {
             return info!(
-                "data folder {} is empty: this node waits until the leader among its peers takes it in. Only if none of them \
+                "data directory {} is empty: this node waits until the leader among its peers takes it in. Only if none of them \
                  has ever had a cluster, form one at any one node: kunci cluster init --endpoints {listen}",
                 self.config.data.display()
             );
         }
         info!(
-            "data folder {} is empty, and this node doesn't form a cluster by itself{}: it waits. To form one with it: \
+            "data directory {} is empty, and this node doesn't form a cluster by itself{}: it waits. To form one with it: \
              kunci cluster init --endpoints {listen}. To take it into one that there is: kunci cluster add {} --endpoints \
              <a member>",
             self.config.data.display(),
@@ -148,14 +147,16 @@ async fn require_access(
 fn formed(data: &Path, replica: &Replica) -> String {
     let (folder, cluster) = (data.display(), replica.cluster_id());
     let which = if replica.status().members.len() > 1 { "first" } else { "only" };
-    format!("data folder {folder} was empty: formed cluster {cluster}, with this node as its {which} member")
+    format!(
+        "data directory {folder} was empty: formed cluster {cluster}, with this node as its {which} member"
+    )
 }
 
 /// Fails when the settings say that this node has data, and there is none.
 pub(super) fn check_has_data(settings: &Settings) -> Result<(), String> {
     if settings.expect_data && !Replica::has_identity(&settings.data) {
         return Err(format!(
-            "data folder {} has no data of a node, and --expect-data says that it has: is its volume mounted? A node that \
+            "data directory {} has no data of a node, and --expect-data says that it has: is its volume mounted? A node that \
              began anew would forget every lock, and give out fencing tokens from 1 again. If the data is lost for good: \
              \"Lose a single node's data\" in docs/operations.md",
             settings.data.display()

@@ -35,22 +35,22 @@ pub(super) enum AccessCommand {
         #[command(flatten)]
         ask: AskArgs,
     },
-    /// Make or remove a caller: a program or a person.
+    /// Create or remove a caller: a program or a person.
     Caller {
         #[command(subcommand)]
         command: CallerCommand,
     },
-    /// Make or remove a role: rules that callers share.
+    /// Create or remove a role: rules that callers share.
     Role {
         #[command(subcommand)]
         command: RoleCommand,
     },
-    /// Make, list or remove access tokens.
+    /// Create, list or remove access tokens.
     Token {
         #[command(subcommand)]
         command: TokenCommand,
     },
-    /// Say whether clients have to prove who they are.
+    /// Set whether clients have to prove who they are.
     #[command(after_help = CODES)]
     Mode {
         /// The mode. `trial` refuses nobody, and counts in kunci_trial_refusals_total whom `required` would refuse.
@@ -65,7 +65,7 @@ pub(super) enum AccessCommand {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum CallerCommand {
-    /// Make a caller, or replace all that is known of it.
+    /// Create a caller, or replace all its settings.
     #[command(after_help = CODES)]
     Put(PutCallerArgs),
     /// Remove a caller and its access tokens.
@@ -77,13 +77,13 @@ pub(super) enum CallerCommand {
 pub(super) struct PutCallerArgs {
     /// Its name, such as jobs/report.
     pub(super) caller: String,
-    /// A role of it; may be given again.
+    /// A role of the caller; may be repeated.
     #[arg(long = "role", value_name = "ROLE")]
     pub(super) roles: Vec<String>,
-    /// A name in certificates that proves it, such as dns:report.jobs.corp; may be given again.
+    /// A name in a client certificate that identifies the caller, such as dns:report.jobs.corp; may be repeated.
     #[arg(long = "identity", value_name = "IDENTITY")]
     pub(super) identities: Vec<String>,
-    /// Leases that it may hold at a time. Without it what the policy says, as with the next two.
+    /// Leases that it may hold at a time. Without it, and likewise for the next two: the limit of the policy.
     #[arg(long, value_name = "N")]
     pub(super) leases_max: Option<u64>,
     /// Requests that it may have in queues.
@@ -92,7 +92,7 @@ pub(super) struct PutCallerArgs {
     /// Acquires and reads that it may send in a second. Renewals and releases never count.
     #[arg(long, value_name = "N")]
     pub(super) requests_max: Option<u64>,
-    /// For people.
+    /// A note for people to read.
     #[arg(long, value_name = "TEXT")]
     pub(super) note: Option<String>,
     #[command(flatten)]
@@ -118,12 +118,12 @@ impl RemoveCallerArgs {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum RoleCommand {
-    /// Make a role, or replace its rules.
+    /// Create a role, or replace its rules.
     #[command(after_help = CODES)]
     Put {
         /// Its name.
         role: String,
-        /// What it allows: `RIGHTS prefix TEXT`, `RIGHTS resource NAME`, or just `RIGHTS` for everything; may be given again.
+        /// What it allows: `RIGHTS prefix TEXT`, `RIGHTS resource NAME`, or just `RIGHTS` for everything; may be repeated.
         #[arg(long = "rule", value_name = "RULE", required = true, value_parser = rule)]
         rules: Vec<RuleBody>,
         #[command(flatten)]
@@ -141,7 +141,7 @@ pub(super) enum RoleCommand {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum TokenCommand {
-    /// Draw an access token for a caller and print it, once. A caller may have 16, so that two overlap during a change.
+    /// Generate an access token for a caller and print it, once. A caller may have 16, so that two overlap during a change.
     #[command(after_help = CODES)]
     New(NewTokenArgs),
     /// List the access tokens, without their secrets.
@@ -150,7 +150,7 @@ pub(super) enum TokenCommand {
         #[command(flatten)]
         ask: AskArgs,
     },
-    /// End an access token. Whatever it allows ends within a second.
+    /// Revoke an access token. Whatever it allows ends within a second.
     #[command(after_help = CODES)]
     Remove {
         /// Its id, as `kunci access token ls` shows it.
@@ -162,16 +162,16 @@ pub(super) enum TokenCommand {
 
 #[derive(Debug, Args)]
 pub(super) struct NewTokenArgs {
-    /// The caller that it proves.
+    /// The caller that the token identifies.
     pub(super) caller: String,
-    /// How many days it is good for. Without it, until it is removed.
+    /// How many days it is valid. Without it, until it is removed.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=36_500), value_name = "N")]
     pub(super) days: Option<u32>,
     /// Write it to this file, which only its owner can read, in place of printing it. The file is replaced only once
     /// the new token is in force.
     #[arg(long, value_name = "FILE")]
     pub(super) file: Option<PathBuf>,
-    /// For people.
+    /// A note for people to read.
     #[arg(long, value_name = "TEXT")]
     pub(super) note: Option<String>,
     #[command(flatten)]

@@ -1,6 +1,4 @@
-//! New access tokens.
-//!
-//! Owns: that they are drawn here, shown once, and never sent anywhere but as a hash. Never: shows one again.
+//! Creates access tokens. A token is generated here and shown once, and only its hash is sent to register it.
 
 use super::args::NewTokenArgs;
 use crate::exit::{Exit, Failure};
@@ -23,7 +21,7 @@ struct Drawn<'a> {
     access_token: Option<&'a str>,
 }
 
-/// Draws one for a caller, and puts it in force.
+/// Generates a token for a caller, and registers it with the cluster.
 pub(super) async fn new(args: &NewTokenArgs, output: &Output) -> Result<(), Failure> {
     let token = draw()?;
     let request = AccessTokenRequest {
@@ -91,7 +89,7 @@ async fn take_back(calls: &Calls, id: &str, unwritten: &Failure) -> Failure {
     unwritten.with_loss(&format!("nobody has read access token {id}, {then}"))
 }
 
-/// Draws an access token.
+/// Generates an access token.
 pub(crate) fn draw() -> Result<AccessToken, Failure> {
     let mut random = [0; 40];
     kunci_process::fill_random(&mut random)

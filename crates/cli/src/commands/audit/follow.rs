@@ -1,6 +1,4 @@
-//! Following an audit log as it is written.
-//!
-//! Owns: continuing in the next file after the log was rotated. Never: stops by itself.
+//! Follows an audit log as it is written, also across rotations of its file.
 
 use crate::exit::{Exit, Failure};
 use kunci_server::audit::{AuditFile, CURRENT, files_of};

@@ -13,7 +13,7 @@ const MIB: u64 = 1 << 20;
 /// About a second of reading or of receiving.
 const PROGRESS_EVERY_BYTES: u64 = 32 * MIB;
 
-/// Tells on standard error how many bytes are done.
+/// Reports on standard error how many bytes are done.
 pub(super) struct ByteProgress<'a> {
     output: &'a Output,
     command: &'static str,

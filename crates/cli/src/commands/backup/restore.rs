@@ -18,10 +18,10 @@ use std::path::PathBuf;
 pub(super) struct RestoreArgs {
     /// The backup.
     file: PathBuf,
-    /// The data folder of the new cluster's first node. It must be empty or missing.
-    #[arg(long, value_name = "FOLDER")]
+    /// The data directory of the new cluster's first node. It must be empty or missing.
+    #[arg(long, value_name = "DIR")]
     data: PathBuf,
-    /// The agreement of the new cluster, whichever the old one had: quorum or priority.
+    /// The replication mode of the new cluster, whichever the old one had: quorum or priority.
     #[arg(
         long = "replication", visible_alias = "agreement", default_value = "quorum",
         value_parser = agreement, value_name = "WORD"
@@ -35,7 +35,7 @@ pub(super) struct RestoreArgs {
     /// know that none holds a lock. Without it: the default TTL of the policy, or the longest TTL of an etcd lease in the backup.
     #[arg(long, value_name = "DURATION", value_parser = parse_close_for)]
     close_for: Option<CloseFor>,
-    /// Print the answer as JSON.
+    /// Print the result as JSON.
     #[arg(long)]
     pub(super) json: bool,
 }
@@ -52,7 +52,7 @@ struct RestoredJson {
     backup: BackupJson,
 }
 
-/// Checks the whole backup before it touches the folder.
+/// Checks the whole backup before it touches the directory.
 pub(super) async fn run(args: &RestoreArgs, output: &Output) -> Result<Exit, Failure> {
     let (backup, json) = file::read(&args.file, &args.file, output)?;
     make_files_private();
@@ -84,10 +84,11 @@ fn human_form(body: &RestoredJson) -> String {
     ];
     let next = match is_best_effort(body.agreement) {
         true => {
-            "Start the first node of --peers with this folder. Then start the others with empty folders: they join by themselves"
+            "Start the first node of --peers with this directory. Then start the others with empty directories: they \
+             join by themselves"
         }
         false => {
-            "Start the node with this folder. Then start the others with empty folders, and add each: kunci cluster add"
+            "Start the node with this directory. Then start the others with empty directories, and add each: kunci cluster add"
         }
     };
     format!(

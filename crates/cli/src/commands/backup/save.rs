@@ -26,7 +26,7 @@ pub(super) async fn run(args: &SaveArgs, output: &Output) -> Result<Exit, Failur
         let name = args.file.display();
         Failure::new(
             Exit::Refused,
-            format!("write {name}: {error}; name a file in a folder that has room for it"),
+            format!("write {name}: {error}; name a file in a directory that has room for it"),
         )
     };
     // A device or a pipe would be replaced by the file, not written to.

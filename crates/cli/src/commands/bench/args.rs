@@ -148,7 +148,7 @@ mod tests {
         assert!(plan("hand-off --clients 1").unwrap_err().contains("expected 2"));
         let Command::Bench(args) = Cli::parse_from(["kunci", "bench", "mix", "--connections", "2"]).command
         else {
-            panic!("another verb")
+            panic!("another command")
         };
         let refused = args.plan(&Endpoints::parse("http://127.0.0.1:1").unwrap()).unwrap_err();
         assert!(refused.contains("over HTTP"), "{refused}");

@@ -1,6 +1,4 @@
-//! Certificates as a cluster needs them.
-//!
-//! Owns: their names, uses and validity. Never: reads or writes a file.
+//! Creates certificates in memory, with the names, key usages and validity that a cluster needs.
 
 use jiff::Timestamp;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};

@@ -8,7 +8,7 @@ use kunci_types::NodeId;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// What `kunci cluster --help` says after its verbs.
+/// What `kunci cluster --help` says after its commands.
 const STORY: &str = "\
 A cluster of three, each node started as `kunci server --wait-for-cluster …` on its own machine:
   kunci cluster form --endpoints a:7400,b:7400,c:7400 --admin-token-file admin.token
@@ -39,33 +39,34 @@ pub(crate) enum ClusterCommand {
     Status(ClusterStatusArgs),
     /// Make one cluster of all nodes at --endpoints. It can be repeated, and does only what is missing.
     ///
-    /// It changes nothing until every node has answered. If none belongs to a cluster, the first forms one. The others are added in
-    /// their order, and a node that has lost its data takes the place of its former self. No other member is removed. The nodes
-    /// of a priority cluster join by themselves, so there it only waits for them.
+    /// It changes nothing until every node has answered. If none belongs to a cluster, the first forms one. The others are
+    /// added in their order, and a node that has lost its data takes the place of its former self. No other member is removed.
+    /// The nodes of a priority cluster join by themselves, so there it only waits for them.
     #[command(after_help = CODES)]
     Form(FormArgs),
     /// Bring back members that have lost their data, under new ids.
     ///
-    /// It replaces each voter at whose addresses a node with an empty data folder answers, one at a time, and only while the others
-    /// are a quorum. With TLS between members, that node keeps its certificate. You can run this command every few minutes.
+    /// It replaces each voter at whose addresses a node with an empty data directory answers, one at a time, and only while the
+    /// others are a quorum. With TLS between members, that node keeps its certificate. You can run this command every few
+    /// minutes.
     #[command(visible_alias = "mend", after_help = CODES)]
     Repair(ClusterRepairArgs),
     /// Form a cluster with the node at --endpoints, which belongs to none yet, as its only member.
     #[command(after_help = CODES)]
     Init(InitArgs),
-    /// Take a new node into the cluster.
+    /// Add a new node to the cluster.
     #[command(after_help = CODES)]
     Add(AddArgs),
     /// Let the new node at --endpoints join the cluster of a member: `add`, asked of the new node.
     #[command(after_help = CODES)]
     Join(JoinArgs),
-    /// Take a member out of the cluster.
+    /// Remove a member from the cluster.
     #[command(after_help = CODES)]
     Remove(RemoveArgs),
-    /// Put a new node in the place of a member, in one step once the new node has caught up.
+    /// Replace a member with a new node, in one step once the new node has caught up.
     #[command(after_help = CODES)]
     Replace(ReplaceArgs),
-    /// Let another member lead.
+    /// Transfer leadership to another member.
     #[command(after_help = CODES)]
     Transfer(TransferArgs),
     /// End an upgrade: switch on what the new release can do. No node can go back to the release before afterwards.
@@ -77,7 +78,7 @@ pub(crate) enum ClusterCommand {
 }
 
 impl ClusterArgs {
-    /// The options that every verb has.
+    /// The options that every command has.
     pub(crate) fn ask(&self) -> &AskArgs {
         match &self.command {
             ClusterCommand::Status(args) => &args.ask,
@@ -152,7 +153,7 @@ pub(crate) struct InitArgs {
     pub(crate) ask: AskArgs,
 }
 
-/// The time limits of a verb that takes nodes in.
+/// The time limits of a command that takes nodes in.
 #[derive(Debug, Args)]
 pub(crate) struct MemberTimesArgs {
     /// How long to wait at most until a new node has caught up and is a full member.

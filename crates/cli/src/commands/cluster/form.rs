@@ -1,6 +1,6 @@
-//! `kunci cluster form`: makes one cluster of the named nodes, whatever part of that is done already.
+//! `kunci cluster form`: makes one cluster of the named nodes, and skips the steps that are already done.
 //!
-//! Owns: the order of the steps. Never: forms a cluster while a named node is silent; that node may belong to one.
+//! It forms no cluster while a named node is unreachable, since that node may already belong to one.
 
 use super::args::FormArgs;
 use super::init::admin_token;
@@ -33,7 +33,7 @@ pub(crate) struct WantedCluster<'a> {
     pub(crate) within: Duration,
 }
 
-/// Runs the verb.
+/// Runs the command.
 pub(super) async fn run(args: &FormArgs, output: &Output) -> Result<Exit, Failure> {
     let wanted = WantedCluster {
         nodes: args.ask.target()?,
@@ -51,14 +51,15 @@ pub(super) async fn run(args: &FormArgs, output: &Output) -> Result<Exit, Failur
 }
 
 impl WantedCluster<'_> {
-    /// Returns the cluster as a member tells it once every node is a full member.
+    /// Returns the cluster as a member reports it once every node is a full member.
     pub(crate) async fn form(&self, output: &Output) -> Result<ClusterBody, Failure> {
         let mut nodes = Vec::new();
         for address in self.nodes.endpoints.addresses() {
             nodes.push(self.ask(address, output).await?);
         }
         check_one_agreement(&nodes)?;
-        if let Some(first) = nodes.first().filter(|_| nodes.iter().all(|node| node.told.cluster_id.is_none()))
+        if let Some(first) =
+            nodes.first().filter(|_| nodes.iter().all(|node| node.status.cluster_id.is_none()))
         {
             self.init(first.address, output).await?;
             nodes[0] = self.ask(first.address, output).await?;
@@ -66,12 +67,12 @@ impl WantedCluster<'_> {
         let none = || Failure::new(Exit::Unavailable, "no node belongs to a cluster yet; repeat the command");
         let member = member_among(&nodes)?.ok_or_else(none)?;
         let calls = self.calls_at(member.address)?;
-        if member.told.is_best_effort() {
+        if member.status.is_best_effort() {
             for node in &nodes {
                 self.until_joined(&calls, node).await?;
             }
         } else {
-            self.make_voters(&calls, &member.told, &nodes, output).await?;
+            self.make_voters(&calls, &member.status, &nodes, output).await?;
         }
         Ok(calls.cluster().status().await?)
     }
@@ -84,14 +85,14 @@ impl WantedCluster<'_> {
         output: &Output,
     ) -> Result<(), Failure> {
         // Those that have an id first: a learner holds up every other change until it votes.
-        for node_id in nodes.iter().filter_map(|node| node.told.node_id) {
+        for node_id in nodes.iter().filter_map(|node| node.status.node_id) {
             check_is_member(cluster, node_id)?;
             if voters(cluster).all(|voter| voter.id != node_id) {
                 until_voter(member, Joined { node_id, within: self.within }, output).await?;
             }
         }
         for new in
-            nodes.iter().filter(|node| node.told.cluster_id.is_none()).flat_map(|node| &node.told.nodes)
+            nodes.iter().filter(|node| node.status.cluster_id.is_none()).flat_map(|node| &node.status.nodes)
         {
             take_in(member, &new.peer, self.within, output).await?;
         }
@@ -100,7 +101,7 @@ impl WantedCluster<'_> {
 
     /// Waits until the leader of a priority cluster has taken a node in, and the node serves.
     async fn until_joined(&self, member: &Calls, node: &NamedNode<'_>) -> Result<(), Failure> {
-        let (peer, own) = (own_peer(&node.told).unwrap_or_default(), self.calls_at(node.address)?);
+        let (peer, own) = (own_peer(&node.status).unwrap_or_default(), self.calls_at(node.address)?);
         let give_up_at = boot_now().plus(self.within);
         loop {
             let cluster = member.cluster().status().await?;
@@ -127,8 +128,8 @@ impl WantedCluster<'_> {
 
     async fn ask<'a>(&self, address: &'a str, output: &Output) -> Result<NamedNode<'a>, Failure> {
         let calls = self.calls_at(address)?;
-        let told = patiently(&calls, self.patience, output, calls.cluster().status()).await?;
-        Ok(NamedNode { address, told })
+        let status = patiently(&calls, self.patience, output, calls.cluster().status()).await?;
+        Ok(NamedNode { address, status })
     }
 
     /// Calls as the cluster's admin, once there is one.
@@ -153,16 +154,16 @@ impl WantedCluster<'_> {
     }
 }
 
-/// A cluster has one agreement, and a node that is started with the other would be waited for in vain.
+/// A cluster has one replication mode, and a node that is started with the other would be waited for in vain.
 fn check_one_agreement(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
     let Some([one, other]) =
-        nodes.array_windows().find(|[one, other]| one.told.agreement != other.told.agreement)
+        nodes.array_windows().find(|[one, other]| one.status.agreement != other.status.agreement)
     else {
         return Ok(());
     };
     let text = format!(
         "the node at {} has --replication {}, and the one at {} has {}; start all with the same",
-        one.address, one.told.agreement, other.address, other.told.agreement
+        one.address, one.status.agreement, other.address, other.status.agreement
     );
     Err(Failure::new(Exit::Refused, text))
 }
@@ -172,7 +173,8 @@ fn check_is_member(cluster: &ClusterBody, node_id: u64) -> Result<(), Failure> {
     // A node that has only just formed its cluster may count its own id before it lists any member.
     if is_given_out && !cluster.nodes.is_empty() && cluster.nodes.iter().all(|member| member.id != node_id) {
         let text = format!(
-            "node {node_id} was removed from the cluster, and ids are used once; leave it out, or start it with an empty folder"
+            "node {node_id} was removed from the cluster, and ids are used once; leave it out, or start it with an \
+             empty directory"
         );
         return Err(Failure::new(Exit::Refused, text));
     }

@@ -1,6 +1,6 @@
-//! `kunci cluster init`.
+//! `kunci cluster init`: forms a cluster of one node.
 //!
-//! Owns: that the operator who forms a cluster has its first access token, also when the answer is lost. Never: keeps one.
+//! The first access token is generated before the call, so the operator has it even if the response is lost.
 
 use super::args::InitArgs;
 use crate::commands::access::{draw, write_token};

@@ -20,7 +20,7 @@ pub(super) async fn run(args: &JoinArgs, output: &Output) -> Result<Exit, Failur
     {
         let text = format!(
             "the node at {address} belongs to cluster {own} already; to join another one, start it with an empty data \
-             folder"
+             directory"
         );
         return Err(Failure::new(Exit::Refused, text));
     }

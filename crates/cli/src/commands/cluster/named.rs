@@ -3,23 +3,23 @@
 use crate::exit::{Exit, Failure};
 use kunci_api::ClusterBody;
 
-/// A node, and what it told when it was first asked.
+/// A node, and its first response.
 pub(super) struct NamedNode<'a> {
     pub(super) address: &'a str,
-    pub(super) told: ClusterBody,
+    pub(super) status: ClusterBody,
 }
 
 /// The node to ask about the cluster, if possible one that knows a leader; `None` when no node belongs to one.
 pub(super) fn member_among<'a, 'b>(nodes: &'a [NamedNode<'b>]) -> Result<Option<&'a NamedNode<'b>>, Failure> {
-    let members = || nodes.iter().filter(|node| node.told.cluster_id.is_some());
-    let Some(member) = members().min_by_key(|node| node.told.leader.is_none()) else { return Ok(None) };
-    match members().find(|node| node.told.cluster_id != member.told.cluster_id) {
+    let members = || nodes.iter().filter(|node| node.status.cluster_id.is_some());
+    let Some(member) = members().min_by_key(|node| node.status.leader.is_none()) else { return Ok(None) };
+    match members().find(|node| node.status.cluster_id != member.status.cluster_id) {
         None => Ok(Some(member)),
         Some(other) => Err(Failure::new(
             Exit::Refused,
             format!(
                 "the nodes at {} and {} belong to different clusters; stop the one whose data isn't needed, move its data \
-                 folder away, and start it with --wait-for-cluster",
+                 directory away, and start it with --wait-for-cluster",
                 member.address, other.address
             ),
         )),

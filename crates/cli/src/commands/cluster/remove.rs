@@ -22,7 +22,7 @@ pub(super) async fn run(args: &RemoveArgs, output: &Output) -> Result<Exit, Fail
         false => format!("node {} is removed", args.node_id),
     })?;
     output.say(
-        "stop its process if it still runs; before the machine is used for a node again, empty the data folder: \
+        "stop its process if it still runs; before the machine is used for a node again, empty the data directory: \
          the new node gets a new id",
     );
     Ok(Exit::Done)

@@ -1,6 +1,6 @@
-//! `kunci cluster repair`: lets members whose data folder was emptied come back, under new ids.
+//! `kunci cluster repair`: brings back members whose data directory was emptied, under new ids.
 //!
-//! Owns: which members these are, and the wait before each. Never: touches a member that is only down, or forms a cluster.
+//! It never replaces a member that is only down, and never forms a cluster.
 
 use super::args::ClusterRepairArgs;
 use super::named::{NamedNode, member_among};
@@ -28,10 +28,10 @@ pub(super) async fn run(args: &ClusterRepairArgs, output: &Output) -> Result<Exi
     let text = "no named node that answers belongs to a cluster; name a member with --endpoints. If all have lost their data: \
                 `kunci backup restore`";
     let named = member_among(&nodes)?.ok_or_else(|| Failure::new(Exit::Refused, text))?;
-    let (member, cluster) = (target.at(named.address)?.calls(args.times.retry.patience)?, &named.told);
+    let (member, cluster) = (target.at(named.address)?.calls(args.times.retry.patience)?, &named.status);
     if cluster.is_best_effort() {
         let text =
-            "nothing to do: in a priority cluster a node with an empty data folder joins again by itself";
+            "nothing to do: in a priority cluster a node with an empty data directory joins again by itself";
         output.answer(&MendedJson { replaced: Vec::new() }, |_| text.to_owned())?;
         return Ok(Exit::Done);
     }
@@ -62,8 +62,8 @@ pub(super) async fn run(args: &ClusterRepairArgs, output: &Output) -> Result<Exi
 /// The named nodes that answer; an error when none does.
 async fn answering(target: &Target) -> Result<Vec<NamedNode<'_>>, Failure> {
     let ask = async |address| {
-        let told = target.at(address)?.calls(Duration::ZERO)?.cluster().status().await?;
-        Ok::<_, Failure>(NamedNode { address, told })
+        let status = target.at(address)?.calls(Duration::ZERO)?.cluster().status().await?;
+        Ok::<_, Failure>(NamedNode { address, status })
     };
     let asked = join_all(target.endpoints.addresses().iter().map(|address| ask(address))).await;
     match asked.iter().any(Result::is_ok) {
@@ -74,9 +74,10 @@ async fn answering(target: &Target) -> Result<Vec<NamedNode<'_>>, Failure> {
 
 /// Whether a node of no cluster has the addresses of this member.
 async fn is_emptied(target: &Target, member: &NodeBody) -> Result<bool, Failure> {
-    let told = target.at(&member.address)?.calls(Duration::ZERO)?.cluster().status().await;
-    Ok(told
-        .is_ok_and(|told| told.cluster_id.is_none() && told.nodes.iter().any(|new| new.peer == member.peer)))
+    let status = target.at(&member.address)?.calls(Duration::ZERO)?.cluster().status().await;
+    Ok(status.is_ok_and(|status| {
+        status.cluster_id.is_none() && status.nodes.iter().any(|new| new.peer == member.peer)
+    }))
 }
 
 fn check_quorum(cluster: &ClusterBody, emptied: &[&NodeBody]) -> Result<(), Failure> {

@@ -68,8 +68,8 @@ fn title(cluster: &ClusterBody) -> String {
         Some(leader) => format!("node {leader} leads"),
         None => "nobody leads, as far as this node knows".to_owned(),
     };
-    let told_by = cluster.node_id.map(|id| format!(" (told by node {id})")).unwrap_or_default();
-    format!("cluster {id}: {leader}{told_by}")
+    let source = cluster.node_id.map(|id| format!(" (told by node {id})")).unwrap_or_default();
+    format!("cluster {id}: {leader}{source}")
 }
 
 #[cfg(test)]

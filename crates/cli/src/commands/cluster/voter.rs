@@ -1,7 +1,4 @@
-//! From learner to voter: waiting for a new member.
-//!
-//! Owns: the messages meanwhile, and the end of the wait. Never: makes the member a voter; the leader does that by
-//! itself.
+//! Waits until the leader has promoted a new member from learner to voter, and prints the progress.
 
 use super::args::VoterWaitArgs;
 use crate::exit::{Exit, Failure};

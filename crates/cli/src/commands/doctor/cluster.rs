@@ -1,6 +1,4 @@
-//! Findings about the cluster as a whole, and about how its clients use it.
-//!
-//! Owns: the limits from which something is a finding.
+//! Checks the cluster as a whole, and how its clients use it.
 
 use super::finding::{DoctorFinding, time};
 use crate::duration::human;

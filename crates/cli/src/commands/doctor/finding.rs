@@ -24,7 +24,11 @@ impl DoctorFinding {
     }
 
     pub(super) fn not_checked(what: &str, why: &str) -> Self {
-        Self::new("not_checked", format!("{what} can't be looked at: {why}"), "mend that, and ask again")
+        Self::new(
+            "not_checked",
+            format!("{what} can't be looked at: {why}"),
+            "fix that, and run the command again",
+        )
     }
 
     pub(super) fn of_node(self, node_id: u64) -> Self {

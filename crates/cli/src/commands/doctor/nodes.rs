@@ -1,6 +1,4 @@
-//! What one node's metrics tell about its machine.
-//!
-//! Owns: the limits from which something is a finding. Never: a finding for a metric that the node doesn't have.
+//! Checks one node's machine by its metrics. A metric that the node doesn't have leads to no finding.
 
 use super::finding::{DoctorFinding, time};
 use crate::scrape::{Scrape, quantile_ms};
@@ -9,7 +7,7 @@ use crate::scrape::{Scrape, quantile_ms};
 const CLOCKS_DISAGREE_SECONDS_MAX: f64 = 1_200.0;
 /// The interval of a leader's heartbeats.
 const SYNC_MS_MAX: f64 = 50.0;
-/// Fewer have no p99.
+/// Fewer samples give no meaningful p99.
 const SYNCS_MIN: f64 = 100.0;
 /// Open files beside the connections of clients: the log, snapshots, the audit log and other members.
 const OWN_FILES: f64 = 256.0;
@@ -49,7 +47,7 @@ fn disk(node: &Scrape) -> Option<DoctorFinding> {
         let found = format!(
             "one sync in a hundred takes {p99_ms:.0} ms or more, expected at most the {SYNC_MS_MAX} ms between two heartbeats"
         );
-        DoctorFinding::new("disk", found, "give the data folder a faster disk, or one that nothing else writes to")
+        DoctorFinding::new("disk", found, "give the data directory a faster disk, or one that nothing else writes to")
     })
 }
 

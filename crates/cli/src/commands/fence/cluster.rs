@@ -1,8 +1,8 @@
-//! Checking that a fence has no tokens of another cluster.
+//! Checks that a fence has stored no tokens of another cluster.
 //!
-//! A cluster grants no token above its revision. If a fence keeps a larger one, the token comes from another cluster,
-//! for example from the lost one that this cluster replaces. The fence then refuses the new cluster's holders and
-//! admits the old one's. Owns: this comparison.
+//! A cluster grants no token above its revision. If a fence keeps a larger one, the token comes from another cluster, for
+//! example from the lost one that this cluster replaces. The fence then refuses the new cluster's holders and admits the old
+//! one's.
 
 use crate::exit::Failure;
 use crate::flags::SecurityArgs;

@@ -1,7 +1,4 @@
-//! `kunci fence postgres`.
-//!
-//! Owns: the questions to a database, and printing its answers. Never: the fence itself, which is
-//! `kunci_fence::postgres`; or a connection, which psql makes.
+//! `kunci fence postgres`: prints, installs and checks the SQL fence of `kunci_fence::postgres`.
 
 mod psql;
 
@@ -38,7 +35,7 @@ pub(crate) struct PostgresArgs {
     command: PostgresCommand,
 }
 
-/// The verbs of `kunci fence postgres`.
+/// The commands of `kunci fence postgres`.
 #[derive(Debug, Subcommand)]
 enum PostgresCommand {
     /// Write the SQL of the fence to standard output.
@@ -57,7 +54,7 @@ struct DatabaseArgs {
     /// A postgresql:// URL, a libpq connection string, or a name. Without it the PG* variables count.
     #[arg(long, value_name = "DATABASE")]
     database: Option<String>,
-    /// Write the answer as JSON.
+    /// Print the result as JSON.
     #[arg(long)]
     json: bool,
 }
@@ -89,7 +86,7 @@ impl PostgresArgs {
     }
 }
 
-/// Runs the verb.
+/// Runs the command.
 pub(crate) fn run(args: &PostgresArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
         PostgresCommand::Print => output.line(SQL).map(|()| Exit::Done),

@@ -1,6 +1,4 @@
-//! `kunci fence proxy`.
-//!
-//! Owns: the settings file, log lines, signals, the exit code. Never: handles a request; that is `kunci_fence::proxy`.
+//! `kunci fence proxy`: reads the settings file, sets up logging and signals, and runs `kunci_fence::proxy`.
 
 use crate::exit::{Exit, Failure};
 use crate::orphans::Orphans;
@@ -44,7 +42,7 @@ pub(crate) struct ProxyArgs {
     config: PathBuf,
 }
 
-/// Runs the proxy until it is told to stop.
+/// Runs the proxy until a signal stops it.
 pub(crate) fn run(args: &ProxyArgs, output: &Output) -> Result<Exit, Failure> {
     let settings = ProxySettings::read(&args.config).map_err(|error| Failure::usage(error.to_string()))?;
     begin_log(settings.log_format())?;

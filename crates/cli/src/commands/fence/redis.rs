@@ -1,6 +1,4 @@
-//! `kunci fence redis`.
-//!
-//! Owns: its options, and the messages about each server. Never: the fence itself; that is `kunci_fence::redis`.
+//! `kunci fence redis`: prints, installs and checks the Redis fence of `kunci_fence::redis`.
 
 mod findings;
 mod server;
@@ -22,7 +20,7 @@ pub(crate) struct RedisArgs {
     command: RedisCommand,
 }
 
-/// The verbs of `kunci fence redis`.
+/// The commands of `kunci fence redis`.
 #[derive(Debug, Subcommand)]
 enum RedisCommand {
     /// Write the function library to standard output, for `redis-cli -x FUNCTION LOAD REPLACE`.
@@ -77,7 +75,7 @@ impl RedisArgs {
     }
 }
 
-/// Runs the verb.
+/// Runs the command.
 pub(crate) fn run(args: &RedisArgs, output: &Output) -> Result<Exit, Failure> {
     match &args.command {
         RedisCommand::Print { script } => {

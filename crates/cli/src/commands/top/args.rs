@@ -19,7 +19,7 @@ pub(crate) struct TopArgs {
     /// How often the nodes are asked.
     #[arg(long, default_value = "1s", value_parser = parse_positive, value_name = "DURATION")]
     pub(crate) every: Duration,
-    /// Print one screen as plain text, and end. So it does without this option if standard output isn't a terminal.
+    /// Print one screen as plain text, and end. This is the default if standard output isn't a terminal.
     #[arg(long)]
     pub(crate) once: bool,
     /// Print one JSON object, and end.

@@ -1,10 +1,8 @@
-//! Asking nodes at regular intervals.
-//!
-//! Owns: which calls are made, how often, and to which nodes. Never: combines the answers.
+//! Polls the nodes at regular intervals, and follows their events.
 
 use super::clean::clean;
 use super::model::TopUpdate;
-use super::told::{self, Cluster, Detail, LOCKS_MAX, Lock};
+use super::responses::{self, Cluster, Detail, LOCKS_MAX, Lock};
 use crate::exit::Failure;
 use crate::names;
 use crate::scrape::Scrape;
@@ -104,11 +102,11 @@ pub(super) async fn about_node(
 /// Asks one node about itself.
 pub(super) async fn node_once(clients: &mut Clients, url: &str) -> Learned {
     let asked_at = boot_now();
-    let told = match clients.of(url) {
+    let response = match clients.of(url) {
         Ok(client) => node(&client).await,
         Err(why) => Err(why),
     };
-    (asked_at, TopUpdate::Node { url: url.to_owned(), told })
+    (asked_at, TopUpdate::Node { url: url.to_owned(), response })
 }
 
 async fn node(calls: &Calls) -> Result<(Cluster, Scrape), String> {
@@ -169,16 +167,18 @@ pub(super) async fn locks_once(clients: &mut Clients, wanted: &LockQuery) -> Vec
         in_time(calls.closures()),
         detail
     );
-    let page =
-        page.map(|body| (body.next.is_some(), told::locks(body))).map(|(has_more, locks)| (locks, has_more));
-    let hot = hot.map(|body| told::locks(body).into_iter().filter(|lock: &Lock| lock.waiting > 0).collect());
+    let page = page
+        .map(|body| (body.next.is_some(), responses::locks(body)))
+        .map(|(has_more, locks)| (locks, has_more));
+    let hot =
+        hot.map(|body| responses::locks(body).into_iter().filter(|lock: &Lock| lock.waiting > 0).collect());
     let mut news = vec![
-        (asked_at, TopUpdate::Locks { prefix: wanted.prefix.clone(), told: page }),
+        (asked_at, TopUpdate::Locks { prefix: wanted.prefix.clone(), response: page }),
         (asked_at, TopUpdate::Hot(hot)),
-        (asked_at, TopUpdate::Expiring(next.map(told::locks))),
+        (asked_at, TopUpdate::Expiring(next.map(responses::locks))),
         (asked_at, TopUpdate::Closures(closures.map(|body| body.closures))),
     ];
-    news.extend(detail.map(|(resource, told)| (asked_at, TopUpdate::Detail { resource, told })));
+    news.extend(detail.map(|(resource, response)| (asked_at, TopUpdate::Detail { resource, response })));
     news
 }
 
@@ -189,11 +189,11 @@ async fn detail(calls: &Calls, resource: &str) -> Result<Detail, String> {
         in_time(calls.queue(resource)),
         in_time(calls.history(resource)),
     )?;
-    let events = told::history(history, HISTORY_MAX);
+    let events = responses::history(history, HISTORY_MAX);
     Ok(Detail {
         lock: lock.status.into(),
-        holders: told::holders(&lock.holders),
-        waiters: told::waiters(queue),
+        holders: responses::holders(&lock.holders),
+        waiters: responses::waiters(queue),
         events,
     })
 }
@@ -210,7 +210,7 @@ pub(super) async fn about_events(
     loop {
         let now = wanted.borrow_and_update().clone();
         let way = now.ways.get(turn % now.ways.len().max(1)).cloned();
-        // The first event to ask for is known only after a node has told its revision.
+        // The first event to ask for is known only after a node has reported its revision.
         let Some(way) = way.filter(|_| now.revision > 0) else {
             if wanted.changed().await.is_err() {
                 return;

@@ -1,6 +1,4 @@
-//! Making other people's text safe for a terminal.
-//!
-//! Owns: the longest text that is shown. Never: changes a name that is sent to a node.
+//! Makes other people's text safe for a terminal, and limits its length. Names that are sent to a node stay unchanged.
 
 use kunci_types::Visible;
 

@@ -1,7 +1,4 @@
-//! The live screen.
-//!
-//! Owns: the places of all parts, and which are left out on a small terminal. Never: asks nodes, or combines their
-//! answers.
+//! Draws the live screen, and leaves parts out on a small terminal.
 
 mod grid;
 mod lock;

@@ -1,6 +1,4 @@
-//! One screen as JSON.
-//!
-//! Owns: the names of its fields. Never: computes a number; see `model`.
+//! Formats one screen as JSON.
 
 use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach};

@@ -1,6 +1,4 @@
-//! The keys of the live screen.
-//!
-//! Owns: which list, row and lock are selected, and the text being typed. Never: draws, or asks nodes.
+//! Handles the keys of the live screen, and keeps the selection and the text being typed.
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 

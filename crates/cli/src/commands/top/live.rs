@@ -1,6 +1,4 @@
-//! The loop of the live screen: keys, signals, updates, and restoring the terminal.
-//!
-//! Owns: the terminal during the run, and the tasks that ask nodes. Never: chooses what is asked or drawn.
+//! Runs the loop of the live screen: handles keys, signals and updates, and restores the terminal at the end.
 
 use super::ask::{self, Clients, Learned, LockQuery};
 use super::draw::{self, Theme};
@@ -113,8 +111,8 @@ impl Top {
                     }
                     self.draw()?;
                 }
-                Some((asked_at, told)) = news.recv() => {
-                    self.model.take(asked_at, boot_now(), told);
+                Some((asked_at, response)) = news.recv() => {
+                    self.model.take(asked_at, boot_now(), response);
                     self.ask();
                 }
                 Some(Err(ended)) = self.asking.join_next() => if ended.is_panic() {

@@ -1,6 +1,4 @@
-//! The state of a cluster, put together from the answers of its nodes.
-//!
-//! Owns: combining answers of several nodes from different times. Never: asks nodes, draws, or reads a clock.
+//! Combines responses from several nodes and times into one view of the cluster. It does no I/O and reads no clock.
 
 mod alarms;
 mod node;
@@ -9,7 +7,7 @@ mod totals;
 pub(super) use node::{Node, NodeRow, Reach};
 pub(super) use totals::{Operation, Totals};
 
-use super::told::{Cluster, Detail, Event, Lock, Member};
+use super::responses::{Cluster, Detail, Event, Lock, Member};
 use crate::scrape::Scrape;
 use kunci_api::ClosureBody;
 use kunci_process::Moment;
@@ -28,9 +26,9 @@ const SOON_MS: u64 = 10_000;
 #[derive(Debug)]
 pub(super) enum TopUpdate {
     /// A node answered, or why it didn't.
-    Node { url: String, told: Result<(Cluster, Scrape), String> },
+    Node { url: String, response: Result<(Cluster, Scrape), String> },
     /// The locks with this prefix, and whether there are more.
-    Locks { prefix: String, told: Result<(Vec<Lock>, bool), String> },
+    Locks { prefix: String, response: Result<(Vec<Lock>, bool), String> },
     /// The longest queues.
     Hot(Result<Vec<Lock>, String>),
     /// The leases that end next.
@@ -38,7 +36,7 @@ pub(super) enum TopUpdate {
     /// The closures in force.
     Closures(Result<Vec<ClosureBody>, String>),
     /// One lock.
-    Detail { resource: String, told: Result<Box<Detail>, String> },
+    Detail { resource: String, response: Result<Box<Detail>, String> },
     /// Something happened to a lock.
     Event(Event),
     /// The cluster was formed anew: earlier events don't belong to its history.
@@ -59,8 +57,8 @@ pub(super) struct Read<T> {
 }
 
 impl<T> Read<T> {
-    fn take(&mut self, asked_at: Moment, told: Result<T, String>) {
-        match told {
+    fn take(&mut self, asked_at: Moment, response: Result<T, String>) {
+        match response {
             Ok(value) => *self = Self { value, asked_at: Some(asked_at), trouble: None },
             Err(why) => self.trouble = Some(why),
         }
@@ -118,7 +116,7 @@ pub(super) struct Model {
 }
 
 impl Model {
-    /// Begins with the URLs that the user named. A single node tells the others; of several, only these are asked.
+    /// Begins with the URLs that the user named. A single node names the others; of several, only these are asked.
     pub(super) fn new(urls: &[String], prefix: &str, every: Duration) -> Self {
         let nodes = urls.iter().map(|url| Node::new(url.clone())).collect();
         let fresh = FRESH_MIN.max(every * 3);
@@ -128,24 +126,24 @@ impl Model {
     /// Takes in an update whose question was asked at `asked_at`.
     pub(super) fn take(&mut self, asked_at: Moment, now: Moment, news: TopUpdate) {
         match news {
-            TopUpdate::Node { url, told } => self.take_node(&url, asked_at, now, told),
+            TopUpdate::Node { url, response } => self.take_node(&url, asked_at, now, response),
             // This answers an earlier search.
             TopUpdate::Locks { prefix, .. } if prefix != self.prefix => {}
-            TopUpdate::Locks { told, .. } => {
-                let told = told.map(|(locks, has_more)| {
+            TopUpdate::Locks { response, .. } => {
+                let response = response.map(|(locks, has_more)| {
                     self.has_more = has_more;
                     locks
                 });
-                self.locks.take(asked_at, told);
+                self.locks.take(asked_at, response);
             }
-            TopUpdate::Hot(told) => self.hot.take(asked_at, told),
-            TopUpdate::Expiring(told) => self.next.take(asked_at, told),
-            TopUpdate::Closures(told) => self.closures.take(asked_at, told),
-            TopUpdate::Detail { resource, told } => {
+            TopUpdate::Hot(response) => self.hot.take(asked_at, response),
+            TopUpdate::Expiring(response) => self.next.take(asked_at, response),
+            TopUpdate::Closures(response) => self.closures.take(asked_at, response),
+            TopUpdate::Detail { resource, response } => {
                 if let Some((wanted, detail)) = &mut self.detail
                     && *wanted == resource
                 {
-                    detail.take(asked_at, told.map(|told| *told));
+                    detail.take(asked_at, response.map(|response| *response));
                 }
             }
             TopUpdate::Event(event) => {
@@ -157,7 +155,7 @@ impl Model {
             }
             // The revisions of the new cluster begin again, so its events could be taken for repeated ones.
             TopUpdate::OtherHistory => self.events.clear(),
-            TopUpdate::Stream(told) => self.no_events = told.err(),
+            TopUpdate::Stream(response) => self.no_events = response.err(),
         }
     }
 
@@ -174,18 +172,18 @@ impl Model {
         self.events.clear();
     }
 
-    fn take_node(&mut self, url: &str, at: Moment, now: Moment, told: Result<(Cluster, Scrape), String>) {
+    fn take_node(&mut self, url: &str, at: Moment, now: Moment, response: Result<(Cluster, Scrape), String>) {
         let Some(node) = self.nodes.iter_mut().find(|node| node.url == url) else { return };
-        node.take(at, now, told);
+        node.take(at, now, response);
         self.meet_members(now);
         self.drop_doubles();
         self.see_change(now);
     }
 
-    /// Adds members that the user didn't name, at the addresses that the other nodes tell, and drops former members.
+    /// Adds members that the user didn't name, at the addresses that the other nodes report, and drops former members.
     fn meet_members(&mut self, now: Moment) {
         let Some(view) = self.view(now).cloned() else { return };
-        for node in self.nodes.iter_mut().filter(|node| node.told.is_none()) {
+        for node in self.nodes.iter_mut().filter(|node| node.response.is_none()) {
             let is_it = |member: &&Member| node.address() == member.address;
             node.expected_id = view.members.iter().find(is_it).map(|member| member.id).or(node.expected_id);
         }
@@ -193,7 +191,7 @@ impl Model {
             return;
         }
         let is_gone = |node: &Node| {
-            let id = node.told.as_ref().and_then(|(_, cluster)| cluster.node_id).or(node.expected_id);
+            let id = node.response.as_ref().and_then(|(_, cluster)| cluster.node_id).or(node.expected_id);
             !node.is_named && !view.members.iter().any(|member| Some(member.id) == id)
         };
         let scheme = self
@@ -211,7 +209,7 @@ impl Model {
         self.nodes.sort_by_key(|node| node.id().unwrap_or(u64::MAX));
     }
 
-    /// Drops duplicates: a node may be known by the user's address and by its own until it has told its id.
+    /// Drops duplicates: a node may be known by the user's address and by its own until it has reported its id.
     fn drop_doubles(&mut self) {
         let named: Vec<u64> = self.nodes.iter().filter(|node| node.is_named).filter_map(Node::id).collect();
         self.nodes.retain(|node| node.is_named || node.id().is_none_or(|id| !named.contains(&id)));
@@ -249,7 +247,7 @@ impl Model {
     fn answering(&self, now: Moment) -> impl Iterator<Item = (&Node, &Cluster)> {
         let answers =
             move |node: &&Node| node.trouble.is_none() && node.age(now).is_some_and(|age| age <= self.fresh);
-        self.nodes.iter().filter(answers).filter_map(|node| Some((node, &node.told.as_ref()?.1)))
+        self.nodes.iter().filter(answers).filter_map(|node| Some((node, &node.response.as_ref()?.1)))
     }
 
     /// The leader, according to the node with the latest term.
@@ -261,16 +259,16 @@ impl Model {
         said.max().map(|(_, _, leader)| leader)
     }
 
-    /// The cluster as the leader tells it, or else another node that answers, or else the node that answered last.
+    /// The cluster as the leader reports it, or else another node that answers, or else the node that answered last.
     pub(super) fn view(&self, now: Moment) -> Option<&Cluster> {
         let leader = self.leader(now);
-        let told = |node: &&Node| {
-            let (at, cluster) = node.told.as_ref()?;
+        let response = |node: &&Node| {
+            let (at, cluster) = node.response.as_ref()?;
             let is_leader = leader.is_some() && cluster.node_id == leader && node.trouble.is_none();
             Some((is_leader, node.trouble.is_none(), *at))
         };
-        let best = self.nodes.iter().filter(|node| told(node).is_some()).max_by_key(told)?;
-        best.told.as_ref().map(|(_, cluster)| cluster)
+        let best = self.nodes.iter().filter(|node| response(node).is_some()).max_by_key(response)?;
+        best.response.as_ref().map(|(_, cluster)| cluster)
     }
 
     /// One row for each member and each node that the user named.

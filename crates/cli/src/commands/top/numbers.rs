@@ -1,6 +1,4 @@
-//! Rates and histograms of a node's metrics over the last seconds.
-//!
-//! Owns: computing them from several scrapes. Never: asks a node, or reads a clock.
+//! Computes rates and histograms from the last few scrapes of a node's metrics.
 
 use crate::scrape::{Labels, Scrape};
 use kunci_process::Moment;

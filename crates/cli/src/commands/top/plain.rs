@@ -1,6 +1,4 @@
-//! One screen as plain text, for pipes and simple terminals.
-//!
-//! Owns: the text. Never: writes an escape sequence.
+//! Formats one screen as plain text without escape sequences, for pipes and simple terminals.
 
 use super::keys::Tab;
 use super::model::Model;

@@ -3,7 +3,7 @@
 use super::clean::clean;
 use super::keys::Tab;
 use super::model::{Model, NodeRow, Operation, Reach, Totals};
-use super::told::{Event, Lock};
+use super::responses::{Event, Lock};
 use crate::duration::human;
 use crate::kinds;
 use kunci_api::{NodeBody, is_best_effort};

@@ -1,6 +1,6 @@
 //! The test server's start and end, who may drive it, and its page.
 
-use super::{Server, told};
+use super::{Server, field_of};
 use kunci_harness::node::{Node, free_port};
 use kunci_harness::processes::{finish, kunci, run, signal, until};
 use serde_json::json;
@@ -35,7 +35,7 @@ fn it_refuses_an_address_that_other_machines_reach_or_that_is_taken() {
 #[test]
 fn the_access_token_is_required_outlasts_a_reset_and_is_not_in_the_journal() {
     let server = Server::start("--access");
-    let token = told(&server.first_line, "accessToken");
+    let token = field_of(&server.first_line, "accessToken");
     let bearer = format!("Authorization: Bearer {token}");
     let mut admin = server.connect();
     admin.ask(&format!("H 2 token={token}"), "W H … caller=admin …");

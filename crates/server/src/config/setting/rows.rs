@@ -16,19 +16,19 @@ impl Setting {
                 "data",
                 Some("./kunci-data"),
                 ValueKind::Folder,
-                "The data folder. One process at a time may use it",
+                "The data directory. One process at a time may use it",
             ),
             Self::Listen => (
                 "listen",
                 Some("127.0.0.1:7400"),
                 ValueKind::Address,
-                "Where clients connect to, whatever protocol they speak; port 0 takes a free one",
+                "The address for clients of every protocol; port 0 picks a free port",
             ),
             Self::Peer => (
                 "peer",
                 Some("127.0.0.1:7401"),
                 ValueKind::Address,
-                "Where the other members of the cluster connect to; port 0 takes a free one",
+                "The address for the other members of the cluster; port 0 picks a free port",
             ),
             Self::Advertise => (
                 "advertise",
@@ -41,20 +41,20 @@ impl Setting {
                 "advertise_peer",
                 None,
                 ValueKind::Advertised,
-                "The same for the address of --peer: how the other members reach this one",
+                "How the other members reach this node, when that isn't the address of --peer",
             ),
             Self::Doors => (
                 "protocols",
                 Some("http,native"),
                 ValueKind::Doors,
                 "The protocols that clients may speak, with commas between them: http, native, redis (lock clients of Redis) \
-                 and etcd (those of etcd); without http the paths that operate the cluster stay",
+                 and etcd (those of etcd); without http, the HTTP paths for operating the cluster remain available",
             ),
             Self::TlsCert => (
                 "tls_cert",
                 None,
                 ValueKind::File,
-                "PEM file with the certificate that this node shows its clients; with it and --tls-key they speak TLS alone",
+                "PEM file with the certificate that this node shows its clients; with it and --tls-key clients must use TLS",
             ),
             Self::TlsKey => ("tls_key", None, ValueKind::File, "PEM file with the key of that certificate"),
             Self::ClientCa => (
@@ -67,7 +67,7 @@ impl Setting {
                 "client_cert_required",
                 Some("false"),
                 ValueKind::Switch,
-                "Take no client without a certificate of --client-ca",
+                "Refuse clients without a certificate signed by --client-ca",
             ),
             Self::Tls13Required => {
                 ("tls13_required", Some("false"), ValueKind::Switch, "Refuse clients that offer only TLS 1.2")
@@ -76,21 +76,22 @@ impl Setting {
                 "replication",
                 Some(AgreementName::Quorum.as_str()),
                 AGREEMENTS,
-                "How the nodes agree: quorum, or priority, where the first living node of --peers serves alone and a lock may \
-                 get two holders (docs/availability.md). A data folder keeps its agreement",
+                "The replication mode: quorum, or priority, where the first running node of --peers serves alone and a lock may \
+                 get two holders (docs/availability.md). A data directory keeps its mode",
             ),
             Self::Peers => (
                 "peers",
                 None,
                 ValueKind::Peers,
                 "With --replication priority: the peer addresses of all nodes, this one included; an earlier one leads first. A \
-                 node's id is its place, so write - for one that has left",
+                 node's id is its position in the list, so write - for one that has left",
             ),
             Self::PreemptMs => (
                 "preempt_ms",
                 Some("10000"),
                 ValueKind::NumberOrOff { least: 100, most: 86_400_000 },
-                "With --replication priority: how long an earlier node of --peers is in sync before it gets the lead; off for never",
+                "With --replication priority: how long an earlier node of --peers is in sync before it gets the lead; \
+                 off for never",
             ),
             Self::FlushMs => (
                 "flush_ms",
@@ -109,7 +110,7 @@ impl Setting {
                 "priority",
                 Some("0"),
                 ValueKind::Number { least: 0, most: 255 },
-                "With --replication quorum: leadership moves to the healthy member with the largest",
+                "With --replication quorum: leadership moves to the healthy member with the largest priority",
             ),
             Self::PeerCa => (
                 "peer_ca",
@@ -130,21 +131,22 @@ impl Setting {
                 "wait_for_cluster",
                 Some("false"),
                 ValueKind::Switch,
-                "With an empty data folder, wait until `kunci cluster init` or `add` gives this node a cluster; without \
+                "With an empty data directory, wait until `kunci cluster init` or `add` gives this node a cluster; without \
                  it, a node that only its own machine can reach forms one by itself",
             ),
             Self::ExpectData => (
                 "expect_data",
                 Some("false"),
                 ValueKind::Switch,
-                "Refuse to start with an empty data folder, as it is when its volume isn't mounted: set this once the node \
+                "Refuse to start with an empty data directory, as it is when its volume isn't mounted: set this once the node \
                  has started for the first time",
             ),
             Self::WithoutTls => (
                 "without_tls",
                 Some("false"),
                 ValueKind::Switch,
-                "Talk to other machines in plain text, too: every machine in between reads every access token and lease id, and may \
+                "Talk to other machines in plain text, too: every machine in between reads every access token and \
+                 lease id, and may \
                  pass for a member",
             ),
             Self::WithoutAccess => (
@@ -158,7 +160,8 @@ impl Setting {
                 "node_token_file",
                 None,
                 ValueKind::File,
-                "A file with a secret of at least 32 bytes: a client that shows it to this node may form a cluster with it, and change \
+                "A file with a secret of at least 32 bytes: a client that shows it to this node may form a cluster \
+                 with it, and change \
                  access when every other access token is lost; without the file nobody can",
             ),
             Self::LogFormat => {
@@ -174,27 +177,28 @@ impl Setting {
                 "trace_one_in",
                 Some("0"),
                 ValueKind::Number { least: 0, most: 1_000_000_000 },
-                "One in this number of requests is followed through logs and spans without its client asking for it: \
-                 docs/tracing.md; 0 follows none",
+                "One in this number of requests is traced in logs and spans even if its client doesn't ask for that: \
+                 docs/tracing.md; 0 traces none",
             ),
             Self::Otlp => (
                 "otlp",
                 None,
                 ValueKind::Advertised,
-                "Where spans of followed requests go: the OTLP over HTTP of a collector, such as 127.0.0.1:4318; only \
+                "The address of a collector that receives the spans of traced requests by OTLP over HTTP, such as \
+                 127.0.0.1:4318; only \
                  in a kunci that was built with the feature otlp",
             ),
             Self::Audit => (
                 "audit",
                 Some("true"),
                 ValueKind::Switch,
-                "Record who got, gave back and was denied which lock: docs/audit.md; --audit=false records nothing",
+                "Record who acquired, released or was denied which lock: docs/audit.md; --audit=false records nothing",
             ),
             Self::AuditFolder => (
                 "audit_dir",
                 None,
                 ValueKind::Folder,
-                "The folder of the audit log; without it, the data folder",
+                "The directory of the audit log; without it, the data directory",
             ),
             Self::AuditRenewals => (
                 "audit_renewals",
@@ -213,32 +217,33 @@ impl Setting {
                 "audit_file_bytes_max",
                 Some("67108864"),
                 ValueKind::Number { least: 65_536, most: 1 << 40 },
-                "Bytes of the audit log's file before it is put aside and another one begins",
+                "The size in bytes at which the audit log's file is rotated",
             ),
             Self::AuditFileHoursMax => (
                 "audit_file_hours_max",
                 Some("24"),
                 ValueKind::Number { least: 1, most: 100_000 },
-                "Hours until the audit log's file is put aside, however small it is",
+                "Hours until the audit log's file is rotated, however small it is",
             ),
             Self::AuditTotalBytesMax => (
                 "audit_total_bytes_max",
                 Some("1073741824"),
                 ValueKind::Number { least: 131_072, most: 1 << 50 },
-                "Bytes of all files of the audit log together; the oldest go",
+                "Bytes of all files of the audit log together; the oldest files are removed first",
             ),
             Self::HttpHosts => (
                 "http_hosts",
                 None,
                 ValueKind::Hosts,
-                "Names that lead to this node, such as a proxy's, with commas between them; through loopback it is asked \
-                 only by these, by localhost and by its own address, so that no web page can use it",
+                "Further host names of this node, such as a proxy's, with commas between them; on loopback it accepts \
+                 only these, localhost and its own address, so that no web page can use it",
             ),
             Self::HttpConnectionsMax => (
                 "http_connections_max",
                 Some("10000"),
                 ValueKind::Number { least: 1, most: 1_000_000 },
-                "HTTP connections at once, at most half of them from one address of another machine; more are told so and closed",
+                "Concurrent HTTP connections, at most half of them from one address of another machine; further ones \
+                 get an error and are closed",
             ),
             Self::HttpHeadBytesMax => (
                 "http_head_bytes_max",
@@ -256,11 +261,14 @@ impl Setting {
                 "http_head_ms_max",
                 Some("10000"),
                 MS,
-                "Milliseconds until a connection says what it speaks, and until an HTTP request's line and headers are there",
+                "Milliseconds that a client has to send its first bytes, and to send an HTTP request's line and headers",
             ),
-            Self::HttpBodyMsMax => {
-                ("http_body_ms_max", Some("10000"), MS, "Milliseconds until an HTTP request's body is there")
-            }
+            Self::HttpBodyMsMax => (
+                "http_body_ms_max",
+                Some("10000"),
+                MS,
+                "Milliseconds that a client has to send an HTTP request's body",
+            ),
             Self::HttpIdleMsMax => (
                 "http_idle_ms_max",
                 Some("90000"),
@@ -271,13 +279,14 @@ impl Setting {
                 "http_write_ms_max",
                 Some("10000"),
                 MS,
-                "Milliseconds that writing an HTTP answer may stand still before the connection is closed",
+                "Milliseconds that writing an HTTP response may stall before the connection is closed",
             ),
             Self::NativeConnectionsMax => (
                 "native_connections_max",
                 Some("20000"),
                 ValueKind::Number { least: 1, most: 1_000_000 },
-                "Native connections at once, at most half of them from one address of another machine; more are told so and closed",
+                "Concurrent native connections, at most half of them from one address of another machine; further \
+                 ones get an error and are closed",
             ),
             Self::NativeIdleMsMax => (
                 "native_idle_ms_max",
@@ -289,25 +298,28 @@ impl Setting {
                 "native_write_ms_max",
                 Some("10000"),
                 MS,
-                "Milliseconds that writing native answers may stand still before the connection is cut off",
+                "Milliseconds that writing native responses may stall before the connection is closed",
             ),
             Self::RedisConnectionsMax => (
                 "redis_connections_max",
                 Some("10000"),
                 ValueKind::Number { least: 1, most: 1_000_000 },
-                "Connections of the Redis door at once, at most half of them from one address of another machine; more are told so and closed",
+                "Concurrent Redis connections, at most half of them from one address of another machine; further ones \
+                 get an error and are closed",
             ),
             Self::RedisFlush => (
                 "redis_flush",
                 Some("false"),
                 ValueKind::Switch,
-                "Let the Redis door take KEYS, FLUSHDB and FLUSHALL, which test suites send: a flush ends the locks of other clients",
+                "Let the Redis protocol accept KEYS, FLUSHDB and FLUSHALL, which test suites send: a flush ends the \
+                 locks of other clients",
             ),
             Self::EtcdConnectionsMax => (
                 "etcd_connections_max",
                 Some("10000"),
                 ValueKind::Number { least: 1, most: 1_000_000 },
-                "gRPC connections of the etcd door at once, at most half of them from one address of another machine; more are told so and closed",
+                "Concurrent gRPC connections of etcd clients, at most half of them from one address of another \
+                 machine; further ones get an error and are closed",
             ),
             Self::QueuedCommandsMax => (
                 "queued_commands_max",

@@ -1,6 +1,6 @@
-//! The settings that say how the nodes agree.
+//! Reads the settings of the replication mode.
 //!
-//! Owns: which of them go with which agreement. Never: ignores one; its operator would expect an effect.
+//! A setting of the other mode is refused, not ignored, because the operator would expect it to have an effect.
 
 use super::{given, number, parse};
 use crate::config::{ConfigError, Layers, Origin, Setting, ValueKind, address};
@@ -8,7 +8,7 @@ use kunci_replica::{AgreementSettings, InvalidPeers, Peers, PrioritySettings};
 use kunci_types::AgreementName;
 use std::time::Duration;
 
-/// The settings that only one agreement has.
+/// The settings that only one replication mode has.
 const OF_ONE_AGREEMENT: [(Setting, AgreementName); 4] = [
     (Setting::Peers, AgreementName::Priority),
     (Setting::PreemptMs, AgreementName::Priority),
@@ -16,7 +16,7 @@ const OF_ONE_AGREEMENT: [(Setting, AgreementName); 4] = [
     (Setting::Priority, AgreementName::Quorum),
 ];
 
-/// The agreement of the node that the others reach at `own`.
+/// The replication mode of the node that the others reach at `own`.
 pub(super) fn read(layers: &Layers, own: String) -> Result<AgreementSettings, ConfigError> {
     let name = parse(layers, Setting::Agreement, AgreementName::parse)?;
     for (setting, needs) in OF_ONE_AGREEMENT.into_iter().filter(|(_, needs)| *needs != name) {

@@ -1,8 +1,7 @@
-//! Talking to a database through psql.
+//! Runs SQL scripts through psql, and interprets its exit code.
 //!
-//! Owns: how psql is called, and the meaning of its exit code. Never: an SQL statement. With psql instead of a client
-//! library, every way to log in works as the user knows it (passwords, services, TLS, Kerberos), and this binary stays
-//! small.
+//! With psql instead of a client library, every way to log in works as the user knows it (passwords, services, TLS, Kerberos),
+//! and this binary stays small.
 
 use crate::exit::{Exit, Failure};
 use serde::de::DeserializeOwned;

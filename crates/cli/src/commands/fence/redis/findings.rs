@@ -1,6 +1,4 @@
-//! Findings about a Redis server that keeps a fence.
-//!
-//! Owns: each finding with its code and text. Never: asks a server.
+//! Turns the facts about a Redis server with a fence into findings, each with a code and a text.
 
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;

@@ -1,6 +1,4 @@
-//! One Redis server, or each primary of a cluster.
-//!
-//! Owns: connections, their timeouts, and the questions. Never: judges an answer.
+//! Connects to one Redis server, or to each primary of a cluster, and queries it.
 
 use super::findings::{Library, ServerFacts};
 use crate::exit::{Exit, Failure};

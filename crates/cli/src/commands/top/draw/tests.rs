@@ -3,7 +3,7 @@
 use super::*;
 use crate::commands::top::model::TopUpdate;
 use crate::commands::top::model::tests::{answers, lock, three};
-use crate::commands::top::told::{Detail, Event, Waiter};
+use crate::commands::top::responses::{Detail, Event, Waiter};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::buffer::Buffer;
@@ -29,7 +29,11 @@ fn text(model: &Model, screen: &Screen, size: (u16, u16), ms: u64) -> String {
 fn with_locks() -> Model {
     let mut model = three(0);
     let locks = vec![lock("orders/1", 30_000), lock("orders/2", 8_000)];
-    model.take(at(0), at(0), TopUpdate::Locks { prefix: String::new(), told: Ok((locks.clone(), false)) });
+    model.take(
+        at(0),
+        at(0),
+        TopUpdate::Locks { prefix: String::new(), response: Ok((locks.clone(), false)) },
+    );
     model.take(at(0), at(0), TopUpdate::Hot(Ok(locks)));
     let event = Event {
         revision: 7,
@@ -99,13 +103,17 @@ fn one_lock_has_its_queue_in_order_and_its_past() {
         wants: if position == 1 { "3 resources" } else { "" }.to_owned(),
     };
     let event = Event { revision: 3, kind: "queued".to_owned(), owner: "w2".to_owned(), ..Event::default() };
-    let told = Detail {
+    let response = Detail {
         lock: lock("orders/1", 20_000),
         holders: vec!["w (token 4)".to_owned(), "x (token 5)".to_owned()],
         waiters: vec![waiter(1, "first"), waiter(2, "second")],
         events: vec![event],
     };
-    model.take(at(0), at(0), TopUpdate::Detail { resource: "orders/1".to_owned(), told: Ok(Box::new(told)) });
+    model.take(
+        at(0),
+        at(0),
+        TopUpdate::Detail { resource: "orders/1".to_owned(), response: Ok(Box::new(response)) },
+    );
     let screen = Screen { opened: Some("orders/1".to_owned()), ..Screen::default() };
     let shown = text(&model, &screen, (100, 30), 1_000);
     for expected in [
@@ -124,7 +132,7 @@ fn one_lock_has_its_queue_in_order_and_its_past() {
 fn the_chosen_row_is_on_the_screen_however_long_the_list() {
     let mut model = three(0);
     let locks = (0..500).map(|number| lock(&format!("r{number:03}"), 30_000)).collect();
-    model.take(at(0), at(0), TopUpdate::Locks { prefix: String::new(), told: Ok((locks, true)) });
+    model.take(at(0), at(0), TopUpdate::Locks { prefix: String::new(), response: Ok((locks, true)) });
     let screen = Screen { row: 250, ..Screen::default() };
     let shown = text(&model, &screen, (80, 24), 0);
     assert!(shown.contains("r250") && !shown.contains("r000") && shown.contains("Locks 500+"), "{shown}");
@@ -152,7 +160,7 @@ fn every_size_of_terminal_shows_what_is_wrong() {
 fn names_with_wide_letters_and_escape_sequences_break_no_column() {
     let mut model = three(0);
     let locks = vec![lock("鍵/東京", 30_000), lock("a\u{1b}[2J\u{202e}b", 30_000)];
-    model.take(at(0), at(0), TopUpdate::Locks { prefix: String::new(), told: Ok((locks, false)) });
+    model.take(at(0), at(0), TopUpdate::Locks { prefix: String::new(), response: Ok((locks, false)) });
     let shown = text(&model, &Screen::default(), (100, 26), 0);
     assert!(
         shown.contains("a⟨U+001B⟩[2J⟨U+202E⟩b") && !shown.contains('\u{1b}') && !shown.contains('\u{202e}'),
@@ -164,7 +172,7 @@ fn names_with_wide_letters_and_escape_sequences_break_no_column() {
 fn a_search_and_an_empty_result_are_told() {
     let mut model = three(0);
     model.search("x/");
-    model.take(at(0), at(0), TopUpdate::Locks { prefix: "x/".to_owned(), told: Ok((Vec::new(), false)) });
+    model.take(at(0), at(0), TopUpdate::Locks { prefix: "x/".to_owned(), response: Ok((Vec::new(), false)) });
     let screen = Screen { typed: Some("x/y".to_owned()), ..Screen::default() };
     let shown = text(&model, &screen, (100, 26), 0);
     assert!(shown.contains("Locks 0 that begin with x/") && shown.contains("/x/y▏"), "{shown}");

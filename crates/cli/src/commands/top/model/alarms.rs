@@ -15,7 +15,7 @@ pub(super) fn of(model: &Model, now: Moment) -> Vec<String> {
     let mut alarms = Vec::new();
     let rows = model.rows(now);
     let answering = model.answering(now).count();
-    let has_asked = model.nodes.iter().any(|node| node.told.is_some() || node.trouble.is_some());
+    let has_asked = model.nodes.iter().any(|node| node.response.is_some() || node.trouble.is_some());
     if has_asked && answering == 0 {
         alarms.push("NO NODE ANSWERS: what is shown is old".to_owned());
     } else if answering > 0 && model.view(now).is_some_and(|view| view.id.is_none()) {

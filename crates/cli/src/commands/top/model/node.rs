@@ -1,7 +1,7 @@
 //! One node: its answers, and whether it can be reached.
 
 use crate::commands::top::numbers::Numbers;
-use crate::commands::top::told::{Cluster, Member};
+use crate::commands::top::responses::{Cluster, Member};
 use crate::scrape::{Scrape, quantile_ms};
 use kunci_api::NodeBody;
 use kunci_process::Moment;
@@ -14,10 +14,10 @@ pub(in crate::commands::top) struct Node {
     pub(super) url: String,
     /// Whether the user named it; the others were named by nodes.
     pub(super) is_named: bool,
-    /// Its id according to the other nodes, until it has told its id itself.
+    /// Its id according to the other nodes, until it has reported its id itself.
     pub(super) expected_id: Option<u64>,
     /// Its last answer, and when it was asked.
-    pub(super) told: Option<(Moment, Cluster)>,
+    pub(super) response: Option<(Moment, Cluster)>,
     /// Since when it hasn't answered, and why.
     pub(super) trouble: Option<(Moment, String)>,
     /// Its metrics.
@@ -29,7 +29,7 @@ impl Node {
         Self { url, is_named: true, ..Self::default() }
     }
 
-    /// A member, reached by `http` or `https` as the node that told of it.
+    /// A member, reached by `http` or `https` like the node that listed it.
     pub(super) fn expected(member: &Member, scheme: &str) -> Self {
         let url = format!("{scheme}://{}", member.address);
         Self { url, expected_id: Some(member.id), ..Self::default() }
@@ -40,10 +40,15 @@ impl Node {
         self.url.split_once("://").map_or(&self.url, |(_, address)| address)
     }
 
-    pub(super) fn take(&mut self, asked_at: Moment, now: Moment, told: Result<(Cluster, Scrape), String>) {
-        match told {
+    pub(super) fn take(
+        &mut self,
+        asked_at: Moment,
+        now: Moment,
+        response: Result<(Cluster, Scrape), String>,
+    ) {
+        match response {
             Ok((cluster, scrape)) => {
-                self.told = Some((asked_at, cluster));
+                self.response = Some((asked_at, cluster));
                 self.numbers.take(asked_at, scrape);
                 self.trouble = None;
             }
@@ -55,14 +60,14 @@ impl Node {
         }
     }
 
-    /// Its id, told by itself or by the others.
+    /// Its id, reported by itself or by the others.
     pub(super) fn id(&self) -> Option<u64> {
-        self.told.as_ref().and_then(|(_, cluster)| cluster.node_id).or(self.expected_id)
+        self.response.as_ref().and_then(|(_, cluster)| cluster.node_id).or(self.expected_id)
     }
 
     /// Its own entry in its list of members.
     pub(super) fn member(&self) -> Option<&Member> {
-        let (_, cluster) = self.told.as_ref()?;
+        let (_, cluster) = self.response.as_ref()?;
         cluster
             .members
             .iter()
@@ -70,7 +75,7 @@ impl Node {
     }
 
     pub(super) fn age(&self, now: Moment) -> Option<Duration> {
-        self.told.as_ref().map(|(at, _)| now.since(*at))
+        self.response.as_ref().map(|(at, _)| now.since(*at))
     }
 
     /// The latest term that it knows.

@@ -30,13 +30,13 @@ pub(in crate::commands::top) fn said_by(id: u64, leader: u64) -> Cluster {
 
 pub(in crate::commands::top) fn answers(model: &mut Model, ms: u64, id: u64, leader: u64, term: u64) {
     let scrape = Scrape::read(&format!("kunci_term {term}\nkunci_disk_free_bytes 1e9\nkunci_leases {id}"));
-    let told = Ok((said_by(id, leader), scrape));
-    model.take(at(ms), at(ms), TopUpdate::Node { url: format!("http://n{id}:7400"), told });
+    let response = Ok((said_by(id, leader), scrape));
+    model.take(at(ms), at(ms), TopUpdate::Node { url: format!("http://n{id}:7400"), response });
 }
 
 fn fails(model: &mut Model, ms: u64, id: u64) {
-    let told = Err("connection refused".to_owned());
-    model.take(at(ms), at(ms), TopUpdate::Node { url: format!("http://n{id}:7400"), told });
+    let response = Err("connection refused".to_owned());
+    model.take(at(ms), at(ms), TopUpdate::Node { url: format!("http://n{id}:7400"), response });
 }
 
 /// A model that asked the first of three nodes, which named the others.
@@ -79,8 +79,8 @@ fn the_other_nodes_are_found_from_one() {
 #[test]
 fn a_node_that_was_named_by_another_address_is_asked_once() {
     let mut model = Model::new(&["http://localhost:1".to_owned()], "", Duration::from_secs(1));
-    let told = Ok((said_by(1, 1), Scrape::default()));
-    model.take(at(0), at(0), TopUpdate::Node { url: "http://localhost:1".to_owned(), told });
+    let response = Ok((said_by(1, 1), Scrape::default()));
+    model.take(at(0), at(0), TopUpdate::Node { url: "http://localhost:1".to_owned(), response });
     assert_eq!(model.urls(), ["http://localhost:1", "http://n2:7400", "http://n3:7400"]);
 }
 
@@ -135,7 +135,7 @@ fn old_data_is_called_old() {
     model.take(
         at(0),
         at(0),
-        TopUpdate::Locks { prefix: String::new(), told: Ok((vec![lock("a", 30_000)], false)) },
+        TopUpdate::Locks { prefix: String::new(), response: Ok((vec![lock("a", 30_000)], false)) },
     );
     let later = model.alarms(at(10_000));
     assert_eq!(later[0], "NO NODE ANSWERS: what is shown is old");
@@ -147,7 +147,7 @@ fn old_data_is_called_old() {
     model.take(
         at(9_000),
         at(10_000),
-        TopUpdate::Locks { prefix: String::new(), told: Err("no quorum".to_owned()) },
+        TopUpdate::Locks { prefix: String::new(), response: Err("no quorum".to_owned()) },
     );
     assert_eq!(model.alarms(at(10_000)), ["the locks are as of 10s ago: no quorum"]);
     assert_eq!(model.locks.value.len(), 1, "what was read last is still shown");
@@ -180,11 +180,11 @@ fn an_answer_to_an_earlier_search_is_not_shown() {
     model.take(
         at(0),
         at(1),
-        TopUpdate::Locks { prefix: "a/".to_owned(), told: Ok((vec![lock("a/1", 1)], false)) },
+        TopUpdate::Locks { prefix: "a/".to_owned(), response: Ok((vec![lock("a/1", 1)], false)) },
     );
     assert!(model.locks.value.is_empty());
     model.open(Some("x".to_owned()));
-    let other = TopUpdate::Detail { resource: "y".to_owned(), told: Ok(Box::default()) };
+    let other = TopUpdate::Detail { resource: "y".to_owned(), response: Ok(Box::default()) };
     model.take(at(0), at(1), other);
     assert_eq!(model.detail.as_ref().and_then(|(_, read)| read.asked_at), None);
 }
@@ -209,7 +209,7 @@ fn a_node_of_no_cluster_is_told_apart_from_one_without_a_leader() {
     model.take(
         at(0),
         at(0),
-        TopUpdate::Node { url: "http://n1:7400".to_owned(), told: Ok((new, Scrape::default())) },
+        TopUpdate::Node { url: "http://n1:7400".to_owned(), response: Ok((new, Scrape::default())) },
     );
     assert!(model.alarms(at(0))[0].starts_with("NO CLUSTER"));
     assert_eq!(model.urls(), ["http://n1:7400"]);
@@ -223,7 +223,7 @@ fn a_removed_member_is_asked_no_more() {
     model.take(
         at(1),
         at(1),
-        TopUpdate::Node { url: "http://n1:7400".to_owned(), told: Ok((two, Scrape::default())) },
+        TopUpdate::Node { url: "http://n1:7400".to_owned(), response: Ok((two, Scrape::default())) },
     );
     assert_eq!(model.urls(), ["http://n1:7400", "http://n2:7400"]);
 }
@@ -243,8 +243,8 @@ fn numbers_of_the_nodes_are_put_together_as_the_page_on_metrics_says() {
             };
             let text =
                 format!("{}{}kunci_leases 9\n", series("granted", count), series("unavailable", count / 10));
-            let told = Ok((said_by(id, 1), Scrape::read(&text)));
-            model.take(at(ms), at(ms), TopUpdate::Node { url: format!("http://n{id}:7400"), told });
+            let response = Ok((said_by(id, 1), Scrape::read(&text)));
+            model.take(at(ms), at(ms), TopUpdate::Node { url: format!("http://n{id}:7400"), response });
         }
     }
     let totals = model.totals(at(3_000));

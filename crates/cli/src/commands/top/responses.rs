@@ -1,6 +1,4 @@
-//! The answers of nodes in the form that `kunci top` uses.
-//!
-//! Owns: these types, with all text made safe for a terminal. Never: asks a node.
+//! Converts the responses of nodes into the types that `kunci top` uses, with all text made safe for a terminal.
 
 use super::clean::clean;
 use crate::kinds;
@@ -22,7 +20,7 @@ const WAITERS_MAX: usize = 1_024;
 pub(super) struct Cluster {
     /// The cluster's id.
     pub(super) id: Option<String>,
-    /// How its nodes agree.
+    /// Its replication mode.
     pub(super) agreement: String,
     /// The node that answered.
     pub(super) node_id: Option<u64>,
