@@ -15,13 +15,18 @@ pub(crate) struct ManArgs {
 /// Writes one page for `kunci` and one for each command.
 pub(crate) fn run(args: &ManArgs, root: clap::Command, output: &Output) -> Result<Exit, Failure> {
     let folder = &args.folder;
-    std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(root, folder)).map_err(
-        |error| {
+    std::fs::create_dir_all(folder)
+        .and_then(|()| clap_mangen::generate_to(with_all_flags(root), folder))
+        .map_err(|error| {
             let text =
                 format!("write manual pages to {}: {error}; name a directory to write to", folder.display());
             Failure::new(Exit::Refused, text)
-        },
-    )?;
+        })?;
     output.say(&format!("read them with: man {}", folder.join("kunci.1").display()));
     Ok(Exit::Done)
+}
+
+/// A manual page would leave out the flags that `-h` leaves out.
+fn with_all_flags(command: clap::Command) -> clap::Command {
+    command.mut_args(|arg| arg.hide_short_help(false)).mut_subcommands(with_all_flags)
 }
