@@ -1,9 +1,7 @@
-//! Where each node of a dev-cluster has its folder and its ports.
-//!
-//! Owns: the folder `DIR`, and the check that it fits the options. Never: the contents of a node's data folder.
+//! Assigns each node of a dev-cluster its directory and ports, and checks that an existing `DIR` fits the options.
 
+use super::args::DevClusterArgs;
 use super::nodes::Nodes;
-use crate::args::DevClusterArgs;
 use crate::exit::{Exit, Failure};
 use crate::output::{or_dash, table};
 use kunci_api::{BEST_EFFORT, ClusterBody, NodeBody};
@@ -39,7 +37,7 @@ pub(super) struct NodeLayout {
     port: u16,
     /// The protocols that its clients may speak.
     pub(super) doors: OpenDoors,
-    /// Whether its Redis door lists and deletes all keys.
+    /// Whether its Redis clients may list and delete all keys.
     pub(super) redis_flush: bool,
 }
 
@@ -54,7 +52,7 @@ impl NodeLayout {
         SocketAddr::from((Ipv4Addr::LOCALHOST, self.port.saturating_add(1)))
     }
 
-    /// Its data folder. It is apart from pid and log, so that it holds only the node's data.
+    /// Its data directory. It is apart from pid and log, so that it holds only the node's data.
     pub(super) fn data(&self) -> PathBuf {
         self.folder.join("data")
     }
@@ -112,12 +110,12 @@ impl Layout {
         &self.nodes
     }
 
-    /// The arguments of `kunci server` that say how the nodes agree.
+    /// The arguments of `kunci server` that set the replication mode.
     pub(super) fn agreement_arguments(&self) -> Vec<String> {
         let peers: Vec<_> = self.nodes.iter().map(|node| node.peer().to_string()).collect();
         let peers =
             (self.agreement == AgreementName::Priority).then(|| format!("--peers={}", peers.join(",")));
-        [format!("--agreement={}", self.agreement.as_str())].into_iter().chain(peers).collect()
+        [format!("--replication={}", self.agreement.as_str())].into_iter().chain(peers).collect()
     }
 
     /// One node.
@@ -125,7 +123,7 @@ impl Layout {
         self.nodes.get(index)
     }
 
-    /// Checks that ports and folder can be used, and makes the folders.
+    /// Checks that ports and directory can be used, and makes the directories.
     pub(super) fn prepare(&self) -> Result<(), Failure> {
         self.check_earlier_life()?;
         for node in &self.nodes {
@@ -223,10 +221,10 @@ impl Layout {
     }
 }
 
-fn cannot(verb: &str, path: &Path, error: &std::io::Error) -> Failure {
+fn cannot(action: &str, path: &Path, error: &std::io::Error) -> Failure {
     Failure::new(
         Exit::Refused,
-        format!("{verb} {}: {error}; name a folder to write to with --data", path.display()),
+        format!("{action} {}: {error}; name a directory to write to with --data", path.display()),
     )
 }
 

@@ -1,7 +1,4 @@
-//! The processes of a dev-cluster.
-//!
-//! Owns: starting them, their pid files, and that none of them outlives this process. Never: talks to a node except by
-//! signals.
+//! Starts and stops the processes of a dev-cluster, and writes their pid files. No node outlives this process.
 
 use super::layout::{Layout, NodeLayout};
 use crate::exit::{Exit, Failure};
@@ -142,7 +139,7 @@ fn command(node: &NodeLayout) -> io::Result<Command> {
     command.args(["--listen", &node.address().to_string()]);
     command.args(["--peer", &node.peer().to_string()]);
     command.args(["--zone", &format!("zone-{}", node.index)]);
-    command.args(["--doors", &node.doors.to_string()]).args(node.redis_flush.then_some("--redis-flush"));
+    command.args(["--protocols", &node.doors.to_string()]).args(node.redis_flush.then_some("--redis-flush"));
     command.arg("--wait-for-cluster").stdin(Stdio::null()).kill_on_drop(true);
     // Settings in the environment are meant for a single node.
     for (name, _) in std::env::vars_os() {

@@ -1,6 +1,4 @@
-//! `kunci config`: whether a node would start with its settings, and where each value comes from.
-//!
-//! Owns: the table and its JSON. Never: starts anything.
+//! `kunci config`: checks a node's settings, or shows them with the source of each value. It starts nothing.
 
 use super::{ServerArgs, layers, unusable};
 use crate::exit::{Exit, Failure};
@@ -16,18 +14,18 @@ use serde_json::Value;
 pub(crate) struct ConfigArgs {
     /// What to do.
     #[command(subcommand)]
-    verb: ConfigVerb,
+    command: ConfigCommand,
 }
 
-/// The verbs of `kunci config`.
+/// The commands of `kunci config`.
 #[derive(Debug, Subcommand)]
-enum ConfigVerb {
+enum ConfigCommand {
     /// Show every setting that `kunci server` would use with the same flags, environment and file.
     Show(SettingsArgs),
     /// Check that `kunci server` could use its settings and the files that they name, such as before a restart.
     ///
-    /// It starts nothing, and takes neither an address nor the data folder. Run it as the node's account. The exit code is 2 for a
-    /// setting that can't be used, and 1 for such a file.
+    /// It starts nothing, and takes neither an address nor the data directory. Run it as the node's account. The exit code is 2
+    /// for a setting that can't be used, and 1 for such a file.
     Check(SettingsArgs),
 }
 
@@ -44,20 +42,20 @@ struct SettingsArgs {
 impl ConfigArgs {
     /// Whether `--json` was given.
     pub(crate) fn form(&self) -> Form {
-        let (ConfigVerb::Show(args) | ConfigVerb::Check(args)) = &self.verb;
+        let (ConfigCommand::Show(args) | ConfigCommand::Check(args)) = &self.command;
         if args.json { Form::Json } else { Form::Human }
     }
 
     /// Whether it is to refuse all that a node refuses.
     pub(crate) fn is_check(&self) -> bool {
-        matches!(self.verb, ConfigVerb::Check(_))
+        matches!(self.command, ConfigCommand::Check(_))
     }
 }
 
-/// Runs the verb. Both refuse a value that a node would refuse, and print all settings under `--json`.
+/// Runs the command. Both refuse a value that a node would refuse, and print all settings under `--json`.
 pub(crate) fn run_config(args: ConfigArgs, output: &Output) -> Result<Exit, Failure> {
     let is_check = args.is_check();
-    let (ConfigVerb::Show(args) | ConfigVerb::Check(args)) = args.verb;
+    let (ConfigCommand::Show(args) | ConfigCommand::Check(args)) = args.command;
     let layers = layers(args.server)?;
     let settings = Settings::check(&layers).map_err(unusable)?;
     if is_check {
@@ -84,12 +82,17 @@ struct SettingsJson {
     settings: Vec<SettingJson>,
 }
 
+/// Programs look a setting up by this name, so a renamed setting keeps its old one here.
+fn shown_name(setting: Setting) -> &'static str {
+    setting.alias().unwrap_or(setting.name())
+}
+
 fn body(layers: &Layers) -> SettingsJson {
     let one = |(setting, given): (Setting, Option<&GivenValue>)| {
         let origin = given.map_or(&Origin::Default, |given| &given.origin);
         SettingJson {
             from: origin.to_string(),
-            name: setting.name(),
+            name: shown_name(setting),
             origin: origin.kind(),
             value: given.map(|given| value(setting, given)),
         }
@@ -122,7 +125,7 @@ fn human(layers: &Layers) -> String {
         let origin = given.map_or(&Origin::Default, |given| &given.origin);
         // A setting without a value and without a default is shown as `-`.
         let value = given.map_or_else(|| "-".to_owned(), |given| given.text.to_string_lossy().into_owned());
-        vec![setting.name().to_owned(), value, origin.to_string()]
+        vec![shown_name(setting).to_owned(), value, origin.to_string()]
     });
     table(&["SETTING", "VALUE", "FROM"], &rows.collect::<Vec<_>>())
 }

@@ -1,9 +1,7 @@
-//! The settings as options.
-//!
-//! Owns: one flag for each setting, made from the table of settings, so that none can be forgotten. Never: defines a
-//! name, a default or a help text itself.
+//! Generates one flag for each entry in the table of settings, so that none can be forgotten.
 
 use super::AFTER_HELP;
+use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, value_parser};
 use kunci_server::config::{FILE_VARIABLE, Setting, ValueKind};
 use std::collections::BTreeMap;
@@ -11,6 +9,10 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 const FILE: &str = "config";
+
+const AFTER_SHORT_HELP: &str = "\
+These are the common settings. --help lists all of them, with their environment variables.
+`kunci cert cluster` writes the settings and certificates of a secured cluster.";
 
 /// The flags of a node that were given.
 #[derive(Debug, Default)]
@@ -28,7 +30,11 @@ impl Args for ServerArgs {
             .value_name("FILE")
             .value_parser(value_parser!(PathBuf))
             .help(format!("A TOML file with settings [env: {FILE_VARIABLE}]"));
-        command.arg(file).args(Setting::ALL.map(flag)).after_help(AFTER_HELP)
+        command
+            .arg(file)
+            .args(Setting::ALL.map(flag))
+            .after_help(AFTER_SHORT_HELP)
+            .after_long_help(AFTER_HELP)
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -44,8 +50,19 @@ impl FromArgMatches for ServerArgs {
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        let text = |setting: Setting| matches.get_one::<OsString>(setting.name()).cloned();
-        self.given.extend(Setting::ALL.into_iter().filter_map(|setting| Some((setting, text(setting)?))));
+        for setting in Setting::ALL {
+            let mut values = matches.get_many::<OsString>(setting.name()).into_iter().flatten();
+            let Some(first) = values.next() else { continue };
+            if let Some(second) = values.find(|value| *value != first) {
+                let alias = setting.alias().unwrap_or_default().replace('_', "-");
+                let (flag, first, second) = (setting.flag(), first.display(), second.display());
+                let text = format!(
+                    "{flag} (alias --{alias}) is given as `{first}` and as `{second}`; give it only once"
+                );
+                return Err(Error::raw(ErrorKind::ArgumentConflict, text));
+            }
+            self.given.insert(setting, first.clone());
+        }
         self.file = matches.get_one(FILE).cloned().or(self.file.take());
         Ok(())
     }
@@ -53,21 +70,47 @@ impl FromArgMatches for ServerArgs {
 
 fn flag(setting: Setting) -> Arg {
     let long = setting.flag().trim_start_matches('-').to_owned();
-    let arg =
-        Arg::new(setting.name()).long(long).value_parser(value_parser!(OsString)).action(ArgAction::Set);
-    let variable = setting.variable();
+    let arg = Arg::new(setting.name()).long(long).value_parser(value_parser!(OsString));
+    let arg = match setting.alias() {
+        // Both names may be given, if their values are equal.
+        Some(alias) => arg.visible_alias(alias.replace('_', "-")).action(ArgAction::Append),
+        None => arg.action(ArgAction::Set),
+    };
+    let variable = setting.variables().collect::<Vec<_>>().join(" or ");
     let default = setting.default().map(|default| format!(" [default: {default}]")).unwrap_or_default();
-    match setting.kind() {
-        ValueKind::Switch => arg
-            .num_args(0..=1)
-            .require_equals(true)
-            .default_missing_value("true")
-            .value_name("BOOL")
-            .help(format!("{} [env: {variable}]", setting.help())),
-        kind => {
-            arg.value_name(value_name(kind)).help(format!("{} [env: {variable}]{default}", setting.help()))
-        }
+    let arg = arg.value_name(value_name(setting.kind()));
+    let (arg, default) = match setting.kind() {
+        ValueKind::Switch => (arg.num_args(0..=1).require_equals(true).default_missing_value("true"), ""),
+        _ => (arg, default.as_str()),
+    };
+    let full = format!("{} [env: {variable}]{default}", setting.help());
+    match summary(setting) {
+        Some(summary) => arg.help(format!("{summary}{default}")).long_help(full),
+        None => arg.help(full).hide_short_help(true),
     }
+}
+
+/// The line of a common setting in `-h`. The other settings appear only in `--help`.
+fn summary(setting: Setting) -> Option<&'static str> {
+    Some(match setting {
+        Setting::Data => "The data directory",
+        Setting::Listen => "The address for clients",
+        Setting::Peer => "The address for the other nodes",
+        Setting::Advertise => "How clients reach this node, if not at --listen",
+        Setting::AdvertisePeer => "How the other nodes reach this one, if not at --peer",
+        Setting::Doors => "Any of http, native, redis and etcd",
+        Setting::TlsCert => "The certificate for TLS with clients",
+        Setting::TlsKey => "The key of --tls-cert",
+        Setting::PeerCa => "The certificate authority for TLS between nodes",
+        Setting::PeerCert => "The certificate for TLS between nodes",
+        Setting::PeerKey => "The key of --peer-cert",
+        Setting::WaitForCluster => "With no data, wait for `kunci cluster form`",
+        Setting::ExpectData => "Refuse to start with an empty data directory",
+        Setting::NodeTokenFile => "A file with the secret that allows forming a cluster",
+        Setting::LogFormat => "text or json",
+        Setting::LogLevel => "error, warn, info, debug or trace",
+        _ => return None,
+    })
 }
 
 fn value_name(kind: ValueKind) -> &'static str {
@@ -79,7 +122,7 @@ fn value_name(kind: ValueKind) -> &'static str {
         ValueKind::Name { .. } => "NAME",
         ValueKind::Hosts => "HOST,…",
         ValueKind::Peers => "HOST:PORT,…",
-        ValueKind::Doors => "DOOR,…",
+        ValueKind::Doors => "PROTOCOL,…",
         ValueKind::Switch => "BOOL",
         ValueKind::Word(_) => "WORD",
         ValueKind::Levels => "LEVEL",

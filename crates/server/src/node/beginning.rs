@@ -1,7 +1,6 @@
-//! How a node gets its cluster: it belongs to one already, forms one, or is invited to one.
+//! Gives a starting node its cluster: the node reopens its own, forms a new one, or is invited to one.
 //!
-//! Owns: which of the three it is, and that it is exactly one. Never: a cluster made where another one could have meant
-//! the node for another one (see docs/decisions/0009).
+//! Exactly one of the three happens. A node that may be meant for another cluster never forms one by itself (docs/design.md).
 
 use super::inputs::Founding;
 use super::servers::Servers;
@@ -15,42 +14,42 @@ use kunci_types::{
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
-use tracing::{info, warn};
+use tracing::info;
 
 /// A node that accepts connections.
 pub(super) struct Beginning<'a> {
     pub(super) config: ReplicaConfig,
     pub(super) founding: Founding,
     pub(super) peers: PeerEndpoint,
-    /// They show the cluster as soon as there is one.
+    /// The servers for clients, which are given the cluster as soon as there is one.
     pub(super) servers: &'a Servers,
 }
 
 impl Beginning<'_> {
-    /// Goes on where this node left off, or forms a cluster of its own in an empty folder.
+    /// Reopens this node's data, or forms a cluster of its own in an empty directory.
     pub(super) async fn at_once(self) -> Result<Replica, OpenError> {
-        let data = self.config.data.clone();
+        let (data, dashboard) = (self.config.data.clone(), self.dashboard());
         if !Replica::has_identity(&data) {
             let replica = Replica::form(self.config, self.peers, None).await?;
-            // Nobody has said that this folder may be empty.
-            warn!(
-                "{}, and its fencing tokens begin at 1. If this node had data before, stop it and look whether its volume is \
-                 mounted: its locks are forgotten here, and protected resources refuse its tokens until they are larger \
-                 than the old ones. --expect-data keeps a node from starting like this",
+            info!(
+                "{}, and its fencing tokens begin at 1. From the next start on, --expect-data guards against a missing volume",
                 formed(&data, &replica)
             );
+            info!("dashboard at {dashboard}");
             self.servers.enter(&replica);
             return Ok(replica);
         }
         let replica = Replica::open(self.config, self.peers).await?;
         let (folder, cluster) = (data.display(), replica.cluster_id());
-        info!("data folder {folder}: node {} of cluster {cluster}", replica.node_id());
+        info!("data directory {folder}: node {} of cluster {cluster}", replica.node_id());
+        info!("dashboard at {dashboard}");
         self.servers.enter(&replica);
         Ok(replica)
     }
 
     /// Waits until a client asks this node to form a cluster, or a member invites it.
     pub(super) async fn wait(self, listen: SocketAddr) -> Result<Replica, OpenError> {
+        info!("dashboard at {}", self.dashboard());
         self.say_what_is_awaited(listen);
         let Self { config, mut peers, servers, .. } = self;
         let (data, me, agreement) = (config.data.clone(), config.member.clone(), config.agreement.clone());
@@ -67,7 +66,7 @@ impl Beginning<'_> {
                         {
                             asked.failed(format!(
                                 "the cluster is formed, and this node can't write down its first access token ({why}): empty its \
-                                 data folder and ask again"
+                                 data directory and ask again"
                             ));
                             return Ok(replica);
                         }
@@ -94,16 +93,22 @@ impl Beginning<'_> {
         }
     }
 
+    /// The URL of this node's dashboard.
+    fn dashboard(&self) -> String {
+        let member = &self.config.member;
+        format!("{}://{}/", if member.tls { "https" } else { "http" }, member.address)
+    }
+
     fn say_what_is_awaited(&self, listen: SocketAddr) {
         if self.config.agreement.name() == AgreementName::Priority {
             return info!(
-                "data folder {} is empty: this node waits until the leader among its peers takes it in. Only if none of them \
+                "data directory {} is empty: this node waits until the leader among its peers takes it in. Only if none of them \
                  has ever had a cluster, form one at any one node: kunci cluster init --endpoints {listen}",
                 self.config.data.display()
             );
         }
         info!(
-            "data folder {} is empty, and this node doesn't form a cluster by itself{}: it waits. To form one with it: \
+            "data directory {} is empty, and this node doesn't form a cluster by itself{}: it waits. To form one with it: \
              kunci cluster init --endpoints {listen}. To take it into one that there is: kunci cluster add {} --endpoints \
              <a member>",
             self.config.data.display(),
@@ -142,14 +147,16 @@ async fn require_access(
 fn formed(data: &Path, replica: &Replica) -> String {
     let (folder, cluster) = (data.display(), replica.cluster_id());
     let which = if replica.status().members.len() > 1 { "first" } else { "only" };
-    format!("data folder {folder} was empty: formed cluster {cluster}, with this node as its {which} member")
+    format!(
+        "data directory {folder} was empty: formed cluster {cluster}, with this node as its {which} member"
+    )
 }
 
 /// Fails when the settings say that this node has data, and there is none.
 pub(super) fn check_has_data(settings: &Settings) -> Result<(), String> {
     if settings.expect_data && !Replica::has_identity(&settings.data) {
         return Err(format!(
-            "data folder {} has no data of a node, and --expect-data says that it has: is its volume mounted? A node that \
+            "data directory {} has no data of a node, and --expect-data says that it has: is its volume mounted? A node that \
              began anew would forget every lock, and give out fencing tokens from 1 again. If the data is lost for good: \
              \"Lose a single node's data\" in docs/operations.md",
             settings.data.display()

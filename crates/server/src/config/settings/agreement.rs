@@ -1,6 +1,6 @@
-//! The settings that say how the nodes agree.
+//! Reads the settings of the replication mode.
 //!
-//! Owns: which of them go with which agreement. Never: ignores one; its operator would expect an effect.
+//! A setting of the other mode is refused, not ignored, because the operator would expect it to have an effect.
 
 use super::{given, number, parse};
 use crate::config::{ConfigError, Layers, Origin, Setting, ValueKind, address};
@@ -8,7 +8,7 @@ use kunci_replica::{AgreementSettings, InvalidPeers, Peers, PrioritySettings};
 use kunci_types::AgreementName;
 use std::time::Duration;
 
-/// The settings that only one agreement has.
+/// The settings that only one replication mode has.
 const OF_ONE_AGREEMENT: [(Setting, AgreementName); 4] = [
     (Setting::Peers, AgreementName::Priority),
     (Setting::PreemptMs, AgreementName::Priority),
@@ -16,7 +16,7 @@ const OF_ONE_AGREEMENT: [(Setting, AgreementName); 4] = [
     (Setting::Priority, AgreementName::Quorum),
 ];
 
-/// The agreement of the node that the others reach at `own`.
+/// The replication mode of the node that the others reach at `own`.
 pub(super) fn read(layers: &Layers, own: String) -> Result<AgreementSettings, ConfigError> {
     let name = parse(layers, Setting::Agreement, AgreementName::parse)?;
     for (setting, needs) in OF_ONE_AGREEMENT.into_iter().filter(|(_, needs)| *needs != name) {
@@ -89,11 +89,11 @@ mod tests {
     fn a_setting_of_the_other_agreement_is_refused() {
         assert_eq!(read(&[]), Ok(AgreementSettings::Quorum));
         for given in [(Setting::Peers, PEERS), (Setting::PreemptMs, "10000"), (Setting::FlushMs, "50")] {
-            let start = format!("{}: only a node with --agreement priority takes", given.0.flag());
+            let start = format!("{}: only a node with --replication priority takes", given.0.flag());
             assert!(read(&[given]).unwrap_err().starts_with(&start), "{start}");
         }
         let refused = priority(&[(Setting::Priority, "3")]).unwrap_err();
-        assert!(refused.starts_with("--priority: only a node with --agreement quorum takes"), "{refused}");
+        assert!(refused.starts_with("--priority: only a node with --replication quorum takes"), "{refused}");
     }
 
     #[test]

@@ -1,0 +1,61 @@
+//! The option that names the cluster: the same for every command.
+
+use super::SecurityArgs;
+use crate::exit::Failure;
+use crate::output::Form;
+use crate::target::{ENDPOINTS, Target};
+use clap::Args;
+use kunci_client::unstable::Calls;
+use std::time::Duration;
+
+/// Which cluster.
+#[derive(Clone, Debug, Default, Args)]
+pub(crate) struct EndpointsArgs {
+    /// The cluster: host:port,… of its nodes. One is enough; with several the command works while one is down. Also:
+    /// KUNCI_ENDPOINTS. Default: 127.0.0.1:7400. With http://host:port or https://host:port all calls go over HTTP, as
+    /// a reverse proxy needs it.
+    #[arg(long, value_name = "ADDRESSES")]
+    endpoints: Option<String>,
+    #[command(flatten)]
+    security: SecurityArgs,
+}
+
+impl EndpointsArgs {
+    /// The cluster that the option or the environment names, or else the default.
+    pub(crate) fn target(&self) -> Result<Target, Failure> {
+        let found = Target::find(self.endpoints.as_deref(), std::env::var(ENDPOINTS).ok().as_deref())?;
+        Ok(found.with(&self.security))
+    }
+}
+
+/// Which cluster is asked, and whether its answer is printed as JSON.
+#[derive(Debug, Args)]
+pub(crate) struct AskArgs {
+    #[command(flatten)]
+    cluster: EndpointsArgs,
+    /// Print the result as JSON, errors included.
+    #[arg(long)]
+    json: bool,
+}
+
+impl AskArgs {
+    /// Whether `--json` was given.
+    pub(crate) fn form(&self) -> Form {
+        if self.json { Form::Json } else { Form::Human }
+    }
+
+    /// The calls of the cluster. They are repeated for up to `patience` while no node or no quorum answers.
+    pub(crate) fn calls(&self, patience: Duration) -> Result<Calls, Failure> {
+        self.cluster.target()?.calls(patience)
+    }
+
+    /// Its calls for reads, which aren't repeated: the person can ask again.
+    pub(crate) fn reads(&self) -> Result<Calls, Failure> {
+        self.calls(Duration::ZERO)
+    }
+
+    /// The cluster.
+    pub(crate) fn target(&self) -> Result<Target, Failure> {
+        self.cluster.target()
+    }
+}

@@ -1,0 +1,16 @@
+//! The flag that limits how long a call is retried.
+
+use crate::duration::parse;
+use clap::Args;
+use std::time::Duration;
+
+/// How long a call is repeated while no node or no quorum answers.
+#[derive(Debug, Args)]
+pub(crate) struct PatienceArgs {
+    /// How long to retry while no node or no quorum is reachable; a retried request is applied only once.
+    #[arg(
+        long = "retry-timeout", visible_alias = "patience", default_value = "5s",
+        value_parser = parse, value_name = "DURATION"
+    )]
+    pub(crate) patience: Duration,
+}
