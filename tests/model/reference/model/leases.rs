@@ -157,7 +157,7 @@ impl Reference {
             address: self.address,
             ..old.terms.clone()
         };
-        let room = if terms.caller == old.terms.caller { Ok(()) } else { self.lease_room_of_caller(&terms) };
+        let room = if terms.caller == old.terms.caller { Ok(()) } else { self.room_of_recipient(&terms) };
         self.reach_if(room.is_err(), Path::TransferOverLimit);
         room.and(self.byte_room(&terms, terms.lease_bytes())).map_err(AcquireRefusal::OverLimit)?;
 

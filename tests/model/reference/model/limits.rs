@@ -116,6 +116,15 @@ impl Reference {
         require(caller_has_room(&self.leased(), terms, max), OverLimit::LeasesOfCaller { max })
     }
 
+    /// From level 2 on, a transfer fills at most half of its recipient's limit.
+    pub(super) fn room_of_recipient(&self, terms: &Terms) -> Result<(), OverLimit> {
+        if self.level < 2 {
+            return self.lease_room_of_caller(terms);
+        }
+        let max = self.policy.leases_per_caller_max;
+        require(caller_has_room(&self.leased(), terms, max - max / 2), OverLimit::TransfersToCaller { max })
+    }
+
     /// Whether each resource of a request has room beside what is there and the request's other resources.
     fn each_has<'a>(
         &self,
