@@ -79,7 +79,7 @@ fn a_node_has_every_metric_that_is_looked_at_and_tells_when_it_sent_a_backup() {
         let text = metrics_text(node.http());
         text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse::<f64>().ok()).unwrap()
     };
-    let code = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/cli/src/verbs/doctor");
+    let code = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/cli/src/commands/doctor");
     let code =
         ["nodes.rs", "cluster.rs"].map(|name| std::fs::read_to_string(code.join(name)).unwrap()).concat();
     let is_name = |text: &&str| {

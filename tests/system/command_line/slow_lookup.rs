@@ -29,7 +29,8 @@ fn a_lookup_of_five_seconds_fails_no_command_on_either_protocol() {
     let endpoint = format!("localhost:{}", node.http().port());
 
     let commands = ["exec a -- true", "acquire b", "ls", "cluster status"];
-    let running = commands.map(|words| kunci(Some(&endpoint), words).env("LD_PRELOAD", &library).spawn().unwrap());
+    let running =
+        commands.map(|words| kunci(Some(&endpoint), words).env("LD_PRELOAD", &library).spawn().unwrap());
 
     for (words, ran) in commands.into_iter().zip(running.map(finish)) {
         assert_eq!(ran.code, Some(0), "kunci {words}: {ran:?}");
