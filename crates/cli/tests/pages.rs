@@ -9,9 +9,19 @@ use std::process::Command;
 /// Pages for those who work on kunci: they name flags and variables of cargo, and of tests.
 const OF_DEVELOPERS: [&str; 4] = ["developing.md", "testing.md", "benchmarks.md", "conformance.md"];
 /// Names on the pages that don't belong to the program: variables of the build and of fixtures, errors of scripts in
-/// Redis, an example's flag.
-const OF_OTHERS: [&str; 6] =
-    ["KUNCI_BIN", "KUNCI_BLESS", "KUNCI_BROKEN", "KUNCI_INVALID", "KUNCI_REJECTED", "--without-lock"];
+/// Redis, an example's flag, flags of xtask and rustc.
+const OF_OTHERS: [&str; 8] = [
+    "KUNCI_BIN",
+    "KUNCI_BLESS",
+    "KUNCI_BROKEN",
+    "KUNCI_INVALID",
+    "KUNCI_REJECTED",
+    "--without-lock",
+    "--write",
+    "--cfg",
+];
+/// Manual pages don't show aliases. `command_line::aliases` tests that these work.
+const ALIASES: [&str; 5] = ["--agreement", "--audit-folder", "--doors", "--folder", "--patience"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -81,7 +91,7 @@ fn flags_and_variables_that_pages_name_are_there() {
             unknown.push(format!("{page}: {variable}"));
         }
     }
-    unknown.retain(|named| !OF_OTHERS.iter().any(|other| named.ends_with(other)));
+    unknown.retain(|named| !OF_OTHERS.iter().chain(&ALIASES).any(|other| named.ends_with(other)));
     assert!(unknown.is_empty(), "no manual page has:\n{}", unknown.join("\n"));
 }
 
