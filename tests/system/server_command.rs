@@ -108,7 +108,7 @@ fn an_empty_folder_on_loopback_forms_a_cluster_and_says_so() {
     node.address();
 
     let words = node.words();
-    assert!(words.contains("data folder ./kunci-data was empty: formed cluster "), "{words}");
+    assert!(words.contains("data directory ./kunci-data was empty: formed cluster "), "{words}");
     let cluster = words.split("formed cluster ").nth(1).unwrap().split(',').next().unwrap().to_owned();
     node.signal("TERM");
     assert_eq!(node.wait().code(), Some(0), "{}", node.words());
@@ -192,7 +192,7 @@ fn a_folder_or_an_address_in_use_is_refused_in_plain_words() {
     let mut second = Node::spawn(folder.path(), "second", &["--listen", "127.0.0.1:0"]);
     assert_eq!(second.wait().code(), Some(1));
     let words = second.words();
-    let expected = format!("data folder ./kunci-data is in use by process {}", first.process.id());
+    let expected = format!("data directory ./kunci-data is in use by process {}", first.process.id());
     assert!(words.contains(&expected), "{words}");
 
     let mut third = Node::spawn(folder.path(), "third", &["--listen", &http.to_string(), "--data", "other"]);

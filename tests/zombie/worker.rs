@@ -70,7 +70,8 @@ pub(crate) enum Role {
     Reader,
 }
 
-/// The numbers of a worker's lease: its own token, and the one that it shows to the fence.
+/// A worker's fencing token, and the number that it shows to the fence. They differ for a shared lock, whose holders all show
+/// the first holder's token.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Grant {
     pub(crate) token: u64,

@@ -65,7 +65,7 @@ impl Repo {
             let (kind, path) = (entry.file_type()?, entry.path());
             if kind.is_dir() && !SKIPPED_FOLDERS.iter().any(|skipped| entry.file_name() == *skipped) {
                 folders.push(path);
-            } else if kind.is_file() {
+            } else if kind.is_file() && entry.file_name() != ".git" {
                 let bytes = fs::read(&path).with_context(|| format!("read {}", path.display()))?;
                 let relative = path.strip_prefix(&self.root)?.to_string_lossy().replace('\\', "/");
                 files.extend(String::from_utf8(bytes).ok().map(|text| TextFile { path: relative, text }));

@@ -211,7 +211,7 @@ async fn with_system<T>(
     let folder = tempfile::Builder::new()
         .prefix("bench-peers-")
         .tempdir_in(&args.disk)
-        .with_context(|| format!("make a data folder in {}", args.disk.display()))?;
+        .with_context(|| format!("make a data directory in {}", args.disk.display()))?;
     let run = async {
         let mut system = peer.start(args, Site { folder: folder.path(), zones }).await.context("start it")?;
         load(&mut *system).await

@@ -116,7 +116,7 @@ pub struct ClosedBody {
     pub closed: bool,
     /// The closure.
     pub closure: ClosureBody,
-    /// The cluster's revision after it took effect.
+    /// The cluster's revision after the request took effect.
     pub revision: u64,
 }
 
@@ -128,6 +128,6 @@ pub struct OpenedBody {
     /// `true` when there was nothing to open.
     #[serde(default, skip_serializing_if = "is_false")]
     pub already: bool,
-    /// The cluster's revision after it took effect.
+    /// The cluster's revision after the request took effect.
     pub revision: u64,
 }

@@ -121,9 +121,9 @@ codes! {
     /// The change would leave the cluster without a quorum, or close to it.
     UnsafeChange = "unsafe_change", 409, "the change is unsafe", "First bring back the members that are down, or add others. Use `force` only for a member that can't come back.";
     /// This node belongs to a cluster already.
-    AlreadyFormed = "already_formed", 409, "the node has a cluster", "Nothing, if it is the cluster that you mean; otherwise start a node with an empty data folder.";
+    AlreadyFormed = "already_formed", 409, "the node has a cluster", "Nothing, if it is the cluster that you mean; otherwise start a node with an empty data directory.";
     /// The node and its data belong to another cluster.
-    OtherCluster = "other_cluster", 409, "the node is of another cluster", "Check the address. To move a node to this cluster, start it with an empty data folder.";
+    OtherCluster = "other_cluster", 409, "the node is of another cluster", "Check the address. To move a node to this cluster, start it with an empty data directory.";
     /// The node can't take that role yet: it hasn't caught up, or isn't healthy.
     NotReady = "not_ready", 409, "the node isn't ready", "Wait until `GET /cluster` shows it healthy and caught up, then ask again.";
     /// The cluster doesn't take this call: a priority cluster has its members from its settings; or, with

@@ -43,7 +43,7 @@ pub struct GrantBody {
     /// `true` when the lease was granted to an earlier call of the same request.
     #[serde(default, skip_serializing_if = "is_false")]
     pub repeated: bool,
-    /// The cluster's revision after it took effect.
+    /// The cluster's revision after the request took effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,
@@ -90,10 +90,10 @@ pub struct RenewBody {
     #[serde(default)]
     #[schema(required)]
     pub queue_length: u64,
-    /// `true` when the total-hold limit cut it short: no later renewal extends the lease.
+    /// `true` when the lease has reached the policy's limit on holding a lock: no later renewal extends the lease.
     #[serde(rename = "final", default, skip_serializing_if = "is_false")]
     pub is_final: bool,
-    /// The cluster's revision after it took effect.
+    /// The cluster's revision after the request took effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,
@@ -128,7 +128,7 @@ pub struct RenewResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub queue_length: Option<u64>,
-    /// `true` when the total-hold limit cut it short: no later renewal extends the lease.
+    /// `true` when the lease has reached the policy's limit on holding a lock: no later renewal extends the lease.
     #[serde(rename = "final", default, skip_serializing_if = "is_false")]
     pub is_final: bool,
     /// Why it wasn't renewed, as a single renewal would have said.
@@ -145,7 +145,7 @@ pub struct ReleaseBody {
     /// `true` when an earlier call had released it.
     #[serde(default, skip_serializing_if = "is_false")]
     pub already: bool,
-    /// The cluster's revision after it took effect.
+    /// The cluster's revision after the request took effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,
@@ -159,7 +159,7 @@ pub struct CancelBody {
     /// `true` when it had ended without a grant before.
     #[serde(default, skip_serializing_if = "is_false")]
     pub repeated: bool,
-    /// The cluster's revision after it took effect.
+    /// The cluster's revision after the request took effect.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(required, nullable = false)]
     pub revision: Option<u64>,
@@ -185,6 +185,6 @@ pub struct ForceReleaseBody {
     pub holder: String,
     /// The token of the ended lease.
     pub fencing_token: u64,
-    /// The cluster's revision after it took effect.
+    /// The cluster's revision after the request took effect.
     pub revision: u64,
 }

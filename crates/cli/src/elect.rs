@@ -14,7 +14,7 @@ pub(crate) use args::ElectArgs;
 
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use crate::grace::Settings;
+use crate::grace::GraceSettings;
 use crate::names;
 use crate::output::{Output, quoted};
 use crate::serving::{ignore_terminal_output_stop, next_stop};
@@ -38,7 +38,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Campaigns, leads, and campaigns again, until a signal asks it to stop.
 pub(crate) async fn run(args: &ElectArgs, output: &Output) -> Result<Exit, Failure> {
-    let settings = Settings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
+    let settings =
+        GraceSettings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
     let standing = Arc::new(Standing::new(names::resource(&args.resource)?, settings));
     let target = args.cluster.target()?.for_locks(args.best_effort);
     let client = target.client(PATIENCE)?;
@@ -86,7 +87,7 @@ async fn listen(address: SocketAddr, standing: &Arc<Standing>, output: &Output) 
 /// A candidate, and what it does while it leads.
 struct Sidecar<'a> {
     args: &'a ElectArgs,
-    settings: Settings,
+    settings: GraceSettings,
     target: Target,
     standing: &'a Standing,
     hooks: Hooks,

@@ -18,18 +18,18 @@ pub(crate) use args::ExecArgs;
 
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
-use crate::grace::Settings;
+use crate::grace::GraceSettings;
 use crate::names;
 use crate::output::Output;
 use crate::signals::Signals;
 pub(crate) use help::{CODES, LONG_HELP};
-use keeper::{Keeper, StopReason};
+use keeper::{CommandKeeper, StopReason};
 use kunci_api::Code;
 use kunci_types::LockSet;
 use lookup::{CommandLookup, look_up};
 use std::io;
 use std::time::Duration;
-use supervise::{Outcome, ProcessesLeft, Supervisor};
+use supervise::{ExecOutcome, ProcessesLeft, Supervisor};
 use taking::NotTaken;
 use tree::{CommandEnd, Tree};
 
@@ -41,7 +41,8 @@ const RELEASE_AFTER_LOSS: Duration = Duration::from_secs(1);
 
 /// Runs the command under the lock.
 pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failure> {
-    let settings = Settings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
+    let settings =
+        GraceSettings::new(args.ttl, args.grace).map_err(|error| Failure::usage(error.to_string()))?;
     let target = args.cluster.target()?.for_locks(args.lock.best_effort);
     is_there(args)?;
     let locks = args.lock.locks()?;
@@ -70,7 +71,7 @@ pub(crate) async fn run(args: &ExecArgs, output: &Output) -> Result<Exit, Failur
             return Err(cannot_start(args, &error));
         }
     };
-    let keeper = Keeper::new(settings);
+    let keeper = CommandKeeper::new(settings);
     let supervisor = Supervisor { tree, keeper, settings, lock, signals, output };
     Ok(conclude(supervisor.run().await, args.at_least, output).await)
 }
@@ -129,8 +130,8 @@ fn not_acquired(failure: &Failure) -> Exit {
 }
 
 /// Releases the lock after the command has ended, and chooses the exit code.
-async fn conclude(outcome: Outcome, at_least: Option<Duration>, output: &Output) -> Exit {
-    let Outcome { lock, ended, lost, processes_left } = outcome;
+async fn conclude(outcome: ExecOutcome, at_least: Option<Duration>, output: &Output) -> Exit {
+    let ExecOutcome { lock, ended, lost, processes_left } = outcome;
     // After a failure another machine may try at once.
     let at_least = at_least.filter(|_| ended == Some(CommandEnd::Code(0)));
     match (&lost, processes_left) {

@@ -11,7 +11,7 @@ const GRACE_DEFAULT_MAX: Duration = Duration::from_secs(5);
 
 /// A TTL and a grace that fit together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Settings {
+pub(crate) struct GraceSettings {
     ttl: Duration,
     grace: Duration,
 }
@@ -39,7 +39,7 @@ pub(crate) enum InvalidSettings {
     },
 }
 
-impl Settings {
+impl GraceSettings {
     /// Checks a TTL and a grace against each other. The default grace is a quarter of the TTL, at most 5 s.
     pub(crate) fn new(ttl: Duration, grace: Option<Duration>) -> Result<Self, InvalidSettings> {
         let settings = Self { ttl, grace: grace.unwrap_or_else(|| GRACE_DEFAULT_MAX.min(ttl / 4)) };
@@ -96,13 +96,13 @@ mod tests {
     #[test]
     fn times_that_cannot_work_together_are_refused() {
         let ms = Duration::from_millis;
-        assert!(Settings::new(ms(1_000), None).is_ok());
-        assert!(Settings::new(ms(2_000), Some(Duration::ZERO)).is_ok());
+        assert!(GraceSettings::new(ms(1_000), None).is_ok());
+        assert!(GraceSettings::new(ms(2_000), Some(Duration::ZERO)).is_ok());
         assert_eq!(
-            Settings::new(ms(100), None),
+            GraceSettings::new(ms(100), None),
             Err(InvalidSettings::TtlTooShort { ttl: ms(100), margin: ms(21) })
         );
-        let too_long = Settings::new(ms(10_000), Some(ms(5_000))).unwrap_err();
+        let too_long = GraceSettings::new(ms(10_000), Some(ms(5_000))).unwrap_err();
         assert_eq!(
             too_long.to_string(),
             "--grace 5s is too long for --ttl 10s: use at most 4.78s, or a longer --ttl"

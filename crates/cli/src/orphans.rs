@@ -39,7 +39,7 @@ impl Orphans {
 /// Collects all ended children except those that this process started.
 pub(crate) fn bury_all_but(is_own: impl Fn(Pid) -> bool) {
     // The exit status of a started child belongs to the code that waits for it.
-    let is_orphan = |process: &proc::Process| {
+    let is_orphan = |process: &proc::ProcessInfo| {
         process.parent == Some(getpid()) && !process.is_alive && !is_own(process.id)
     };
     for orphan in proc::all().unwrap_or_default().iter().filter(|process| is_orphan(process)) {

@@ -5,7 +5,7 @@ use std::io;
 
 /// A process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Process {
+pub(crate) struct ProcessInfo {
     /// Its id.
     pub(crate) id: Pid,
     /// Its parent: the process that started it, or got it as an orphan. `None` for the first ones.
@@ -21,13 +21,13 @@ pub(crate) struct Process {
 }
 
 /// This process.
-pub(crate) fn own() -> io::Result<Process> {
+pub(crate) fn own() -> io::Result<ProcessInfo> {
     let text = std::fs::read_to_string("/proc/self/stat")?;
     process(&text).ok_or_else(|| io::Error::other("/proc/self/stat isn't as expected"))
 }
 
 /// All processes. One that ends meanwhile may be missing.
-pub(crate) fn all() -> io::Result<Vec<Process>> {
+pub(crate) fn all() -> io::Result<Vec<ProcessInfo>> {
     let mut all = Vec::new();
     for entry in std::fs::read_dir("/proc")? {
         let name = entry?.file_name();
@@ -44,7 +44,7 @@ pub(crate) fn all() -> io::Result<Vec<Process>> {
 }
 
 /// Reads a `stat` file: the id, the program's name in parentheses, which may contain any character, and then numbers.
-fn process(stat: &str) -> Option<Process> {
+fn process(stat: &str) -> Option<ProcessInfo> {
     let (id, rest) = stat.split_once(" (")?;
     let (_, rest) = rest.rsplit_once(") ")?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
@@ -53,7 +53,7 @@ fn process(stat: &str) -> Option<Process> {
     let process_id = |at: usize| number(at).map(|id| Pid::from_raw(id.max(0)));
     // The first thread may have ended while others run on.
     let is_alive = !matches!(*fields.first()?, "Z" | "X") || number(17)? > 1;
-    Some(Process {
+    Some(ProcessInfo {
         id: Pid::from_raw(id.parse().ok()?)?,
         parent: process_id(1)?,
         group: process_id(2)?,

@@ -7,7 +7,7 @@ use kunci_harness::node::{Node, call, free_port};
 use kunci_types::{FencingToken, ResourceName};
 use std::time::Duration;
 
-/// Contract, section 6: a report is counted by the node that took it, and its log has the resource and both tokens.
+/// A report is counted by the node that took it, and its log has the resource and both tokens.
 #[test]
 fn a_reported_rejection_is_counted_and_logged_with_both_tokens() {
     let folder = tempfile::tempdir().unwrap();

@@ -244,7 +244,7 @@ fn run(script: &str) -> String {
 
 fn apply(table: &mut LockTable, entry: &Entry, names: &Names) -> String {
     assert_eq!(Entry::decode(&entry.encode()).as_ref(), Ok(entry), "an entry's bytes read back the same");
-    let mut twin = restored(table);
+    let mut copy = restored(table);
     let frozen = table.snapshot();
     let digest_before = frozen.digest();
     let revision_before = table.revision();
@@ -262,9 +262,9 @@ fn apply(table: &mut LockTable, entry: &Entry, names: &Names) -> String {
     }
     table.check();
     assert_eq!(frozen.digest(), digest_before, "a snapshot doesn't change with the table");
-    assert_eq!(twin.apply(entry), applied, "a restored table does the same");
-    twin.check();
-    assert_eq!(twin.digest(), table.digest(), "a restored table becomes the same");
+    assert_eq!(copy.apply(entry), applied, "a restored table does the same");
+    copy.check();
+    assert_eq!(copy.digest(), table.digest(), "a restored table becomes the same");
     // A policy can shorten the retry window, so that something is due that time couldn't know of.
     let shortened = entry.commands.iter().any(|command| matches!(command, Command::SetPolicy(_)));
     assert!(shortened || table.next_deadline().is_none_or(|at| at > table.now()), "what is due was done");

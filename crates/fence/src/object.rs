@@ -233,7 +233,7 @@ impl FencedObject {
             match self.put_with(content, mode, history.followed_by(name)).await {
                 Ok(_) => return Ok(admitted),
                 Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {
-                    tried = Some((history, admitted))
+                    tried = Some((history, admitted));
                 }
                 Err(error) => return Err(error.into()),
             }

@@ -11,7 +11,7 @@ pub use any_gate::AnyGate;
 
 use crate::gate::{AdmitError, Rejected};
 use kunci_types::{FencingToken, ResourceName};
-use requests::{Obstacle, OpenRequests, raise};
+use requests::{Blocker, OpenRequests, raise};
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -166,7 +166,7 @@ impl Passages {
         }))
     }
 
-    fn obstacle(&self, resource: &ResourceName, token: FencingToken) -> Option<Obstacle> {
+    fn obstacle(&self, resource: &ResourceName, token: FencingToken) -> Option<Blocker> {
         self.requests().by_resource.get(resource).and_then(|of_resource| of_resource.obstacle(token))
     }
 
@@ -198,7 +198,7 @@ impl Passages {
         &self,
         resource: &ResourceName,
         found: FencingToken,
-        obstacle: Obstacle,
+        obstacle: Blocker,
         waited: Duration,
     ) -> PassError {
         let left =
@@ -253,7 +253,7 @@ fn ms(duration: Duration) -> u64 {
 
 enum NextStep {
     Passed(Pass),
-    Wait { obstacle: Obstacle, waiting: WaitingRequest, ended: watch::Receiver<()> },
+    Wait { obstacle: Blocker, waiting: WaitingRequest, ended: watch::Receiver<()> },
 }
 
 /// A request that waits for older ones.

@@ -24,7 +24,7 @@ pub(crate) enum ClockKind {
 
 /// Whether the machine runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MachineState {
+pub(crate) enum ClockState {
     Runs,
     /// It sleeps, and learns afterwards for how long.
     Suspended,
@@ -46,7 +46,7 @@ pub(crate) struct Clocks {
     rate_ppm: i32,
     /// How much faster than that a time daemon lets the clocks go that it can reach.
     slew_ppm: i32,
-    state: MachineState,
+    state: ClockState,
     /// The time that the wall clock has missed, up to `fixture`.
     frozen_for: Duration,
 }
@@ -63,7 +63,7 @@ impl Clocks {
             date: (fixture, date),
             rate_ppm: 0,
             slew_ppm: 0,
-            state: MachineState::Runs,
+            state: ClockState::Runs,
             frozen_for: Duration::ZERO,
         }
     }
@@ -97,7 +97,7 @@ impl Clocks {
     }
 
     /// The wall clock catches up with the time for which the machine was frozen, in one step.
-    pub(crate) fn set_state(&mut self, fixture: Instant, state: MachineState) {
+    pub(crate) fn set_state(&mut self, fixture: Instant, state: ClockState) {
         self.mark(fixture);
         self.wall += std::mem::take(&mut self.frozen_for);
         self.state = state;
@@ -119,7 +119,7 @@ impl Clocks {
         let shown = [ClockKind::Monotonic, ClockKind::Raw, ClockKind::Boot, ClockKind::Wall]
             .map(|which| self.at(fixture, which));
         [self.monotonic, self.raw, self.boot, self.wall] = shown;
-        if self.state == MachineState::Frozen {
+        if self.state == ClockState::Frozen {
             self.frozen_for += fixture.saturating_duration_since(self.fixture);
         }
         self.fixture = fixture;
@@ -136,9 +136,9 @@ impl Clocks {
 
     fn stands_still(&self, which: ClockKind) -> bool {
         match self.state {
-            MachineState::Runs => false,
-            MachineState::Suspended => matches!(which, ClockKind::Monotonic | ClockKind::Raw),
-            MachineState::Frozen => true,
+            ClockState::Runs => false,
+            ClockState::Suspended => matches!(which, ClockKind::Monotonic | ClockKind::Raw),
+            ClockState::Frozen => true,
         }
     }
 
@@ -184,8 +184,8 @@ mod tests {
     async fn only_the_boot_clock_goes_on_during_suspend() {
         let fixture = Instant::now();
         let mut clocks = Clocks::start(fixture, SystemTime::UNIX_EPOCH);
-        clocks.set_state(fixture + HOUR, MachineState::Suspended);
-        clocks.set_state(fixture + HOUR * 3, MachineState::Runs);
+        clocks.set_state(fixture + HOUR, ClockState::Suspended);
+        clocks.set_state(fixture + HOUR * 3, ClockState::Runs);
         assert_eq!(clocks.at(fixture + HOUR * 4, ClockKind::Monotonic) - fixture, HOUR * 2);
         assert_eq!(clocks.at(fixture + HOUR * 4, ClockKind::Boot) - fixture, HOUR * 4);
     }

@@ -3,7 +3,7 @@
 //! The simulator cuts off disk and network before it kills a process, so that destructors of its tasks have no
 //! effect outside.
 
-use crate::clock::{ClockKind, Clocks, MachineState};
+use crate::clock::{ClockKind, ClockState, Clocks};
 use crate::current::{self, Scope};
 use crate::host::Host;
 use crate::moment::Moment;
@@ -145,19 +145,19 @@ impl Process {
     /// Stops it as the suspend of its machine would: a pause during which only its boot clock and its wall clock go on.
     pub fn suspend(&self) {
         self.pause();
-        self.clocks().set_state(Instant::now(), MachineState::Suspended);
+        self.clocks().set_state(Instant::now(), ClockState::Suspended);
     }
 
     /// Stops it as a hypervisor would: a pause during which all its clocks stand still, the boot clock too. At the resume
     /// only the wall clock catches up, in one step.
     pub fn freeze(&self) {
         self.pause();
-        self.clocks().set_state(Instant::now(), MachineState::Frozen);
+        self.clocks().set_state(Instant::now(), ClockState::Frozen);
     }
 
     /// Ends a pause, suspend or freeze. Tasks that were woken meanwhile run in the order in which they were woken.
     pub fn resume(&self) {
-        self.clocks().set_state(Instant::now(), MachineState::Runs);
+        self.clocks().set_state(Instant::now(), ClockState::Runs);
         let parked = {
             let mut tasks = self.tasks();
             if self.inner.life.load(Ordering::Relaxed) == STANDS_STILL {

@@ -141,7 +141,7 @@ pub enum OpenError {
     Folder(#[from] FolderError),
     /// The data directory belongs to a node already, so a new one can't use it.
     #[error(
-        "data folder {} holds node {node_id} of cluster {cluster_id} already; start it as it is, or give the new node \
+        "data directory {} holds node {node_id} of cluster {cluster_id} already; start it as it is, or give the new node \
          an empty folder", folder.display()
     )]
     Occupied {
@@ -154,8 +154,8 @@ pub enum OpenError {
     },
     /// The data directory belongs to a cluster with the other replication mode.
     #[error(
-        "data folder {} belongs to a cluster with agreement {}, and this node is started with {}; a cluster keeps its agreement: \
-         correct --agreement, or restore a backup into a new cluster", folder.display(), found.as_str(), expected.as_str()
+        "data directory {} belongs to a cluster with agreement {}, and this node is started with {}; a cluster keeps its agreement: \
+         correct --replication, or restore a backup into a new cluster", folder.display(), found.as_str(), expected.as_str()
     )]
     OtherAgreement {
         /// The directory.
@@ -167,7 +167,7 @@ pub enum OpenError {
     },
     /// The node has another place in `peers` than when it joined.
     #[error(
-        "data folder {} holds node {found}, and --peers has this node in place {place}; a node keeps its place: correct --peers, \
+        "data directory {} holds node {found}, and --peers has this node in place {place}; a node keeps its place: correct --peers, \
          with - for a node that has left", folder.display()
     )]
     OtherPlace {

@@ -42,10 +42,10 @@ pub enum ChangeRefused {
     /// This node can't change anything now, or can't know whether it did.
     #[error(transparent)]
     Undecided(#[from] Refusal),
-    /// The members of a priority cluster are those of its settings.
+    /// A cluster that replicates by priority, without a quorum, takes its members from the setting `peers`.
     #[error(
         "the members of a priority cluster are its setting `peers`: change that on each node, and restart one node at a time; a \
-         node with an empty data folder joins by itself"
+         node with an empty data directory joins by itself"
     )]
     BySettings,
     /// Another change isn't finished.
@@ -61,7 +61,7 @@ pub enum ChangeRefused {
     },
     /// The node there belongs to another cluster.
     #[error(
-        "the node at {address} belongs to cluster {found}; if its data isn't needed, stop it, move its data folder \
+        "the node at {address} belongs to cluster {found}; if its data isn't needed, stop it, move its data directory \
          away and start it again with an empty one"
     )]
     OtherCluster {
@@ -72,7 +72,7 @@ pub enum ChangeRefused {
     },
     /// The node there was removed from this cluster.
     #[error(
-        "the node at {address} is node {node_id}, which was removed; ids are used once: stop it, move its data folder \
+        "the node at {address} is node {node_id}, which was removed; ids are used once: stop it, move its data directory \
          away and start it again with an empty one"
     )]
     WasRemoved {
@@ -95,7 +95,7 @@ pub enum ChangeRefused {
     /// The node there can't replace a member, because it already is one.
     #[error(
         "the node at {address} is node {node_id}, a member already, so it can't take the place of node {replaces}; start a \
-         new node with an empty data folder, and name its address"
+         new node with an empty data directory, and name its address"
     )]
     NotNew {
         /// The peer address.

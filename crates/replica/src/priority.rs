@@ -147,7 +147,7 @@ impl Priority {
         let serving = incoming.dispatch(move |connection| Arc::clone(&node).serve(connection));
         self.parts.tasks.spawn("serving other members", serving);
         self.spawn_task("deciding who leads", |node| async move {
-            PriorityLoop::new(&node, promotion).run().await
+            PriorityLoop::new(&node, promotion).run().await;
         });
         self.spawn_task("exchanging entries", |node| async move { node.keep_exchanging().await });
         self.spawn_task("tending this node", |node| async move { node.tend().await });

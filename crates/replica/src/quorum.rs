@@ -32,6 +32,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 
+/// A snapshot as the library passes it around: what it covers, and a handle to its file.
+type Snapshot =
+    openraft::alias::SnapshotOf<crate::raft_types::TypeConfig, crate::storage::snapshot_store::SnapshotFile>;
+
 pub(crate) use proposing::ProposedEntry;
 
 /// A leader without answers from a quorum for this long acknowledges nothing. Answers wait for the members' disks, so

@@ -62,8 +62,6 @@ pub type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub type Membership = openraft::Membership<NodeId, Member>;
 /// What a snapshot covers: the last entry in it, and the membership at that place.
 pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
-/// A snapshot as the library passes it around: what it covers, and a handle to its file.
-pub type Snapshot = openraft::alias::SnapshotOf<TypeConfig, crate::storage::snapshot_store::SnapshotFile>;
 
 #[cfg(test)]
 mod tests {

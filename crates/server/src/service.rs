@@ -170,7 +170,7 @@ impl Service {
     }
 
     /// Generates the ids for a new lease.
-    fn draw(&self) -> Result<draw::Drawn, Box<Refused>> {
+    fn draw(&self) -> Result<draw::RandomIds, Box<Refused>> {
         draw::draw().map_err(|error| {
             tracing::error!(%error, "the system gives no randomness for a lease id");
             self.refuse(Problem::new(

@@ -33,7 +33,7 @@ pub fn start() -> io::Result<()> {
     // Not by the standard library's handle: its lock would be held for as long as nobody reads.
     let file = File::from(io::stderr().as_fd().try_clone_to_owned()?);
     let builder = NonBlockingBuilder::default().buffered_lines_limit(WAITING_LINES_MAX).thread_name("stderr");
-    let (queue, worker) = builder.finish(Destination { file, reported: 0 });
+    let (queue, worker) = builder.finish(StderrFile { file, reported: 0 });
     if let (Ok(()), Ok(mut kept)) = (QUEUE.set(queue), WORKER.lock()) {
         *kept = Some(worker);
     }
@@ -81,13 +81,13 @@ impl MakeWriter<'_> for Stderr {
 }
 
 /// Standard error, as the writing thread uses it.
-struct Destination {
+struct StderrFile {
     file: File,
     /// The number of dropped lines that the log has reported.
     reported: u64,
 }
 
-impl Write for Destination {
+impl Write for StderrFile {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         loop {
             match self.file.write(line) {

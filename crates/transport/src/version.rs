@@ -28,7 +28,7 @@ impl NodeVersion {
         }
         Err(io::Error::other(format!(
             "the cluster is at feature level {level}, and kunci {number} knows only level {feature_level}; a level never \
-             falls again: run the newer release on this node, with the same data folder"
+             falls again: run the newer release on this node, with the same data directory"
         )))
     }
 }

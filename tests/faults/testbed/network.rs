@@ -8,7 +8,7 @@ use std::net::Ipv4Addr;
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-static WORLDS: AtomicU64 = AtomicU64::new(0);
+static TESTBEDS: AtomicU64 = AtomicU64::new(0);
 
 /// The prefix of every namespace's name. The id of the process that created it follows.
 pub(super) const PREFIX: &str = "kunci-faults-";
@@ -35,7 +35,7 @@ pub(crate) struct Network {
 impl Network {
     /// Makes one for so many nodes.
     pub(super) fn make(count: usize) -> Self {
-        let testbed = WORLDS.fetch_add(1, Ordering::Relaxed);
+        let testbed = TESTBEDS.fetch_add(1, Ordering::Relaxed);
         let prefix = format!("{PREFIX}{}-{testbed}", std::process::id());
         let nodes = (1..=count).map(|number| format!("{prefix}-n{number}")).collect();
         let network = Self { clients: format!("{prefix}-clients"), nodes, prefix };

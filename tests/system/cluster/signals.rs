@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 fn pid_in(data: &Path) -> u32 {
-    until("the node has its data folder", || std::fs::read_to_string(data.join("lock")).ok()?.parse().ok())
+    until("the node has its data directory", || std::fs::read_to_string(data.join("lock")).ok()?.parse().ok())
 }
 
 fn says(node: &Node, words: &str) {

@@ -53,8 +53,7 @@ fn help(verb: &[String]) -> String {
 /// All commands below this one that have no subcommands. They come from `--help`, so new commands are tested too.
 fn verbs(above: &[String]) -> Vec<Vec<String>> {
     let help = help(above);
-    let listed = help.split_once("\nCommands:\n").map_or("", |(_, listed)| listed);
-    let listed = listed.lines().take_while(|line| !line.is_empty());
+    let listed = help.split("\n\n").filter(|section| section.starts_with("Commands")).flat_map(str::lines);
     // The next line of a wrapped description is indented further.
     let names = listed.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
     let names = names.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");

@@ -41,7 +41,7 @@ impl ZooKeeper {
         let mut servers = Servers::default();
         for node in 0..3 {
             let data = folder.join(format!("node-{node}"));
-            std::fs::create_dir(&data).context("make a data folder")?;
+            std::fs::create_dir(&data).context("make a data directory")?;
             std::fs::write(data.join("myid"), format!("{}\n", node + 1)).context("write myid")?;
             let mut config = format!(
                 "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={}\nclientPort={}\nclientPortAddress=127.0.0.1\n\

@@ -4,7 +4,7 @@
 //! candidate that has stepped down never leads again under the same lease.
 
 use crate::duration::as_ms;
-use crate::grace::Settings;
+use crate::grace::GraceSettings;
 use kunci_api::ListedBody;
 use kunci_client::{HeldLock, InDoubt};
 use kunci_process::{BootClock, boot_now};
@@ -62,13 +62,13 @@ pub(super) enum CandidateRole {
 /// A candidate's role, shared by its campaign and its HTTP clients.
 pub(super) struct Standing {
     resource: ResourceName,
-    settings: Settings,
+    settings: GraceSettings,
     role: watch::Sender<CandidateRole>,
 }
 
 impl Standing {
     /// Begins as a follower that knows no leader.
-    pub(super) fn new(resource: ResourceName, settings: Settings) -> Self {
+    pub(super) fn new(resource: ResourceName, settings: GraceSettings) -> Self {
         Self { resource, settings, role: watch::Sender::new(CandidateRole::Follower(None)) }
     }
 

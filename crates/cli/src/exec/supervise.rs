@@ -1,9 +1,9 @@
 //! Supervises the command until its last process is gone: handles signals, watches the lock, and does what `keeper` decides.
 
-use super::keeper::{Keeper, LockFacts, Step, StopReason};
+use super::keeper::{CommandKeeper, KeeperStep, LockFacts, StopReason};
 use super::lock::{ExecLock, RenewalNotice};
 use super::tree::{CommandEnd, Tree, TreeChange};
-use crate::grace::{Settings, kill_at};
+use crate::grace::{GraceSettings, kill_at};
 use crate::output::Output;
 use crate::signals::{Signals, is_from_terminal};
 use kunci_process::{BootClock, Moment, boot_now};
@@ -23,9 +23,9 @@ pub(super) struct Supervisor<'a> {
     /// The command.
     pub(super) tree: Tree,
     /// When to stop it.
-    pub(super) keeper: Keeper,
+    pub(super) keeper: CommandKeeper,
     /// TTL and grace.
-    pub(super) settings: Settings,
+    pub(super) settings: GraceSettings,
     /// The lock that it runs under.
     pub(super) lock: ExecLock,
     /// The signals that we get.
@@ -35,7 +35,7 @@ pub(super) struct Supervisor<'a> {
 }
 
 /// How the run ended.
-pub(super) struct Outcome {
+pub(super) struct ExecOutcome {
     /// The lock, to be released.
     pub(super) lock: ExecLock,
     /// How the command ended; `None` when KILL didn't end it.
@@ -57,7 +57,7 @@ pub(super) enum ProcessesLeft {
 
 /// What the supervisor has done and said so far.
 #[derive(Debug, Default)]
-struct Progress {
+struct ExecProgress {
     lost: Option<StopReason>,
     killed_at: Option<Moment>,
     leftovers_since: Option<Moment>,
@@ -68,9 +68,9 @@ struct Progress {
 
 impl Supervisor<'_> {
     /// Keeps the lock and the command together until nothing of the command runs.
-    pub(super) async fn run(mut self) -> Outcome {
+    pub(super) async fn run(mut self) -> ExecOutcome {
         let mut alarm = BootClock::current().alarm();
-        let mut progress = Progress::default();
+        let mut progress = ExecProgress::default();
         loop {
             if self.tree.look() == TreeChange::Stopped {
                 self.stop_with_command();
@@ -82,7 +82,7 @@ impl Supervisor<'_> {
                 break;
             }
             let wake = match self.keeper.next(now, &facts) {
-                Step::Wait(until) => self.see_to_the_end(&mut progress, now).min(until),
+                KeeperStep::Wait(until) => self.see_to_the_end(&mut progress, now).min(until),
                 step => {
                     self.end(step, &mut progress, now);
                     continue;
@@ -109,11 +109,11 @@ impl Supervisor<'_> {
             }
         }
         let processes_left = if self.tree.is_empty() { ProcessesLeft::No } else { ProcessesLeft::Yes };
-        Outcome { ended: self.tree.ended(), lost: progress.lost, processes_left, lock: self.lock }
+        ExecOutcome { ended: self.tree.ended(), lost: progress.lost, processes_left, lock: self.lock }
     }
 
     /// Whether nothing is left to supervise.
-    fn is_over(&self, progress: &mut Progress, facts: &LockFacts, now: Moment) -> bool {
+    fn is_over(&self, progress: &mut ExecProgress, facts: &LockFacts, now: Moment) -> bool {
         let is_empty = self.tree.is_empty();
         if is_empty && progress.lost.is_none() && now >= facts.deadline {
             // The command ended while we were paused. It may have run after the deadline.
@@ -123,11 +123,11 @@ impl Supervisor<'_> {
     }
 
     /// Carries out TERM or KILL.
-    fn end(&self, step: Step, progress: &mut Progress, now: Moment) {
+    fn end(&self, step: KeeperStep, progress: &mut ExecProgress, now: Moment) {
         let (signal, name, why) = match step {
-            Step::Terminate(why) => (Signal::TERM, "TERM", why),
-            Step::Kill(why) => (Signal::KILL, "KILL", why),
-            Step::Wait(_) => return,
+            KeeperStep::Terminate(why) => (Signal::TERM, "TERM", why),
+            KeeperStep::Kill(why) => (Signal::KILL, "KILL", why),
+            KeeperStep::Wait(_) => return,
         };
         if signal == Signal::KILL {
             progress.killed_at = Some(now);
@@ -141,7 +141,7 @@ impl Supervisor<'_> {
     }
 
     /// Ends the processes that the command left behind; returns when to look again.
-    fn see_to_the_end(&self, progress: &mut Progress, now: Moment) -> Moment {
+    fn see_to_the_end(&self, progress: &mut ExecProgress, now: Moment) -> Moment {
         let mut sent = Ok(());
         if self.tree.ended().is_some() && progress.lost.is_none() {
             let since = match progress.leftovers_since {
@@ -189,11 +189,11 @@ impl Supervisor<'_> {
     }
 
     /// Warns once if the command runs as another user and we can't signal it, before the lock is in danger.
-    fn warn_of_other_rights(&self, progress: &mut Progress) {
+    fn warn_of_other_rights(&self, progress: &mut ExecProgress) {
         self.warn(self.tree.is_in_reach(), progress);
     }
 
-    fn warn(&self, sent: Result<(), Errno>, progress: &mut Progress) {
+    fn warn(&self, sent: Result<(), Errno>, progress: &mut ExecProgress) {
         if let Err(why) = sent
             && !progress.was_out_of_reach_reported
         {

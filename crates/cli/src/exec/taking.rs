@@ -5,7 +5,7 @@ use super::lock::ExecLock;
 use super::{RELEASE_MAX, checks};
 use crate::exit::{Exit, Failure};
 use crate::flags::WaitArguments;
-use crate::grace::Settings;
+use crate::grace::GraceSettings;
 use crate::names;
 use crate::output::Output;
 use crate::signals::Signals;
@@ -34,7 +34,7 @@ pub(super) async fn take(
     args: &ExecArgs,
     locks: &LockSet,
     target: &Target,
-    settings: Settings,
+    settings: GraceSettings,
     signals: &mut Signals,
     output: &Output,
 ) -> Result<ExecLock, NotTaken> {

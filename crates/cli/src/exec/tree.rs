@@ -8,7 +8,7 @@ use super::guard::Guard;
 use crate::core_dump;
 use crate::environment::Environment;
 use crate::parent::die_with;
-use crate::proc::{self, Process};
+use crate::proc::{self, ProcessInfo};
 use crate::signals::Inherited;
 use rustix::io::Errno;
 use rustix::process::{
@@ -78,7 +78,7 @@ impl Tree {
         set_child_subreaper(Some(getpid()))?;
         let has_terminal = proc::own().is_ok_and(|own| own.has_terminal);
         let place = if has_terminal { ProcessGroup::OurGroup } else { ProcessGroup::OwnGroup };
-        let ours = |process: &Process| process.parent == Some(getpid());
+        let ours = |process: &ProcessInfo| process.parent == Some(getpid());
         let others = proc::all().unwrap_or_default().into_iter().filter(ours).map(|other| other.id).collect();
         let mut child = Command::new(program);
         child.args(arguments);
@@ -203,12 +203,12 @@ impl Tree {
 
     /// The processes that run: the command and its descendants, except those in a session that isn't followed, such as
     /// daemons.
-    fn alive(&self) -> io::Result<Vec<Process>> {
+    fn alive(&self) -> io::Result<Vec<ProcessInfo>> {
         let (all, own) = (proc::all()?, proc::own()?);
         let mut family = vec![own];
         let mut at = 0;
         while let Some(parent) = family.get(at).map(|parent| parent.id) {
-            let is_child = |process: &&Process| {
+            let is_child = |process: &&ProcessInfo| {
                 process.parent == Some(parent)
                     && !self.others.contains(&process.id)
                     && (process.session == own.session

@@ -79,7 +79,7 @@ fn a_release_that_fails_takes_5_s_at_most_and_does_not_hide_the_commands_code() 
     assert_latency!(began_at.elapsed().as_secs_f64() < 6.5, "took {:?}", began_at.elapsed());
 }
 
-/// Contract, section 4: a lease of which half may be over is renewed before the command starts.
+/// A lease of which half may be over is renewed before the command starts.
 #[test]
 fn after_a_blocked_acquire_the_lease_is_renewed_before_the_command_starts() {
     let fake = Fake::start();

@@ -38,6 +38,7 @@ fn settings_that_would_do_something_else_in_silence_are_refused() {
     for (flag, cause) in [
         ("--log-level warning", "expected error, warn, info"),
         ("--log-level inof,kunci_server=debug", "expected error, warn, info"),
+        ("--log-level=", "expected error, warn, info"),
         ("--data ~/kunci", "only a shell expands ~"),
         ("--audit-folder ~ops", "only a shell expands ~"),
         ("--node-token-file short", "expected 32 to 4096"),

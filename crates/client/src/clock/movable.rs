@@ -8,18 +8,18 @@ use tokio::sync::watch;
 #[derive(Clone, Debug)]
 pub struct MovableClock {
     boot: BootClock,
-    reading: watch::Sender<Reading>,
+    reading: watch::Sender<ClockReading>,
 }
 
 /// What the clock showed when it was last moved.
 #[derive(Clone, Copy, Debug)]
-struct Reading {
+struct ClockReading {
     shown: Moment,
     /// The boot clock then; `None` while this one is frozen.
     runs_since: Option<Moment>,
 }
 
-impl Reading {
+impl ClockReading {
     fn now(&self, boot: &BootClock) -> Moment {
         self.runs_since.map_or(self.shown, |since| self.shown.plus(boot.now().since(since)))
     }
@@ -27,7 +27,7 @@ impl Reading {
 
 impl Default for MovableClock {
     fn default() -> Self {
-        let reading = Reading { shown: Moment::default(), runs_since: Some(Moment::default()) };
+        let reading = ClockReading { shown: Moment::default(), runs_since: Some(Moment::default()) };
         Self { boot: BootClock::current(), reading: watch::Sender::new(reading) }
     }
 }
@@ -40,8 +40,9 @@ impl MovableClock {
 
     /// From now on only [`Self::advance`] moves the clock.
     pub(crate) fn freeze(&self) {
-        self.reading
-            .send_modify(|reading| *reading = Reading { shown: reading.now(&self.boot), runs_since: None });
+        self.reading.send_modify(|reading| {
+            *reading = ClockReading { shown: reading.now(&self.boot), runs_since: None }
+        });
     }
 
     /// Lets the clock run again, from where it stands.
@@ -68,7 +69,7 @@ impl MovableAlarm {
     pub(super) async fn ring_at(&mut self, at: Moment) {
         let mut moves = self.clock.reading.subscribe();
         while self.clock.now() < at {
-            let Reading { shown, runs_since } = *moves.borrow();
+            let ClockReading { shown, runs_since } = *moves.borrow();
             let boot_at = runs_since.map(|since| since.plus(at.since(shown)));
             tokio::select! {
                 biased;

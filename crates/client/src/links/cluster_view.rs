@@ -12,13 +12,13 @@ const ENDED_MAX: usize = 1_024;
 
 #[derive(Debug, Default)]
 pub(super) struct ClusterView {
-    facts: Mutex<ClusterFacts>,
+    facts: Mutex<KnownCluster>,
     /// The receiver of reports about ended leases.
     keeper: OnceLock<mpsc::Sender<LeaseEnded>>,
 }
 
 #[derive(Debug, Default)]
-struct ClusterFacts {
+struct KnownCluster {
     cluster: Option<String>,
     leader: Option<Arc<str>>,
     /// Late answers of the leader since the last one that came in time.
@@ -28,7 +28,7 @@ struct ClusterFacts {
 }
 
 impl ClusterView {
-    fn facts(&self) -> MutexGuard<'_, ClusterFacts> {
+    fn facts(&self) -> MutexGuard<'_, KnownCluster> {
         self.facts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

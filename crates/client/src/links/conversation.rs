@@ -45,7 +45,7 @@ const OWN_TAG: u64 = 0;
 
 /// Why a conversation ended.
 #[derive(Debug)]
-pub(super) enum End {
+pub(super) enum ConversationEnd {
     /// The connection broke, for this reason.
     Broken(Arc<str>),
     /// The server is silent. Requests that were sent may still be answered.
@@ -54,13 +54,13 @@ pub(super) enum End {
     Unwanted,
 }
 
-impl End {
+impl ConversationEnd {
     fn broken(why: impl Into<Arc<str>>) -> Self {
         Self::Broken(why.into())
     }
 }
 
-impl From<TooLong> for End {
+impl From<TooLong> for ConversationEnd {
     fn from(_: TooLong) -> Self {
         Self::broken("an answer longer than the protocol allows; check that the address is a kunci server")
     }
@@ -142,12 +142,14 @@ impl Conversation {
                     welcome = Some(None);
                     Ok(())
                 }
-                Ok(Some((_, Outcome::Refused(problem)))) => Err(End::broken(wire::detail(&problem))),
+                Ok(Some((_, Outcome::Refused(problem)))) => {
+                    Err(ConversationEnd::broken(wire::detail(&problem)))
+                }
                 Ok(None) => Ok(()),
-                Ok(Some(_)) => Err(End::broken("another answer than a welcome")),
-                Err(error) => Err(End::broken(error)),
+                Ok(Some(_)) => Err(ConversationEnd::broken("another answer than a welcome")),
+                Err(error) => Err(ConversationEnd::broken(error)),
             });
-            if let Err(End::Broken(why)) = read {
+            if let Err(ConversationEnd::Broken(why)) = read {
                 return Err(why.to_string());
             }
         }
@@ -164,15 +166,15 @@ impl Conversation {
         &mut self,
         first: Option<LinkRequest>,
         orders: &mut mpsc::Receiver<LinkRequest>,
-    ) -> End {
+    ) -> ConversationEnd {
         if let Some(order) = first {
             self.take(order);
         }
         let end = self.talk(orders).await;
         match &end {
-            End::Unwanted => {}
-            End::Silent(why) => self.not_yet(why),
-            End::Broken(why) => {
+            ConversationEnd::Unwanted => {}
+            ConversationEnd::Silent(why) => self.not_yet(why),
+            ConversationEnd::Broken(why) => {
                 for reply in std::mem::take(&mut self.unanswered).into_values() {
                     // A caller that has stopped waiting needs no answer.
                     let _ = reply.send(LinkOutcome::Failed(CallError::NoAnswer(why.clone())));
@@ -212,7 +214,7 @@ impl Conversation {
         kunci_process::spawn(timeout(LATE_ANSWER_WITHIN, listening));
     }
 
-    async fn talk(&mut self, orders: &mut mpsc::Receiver<LinkRequest>) -> End {
+    async fn talk(&mut self, orders: &mut mpsc::Receiver<LinkRequest>) -> ConversationEnd {
         let mut doubts = self.status.doubts();
         let mut silence = pin!(sleep_until(self.silent_at()));
         loop {
@@ -226,20 +228,20 @@ impl Conversation {
             tokio::select! {
                 biased;
                 read = self.reader.read_buf(self.lines.buffer()) => match read {
-                    Ok(0) => return End::broken("closed by the server"),
+                    Ok(0) => return ConversationEnd::broken("closed by the server"),
                     Ok(_) => {
                         self.heard();
                         if let Err(end) = self.answers() { return end }
                     }
-                    Err(error) => return End::broken(error.to_string()),
+                    Err(error) => return ConversationEnd::broken(error.to_string()),
                 },
                 written = self.writer.write(&self.unwritten), if !self.unwritten.is_empty() => match written {
-                    Ok(0) => return End::broken("closed by the server"),
+                    Ok(0) => return ConversationEnd::broken("closed by the server"),
                     Ok(count) => drop(self.unwritten.drain(..count)),
-                    Err(error) => return End::broken(error.to_string()),
+                    Err(error) => return ConversationEnd::broken(error.to_string()),
                 },
                 order = orders.recv(), if has_room => match order {
-                    None => return End::Unwanted,
+                    None => return ConversationEnd::Unwanted,
                     Some(order) => {
                         // Answers wake many callers at once, and their next requests go out in one write.
                         yield_now().await;
@@ -297,16 +299,16 @@ impl Conversation {
         }
     }
 
-    fn answers(&mut self) -> Result<(), End> {
+    fn answers(&mut self) -> Result<(), ConversationEnd> {
         let Self { lines, unanswered, cluster_view, secret, shown, .. } = self;
         lines.take_all(|line| {
-            let Some(answer) = wire::read(line).map_err(End::broken)? else { return Ok(()) };
+            let Some(answer) = wire::read(line).map_err(ConversationEnd::broken)? else { return Ok(()) };
             match answer {
                 // Nothing was applied, and a new connection sends the newer access token.
                 (_, Outcome::Refused(problem))
                     if problem.code == Code::Unauthenticated && secret.has_replaced(shown.as_ref()) =>
                 {
-                    return Err(End::broken("its access token was replaced"));
+                    return Err(ConversationEnd::broken("its access token was replaced"));
                 }
                 (Some(OWN_TAG), _) => {}
                 (Some(tag), outcome) => {
@@ -316,7 +318,9 @@ impl Conversation {
                 }
                 (None, Outcome::Ended(ended)) => cluster_view.has_ended(wire::ended(&ended)),
                 // An error response without a tag is about the whole connection, which is closed then.
-                (None, Outcome::Refused(problem)) => return Err(End::broken(wire::detail(&problem))),
+                (None, Outcome::Refused(problem)) => {
+                    return Err(ConversationEnd::broken(wire::detail(&problem)));
+                }
                 (None, _) => {}
             }
             Ok(())
@@ -334,13 +338,13 @@ impl Conversation {
         }
     }
 
-    fn silence(&mut self) -> Option<End> {
+    fn silence(&mut self) -> Option<ConversationEnd> {
         if kunci_process::now() < self.silent_at() {
             return None;
         }
         if self.gone_at.is_some() {
             self.is_silent = true;
-            return Some(End::Silent("the server accepts and doesn't answer".into()));
+            return Some(ConversationEnd::Silent("the server accepts and doesn't answer".into()));
         }
         self.ping(GONE_AFTER);
         None

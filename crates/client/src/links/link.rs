@@ -2,7 +2,7 @@
 
 use super::choice::{Health, LinkId};
 use super::cluster_view::ClusterView;
-use super::conversation::{Conversation, End};
+use super::conversation::{Conversation, ConversationEnd};
 use super::over_http::HttpLinkKeeper;
 use crate::call_error::CallError;
 use crate::connector::NodeConnector;
@@ -275,8 +275,8 @@ impl LinkKeeper {
                     let end = self.converse(conversation, first.take(), &mut orders).await;
                     self.cluster_view.down(&self.address);
                     match end {
-                        End::Unwanted => return,
-                        End::Broken(why) | End::Silent(why) => {
+                        ConversationEnd::Unwanted => return,
+                        ConversationEnd::Broken(why) | ConversationEnd::Silent(why) => {
                             let why = format!("the connection to {} broke: {why}", self.address).into();
                             // A connection that has worked may be made again at once.
                             (why, began_at + RETRY_AT_ONCE_EVERY)
@@ -311,9 +311,9 @@ impl LinkKeeper {
         mut conversation: Conversation,
         first: Option<LinkRequest>,
         orders: &mut mpsc::Receiver<LinkRequest>,
-    ) -> End {
+    ) -> ConversationEnd {
         let mut end = conversation.run(first, orders).await;
-        while let End::Silent(why) = &end {
+        while let ConversationEnd::Silent(why) = &end {
             self.status.set(Health::Down);
             tokio::select! {
                 biased;

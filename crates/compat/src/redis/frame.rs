@@ -26,14 +26,14 @@ pub(crate) enum BadFrame {
 
 /// The part of a command that has arrived.
 #[derive(Debug, Default)]
-pub(crate) struct FrameReader {
+pub(crate) struct RespReader {
     words: Vec<Bytes>,
     /// How many words are still to come.
     missing: usize,
     bytes: usize,
 }
 
-impl FrameReader {
+impl RespReader {
     /// Takes the next whole command from `input`. It has at least one word.
     pub(crate) fn next(
         &mut self,
@@ -98,14 +98,14 @@ mod tests {
     use crate::redis::limits::{COMMAND, STRANGERS_COMMAND};
 
     fn first(bytes: &[u8], size: CommandSize) -> Result<Option<Vec<Bytes>>, BadFrame> {
-        FrameReader::default().next(&mut bytes.into(), size)
+        RespReader::default().next(&mut bytes.into(), size)
     }
 
     #[test]
     fn commands_are_the_same_wherever_their_bytes_are_cut() {
         let bytes = b"*2\r\n$3\r\nGET\r\n$4\r\n\r\n*\xff\r\n*2\r\n$4\r\nECHO\r\n$0\r\n\r\n";
         for piece in 1..=bytes.len() {
-            let (mut reader, mut input, mut read) = (FrameReader::default(), BytesMut::new(), Vec::new());
+            let (mut reader, mut input, mut read) = (RespReader::default(), BytesMut::new(), Vec::new());
             for piece in bytes.chunks(piece) {
                 input.extend_from_slice(piece);
                 while let Some(words) = reader.next(&mut input, COMMAND).unwrap() {

@@ -5,7 +5,7 @@
 use crate::redis::answer::{RedisAnswer, RespVersion};
 use crate::redis::command::KeyCommand;
 use crate::redis::draft::{NameSource, NameState};
-use crate::redis::frame::{BadFrame, FrameReader};
+use crate::redis::frame::{BadFrame, RespReader};
 use crate::redis::job::KeyJob;
 use crate::redis::limits::{NAMES_MAX, STEP_BYTES, STEPS_MAX, STRANGERS_COMMAND};
 use crate::redis::names::RedisDatabase;
@@ -36,7 +36,7 @@ pub fn script(text: &[u8]) -> bool {
 }
 
 fn frames(bytes: &[u8], piece: usize) -> (Vec<Vec<Bytes>>, Option<BadFrame>) {
-    let (mut reader, mut input, mut commands) = (FrameReader::default(), BytesMut::new(), Vec::new());
+    let (mut reader, mut input, mut commands) = (RespReader::default(), BytesMut::new(), Vec::new());
     for piece in bytes.chunks(piece) {
         input.extend_from_slice(piece);
         loop {

@@ -35,20 +35,20 @@ pub(super) struct ResourceRequests {
 
 /// An older request that a newer one has to wait for.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Obstacle {
+pub(super) struct Blocker {
     pub(super) older: FencingToken,
     /// The end of its settle time; `None` while it is running.
     pub(super) until: Option<Instant>,
 }
 
 impl ResourceRequests {
-    pub(super) fn obstacle(&self, token: FencingToken) -> Option<Obstacle> {
+    pub(super) fn obstacle(&self, token: FencingToken) -> Option<Blocker> {
         let in_flight = self.in_flight.keys().next().filter(|older| **older < token);
         if let Some(older) = in_flight {
-            return Some(Obstacle { older: *older, until: None });
+            return Some(Blocker { older: *older, until: None });
         }
         let lost = self.lost.range(..token).max_by_key(|(_, until)| **until)?;
-        Some(Obstacle { older: *lost.0, until: Some(*lost.1) })
+        Some(Blocker { older: *lost.0, until: Some(*lost.1) })
     }
 
     pub(super) fn is_idle(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use super::exchange::{self, OutBody, Upstream};
 use super::head;
-use super::rules::Decision;
+use super::rules::RuleDecision;
 use super::settings::ProxySettings;
 use super::traffic::{RequestOutcome, Traffic};
 use crate::claim::{self, Claim, Problem};
@@ -171,8 +171,8 @@ async fn decide(
     }
     let expected =
         match front.settings.rules.decide(request.method(), request.uri().path()).map_err(refused)? {
-            Decision::Open => return Ok(None),
-            Decision::Fence(expected) => expected,
+            RuleDecision::Open => return Ok(None),
+            RuleDecision::Fence(expected) => expected,
         };
     let claim = Claim::of(request.headers()).map_err(refused)?;
     if let Some(expected) = expected.filter(|expected| *expected != claim.resource.as_str()) {

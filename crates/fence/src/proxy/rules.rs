@@ -7,7 +7,7 @@ use kunci_types::ResourceName;
 /// What happens to a request that a rule matches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Action {
+pub(super) enum RuleAction {
     /// The request needs a token.
     #[default]
     Fence,
@@ -19,7 +19,7 @@ pub(super) enum Action {
 
 /// The decision for a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Decision {
+pub(super) enum RuleDecision {
     /// Forward it without a token.
     Open,
     /// Require a token, and for this resource if a rule names one.
@@ -32,7 +32,7 @@ pub(super) struct Rule {
     pattern: Pattern,
     /// Empty: every method that isn't safe.
     methods: Vec<Method>,
-    action: Action,
+    action: RuleAction,
     resource: Option<Template>,
 }
 
@@ -45,7 +45,7 @@ impl Rule {
     pub(super) fn new(
         path: &str,
         methods: &[String],
-        action: Action,
+        action: RuleAction,
         resource: Option<&str>,
     ) -> Result<Self, String> {
         let pattern = Pattern::parse(path)?;
@@ -55,7 +55,7 @@ impl Rule {
             method
                 .ok_or_else(|| format!("methods: found {text:?}, expected one in capitals, such as \"PUT\""))
         };
-        if resource.is_some() && action != Action::Fence {
+        if resource.is_some() && action != RuleAction::Fence {
             return Err("resource: it only means something with action = \"fence\"".to_owned());
         }
         Ok(Self {
@@ -74,8 +74,8 @@ impl Rule {
 impl Rules {
     /// Decides about a request with this method and path. If no rule matches, a safe method passes, and any other needs
     /// a token.
-    pub(super) fn decide(&self, method: &Method, path: &str) -> Result<Decision, Problem> {
-        let by_default = if is_safe(method) { Decision::Open } else { Decision::Fence(None) };
+    pub(super) fn decide(&self, method: &Method, path: &str) -> Result<RuleDecision, Problem> {
+        let by_default = if is_safe(method) { RuleDecision::Open } else { RuleDecision::Fence(None) };
         if !self.0.iter().any(|rule| rule.takes(method)) {
             return Ok(by_default);
         }
@@ -83,9 +83,11 @@ impl Rules {
         for rule in self.0.iter().filter(|rule| rule.takes(method)) {
             let Some(found) = rule.pattern.matches(&segments) else { continue };
             return match rule.action {
-                Action::Open => Ok(Decision::Open),
-                Action::Fence => Ok(Decision::Fence(rule.resource.as_ref().map(|of| of.fill(&found)))),
-                Action::Refuse => {
+                RuleAction::Open => Ok(RuleDecision::Open),
+                RuleAction::Fence => {
+                    Ok(RuleDecision::Fence(rule.resource.as_ref().map(|of| of.fill(&found))))
+                }
+                RuleAction::Refuse => {
                     let detail = format!("{method} {path} is refused by a rule of this proxy");
                     Err(Problem::new(StatusCode::FORBIDDEN, "forbidden", "a rule forbids this", detail))
                 }
@@ -243,12 +245,12 @@ impl Template {
 mod tests {
     use super::*;
 
-    fn rule(path: &str, methods: &[&str], action: Action, resource: Option<&str>) -> Rule {
+    fn rule(path: &str, methods: &[&str], action: RuleAction, resource: Option<&str>) -> Rule {
         let methods: Vec<String> = methods.iter().map(|method| (*method).to_owned()).collect();
         Rule::new(path, &methods, action, resource).unwrap()
     }
 
-    fn decide(rules: &Rules, method: &Method, path: &str) -> Result<Decision, u16> {
+    fn decide(rules: &Rules, method: &Method, path: &str) -> Result<RuleDecision, u16> {
         rules.decide(method, path).map_err(|problem| problem.status().as_u16())
     }
 
@@ -257,31 +259,31 @@ mod tests {
         let rules = Rules::default();
         for method in ["POST", "PUT", "PATCH", "DELETE", "PROPFIND", "BREW", "get"] {
             let method = Method::from_bytes(method.as_bytes()).unwrap();
-            assert_eq!(decide(&rules, &method, "/a//../%2F"), Ok(Decision::Fence(None)));
+            assert_eq!(decide(&rules, &method, "/a//../%2F"), Ok(RuleDecision::Fence(None)));
         }
-        assert_eq!(decide(&rules, &Method::GET, "/a//../%2F"), Ok(Decision::Open));
+        assert_eq!(decide(&rules, &Method::GET, "/a//../%2F"), Ok(RuleDecision::Open));
     }
 
     #[test]
     fn the_first_rule_that_matches_counts() {
         let rules = Rules(vec![
-            rule("/login", &["POST"], Action::Open, None),
-            rule("/orders/{id}", &[], Action::Fence, Some("orders/{id}")),
-            rule("/files/{path...}", &["PUT", "GET"], Action::Fence, Some("{path}")),
-            rule("/{all...}", &[], Action::Refuse, None),
+            rule("/login", &["POST"], RuleAction::Open, None),
+            rule("/orders/{id}", &[], RuleAction::Fence, Some("orders/{id}")),
+            rule("/files/{path...}", &["PUT", "GET"], RuleAction::Fence, Some("{path}")),
+            rule("/{all...}", &[], RuleAction::Refuse, None),
         ]);
-        let fence = |resource: &str| Ok(Decision::Fence(Some(resource.to_owned())));
-        assert_eq!(decide(&rules, &Method::POST, "/login"), Ok(Decision::Open));
+        let fence = |resource: &str| Ok(RuleDecision::Fence(Some(resource.to_owned())));
+        assert_eq!(decide(&rules, &Method::POST, "/login"), Ok(RuleDecision::Open));
         assert_eq!(decide(&rules, &Method::PUT, "/login"), Err(403));
         assert_eq!(decide(&rules, &Method::PUT, "/orders/42"), fence("orders/42"));
         assert_eq!(decide(&rules, &Method::PUT, "/orders/%34%32/"), fence("orders/42"));
-        assert_eq!(decide(&rules, &Method::GET, "/orders/42"), Ok(Decision::Open));
+        assert_eq!(decide(&rules, &Method::GET, "/orders/42"), Ok(RuleDecision::Open));
         assert_eq!(decide(&rules, &Method::GET, "/files/a/b"), fence("a/b"), "a read that a rule names");
         assert_eq!(decide(&rules, &Method::DELETE, "/files/a/b"), Err(403));
         assert_eq!(decide(&rules, &Method::POST, "/orders"), Err(403));
         assert_eq!(
             decide(&rules, &Method::POST, "/"),
-            Ok(Decision::Fence(None)),
+            Ok(RuleDecision::Fence(None)),
             "a rest has one segment or more"
         );
     }
@@ -289,7 +291,7 @@ mod tests {
     /// A path that the service may read differently could get past a rule.
     #[test]
     fn a_path_that_can_be_read_in_two_ways_matches_nothing() {
-        let rules = Rules(vec![rule("/open/{rest...}", &[], Action::Open, None)]);
+        let rules = Rules(vec![rule("/open/{rest...}", &[], RuleAction::Open, None)]);
         for path in [
             "/open/../orders/42",
             "/open/%2e%2e/orders",
@@ -308,15 +310,16 @@ mod tests {
         }
         assert_eq!(
             decide(&rules, &Method::GET, "/open/../orders/42"),
-            Ok(Decision::Open),
+            Ok(RuleDecision::Open),
             "no rule is for reads"
         );
     }
 
     #[test]
     fn a_rule_that_can_not_be_used_is_refused_with_what_was_found() {
-        let fault =
-            |path: &str, resource: Option<&str>| Rule::new(path, &[], Action::Fence, resource).unwrap_err();
+        let fault = |path: &str, resource: Option<&str>| {
+            Rule::new(path, &[], RuleAction::Fence, resource).unwrap_err()
+        };
         assert!(fault("orders", None).contains("expected one that begins with /"));
         assert!(fault("/a/{b...}/c", None).contains("only at the end"));
         assert!(fault("/a/{}", None).contains("letters, digits and _"));
@@ -327,8 +330,10 @@ mod tests {
         assert!(fault("/a/{b}", Some("r/{b")).contains("a } for each {"));
         assert!(fault("/a/{b}", Some(" {b}")).contains("which can't be a name"));
         assert!(
-            Rule::new("/a", &["put".to_owned()], Action::Fence, None).unwrap_err().contains("in capitals")
+            Rule::new("/a", &["put".to_owned()], RuleAction::Fence, None)
+                .unwrap_err()
+                .contains("in capitals")
         );
-        assert!(Rule::new("/a", &[], Action::Open, Some("x")).is_err());
+        assert!(Rule::new("/a", &[], RuleAction::Open, Some("x")).is_err());
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the proxy's settings from a TOML file, with their defaults and bounds.
 
-use super::rules::{Action, Rule, Rules};
+use super::rules::{Rule, RuleAction, Rules};
 use super::table::{table, tables};
 use http::Uri;
 use http::uri::Authority;
@@ -154,7 +154,7 @@ struct FileRule {
     #[serde(default)]
     methods: Vec<String>,
     #[serde(default)]
-    action: Action,
+    action: RuleAction,
     resource: Option<String>,
 }
 

@@ -22,13 +22,13 @@ struct Table<T>(T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Table<T> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_map(Keys(PhantomData)).map(Self)
+        from.deserialize_map(TableKeys(PhantomData)).map(Self)
     }
 }
 
-struct Keys<T>(PhantomData<T>);
+struct TableKeys<T>(PhantomData<T>);
 
-impl<'de, T: Deserialize<'de>> Visitor<'de> for Keys<T> {
+impl<'de, T: Deserialize<'de>> Visitor<'de> for TableKeys<T> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

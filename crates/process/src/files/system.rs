@@ -153,7 +153,7 @@ fn sync_shared(folder: &Path) -> io::Result<()> {
         Err(error)
             if matches!(error.kind(), PermissionDenied | InvalidInput | Unsupported | ReadOnlyFilesystem) =>
         {
-            tracing::debug!(folder = %folder.display(), %error, "could not sync a folder above the data folder");
+            tracing::debug!(folder = %folder.display(), %error, "could not sync a folder above the data directory");
             Ok(())
         }
         synced => synced,

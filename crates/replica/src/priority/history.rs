@@ -106,7 +106,7 @@ impl NodeHistory {
         self.end().leads()
     }
 
-    /// Applies an entry of this node as a leader; with `begins` as the first of that block.
+    /// Applies an entry that this node has made as the leader. `begins` names a new block of tokens, if the entry is its first.
     pub(super) fn append(&self, entry: EntryBytes, begins: Option<Block>) -> Result<WrittenEntry, Refusal> {
         let mut end = self.end();
         let index = begins.map_or(end.index.next(), Block::first_index);

@@ -132,7 +132,7 @@ impl Priority {
                 if leads && let Err(refused) = self.parts.dialer.invite(address, node_id, None).await {
                     return refused.to_string();
                 }
-                return format!("{address} has an empty data folder, and the leader takes it in");
+                return format!("{address} has an empty data directory, and the leader takes it in");
             }
             // After any other error the node may still run and lead. Only a long silence marks it as gone.
             _ => {}

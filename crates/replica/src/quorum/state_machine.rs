@@ -1,6 +1,7 @@
 //! Adapts the state machine to the consensus library's interface.
 
-use crate::raft_types::{LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::quorum::Snapshot;
+use crate::raft_types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::state_machine::{SnapshotMaker, StateMachine};
 use crate::storage::snapshot_store::SnapshotFile;
 use futures::{Stream, TryStreamExt};

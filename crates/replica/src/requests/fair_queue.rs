@@ -37,12 +37,12 @@ pub(crate) trait Weighted {
 
 /// The queue. It is closed when its reader is gone.
 pub(crate) struct FairQueue<T = Proposal> {
-    waiting: Mutex<Waiting<T>>,
+    waiting: Mutex<QueuedItems<T>>,
     weight_max: usize,
     more: Notify,
 }
 
-struct Waiting<T> {
+struct QueuedItems<T> {
     items: BTreeMap<QueueTurn, (CommandSource, T)>,
     /// Only sources that have items.
     sources: BTreeMap<CommandSource, Backlog>,
@@ -80,7 +80,7 @@ pub(crate) enum NotQueued {
 
 impl<T: Weighted> FairQueue<T> {
     pub(crate) fn new(weight_max: usize) -> Self {
-        let waiting = Waiting {
+        let waiting = QueuedItems {
             items: BTreeMap::new(),
             sources: BTreeMap::new(),
             weight: 0,
@@ -162,12 +162,12 @@ impl<T: Weighted> FairQueue<T> {
         self.take(usize::MAX)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting<T>> {
+    fn lock(&self) -> MutexGuard<'_, QueuedItems<T>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<T: Weighted> Waiting<T> {
+impl<T: Weighted> QueuedItems<T> {
     fn add(&mut self, source: CommandSource, item: T) {
         let weight = item.weight();
         let backlog = self

@@ -43,7 +43,7 @@ impl Holders {
             }
             let Some((token, by)) = end(event) else { continue };
             let Some(listeners) = listening.remove(&token) else { continue };
-            if by == EndedBy::Others {
+            if by == LeaseEndCause::Others {
                 for listener in listeners.into_iter().flatten() {
                     // The connection may be gone already.
                     let _ = listener.send(Arc::clone(event));
@@ -67,21 +67,21 @@ impl Holders {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum EndedBy {
+enum LeaseEndCause {
     Holder,
     Others,
 }
 
 /// The lease that ended with this event, if any, and who ended it.
-fn end(event: &Event) -> Option<(FencingToken, EndedBy)> {
+fn end(event: &Event) -> Option<(FencingToken, LeaseEndCause)> {
     let EventKind::Resource { change, .. } = &event.kind else { return None };
     match change {
-        ResourceChange::Released { token, .. } => Some((*token, EndedBy::Holder)),
+        ResourceChange::Released { token, .. } => Some((*token, LeaseEndCause::Holder)),
         ResourceChange::Expired { token }
         | ResourceChange::Forced { token, .. }
-        | ResourceChange::Abandoned { token } => Some((*token, EndedBy::Others)),
+        | ResourceChange::Abandoned { token } => Some((*token, LeaseEndCause::Others)),
         // Whoever has the lease id can transfer it, so the process that works under it may not know.
-        ResourceChange::Transferred { token, .. } => Some((*token, EndedBy::Others)),
+        ResourceChange::Transferred { token, .. } => Some((*token, LeaseEndCause::Others)),
         ResourceChange::Queued
         | ResourceChange::Granted { .. }
         | ResourceChange::TimedOut

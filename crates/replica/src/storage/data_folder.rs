@@ -80,7 +80,7 @@ impl DataFolder {
     pub(crate) fn open_existing(path: &Path) -> Result<Self, FolderError> {
         let disk = files::current();
         let files = &*disk;
-        files.list(path).map_err(doing("open data folder", path))?;
+        files.list(path).map_err(doing("open data directory", path))?;
         let lock = FolderLock::take(files, path)?;
         private::close(files, path);
         let Some(identity) = Identity::read(files, path)? else {

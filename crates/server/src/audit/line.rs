@@ -39,11 +39,11 @@ impl TimeText {
 }
 
 /// A line that is being written.
-pub(super) struct Line<'a> {
+pub(super) struct AuditLine<'a> {
     into: &'a mut Vec<u8>,
 }
 
-impl<'a> Line<'a> {
+impl<'a> AuditLine<'a> {
     /// Begins one.
     pub(super) fn begin(into: &'a mut Vec<u8>, times: &mut TimeText, kind: AuditKind, wall_ms: u64) -> Self {
         Self::of_kind(into, times, kind.as_str(), wall_ms)
@@ -193,7 +193,8 @@ mod tests {
     fn addresses_of_both_families_are_spelled_as_everywhere() {
         for text in ["0.0.0.0:0", "255.100.10.1:65535", "[2001:db8::1]:7400"] {
             let mut bytes = Vec::new();
-            Line { into: &mut bytes }.address(Some(text.parse::<std::net::SocketAddr>().unwrap().into()));
+            AuditLine { into: &mut bytes }
+                .address(Some(text.parse::<std::net::SocketAddr>().unwrap().into()));
             assert_eq!(String::from_utf8(bytes).unwrap(), format!(",\"address\":\"{text}\""));
         }
     }
@@ -202,7 +203,7 @@ mod tests {
     fn what_is_written_by_hand_reads_back_as_json() {
         let mut bytes = Vec::new();
         let mut line =
-            Line::begin(&mut bytes, &mut TimeText::default(), AuditKind::Granted, 1_700_000_000_007);
+            AuditLine::begin(&mut bytes, &mut TimeText::default(), AuditKind::Granted, 1_700_000_000_007);
         line.at(LogIndex::new(u64::MAX), 0);
         line.number("fencingToken", 0);
         line.text("resource", "a\"\\\u{1}é");

@@ -7,7 +7,7 @@ mod events;
 
 use super::Renewals;
 use super::denied::Denied;
-use super::line::{Line, TimeText, push_text};
+use super::line::{AuditLine, TimeText, push_text};
 use super::now_ms;
 use super::outcome::{self, Action, DenialReason};
 use kunci_api::PolicyBody;
@@ -62,8 +62,8 @@ impl Projector {
     }
 
     /// Begins a line about the audit log itself.
-    pub(super) fn own<'a>(&mut self, into: &'a mut Vec<u8>, kind: AuditKind) -> Line<'a> {
-        Line::begin(into, &mut self.times, kind, now_ms())
+    pub(super) fn own<'a>(&mut self, into: &'a mut Vec<u8>, kind: AuditKind) -> AuditLine<'a> {
+        AuditLine::begin(into, &mut self.times, kind, now_ms())
     }
 
     /// The line of what this node denied by itself.
@@ -86,7 +86,7 @@ impl Projector {
 
     /// The line of a backup that this node has begun to send.
     pub(super) fn backup(&mut self, into: &mut Vec<u8>, node_id: NodeId, origin: &Origin, revision: u64) {
-        let mut line = Line::of_kind(into, &mut self.times, kunci_api::AUDIT_BACKUP, now_ms());
+        let mut line = AuditLine::of_kind(into, &mut self.times, kunci_api::AUDIT_BACKUP, now_ms());
         line.number("revision", revision);
         from(&mut line, origin);
         line.number("nodeId", node_id.get());
@@ -134,14 +134,14 @@ impl Projector {
 
 impl EntryContext<'_> {
     /// Writes the next record, unless it is there already.
-    fn line(&mut self, kind: AuditKind, fill: impl FnOnce(&mut Line<'_>)) {
+    fn line(&mut self, kind: AuditKind, fill: impl FnOnce(&mut AuditLine<'_>)) {
         let at = (self.index, self.number);
         self.number = self.number.saturating_add(1);
         if self.projector.after.is_some_and(|after| at <= after) {
             return;
         }
         self.lines += 1;
-        let mut line = Line::begin(self.into, &mut self.projector.times, kind, self.wall_ms);
+        let mut line = AuditLine::begin(self.into, &mut self.projector.times, kind, self.wall_ms);
         line.at(at.0, at.1);
         line.number("clusterTimeMs", self.cluster_time_ms);
         fill(&mut line);
@@ -333,7 +333,7 @@ pub(super) fn of_scope(scope: &ResourceScope) -> Subject<'_> {
     }
 }
 
-fn about(line: &mut Line<'_>, subject: Subject<'_>, origin: &Origin, token: Option<FencingToken>) {
+fn about(line: &mut AuditLine<'_>, subject: Subject<'_>, origin: &Origin, token: Option<FencingToken>) {
     let (resource, owner, shown) = subject;
     line.text_if("resource", resource.map(ResourceName::as_str));
     line.text_if("owner", owner.map(Owner::as_str));
@@ -347,7 +347,7 @@ fn about(line: &mut Line<'_>, subject: Subject<'_>, origin: &Origin, token: Opti
     }
 }
 
-fn from(line: &mut Line<'_>, origin: &Origin) {
+fn from(line: &mut AuditLine<'_>, origin: &Origin) {
     line.text_if("caller", origin.caller.as_ref().map(CallerName::as_str));
     line.address(origin.address);
 }

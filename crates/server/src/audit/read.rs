@@ -68,7 +68,7 @@ pub struct Backward {
 }
 
 /// One line and its position.
-pub(super) struct Placed<'a> {
+pub(super) struct PlacedRecord<'a> {
     pub(super) line: &'a [u8],
     /// Where it begins in its file.
     pub(super) begins: u64,
@@ -111,7 +111,7 @@ impl Backward {
     }
 
     /// The same, with where the line begins in its file.
-    pub(super) fn next_with_begin(&mut self) -> io::Result<Option<Placed<'_>>> {
+    pub(super) fn next_with_begin(&mut self) -> io::Result<Option<PlacedRecord<'_>>> {
         loop {
             let Some((file, left)) = self.files.last_mut() else { return Ok(None) };
             let ended = self.block.last() == Some(&b'\n');
@@ -141,7 +141,7 @@ impl Backward {
                 self.line.pop();
             }
             let begins = *left + begins as u64;
-            return Ok(Some(Placed { line: &self.line, begins, ended }));
+            return Ok(Some(PlacedRecord { line: &self.line, begins, ended }));
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn start(queue: Arc<Queue>, mut changes: watch::Receiver<AuditSetting
     let run = move || {
         let settings = changes.borrow_and_update().clone();
         let projector = Projector::new(settings.renewals);
-        let mut writer = Writer {
+        let mut writer = AuditWriter {
             queue: Arc::clone(&queue),
             settings,
             changes,
@@ -56,7 +56,7 @@ pub(super) fn start(queue: Arc<Queue>, mut changes: watch::Receiver<AuditSetting
     std::thread::Builder::new().name("audit".to_owned()).spawn(run).map(drop)
 }
 
-struct Writer {
+struct AuditWriter {
     queue: Arc<Queue>,
     settings: AuditSettings,
     changes: watch::Receiver<AuditSettings>,
@@ -77,7 +77,7 @@ struct Writer {
     failures: u64,
 }
 
-impl Writer {
+impl AuditWriter {
     fn run(&mut self) {
         loop {
             if self.changes.has_changed().unwrap_or(false) {
@@ -328,7 +328,7 @@ impl Writer {
             let reduced = self.settings.reduced_bytes_max().min(ROOM_BYTES / 4);
             while free_bytes(folder)? < ROOM_BYTES {
                 let Some(gone) = let_one_go(folder, &self.runs, reduced)? else {
-                    return Err(io::Error::other("the disk of the data folder is nearly full"));
+                    return Err(io::Error::other("the disk of the data directory is nearly full"));
                 };
                 tracing::warn!(file = %gone.display(), "the disk is nearly full: the oldest file of the audit log is gone");
             }

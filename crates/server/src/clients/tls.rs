@@ -36,9 +36,9 @@ pub struct ClientTlsFiles {
 
 /// TLS with clients, as the files say. Clones share their state.
 #[derive(Clone)]
-pub struct ClientTls(Arc<State>);
+pub struct ClientTls(Arc<ClientTlsState>);
 
-struct State {
+struct ClientTlsState {
     files: ClientTlsFiles,
     current: watch::Sender<Arc<Loaded>>,
 }
@@ -64,7 +64,7 @@ impl ClientTls {
     /// Says which file, what is wrong with it, and what is expected.
     pub fn load(files: ClientTlsFiles) -> Result<Self, TlsError> {
         let current = watch::Sender::new(Arc::new(Loaded::read(&files)?));
-        Ok(Self(Arc::new(State { files, current })))
+        Ok(Self(Arc::new(ClientTlsState { files, current })))
     }
 
     /// Reads the files again, and returns whether anything in them has changed. New connections use the new content. If the files
@@ -112,7 +112,7 @@ impl TlsChanges {
                 return;
             }
         }
-        std::future::pending().await
+        std::future::pending::<()>().await;
     }
 }
 

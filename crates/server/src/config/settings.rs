@@ -170,7 +170,8 @@ fn log_levels(text: &str) -> Option<String> {
     const CRATES: [&str; 9] =
         ["axum", "h2", "hyper", "kunci", "openraft", "rustls", "tokio", "tonic", "tower"];
     let is_meant = |directive: &str| {
-        directive.parse::<LevelFilter>().is_ok()
+        // An empty text would be read as `error`.
+        (!text.is_empty() && directive.parse::<LevelFilter>().is_ok())
             || directive.contains(['=', '[', ':', '_'])
             || CRATES.contains(&directive)
     };

@@ -3,7 +3,7 @@
 use super::agreement::AGREEMENT;
 use super::connections::HttpConnections;
 use super::context::PeerClosed;
-use super::socket::{Phase, Socket};
+use super::socket::{ConnectionPhase, Socket};
 use crate::streams::ClientStream;
 use crate::trace::TRACEPARENT;
 use axum::Router;
@@ -42,7 +42,7 @@ pub(super) async fn serve(stream: impl ClientStream, shared: HttpConnections, ro
         return;
     }
     let stream = Arc::new(stream);
-    let phase = Phase::new();
+    let phase = ConnectionPhase::new();
     let from = stream.peer_address().map(ClientAddress::from);
     let gone = PeerClosed::default();
     let service = service_fn(|request: Request<Incoming>| {
@@ -148,7 +148,7 @@ fn add(headers: &mut HeaderMap, name: HeaderName, value: String) {
 }
 
 /// Marks the connection as serving a request until it is dropped.
-struct Serving(Arc<Phase>);
+struct Serving(Arc<ConnectionPhase>);
 
 impl Drop for Serving {
     fn drop(&mut self) {

@@ -10,7 +10,7 @@ use super::connections::HttpConnections;
 use super::context::{HandlerContext, PeerClosed};
 use super::credentials;
 use super::denied::of_call;
-use super::link::{Call, DRAWN_REQUEST_ID, REFUSAL, Unanswered};
+use super::link::{Call, DRAWN_REQUEST_ID, ForwardFailure, REFUSAL};
 use super::measured::Measured;
 use crate::audit::Denied;
 use crate::service::CallSource;
@@ -64,7 +64,7 @@ pub(super) struct LeaderRoute {
 pub(super) enum AnswerTime {
     /// As soon as the log has it.
     AtOnce,
-    /// After a wait, or as a stream. The call ends when its client closes its side.
+    /// The response comes after a wait, or as a stream. The call ends when the client closes its connection.
     WhileClientWaits,
 }
 
@@ -157,7 +157,7 @@ impl LeaderCall for BufferedCall {
             Ok(answer) => self.passed_back(answer),
             Err(error) => {
                 tracing::debug!(node_id = node_id.get(), %error, "a call wasn't answered by the leader");
-                if is_read || matches!(error, Unanswered::NotSent(_)) {
+                if is_read || matches!(error, ForwardFailure::NotSent(_)) {
                     return ForwardOutcome::InVain(self.unreached());
                 }
                 ForwardOutcome::Over(self.unknown(

@@ -7,7 +7,7 @@ use super::connections::HttpConnections;
 use super::context::HandlerContext;
 use super::credentials;
 use super::forward::tries::{ForwardOutcome, LeaderCall, deposed, unreached, until_answered};
-use super::link::{Call, Unanswered};
+use super::link::{Call, ForwardFailure};
 use crate::credentials::ProofSettings;
 use crate::service::{CallSource, KeyIntent, Service};
 use axum::Router;
@@ -129,9 +129,9 @@ impl LeaderCall for KeyCall<'_> {
         };
         let problem = match answered {
             Ok(Some(answer)) => return tried(answer),
-            Err(Unanswered::NotSent(_)) => unreached(),
-            Ok(None) | Err(Unanswered::Lost(_)) if is_read => unreached(),
-            Ok(None) | Err(Unanswered::Lost(_)) => Problem::new(
+            Err(ForwardFailure::NotSent(_)) => unreached(),
+            Ok(None) | Err(ForwardFailure::Lost(_)) if is_read => unreached(),
+            Ok(None) | Err(ForwardFailure::Lost(_)) => Problem::new(
                 Code::OutcomeUnknown,
                 "the way to the leader broke before the answer came: read the key to find out what happened",
             ),

@@ -44,7 +44,7 @@ pub(super) type Call = Request<Full<Bytes>>;
 
 /// Why a call has no answer.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Unanswered {
+pub(super) enum ForwardFailure {
     /// Nothing of it was sent.
     #[error("reach the leader: {0}")]
     NotSent(String),
@@ -90,13 +90,13 @@ impl LeaderLink {
         call: Call,
         connect: impl Future<Output = io::Result<BoxedStream>>,
         end: Instant,
-    ) -> Result<Response<Incoming>, Unanswered> {
+    ) -> Result<Response<Incoming>, ForwardFailure> {
         let connected = timeout_at(end, self.sender(node_id, connect)).await;
         let connected = connected.unwrap_or_else(|_| Err("no connection in time".to_owned()));
-        let mut sender = connected.map_err(Unanswered::NotSent)?;
+        let mut sender = connected.map_err(ForwardFailure::NotSent)?;
         sender.try_send_request(call).await.map_err(|mut error| match error.take_message() {
-            Some(_) => Unanswered::NotSent(error.into_error().to_string()),
-            None => Unanswered::Lost(error.into_error()),
+            Some(_) => ForwardFailure::NotSent(error.into_error().to_string()),
+            None => ForwardFailure::Lost(error.into_error()),
         })
     }
 

@@ -25,13 +25,13 @@ const BUSY: u8 = 2;
 
 /// The phase of a connection: it is idle, the head of a request arrives, or a request is being served.
 #[derive(Debug)]
-pub(super) struct Phase {
+pub(super) struct ConnectionPhase {
     now: AtomicU8,
     /// Wakes the connection when its request ends, because its idle time begins then.
     connection: AtomicWaker,
 }
 
-impl Phase {
+impl ConnectionPhase {
     /// A new connection is expected to send a head at once.
     pub(super) fn new() -> Arc<Self> {
         Arc::new(Self { now: AtomicU8::new(HEAD), connection: AtomicWaker::new() })
@@ -52,7 +52,7 @@ impl Phase {
 /// A connection with its time limits.
 pub(super) struct Socket<S> {
     stream: Arc<S>,
-    phase: Arc<Phase>,
+    phase: Arc<ConnectionPhase>,
     head_within: Duration,
     idle_within: Duration,
     write_within: Duration,
@@ -66,7 +66,7 @@ pub(super) struct Socket<S> {
 }
 
 impl<S: ClientStream> Socket<S> {
-    pub(super) fn new(stream: Arc<S>, phase: Arc<Phase>, shared: &HttpConnections) -> Self {
+    pub(super) fn new(stream: Arc<S>, phase: Arc<ConnectionPhase>, shared: &HttpConnections) -> Self {
         let limits = &shared.limits;
         Self {
             stream,
@@ -250,7 +250,7 @@ mod tests {
     async fn answer(bytes: usize, rest: Duration) -> (Duration, io::Result<()>) {
         let shared = HttpConnections::new(HttpLimits::default(), Member::default(), AgreementName::Quorum).0;
         let slow = Slow { bytes, rest, resting: Mutex::new(Box::pin(sleep(rest))) };
-        let mut socket = Socket::new(Arc::new(slow), Phase::new(), &shared);
+        let mut socket = Socket::new(Arc::new(slow), ConnectionPhase::new(), &shared);
         let began = kunci_process::now();
         let written = socket.write_all(&vec![0; 1 << 20]).await;
         (kunci_process::now() - began, written)

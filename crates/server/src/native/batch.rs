@@ -2,7 +2,7 @@
 //!
 //! A request never waits for a later one to fill its batch.
 
-use super::calls::{BatchKind, RequestEnd};
+use super::calls::{BatchKind, CallEnd};
 use super::order::AnswerSlot;
 use super::route::refused;
 use crate::service::{CallSource, Outcome as Called, Service, Stamped};
@@ -15,7 +15,7 @@ use kunci_types::ResourceName;
 const AT_ONCE_MAX: usize = 256;
 
 /// How each of them ended.
-pub(super) type Ends = BoxFuture<'static, Vec<(AnswerSlot, RequestEnd)>>;
+pub(super) type Ends = BoxFuture<'static, Vec<(AnswerSlot, CallEnd)>>;
 
 /// Requests of one kind, in the order in which they came.
 pub(super) struct RequestBatch {
@@ -84,16 +84,16 @@ async fn each<T>(
     places: Vec<AnswerSlot>,
     called: Called<Vec<T>>,
     outcome: impl Fn(T) -> Outcome,
-) -> Vec<(AnswerSlot, RequestEnd)> {
+) -> Vec<(AnswerSlot, CallEnd)> {
     match called {
         Ok(Stamped { body, position }) => {
             debug_assert_eq!(body.len(), places.len(), "L2: each request of a batch has one result");
-            let ends = body.into_iter().map(|one| RequestEnd::at((outcome(one), position)));
+            let ends = body.into_iter().map(|one| CallEnd::at((outcome(one), position)));
             places.into_iter().zip(ends).collect()
         }
         Err(why) => {
             let refused = refused(service, *why).await;
-            let end = |place| (place, RequestEnd::at(refused.clone()));
+            let end = |place| (place, CallEnd::at(refused.clone()));
             places.into_iter().map(end).collect()
         }
     }

@@ -1,7 +1,7 @@
 //! Requests in progress, as one future for each call of the service.
 
 use super::batch;
-use super::calls::RequestEnd;
+use super::calls::CallEnd;
 use super::order::AnswerSlot;
 use futures::future::BoxFuture;
 use std::pin::Pin;
@@ -10,12 +10,12 @@ use std::task::{Context, Poll, ready};
 /// One or more requests that are in progress.
 pub(super) enum Call {
     /// A single request. It has its slot in the order of responses until it has ended.
-    Alone(Option<AnswerSlot>, BoxFuture<'static, Option<RequestEnd>>),
+    Alone(Option<AnswerSlot>, BoxFuture<'static, Option<CallEnd>>),
     Together(batch::Ends),
 }
 
 /// The answers of a call, one for each of its requests; `None` for a request whose client is gone.
-pub(super) type Ended = Vec<(AnswerSlot, Option<RequestEnd>)>;
+pub(super) type Ended = Vec<(AnswerSlot, Option<CallEnd>)>;
 
 impl Future for Call {
     type Output = Ended;

@@ -15,14 +15,14 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 /// How a request ended.
-pub(super) struct RequestEnd {
+pub(super) struct CallEnd {
     pub(super) outcome: Outcome,
     pub(super) position: Position,
     /// The call of a grant, to be delivered with its answer.
     pub(super) grant: Option<OpenCall>,
 }
 
-impl RequestEnd {
+impl CallEnd {
     async fn refused(service: &Service, why: Refused) -> Self {
         Self::at(refused(service, why).await)
     }
@@ -51,7 +51,7 @@ pub(super) fn own_name() -> std::io::Result<Owner> {
 /// A request that was taken.
 pub(super) enum StartedRequest {
     /// It runs alone. Its result is `None` when nobody waits for it any more.
-    Alone(BoxFuture<'static, Option<RequestEnd>>),
+    Alone(BoxFuture<'static, Option<CallEnd>>),
     /// It can be batched with others of its kind.
     Together(Service, BatchKind),
 }
@@ -83,7 +83,7 @@ pub(super) fn begin(
         return StartedRequest::Alone(Box::pin(ready(Some(without_cluster(shared, &request)))));
     };
     let trace = followed(shared, &request);
-    let work: BoxFuture<'static, Option<RequestEnd>> = match request {
+    let work: BoxFuture<'static, Option<CallEnd>> = match request {
         Request::Acquire(Acquire { locks, ttl, wait, request_id, owner: given, lock_delay, .. }) => {
             let wait = match wait {
                 WaitFor::Once => Wait::Try,
@@ -101,14 +101,14 @@ pub(super) fn begin(
         Request::Status { key } => return StartedRequest::Together(service, BatchKind::Status(key)),
         Request::Release { key, proof, close_for } => Box::pin(async move {
             Some(match service.release(key, ReleaseArguments { proof, close_for }, &from).await {
-                Ok(Stamped { body, position }) => RequestEnd::at((Outcome::Released(body), position)),
-                Err(why) => RequestEnd::refused(&service, *why).await,
+                Ok(Stamped { body, position }) => CallEnd::at((Outcome::Released(body), position)),
+                Err(why) => CallEnd::refused(&service, *why).await,
             })
         }),
         Request::Transfer(asked) => Box::pin(async move {
             Some(match service.transfer(asked, &from).await {
-                Ok(Stamped { body, position }) => RequestEnd::at((Outcome::Granted(body), position)),
-                Err(why) => RequestEnd::refused(&service, *why).await,
+                Ok(Stamped { body, position }) => CallEnd::at((Outcome::Granted(body), position)),
+                Err(why) => CallEnd::refused(&service, *why).await,
             })
         }),
         Request::Cancel { key, request_id, owner: given } => {
@@ -145,10 +145,10 @@ async fn acquire(
     asked: AcquireArguments,
     from: CallSource,
     ends: WaitEnds,
-) -> Option<RequestEnd> {
+) -> Option<CallEnd> {
     let mut call = match service.acquire(asked, None, &from).await {
         Ok(call) => call,
-        Err(why) => return Some(RequestEnd::refused(&service, *why).await),
+        Err(why) => return Some(CallEnd::refused(&service, *why).await),
     };
     let answered = match call.decided().await {
         Ok(Some(answered)) => Ok(answered),
@@ -163,30 +163,30 @@ async fn acquire(
     };
     let why = match answered {
         Ok(Stamped { body: AcquireAnswer::Granted(body), position }) => {
-            return Some(RequestEnd { outcome: Outcome::Granted(body), position, grant: Some(call) });
+            return Some(CallEnd { outcome: Outcome::Granted(body), position, grant: Some(call) });
         }
         // This can't happen, because a native call is held open without a time limit.
         Ok(Stamped { body: AcquireAnswer::Queued(_), .. }) => call.ended_early(),
         Err(why) => why,
     };
     drop(call);
-    Some(RequestEnd::refused(&service, *why).await)
+    Some(CallEnd::refused(&service, *why).await)
 }
 
-async fn cancel(service: &Service, key: ResourceName, cancelled: Cancelled, from: &CallSource) -> RequestEnd {
+async fn cancel(service: &Service, key: ResourceName, cancelled: Cancelled, from: &CallSource) -> CallEnd {
     let request_id = Some(cancelled.request_id.to_string());
     match service.cancel(key, cancelled, from).await {
         Ok(Stamped { body: Ok(body), position }) => {
-            RequestEnd::at((Outcome::Cancelled { request_id, body }, position))
+            CallEnd::at((Outcome::Cancelled { request_id, body }, position))
         }
         // The grant came first: the client releases it.
-        Ok(Stamped { body: Err(grant), position }) => RequestEnd::at((Outcome::Granted(grant), position)),
-        Err(why) => RequestEnd::refused(service, *why).await,
+        Ok(Stamped { body: Err(grant), position }) => CallEnd::at((Outcome::Granted(grant), position)),
+        Err(why) => CallEnd::refused(service, *why).await,
     }
 }
 
 /// The answers of a node without a cluster.
-fn without_cluster(shared: &NativeConnections, request: &Request) -> RequestEnd {
+fn without_cluster(shared: &NativeConnections, request: &Request) -> CallEnd {
     match request {
         Request::Hello(hello) => welcome(shared, hello, None),
         Request::Ping => pong(shared),
@@ -197,17 +197,17 @@ fn without_cluster(shared: &NativeConnections, request: &Request) -> RequestEnd 
         | Request::Transfer(_)
         | Request::Status { .. } => {
             let Refused { problem, position } = *shared.refuse_without_cluster();
-            RequestEnd::at((problem.into(), position))
+            CallEnd::at((problem.into(), position))
         }
     }
 }
 
 /// The answer to a line that can't be parsed.
-pub(super) fn unreadable(shared: &NativeConnections, why: &LineFault) -> RequestEnd {
+pub(super) fn unreadable(shared: &NativeConnections, why: &LineFault) -> CallEnd {
     let field = why.field().map(str::to_owned);
     let problem = Problem { field, ..Problem::new(Code::Invalid, why.to_string()) };
     let Refused { problem, position } = *shared.refuse(problem);
-    RequestEnd::at((problem.into(), position))
+    CallEnd::at((problem.into(), position))
 }
 
 /// Welcomes a client, unless it presents an invalid access token. A node that doesn't lead may not know a new token yet, so it
@@ -217,17 +217,17 @@ async fn hello_from(
     service: &Service,
     hello: &Hello,
     from: &CallSource,
-) -> RequestEnd {
+) -> CallEnd {
     if hello.token.is_some()
         && let Err(why) = service.check_caller(from).await
     {
-        return RequestEnd::refused(service, *why).await;
+        return CallEnd::refused(service, *why).await;
     }
     let proven = service.proven_here(&from.credentials);
     welcome(shared, hello, proven.map(|proven| proven.name.to_string()))
 }
 
-fn welcome(shared: &NativeConnections, hello: &Hello, caller: Option<String>) -> RequestEnd {
+fn welcome(shared: &NativeConnections, hello: &Hello, caller: Option<String>) -> CallEnd {
     let service = shared.service.get();
     let leader = service.and_then(|service| match service.lead() {
         Lead::Here => Some(shared.me.address.clone()),
@@ -241,9 +241,9 @@ fn welcome(shared: &NativeConnections, hello: &Hello, caller: Option<String>) ->
         caller,
         agreement: Some(shared.agreement.as_str()).filter(|word| is_best_effort(word)).map(str::to_owned),
     });
-    RequestEnd::at((outcome, shared.position()))
+    CallEnd::at((outcome, shared.position()))
 }
 
-fn pong(shared: &NativeConnections) -> RequestEnd {
-    RequestEnd::at((Outcome::Pong, shared.position()))
+fn pong(shared: &NativeConnections) -> CallEnd {
+    CallEnd::at((Outcome::Pong, shared.position()))
 }

@@ -5,13 +5,13 @@ mod requests;
 use super::accept::last_word;
 use super::batch::RequestBatch;
 use super::call::{Call, Ended};
-use super::calls::{Peer, RequestEnd, own_name};
+use super::calls::{CallEnd, Peer, own_name};
 use super::connections::{NativeConnections, at};
 use super::ends::Ends;
 use super::lines::{LineBuffer, READ_BYTES};
 use super::measured::measured;
 use super::order::{AnswerOrder, AnswerSlot, DueAnswer};
-use super::output::Output;
+use super::output::NativeOutput;
 use super::proof::ProofWatch;
 use super::route::changed;
 use crate::service::{CallSource, Refused};
@@ -89,8 +89,8 @@ struct Connection<'a, S> {
     calls: FuturesUnordered<Call>,
     /// Consecutive requests that will run as one batch; `None` once all lines are taken.
     batch: Option<RequestBatch>,
-    order: AnswerOrder<Option<RequestEnd>>,
-    output: Output,
+    order: AnswerOrder<Option<CallEnd>>,
+    output: NativeOutput,
     /// Ends of this connection's leases that it didn't ask for.
     ends: Ends,
     /// Watches whether the peer's credentials are still valid.
@@ -122,7 +122,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
             calls: FuturesUnordered::new(),
             batch: None,
             order: AnswerOrder::default(),
-            output: Output::default(),
+            output: NativeOutput::default(),
             ends: Ends::default(),
             proof: ProofWatch::default(),
             left: CancellationToken::new(),
@@ -195,12 +195,12 @@ impl<'a, S: ClientStream> Connection<'a, S> {
     }
 
     /// Queues a response that is already known, in its proper order.
-    fn answer(&mut self, subject: Subject, tag: Option<Tag>, end: RequestEnd) {
+    fn answer(&mut self, subject: Subject, tag: Option<Tag>, end: CallEnd) {
         let place = self.order.enter(subject, tag).since(self.read_at);
         self.answer_due(place, Some(end));
     }
 
-    fn answer_due(&mut self, place: AnswerSlot, end: Option<RequestEnd>) {
+    fn answer_due(&mut self, place: AnswerSlot, end: Option<CallEnd>) {
         measured(&self.shared.measures, &place, end.as_ref(), self.last_active);
         for DueAnswer { subject, tag, end } in self.order.end(place, end) {
             if let Some(end) = end {
@@ -209,8 +209,8 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         }
     }
 
-    fn say(&mut self, subject: Option<Subject>, tag: Option<Tag>, end: RequestEnd) {
-        let RequestEnd { outcome, position, grant } = end;
+    fn say(&mut self, subject: Option<Subject>, tag: Option<Tag>, end: CallEnd) {
+        let CallEnd { outcome, position, grant } = end;
         let is_acquire = subject.as_ref().is_some_and(|subject| subject.op == Op::Acquire);
         let is_grant = is_acquire && matches!(outcome, Outcome::Granted(_));
         debug_assert_eq!(is_grant, grant.is_some(), "S7: a grant goes out with its call, or it is abandoned");
@@ -267,7 +267,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
     fn proof_ended(&mut self) {
         let detail = "what this connection proved itself with isn't in force any more: say H with another access token";
         let Refused { problem, position } = *self.shared.refuse(Problem::new(Code::Unauthenticated, detail));
-        self.say(None, None, RequestEnd::at((problem.into(), position)));
+        self.say(None, None, CallEnd::at((problem.into(), position)));
         self.stop_reading();
     }
 

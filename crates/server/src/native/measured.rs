@@ -1,18 +1,13 @@
 //! The outcome of a request, as the metrics name it.
 
-use super::calls::RequestEnd;
+use super::calls::CallEnd;
 use super::order::AnswerSlot;
 use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use kunci_api::native;
 use tokio::time::Instant;
 
 /// Records that a request has ended at `now`. Without an end, its client is gone.
-pub(super) fn measured(
-    measures: &ProtocolMeasures,
-    place: &AnswerSlot,
-    end: Option<&RequestEnd>,
-    now: Instant,
-) {
+pub(super) fn measured(measures: &ProtocolMeasures, place: &AnswerSlot, end: Option<&CallEnd>, now: Instant) {
     let op = match place.op() {
         native::Op::Acquire => RequestOperation::Acquire,
         native::Op::Renew => RequestOperation::Renew,

@@ -12,7 +12,7 @@ const SENT_BYTES_MAX: usize = 64 << 10;
 
 /// Answers that weren't written to the socket yet.
 #[derive(Default)]
-pub(super) struct Output {
+pub(super) struct NativeOutput {
     bytes: Vec<u8>,
     sent: usize,
     /// Each grant with the offset at which its line ends, counted over the connection's whole life.
@@ -23,7 +23,7 @@ pub(super) struct Output {
     blocked: Option<Instant>,
 }
 
-impl Output {
+impl NativeOutput {
     /// Appends an answer. A grant comes with its call, which is delivered once the whole line is in the socket; if the
     /// connection ends before, the call is dropped and so the grant abandoned.
     pub(super) fn push(&mut self, answer: &Answer, grant: Option<OpenCall>) {
@@ -134,7 +134,7 @@ mod tests {
         let socket = listener.accept().await.unwrap();
         std::future::poll_fn(|cx| socket.poll_writable(cx)).await.unwrap();
 
-        let mut output = Output::default();
+        let mut output = NativeOutput::default();
         let (answer, call) = granted(&service, "handed-out").await;
         output.push(&answer, call);
         output.flush(&socket).unwrap();

@@ -28,28 +28,25 @@ pub(super) struct Beginning<'a> {
 impl Beginning<'_> {
     /// Reopens this node's data, or forms a cluster of its own in an empty directory.
     pub(super) async fn at_once(self) -> Result<Replica, OpenError> {
-        let (data, dashboard) = (self.config.data.clone(), self.dashboard());
+        let data = self.config.data.clone();
         if !Replica::has_identity(&data) {
             let replica = Replica::form(self.config, self.peers, None).await?;
             info!(
                 "{}, and its fencing tokens begin at 1. From the next start on, --expect-data guards against a missing volume",
                 formed(&data, &replica)
             );
-            info!("dashboard at {dashboard}");
             self.servers.enter(&replica);
             return Ok(replica);
         }
         let replica = Replica::open(self.config, self.peers).await?;
         let (folder, cluster) = (data.display(), replica.cluster_id());
         info!("data directory {folder}: node {} of cluster {cluster}", replica.node_id());
-        info!("dashboard at {dashboard}");
         self.servers.enter(&replica);
         Ok(replica)
     }
 
     /// Waits until a client asks this node to form a cluster, or a member invites it.
     pub(super) async fn wait(self, listen: SocketAddr) -> Result<Replica, OpenError> {
-        info!("dashboard at {}", self.dashboard());
         self.say_what_is_awaited(listen);
         let Self { config, mut peers, servers, .. } = self;
         let (data, me, agreement) = (config.data.clone(), config.member.clone(), config.agreement.clone());
@@ -91,12 +88,6 @@ impl Beginning<'_> {
                 Ok(replica)
             }
         }
-    }
-
-    /// The URL of this node's dashboard.
-    fn dashboard(&self) -> String {
-        let member = &self.config.member;
-        format!("{}://{}/", if member.tls { "https" } else { "http" }, member.address)
     }
 
     fn say_what_is_awaited(&self, listen: SocketAddr) {

@@ -6,7 +6,7 @@ use crate::audit::Audit;
 use crate::certificates::Certificates;
 use crate::clients::ClientTls;
 use crate::config::Settings;
-use crate::protocols::OpenDoors;
+use crate::protocols::{Door, OpenDoors};
 use kunci_api::BEST_EFFORT;
 use kunci_replica::{Member, PeerEndpoint, PeerSecurity, PeerTls, ReplicaConfig, TlsError};
 use std::io;
@@ -96,6 +96,9 @@ fn say(settings: &Settings, listen: SocketAddr, me: &Member) {
     let over = |is_tls| if is_tls { "over TLS" } else { "in plain text" };
     let (clients, members) = (over(settings.client_tls.is_some()), over(settings.peer_tls.is_some()));
     info!("clients on {listen}, reached at {}, {clients}; members at {}, {members}", me.address, me.peer);
+    if settings.doors.open.has(Door::Http) {
+        info!("dashboard at {}://{}/", if me.tls { "https" } else { "http" }, me.address);
+    }
     if let Some(peers) = settings.agreement.peers() {
         warn!("replication mode priority, in the order {peers}: {BEST_EFFORT}; see docs/availability.md");
     }

@@ -152,3 +152,33 @@ impl Logs {
 pub(super) fn last_lines() {
     stderr::finish(READ_WITHIN);
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    struct Counter(Arc<AtomicUsize>);
+
+    impl<S: tracing::Subscriber> Layer<S> for Counter {
+        fn on_event(&self, _: &Event<'_>, _: Context<'_, S>) {
+            self.0.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    #[test]
+    fn a_repeated_error_of_the_consensus_library_is_logged_once_and_one_of_kunci_each_time() {
+        let lines = Arc::new(AtomicUsize::new(0));
+        let counter = Counter(Arc::clone(&lines)).with_filter(ConsensusThrottle::default());
+
+        tracing::subscriber::with_default(tracing_subscriber::registry().with(counter), || {
+            for _ in 0..5 {
+                tracing::error!(target: "openraft::replication", "unreachable");
+                tracing::error!("of kunci");
+            }
+        });
+
+        assert_eq!(lines.load(Ordering::Relaxed), 1 + 5);
+    }
+}

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use kunci_types::{Attempt, LeaseId, RequestId};
 
 /// The random values of one acquire.
-pub(super) struct Drawn {
+pub(super) struct RandomIds {
     /// The lease's id, should it be granted.
     pub(super) lease_id: LeaseId,
     /// The call.
@@ -16,7 +16,7 @@ pub(super) struct Drawn {
     request_id: [u8; 16],
 }
 
-impl Drawn {
+impl RandomIds {
     /// A request id, for a caller that chose none.
     pub(super) fn request_id(&self) -> RequestId {
         request_id_of(&self.request_id)
@@ -42,11 +42,11 @@ fn request_id_of(bytes: &[u8; 16]) -> RequestId {
 ///
 /// # Errors
 /// When the system gives no randomness.
-pub(super) fn draw() -> std::io::Result<Drawn> {
+pub(super) fn draw() -> std::io::Result<RandomIds> {
     let mut halves = [[0; 8]; 5];
     kunci_process::fill_random(halves.as_flattened_mut())?;
     let [lease_1, lease_2, request_1, request_2, attempt] = halves;
-    Ok(Drawn {
+    Ok(RandomIds {
         lease_id: LeaseId::from_bytes(joined(lease_1, lease_2)),
         attempt: Attempt::new(u64::from_ne_bytes(attempt)),
         request_id: joined(request_1, request_2),

@@ -20,11 +20,11 @@ pub(super) struct Rejections {
     taken: AtomicU64,
     /// One for each line of a window.
     places: Arc<SharedSlots>,
-    window: Mutex<Window>,
+    window: Mutex<ReportWindow>,
 }
 
 #[derive(Debug, Default)]
-struct Window {
+struct ReportWindow {
     began: Option<Instant>,
     lines: Vec<Slot>,
     left_out: u64,

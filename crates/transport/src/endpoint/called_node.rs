@@ -97,7 +97,7 @@ impl CalledNode {
             Self::New { peers, .. } => peers.as_ref(),
             Self::Node(node) => node.roster.peers(),
         };
-        let (caller, fix) = (hello.caller, "give all nodes the same --agreement and --peers");
+        let (caller, fix) = (hello.caller, "give all nodes the same --replication and --peers");
         let text = match (&hello.peers, own) {
             (None, None) => return Ok(()),
             (Some(theirs), Some(own)) if theirs.agrees_with(own) => return Ok(()),
@@ -126,7 +126,7 @@ impl CalledNode {
         &self,
         inviter: NodeIdentity,
         invitation: Invitation,
-    ) -> Result<Admitted<'_>, HandshakeRefusal> {
+    ) -> Result<AdmittedPeer<'_>, HandshakeRefusal> {
         let place = invitation.place;
         let (invitations, own_place) = match self {
             Self::New { member, peers, invitations } => {
@@ -147,7 +147,7 @@ impl CalledNode {
             return Err(HandshakeRefusal::new(RefusalCode::Other, text));
         }
         let busy = |_| HandshakeRefusal::new(RefusalCode::Busy, "the node is taking up another invitation");
-        Ok(Admitted::Invited(invitation, invitations.try_reserve().map_err(busy)?))
+        Ok(AdmittedPeer::Invited(invitation, invitations.try_reserve().map_err(busy)?))
     }
 }
 
@@ -158,7 +158,7 @@ impl MemberNode {
         if caller.cluster_id != here.cluster_id {
             let text = format!(
                 "{caller} calls {here}, and clusters have nothing to say to each other: check the peer addresses, \
-                 and whose data folder is whose"
+                 and whose data directory is whose"
             );
             return Err(HandshakeRefusal::new(RefusalCode::OtherCluster, text));
         }
@@ -172,7 +172,7 @@ impl MemberNode {
         }
         if caller.node_id == here.node_id {
             let text = format!(
-                "two nodes say that they are node {}: one of them runs on a copy of the other's data folder; stop it",
+                "two nodes say that they are node {}: one of them runs on a copy of the other's data directory; stop it",
                 here.node_id
             );
             return Err(HandshakeRefusal::new(RefusalCode::WrongNode, text));
@@ -182,7 +182,7 @@ impl MemberNode {
             RosterStatus::Member | RosterStatus::Newer => Ok(()),
             RosterStatus::Removed => {
                 let text = format!(
-                    "node {} was removed from cluster {}; to use its machine again, empty its data folder and add it \
+                    "node {} was removed from cluster {}; to use its machine again, empty its data directory and add it \
                      as a new node",
                     caller.node_id, here.cluster_id
                 );
@@ -195,10 +195,10 @@ impl MemberNode {
         &self,
         from: NodeId,
         purpose: Purpose,
-    ) -> Result<Admitted<'_>, HandshakeRefusal> {
+    ) -> Result<AdmittedPeer<'_>, HandshakeRefusal> {
         let place = self.places.take(from).map_err(|text| HandshakeRefusal::new(RefusalCode::Busy, text))?;
         match timeout(SERVED_WITHIN, self.to.reserve()).await {
-            Ok(Ok(parts)) => Ok(Admitted::Node { node: self, from, purpose, place, parts }),
+            Ok(Ok(parts)) => Ok(AdmittedPeer::Node { node: self, from, purpose, place, parts }),
             Ok(Err(_)) => Err(HandshakeRefusal::new(RefusalCode::Busy, "the node called is stopping")),
             Err(_) => Err(HandshakeRefusal::new(
                 RefusalCode::Busy,
@@ -229,7 +229,7 @@ fn understand(hello: &Hello) -> Result<(u16, Purpose), HandshakeRefusal> {
 }
 
 /// An admitted caller, which is served once its welcome has been sent.
-pub(super) enum Admitted<'a> {
+pub(super) enum AdmittedPeer<'a> {
     Node {
         node: &'a MemberNode,
         from: NodeId,
@@ -240,7 +240,7 @@ pub(super) enum Admitted<'a> {
     Invited(Invitation, mpsc::Permit<'a, Invited>),
 }
 
-impl Admitted<'_> {
+impl AdmittedPeer<'_> {
     pub(super) fn go(self, stream: BoxedStream) {
         match self {
             Self::Node { node, from, purpose, place, parts } => {
@@ -252,7 +252,7 @@ impl Admitted<'_> {
                 parts,
             ) => {
                 let (accepted, is_accepted) = oneshot::channel();
-                // This must outlive the handshake tasks, which end with the invitation.
+                // A task of its own answers the inviting member, since all handshake tasks end once this node is invited.
                 kunci_process::spawn(timeout(ACCEPT_WITHIN, tell_inviter(stream, is_accepted)));
                 parts.send(Invited { cluster_id, node_id, certificate_of, accepted });
             }

@@ -1,6 +1,6 @@
 //! The steps and time limits of the handshake on the called side.
 
-use super::called_node::{Admitted, CalledNode, Destination};
+use super::called_node::{AdmittedPeer, CalledNode, Destination};
 use super::handshake_error::HandshakeError;
 use super::peeked_stream::PeekedStream;
 use super::throttled_log::ThrottledLog;
@@ -117,7 +117,7 @@ impl HandshakeServer {
         stream: &mut BoxedStream,
         hello: &Hello,
         shown: Option<&ShownCertificate>,
-    ) -> Result<Option<Admitted<'_>>, HandshakeError> {
+    ) -> Result<Option<AdmittedPeer<'_>>, HandshakeError> {
         let caller = hello.caller;
         let (version, way) = self.host.way(hello, shown).map_err(HandshakeError::Refused)?;
         match way {

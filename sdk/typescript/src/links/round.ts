@@ -109,7 +109,7 @@ export class Round {
     this.#current = undefined;
     if (event.type === "answered") {
       if (event.outcome.type === "moved") this.#follow(event.outcome.leader, hop.redirects + 1);
-      else this.#settle(this.#judge(hop, event.outcome));
+      else this.#settle(this.#check(hop, event.outcome));
     } else if (event.type === "late") {
       cluster.answersLate(hop.link.address.text);
       if (this.#lateCalls.push(call) > LATE_CALLS_MAX) this.#lateCalls.shift()?.withdraw();
@@ -129,7 +129,7 @@ export class Round {
       this.#links.cluster.leads(event.outcome.leader);
       return;
     }
-    const attempt = this.#judge(hop, event.outcome);
+    const attempt = this.#check(hop, event.outcome);
     if (attempt.type !== "decided" || this.#hasLateSuccess) return;
     if (this.onLate) this.onLate(attempt);
     else this.#lateDecision = attempt;
@@ -143,7 +143,7 @@ export class Round {
   }
 
   /** Tells a decision from a passing refusal, and notes what the answer says about the leader. */
-  #judge({ link, sentAt }: Hop, outcome: Outcome): Decided | Passing {
+  #check({ link, sentAt }: Hop, outcome: Outcome): Decided | Passing {
     const { cluster } = this.#links;
     const afterMs = outcome.type === "refused" ? pauseOf(outcome) : undefined;
     if (outcome.type !== "refused" || afterMs === undefined) {

@@ -8,7 +8,7 @@ pub(super) fn check(facts: &HistoryFacts<'_>) -> Vec<Breach> {
     facts.by_request().into_values().flat_map(|of_one| of_request(&of_one)).collect()
 }
 
-/// How far a request is.
+/// The state of a request, as the responses so far show it.
 #[derive(Clone, Copy)]
 enum RequestProgress<'f, 'a> {
     Open,

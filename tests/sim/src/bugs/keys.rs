@@ -58,7 +58,7 @@ pub(super) static ALL: &[InjectedBug] = &[
     },
 ];
 
-/// These bugs need clients that meet, and no fault.
+/// These bugs show when clients contend for the same keys, so faults are rare here.
 fn with_keys(plan: &mut Plan) {
     plan.has_keys = true;
     plan.fault_every = Duration::from_secs(3);

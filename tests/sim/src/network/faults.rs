@@ -7,7 +7,7 @@ use crate::randomness::Seeded;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long data that has just arrived can be read before the connection breaks.
+/// When a fault breaks a connection right after data has arrived, the receiver has this long to read it.
 const READ_WITHIN: Duration = Duration::from_millis(2);
 
 impl NetworkState {

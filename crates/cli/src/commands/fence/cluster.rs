@@ -23,7 +23,7 @@ pub(super) struct ComparedCluster {
 
 /// The revision of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Revision(u64);
+pub(super) struct ClusterRevision(u64);
 
 impl ComparedCluster {
     /// Whether a cluster was named.
@@ -33,7 +33,7 @@ impl ComparedCluster {
 
     /// Asks the cluster's leader; `None` if no cluster was named. Read the fence first: the cluster grants new tokens
     /// all the time.
-    pub(super) fn revision(&self) -> Result<Option<Revision>, Failure> {
+    pub(super) fn revision(&self) -> Result<Option<ClusterRevision>, Failure> {
         let Some(endpoints) = &self.endpoints else { return Ok(None) };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| Failure::usage(format!("start the runtime: {error}")))?;
@@ -42,11 +42,11 @@ impl ComparedCluster {
             let calls = Target::find(Some(endpoints), None)?.with(&self.security).calls(Duration::ZERO)?;
             calls.cluster().policy().await.map_err(Failure::from)
         })?;
-        Ok(Some(Revision(answer.revision)))
+        Ok(Some(ClusterRevision(answer.revision)))
     }
 }
 
-impl Revision {
+impl ClusterRevision {
     /// The message if a fence can't have this token from the cluster.
     pub(super) fn fault(self, kept: u64) -> Option<String> {
         let Self(revision) = self;
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn a_token_that_the_cluster_has_not_given_out_is_of_another_one() {
-        assert_eq!(Revision(7).fault(7), None);
-        assert!(Revision(7).fault(8).unwrap().contains("--token-floor 8"));
+        assert_eq!(ClusterRevision(7).fault(7), None);
+        assert!(ClusterRevision(7).fault(8).unwrap().contains("--token-floor 8"));
     }
 }

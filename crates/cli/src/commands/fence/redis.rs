@@ -7,10 +7,10 @@ use super::cluster::ComparedCluster;
 use crate::exit::{CODES, Exit, Failure};
 use crate::output::{Form, Output};
 use clap::{Args, Subcommand};
-use findings::{Level, Report};
+use findings::{Level, RedisReport};
 use kunci_fence::redis::{LIBRARY, SCRIPT};
 use serde::Serialize;
-use server::Server;
+use server::RedisServer;
 
 /// `kunci fence redis`.
 #[derive(Debug, Args)]
@@ -31,7 +31,7 @@ enum RedisCommand {
     },
     /// Load the function library into the server, or into every primary of a cluster; it replaces an older version.
     #[command(after_help = CODES)]
-    Install(At),
+    Install(RedisAddressArgs),
     /// Check whether the fence is loaded and works, and which settings of the server put stored tokens at risk.
     ///
     /// Ends with 0 when the fence works, perhaps with warnings, and with 1 when it doesn't.
@@ -41,7 +41,7 @@ enum RedisCommand {
 
 /// Which Redis is asked, and whether the answer is printed as JSON.
 #[derive(Debug, Args)]
-struct At {
+struct RedisAddressArgs {
     /// The server, or any node of a cluster: redis://HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or unix:///PATH.
     #[arg(
         long,
@@ -60,7 +60,7 @@ struct At {
 #[derive(Debug, Args)]
 struct RedisCheck {
     #[command(flatten)]
-    at: At,
+    at: RedisAddressArgs,
     #[command(flatten)]
     cluster: ComparedCluster,
 }
@@ -103,13 +103,13 @@ struct InstalledJson {
 /// The answer of `check` under `--json`.
 #[derive(Serialize)]
 struct CheckedJson<'a> {
-    nodes: &'a [Report],
+    nodes: &'a [RedisReport],
     usable: bool,
 }
 
-fn install(at: &At, output: &Output) -> Result<Exit, Failure> {
+fn install(at: &RedisAddressArgs, output: &Output) -> Result<Exit, Failure> {
     let mut nodes = Vec::new();
-    for mut server in Server::find_primaries(&at.redis)? {
+    for mut server in RedisServer::find_primaries(&at.redis)? {
         server.load(LIBRARY)?;
         if output.form() == Form::Human {
             output.line(&format!("{}: loaded", server.address()))?;
@@ -124,17 +124,17 @@ fn install(at: &At, output: &Output) -> Result<Exit, Failure> {
 
 fn check(args: &RedisCheck, output: &Output) -> Result<Exit, Failure> {
     let mut reports = Vec::new();
-    for mut server in Server::find_primaries(&args.at.redis)? {
+    for mut server in RedisServer::find_primaries(&args.at.redis)? {
         let mut facts = server.facts()?;
         // This reads every fence key, and there may be millions.
         if args.cluster.is_named() {
             let kept = server.largest_token()?;
             facts.other_cluster = args.cluster.revision()?.and_then(|revision| revision.fault(kept));
         }
-        reports.push(Report::of(server.address(), &facts));
+        reports.push(RedisReport::of(server.address(), &facts));
     }
     let is_usable = !reports.iter().any(|report| report.has(Level::Error));
     let body = CheckedJson { nodes: &reports, usable: is_usable };
-    output.answer(&body, |_| reports.iter().map(Report::text).collect::<Vec<_>>().join("\n"))?;
+    output.answer(&body, |_| reports.iter().map(RedisReport::text).collect::<Vec<_>>().join("\n"))?;
     Ok(if is_usable { Exit::Done } else { Exit::Refused })
 }

@@ -2,7 +2,7 @@
 
 use super::Hangup;
 use crate::redis::answer::{RedisAnswer, RespVersion};
-use crate::redis::frame::{BadFrame, FrameReader};
+use crate::redis::frame::{BadFrame, RespReader};
 use crate::redis::limits::{COMMAND, COMMAND_WITHIN, CommandSize, UNSENT_BYTES_MAX, WRITE_WITHIN};
 use bytes::{Bytes, BytesMut};
 use kunci_process::{BoxedStream, now, timeout};
@@ -21,7 +21,7 @@ pub(super) struct RespWire {
     stream: BoxedStream,
     pub(super) version: RespVersion,
     unread: BytesMut,
-    frames: FrameReader,
+    frames: RespReader,
     /// When the first bytes of an incomplete command arrived.
     command_began: Option<Instant>,
     unsent: Vec<u8>,
@@ -33,7 +33,7 @@ impl RespWire {
             stream,
             version: RespVersion::Two,
             unread: BytesMut::new(),
-            frames: FrameReader::default(),
+            frames: RespReader::default(),
             command_began: None,
             unsent: Vec::new(),
         }

@@ -7,7 +7,8 @@ mod requests;
 
 use super::confirmations::Confirmations;
 use super::snapshot_link;
-use crate::raft_types::{Snapshot, TypeConfig, Vote};
+use crate::quorum::Snapshot;
+use crate::raft_types::{TypeConfig, Vote};
 use crate::storage::snapshot_store::SnapshotFile;
 use append_link::{AppendLink, Broken};
 use commit_notices::with_fewer_notices;

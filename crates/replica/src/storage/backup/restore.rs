@@ -87,7 +87,7 @@ impl Backup {
             has_started: true,
         };
         let fill =
-            async |stores| write_beginning(stores, &table).await.map_err(doing("fill data folder", data));
+            async |stores| write_beginning(stores, &table).await.map_err(doing("fill data directory", data));
         DataFolder::make_filled(data, identity, fill).await?;
         Ok(RestoredCluster { cluster_id, revision, close_for })
     }

@@ -18,7 +18,7 @@ pub(crate) async fn mark_diverged(files: &Arc<dyn Files>, folder: &Path, what: S
     let write =
         async move { replace_file(&*of_work, &path, text.as_bytes()).await.map_err(std::io::Error::other) };
     if let Err(error) = work(files, write).await {
-        tracing::error!(%error, "could not mark the data folder: don't start this node with it again");
+        tracing::error!(%error, "could not mark the data directory: don't start this node with it again");
     }
     FolderError::Diverged { folder: folder.to_owned(), what }
 }

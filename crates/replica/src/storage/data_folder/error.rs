@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 /// How a person repairs a member whose data can't be trusted.
-const REBUILD: &str = "in a cluster, rebuild this member: stop it, move its data folder away, start it again \
+const REBUILD: &str = "in a cluster, rebuild this member: stop it, move its data directory away, start it again \
     with an empty one and let the other members fill it; for a single node: `kunci backup restore`";
 
 /// Why a data directory can't be used.
@@ -15,7 +15,7 @@ const REBUILD: &str = "in a cluster, rebuild this member: stop it, move its data
 pub enum FolderError {
     /// Another process has the directory.
     #[error(
-        "data folder {} is in use by {}; stop that process or give this one a data folder of its own",
+        "data directory {} is in use by {}; stop that process or give this one a data directory of its own",
         folder.display(), process.as_deref().map_or("another process".to_owned(), |id| format!("process {id}"))
     )]
     InUse {
@@ -27,7 +27,7 @@ pub enum FolderError {
 
     /// A restore was given a directory that has something in it.
     #[error(
-        "data folder {} isn't empty: it has {}; move it away, or name an empty folder",
+        "data directory {} isn't empty: it has {}; move it away, or name an empty folder",
         folder.display(), found.display()
     )]
     NotEmpty {
@@ -39,7 +39,7 @@ pub enum FolderError {
 
     /// Data without an identity.
     #[error(
-        "data folder {} holds {found} but no identity file; refusing to start as a new node beside existing \
+        "data directory {} holds {found} but no identity file; refusing to start as a new node beside existing \
         data; put the identity file back, or {REBUILD}", folder.display()
     )]
     IdentityMissing {
@@ -77,8 +77,8 @@ pub enum FolderError {
 
     /// The directory of another node.
     #[error(
-        "data folder {} belongs to node {found}, the configuration says node {expected}; correct the node id \
-        or the data folder", folder.display()
+        "data directory {} belongs to node {found}, the configuration says node {expected}; correct the node id \
+        or the data directory", folder.display()
     )]
     OtherNode {
         /// The directory.
@@ -90,7 +90,7 @@ pub enum FolderError {
     },
 
     /// Data of another cluster.
-    #[error("{} belongs to cluster {found}, expected cluster {expected}; correct the data folder", file.display())]
+    #[error("{} belongs to cluster {found}, expected cluster {expected}; correct the data directory", file.display())]
     OtherCluster {
         /// The file or directory.
         file: PathBuf,
@@ -102,7 +102,7 @@ pub enum FolderError {
 
     /// The node took part in a cluster, and its vote is gone.
     #[error(
-        "data folder {} belongs to a node that has voted, but its log holds no vote ({found}); without it the \
+        "data directory {} belongs to a node that has voted, but its log holds no vote ({found}); without it the \
         node could vote twice in one term, so it refuses to start; put DATA/log back, or {REBUILD}",
         folder.display()
     )]
@@ -129,7 +129,7 @@ pub enum FolderError {
 
     /// The node's state differed from that of a majority.
     #[error(
-        "data folder {} can't be trusted: {what}; check this machine's memory, keep the folder for a bug report, and {REBUILD}",
+        "data directory {} can't be trusted: {what}; check this machine's memory, keep the folder for a bug report, and {REBUILD}",
         folder.display()
     )]
     Diverged {

@@ -18,12 +18,12 @@ pub(super) fn close(files: &dyn Files, folder: &Path) {
     match try_close(files, folder) {
         Ok(false) => {}
         Ok(true) => tracing::warn!(
-            "data folder {} was open to other accounts of this machine, who could read lease ids there and release \
+            "data directory {} was open to other accounts of this machine, who could read lease ids there and release \
              locks with them; it is closed now",
             folder.display()
         ),
         Err(error) => tracing::warn!(
-            "data folder {} is open to other accounts of this machine, who can read lease ids there and release locks \
+            "data directory {} is open to other accounts of this machine, who can read lease ids there and release locks \
              with them; closing it failed: {error}; give the folder to the account that runs the node",
             folder.display()
         ),

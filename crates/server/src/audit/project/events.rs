@@ -1,7 +1,7 @@
 //! From an event to its line.
 
 use super::{EntryContext, from};
-use crate::audit::line::Line;
+use crate::audit::line::AuditLine;
 use crate::audit::outcome::Action;
 use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_types::{AuditKind, ClosureId, FencingToken, LockMode, Origin, Permits, ResourceScope, WaitEnd};
@@ -70,7 +70,7 @@ fn recorded_as(change: &ResourceChange) -> Option<(AuditKind, &'static str, Opti
     })
 }
 
-fn details(line: &mut Line<'_>, change: &ResourceChange, mode: LockMode) {
+fn details(line: &mut AuditLine<'_>, change: &ResourceChange, mode: LockMode) {
     if !mode.is_exclusive() {
         line.text("mode", mode.name().as_str());
         line.number_if("permits", mode.permits().map(Permits::count));
@@ -88,7 +88,7 @@ fn details(line: &mut Line<'_>, change: &ResourceChange, mode: LockMode) {
     }
 }
 
-fn about_closure(line: &mut Line<'_>, event: &Event, scope: &ResourceScope, id: Option<&ClosureId>) {
+fn about_closure(line: &mut AuditLine<'_>, event: &Event, scope: &ResourceScope, id: Option<&ClosureId>) {
     line.number("revision", event.revision.get());
     line.text("outcome", "done");
     match scope {

@@ -73,7 +73,7 @@ impl Leader {
         Ok(Box::new(Wire { stream: here, is_cut: Arc::clone(&self.is_cut) }))
     }
 
-    async fn call(&self, path: &str) -> Result<Response<Incoming>, Unanswered> {
+    async fn call(&self, path: &str) -> Result<Response<Incoming>, ForwardFailure> {
         let call = Request::get(format!("http://leader{path}")).body(Full::default()).unwrap();
         self.link.call(NodeId::new(1), call, self.connect(), Instant::now() + Duration::from_secs(1)).await
     }
@@ -138,7 +138,7 @@ async fn a_link_that_is_silent_for_a_second_ends_its_calls_at_both_ends() {
     let leader = Leader::new(HttpLimits::default());
     let waiting = async {
         let lost = leader.call("/wait").await.unwrap_err();
-        assert!(matches!(lost, Unanswered::Lost(_)), "{lost}");
+        assert!(matches!(lost, ForwardFailure::Lost(_)), "{lost}");
     };
     let cutting = async {
         leader.open_calls(1).await;
@@ -202,7 +202,7 @@ async fn a_leader_that_stops_answers_what_it_has_and_is_sent_nothing_more() {
         sleep(Duration::from_millis(100)).await;
         // The call that finds this out knows that nothing was sent, and the next call connects again.
         let unsent = leader.call("/quick").await.unwrap_err();
-        assert!(matches!(unsent, Unanswered::NotSent(_)), "{unsent}");
+        assert!(matches!(unsent, ForwardFailure::NotSent(_)), "{unsent}");
         drop(leader.call("/quick").await);
         assert_eq!(leader.made.load(Ordering::Relaxed), 2);
     };
@@ -225,7 +225,7 @@ async fn a_connection_that_cant_be_made_is_tried_once_for_all_that_wait_for_it()
         link.call(NodeId::new(1), call, connect, Instant::now() + Duration::from_secs(1)).await
     };
     let all = join_all((0..1_000).map(|_| call())).await;
-    assert!(all.iter().all(|answer| matches!(answer, Err(Unanswered::NotSent(_)))));
+    assert!(all.iter().all(|answer| matches!(answer, Err(ForwardFailure::NotSent(_)))));
     assert_eq!(tries.load(Ordering::Relaxed), 1);
     assert!(call().await.is_err());
     assert_eq!(tries.load(Ordering::Relaxed), 2);

@@ -3,7 +3,7 @@
 use super::Connection;
 use crate::native::batch::RequestBatch;
 use crate::native::call::Call;
-use crate::native::calls::{BatchKind, RequestEnd, StartedRequest, WaitEnds, begin, unreadable};
+use crate::native::calls::{BatchKind, CallEnd, StartedRequest, WaitEnds, begin, unreadable};
 use crate::native::lines::ReceivedLine;
 use crate::native::order::AnswerSlot;
 use crate::native::proof::ProofWatch;
@@ -75,7 +75,7 @@ impl<S: ClientStream> Connection<'_, S> {
                     });
                     return;
                 }
-                RequestRoute::Elsewhere(answer) => return self.answer(subject, tag, RequestEnd::at(*answer)),
+                RequestRoute::Elsewhere(answer) => return self.answer(subject, tag, CallEnd::at(*answer)),
             }
         }
         self.changes = None;
@@ -153,6 +153,6 @@ impl<S: ClientStream> Connection<'_, S> {
         }
         let detail = "the hello of this connection was refused: expected an access token that is in force";
         let Refused { problem, position } = *self.shared.refuse(Problem::new(Code::Unauthenticated, detail));
-        self.answer(subject, tag, RequestEnd::at((problem.into(), position)));
+        self.answer(subject, tag, CallEnd::at((problem.into(), position)));
     }
 }

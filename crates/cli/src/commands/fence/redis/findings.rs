@@ -55,14 +55,14 @@ struct Finding {
 
 /// The findings about one server.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Report {
+pub(super) struct RedisReport {
     address: String,
     findings: Vec<Finding>,
     library: &'static str,
     version: String,
 }
 
-impl Report {
+impl RedisReport {
     /// Finds them from the facts.
     pub(super) fn of(address: &str, facts: &ServerFacts) -> Self {
         let mut findings = Vec::new();
@@ -252,7 +252,7 @@ mod tests {
     fn codes(change: impl FnOnce(&mut ServerFacts)) -> Vec<(&'static str, Level)> {
         let mut facts = safe();
         change(&mut facts);
-        let found = Report::of("here", &facts).findings;
+        let found = RedisReport::of("here", &facts).findings;
         found.into_iter().map(|finding| (finding.code, finding.level)).collect()
     }
 

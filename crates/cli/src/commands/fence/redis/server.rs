@@ -16,12 +16,12 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 const KEYS_AT_A_TIME: &str = "1000";
 
 /// A connection to one server.
-pub(super) struct Server {
+pub(super) struct RedisServer {
     address: String,
     connection: Connection,
 }
 
-impl Server {
+impl RedisServer {
     /// Connects to the server that the URL names, or to every primary if that server is a node of a cluster.
     pub(super) fn find_primaries(url: &str) -> Result<Vec<Self>, Failure> {
         if url.starts_with("rediss:") {

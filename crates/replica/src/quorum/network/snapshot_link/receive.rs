@@ -9,7 +9,8 @@ use super::{
     ANSWER, BYTES_MAX, OFFER, PIECE_WITHIN, ReceiverAnswer, SnapshotOffer, WORKING_EVERY, next,
     offset_and_bytes,
 };
-use crate::raft_types::{Snapshot, TypeConfig};
+use crate::quorum::Snapshot;
+use crate::raft_types::TypeConfig;
 use crate::storage::snapshot_store::SnapshotFile;
 use kunci_process::files::work;
 use kunci_process::{sleep, timeout};

@@ -6,7 +6,8 @@ use super::{
     ANSWER, OFFER, PIECE_BYTES, ReceiverAnswer, SILENT_MAX, SnapshotOffer, WINDOW_BYTES, next, piece,
     unexpected,
 };
-use crate::raft_types::{Snapshot, TypeConfig, Vote};
+use crate::quorum::Snapshot;
+use crate::raft_types::{TypeConfig, Vote};
 use crate::storage::snapshot_store::SnapshotFile;
 use kunci_process::files::work;
 use kunci_process::timeout;
@@ -51,11 +52,11 @@ pub(in crate::quorum::network) async fn send(
     let file = snapshot.snapshot.clone();
     let offer = SnapshotOffer { vote, meta: snapshot.meta.clone(), bytes: file.bytes() };
     let mut sending =
-        Sending { writer, answers: frames(reader, ANSWER_BYTES_MAX), window: Window::default() };
+        SnapshotSending { writer, answers: frames(reader, ANSWER_BYTES_MAX), window: Window::default() };
     sending.run(&offer, file).await
 }
 
-struct Sending {
+struct SnapshotSending {
     writer: FrameWriter,
     answers: FrameStream,
     window: Window,
@@ -69,7 +70,7 @@ struct Window {
     done: Option<Response>,
 }
 
-impl Sending {
+impl SnapshotSending {
     async fn run(&mut self, offer: &SnapshotOffer, file: SnapshotFile) -> Result<Response, NotSent> {
         self.send(&Frame::holding(OFFER, offer)?).await?;
         let mut sent = loop {

@@ -7,7 +7,8 @@ use super::super::snapshot_link::{
 };
 use super::cluster::{Cluster, ELECTION_MS, Node, until};
 use super::net::{Net, address, member};
-use crate::raft_types::{LogId, Snapshot, TypeConfig, Vote};
+use crate::quorum::Snapshot;
+use crate::raft_types::{LogId, TypeConfig, Vote};
 use kunci_harness::assert_latency;
 use kunci_transport::{EndpointGuard, Frame, Frames, Incoming, Purpose};
 use kunci_types::{LogIndex, NodeId, RaftTerm};

@@ -7,7 +7,8 @@
 use super::cluster::{Node, until};
 use super::net::Net;
 use super::snapshots::{send, source, vote};
-use crate::raft_types::{Entry, LogId, Payload, Snapshot, TypeConfig};
+use crate::quorum::Snapshot;
+use crate::raft_types::{Entry, LogId, Payload, TypeConfig};
 use kunci_types::{NodeId, RaftTerm};
 use openraft::errors::Fatal;
 use openraft::raft::AppendEntriesRequest;
