@@ -268,7 +268,7 @@ mod tests {
         }
     }
 
-    /// "try once" and "no limit" are separate options.
+    /// Trying once and waiting without a limit are separate options; the second is the default.
     #[test]
     fn without_wait_and_try_an_acquire_waits_as_long_as_it_takes() {
         let wait =

@@ -64,7 +64,7 @@ pub(crate) async fn run(args: &ElectArgs, output: &Output) -> Result<Exit, Failu
         ended = sidecar.run(&campaign) => ended,
         never = sidecar.hooks.bury_orphans() => match never {},
     };
-    // Closing takes the request out of the queue, and releases a grant that came first.
+    // Closing takes the request out of the queue, or releases the lock if it was already granted.
     client.close().await;
     ended
 }
@@ -104,7 +104,7 @@ impl Sidecar<'_> {
             if !self.stop.is_cancelled() && self.standing.begin(&lock) {
                 self.lead(&lock).await;
             }
-            // The standing has given up its reference when it stepped down.
+            // `Standing` dropped its reference to the lock when it stepped down, so this is the last one.
             if let Some(lock) = Arc::into_inner(lock) {
                 self.release(lock).await;
             }
@@ -113,7 +113,7 @@ impl Sidecar<'_> {
         Ok(Exit::Done)
     }
 
-    /// One time as the leader, from `--on-gain` to the end of `--on-loss`.
+    /// Leads once: from the start of `--on-gain` to the end of `--on-loss`.
     async fn lead(&self, lock: &HeldLock) {
         let resource = quoted(&self.args.resource);
         let environment = Environment::new(lock, &self.args.resource, &self.target);

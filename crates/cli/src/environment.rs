@@ -28,7 +28,7 @@ pub(crate) const OF_A_LOCK: [&str; 6] = [FENCING_TOKEN, GRANT_TOKEN, LEASE, RESO
 #[derive(Debug)]
 pub(crate) struct Environment {
     variables: Vec<(&'static str, String)>,
-    /// Not to be inherited.
+    /// The variables that the command must not inherit.
     removed: &'static [&'static str],
 }
 
@@ -57,7 +57,7 @@ impl Environment {
         self.variables.push((name, value.into()));
     }
 
-    /// Gives them to a command.
+    /// Sets and removes these variables in the environment of `command`.
     pub(crate) fn give_to(&self, command: &mut Command) {
         for name in self.removed {
             command.env_remove(name);

@@ -132,7 +132,7 @@ fn not_acquired(failure: &Failure) -> Exit {
 /// Releases the lock after the command has ended, and chooses the exit code.
 async fn conclude(outcome: ExecOutcome, at_least: Option<Duration>, output: &Output) -> Exit {
     let ExecOutcome { lock, ended, lost, processes_left } = outcome;
-    // After a failure another machine may try at once.
+    // `--at-least` applies only if the command succeeded. After a failure another machine may take the lock at once.
     let at_least = at_least.filter(|_| ended == Some(CommandEnd::Code(0)));
     match (&lost, processes_left) {
         (_, ProcessesLeft::Yes) => {
@@ -166,7 +166,7 @@ mod tests {
         Failure::refusal(&Problem::new(code, "no"))
     }
 
-    /// Each way of not getting the lock has a code that the command can hardly have.
+    /// Each reason for not getting the lock has an exit code that the user's command is unlikely to use.
     #[test]
     fn a_busy_lock_is_told_from_no_quorum_and_from_other_refusals() {
         for code in

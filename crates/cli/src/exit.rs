@@ -52,7 +52,7 @@ pub(crate) enum Exit {
     NotFound,
     /// `exec`: the command's own code.
     Child(u8),
-    /// `exec`: ended by this signal, the command or the wait for the lock.
+    /// `exec`: this signal ended the command, or the wait for the lock.
     Signal(i32),
 }
 
@@ -132,7 +132,8 @@ impl Failure {
         Self { exit: Exit::Done, text: String::new(), code: None, body: None }
     }
 
-    /// This failure to print, for an answer that can't be asked for again. Then a closed pipe is no success either.
+    /// Turns a failure to print into one that also says `loss`, for an answer that can't be asked for again. A closed pipe then
+    /// no longer counts as success.
     pub(crate) fn with_loss(&self, loss: &str) -> Self {
         let why = if self.text.is_empty() { "standard output is closed" } else { &self.text };
         Self::new(Exit::Unwritten, format!("{why}; {loss}"))

@@ -1,4 +1,6 @@
 //! Writes files atomically and with the right permissions.
+//!
+//! A draft is a temporary file with the new content, which then replaces the file.
 
 use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
@@ -42,7 +44,7 @@ pub(crate) fn put_in_place(draft: &Path, file: &Path) -> io::Result<()> {
 
 /// Removes a draft.
 pub(crate) fn discard(draft: &Path) {
-    // One that stays does no harm, and the user sees the failure that came before.
+    // An error is ignored: a leftover draft does no harm, and the user should see the earlier failure instead.
     let _ = std::fs::remove_file(draft);
 }
 

@@ -19,7 +19,7 @@ pub(crate) struct GraceSettings {
 /// Why a TTL and a grace don't fit together.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum InvalidSettings {
-    /// The safety margin takes most of the lease.
+    /// The safety margin for clock drift would take most of the TTL.
     #[error("--ttl {ttl:?} is too short for a safety margin of {margin:?}: use at least 1s")]
     TtlTooShort {
         /// The value that was given.
@@ -43,8 +43,8 @@ impl GraceSettings {
     /// Checks a TTL and a grace against each other. The default grace is a quarter of the TTL, at most 5 s.
     pub(crate) fn new(ttl: Duration, grace: Option<Duration>) -> Result<Self, InvalidSettings> {
         let settings = Self { ttl, grace: grace.unwrap_or_else(|| GRACE_DEFAULT_MAX.min(ttl / 4)) };
-        // Renewals begin after a third of the TTL. Half of it is reserved for them, so that one lost answer doesn't
-        // stop the command.
+        // Renewals begin after a third of the TTL. Half of the TTL is reserved for them, so that one lost response doesn't stop
+        // the command.
         let max = (ttl / 2).saturating_sub(settings.margin() + KILL_TAKES);
         let max = Duration::from_millis(u64::try_from(max.as_millis()).unwrap_or(u64::MAX));
         if max.is_zero() {

@@ -24,8 +24,8 @@ pub(crate) fn holders(oldest: &str, count: Option<u64>, mode: Option<String>) ->
     format!("{oldest}{}{}", more.unwrap_or_default(), mode.unwrap_or_default())
 }
 
-/// What an event or a closure is about: `orders/42`, `prefix orders/` or `every resource`. A resource with such a name
-/// is in quotes.
+/// What an event or a closure is about: `orders/42`, `prefix orders/` or `every resource`. A resource whose name could be
+/// mistaken for one of the last two is in quotes.
 pub(crate) fn scope(resource: Option<&str>, prefix: Option<&str>) -> Option<String> {
     match prefix {
         Some("") => Some("every resource".to_owned()),

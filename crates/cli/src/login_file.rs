@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 /// Rights of a directory that only its owner may enter.
 const PRIVATE: u32 = 0o700;
 
-/// The kinds of files for an address: its token for TLS, its token for plain text, and its authority.
+/// The kinds of files for an address: its access token for TLS, its access token for plain text, and its certificate authority.
 const TLS: &str = "tls";
 const PLAIN: &str = "plain";
 const AUTHORITY: &str = "ca";
@@ -23,7 +23,7 @@ pub(crate) struct Logins {
 }
 
 impl Logins {
-    /// Those of this account; none without a home.
+    /// The logins of this account; `None` if it has no home or configuration directory.
     pub(crate) fn own() -> Option<Self> {
         let folder = |name| std::env::var_os(name).map(PathBuf::from).filter(|folder| folder.is_absolute());
         let settings =
@@ -31,13 +31,14 @@ impl Logins {
         Some(Self { folder: settings.join("kunci/access-tokens") })
     }
 
-    /// The authority of a login at one of these addresses, unless they ask for plain text.
+    /// The certificate authority stored for one of these addresses; `None` if they are `http://` addresses.
     pub(crate) fn authority(&self, endpoints: &Endpoints) -> Option<PathBuf> {
         let found = self.files(AUTHORITY, endpoints).into_iter().find(|file| file.exists());
         found.filter(|_| endpoints.scheme() != Some("http"))
     }
 
-    /// The file with the token that was kept for all these addresses, reached in this way.
+    /// The file with the access token, if the same one is stored for all these addresses. TLS and plain text have separate
+    /// tokens.
     pub(crate) fn token(&self, endpoints: &Endpoints, ca: Option<&Path>) -> Option<PathBuf> {
         let mut files = self.files(kind_of_token(endpoints, ca), endpoints).into_iter();
         let first = files.next()?;
@@ -47,7 +48,7 @@ impl Logins {
 
     /// Keeps a token, and a copy of the authority, for each of these addresses.
     pub(crate) fn keep(&self, endpoints: &Endpoints, ca: Option<&Path>, token: &str) -> io::Result<()> {
-        // Read first: it may be the copy of the login before.
+        // The authority is read before anything is changed: `ca` may be the stored copy from the previous login.
         let authority = ca.map(kunci_process::text_file::read_pem).transpose()?;
         DirBuilder::new().recursive(true).mode(PRIVATE).create(&self.folder)?;
         fs::set_permissions(&self.folder, Permissions::from_mode(PRIVATE))?;

@@ -13,7 +13,7 @@ pub(crate) struct Orphans {
 }
 
 impl Orphans {
-    /// Listens from now on.
+    /// Starts to listen for ended children.
     pub(crate) fn of_this_process() -> Self {
         let is_first = getpid() == Pid::INIT;
         Self { ends: is_first.then(|| signal(SignalKind::child()).ok()).flatten() }

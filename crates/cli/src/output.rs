@@ -18,7 +18,8 @@ pub(crate) enum Form {
     Json,
 }
 
-/// How long a failed run waits to write its last message. Its exit code says the reason too.
+/// How long a failed run waits for standard error to take its last message. If that is lost, the exit code still gives the
+/// reason.
 const LAST_WORDS_SECONDS: i64 = 2;
 
 /// The cell of a table that has no value.

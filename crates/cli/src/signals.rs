@@ -127,8 +127,8 @@ fn bit(signal: Signal) -> u32 {
     1 << signal.as_raw()
 }
 
-/// Notes who sent a signal. To be called before the stream is made, since handlers run in the order in which they were
-/// registered.
+/// Registers a handler that records whether the kernel or a process sent `signal`. Call it before tokio's stream for that signal
+/// is made, since handlers run in the order in which they were registered.
 #[expect(unsafe_code, reason = "what a signal handler does is for the caller to check")]
 fn note_the_sender(signal: Signal) -> io::Result<()> {
     let bit = bit(signal);

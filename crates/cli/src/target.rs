@@ -13,7 +13,7 @@ pub(crate) const ENDPOINTS: &str = "KUNCI_ENDPOINTS";
 /// Where a cluster was named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NamedBy {
-    /// The command line, or nobody: the default.
+    /// On the command line, or nowhere, so that the default applies.
     Hand,
     /// The environment.
     Environment,
@@ -81,12 +81,12 @@ impl Target {
         Self { security: self.security.with_access_token_file(file), ..self }
     }
 
-    /// The file with the authority of its nodes.
+    /// The file with the certificate authority of its nodes.
     pub(crate) fn ca(&self) -> Option<&Path> {
         self.security.ca()
     }
 
-    /// Begins a client of it.
+    /// A builder for a client of this cluster.
     pub(crate) fn builder(&self) -> Result<ClientBuilder, Failure> {
         Ok(self.security.builder()?.best_effort(self.best_effort.is_taken))
     }
@@ -103,7 +103,7 @@ impl Target {
         self.client(patience).map(|client| Calls::of(&client))
     }
 
-    /// Fails for more than one address, where any node would answer for the one that is meant. `why` begins the message.
+    /// Fails if more than one address was named, for a command about one particular node. `why` begins the message.
     pub(crate) fn check_is_one_node(&self, why: &str) -> Result<(), Failure> {
         match self.endpoints.addresses() {
             [_, _, ..] => Err(Failure::usage(format!("{why}: name just that one with --endpoints"))),

@@ -101,7 +101,7 @@ fn watch_input() -> io::Result<oneshot::Receiver<io::Result<u64>>> {
     Ok(closed)
 }
 
-/// A test would take a task that has panicked for a fault of its own program.
+/// Makes any panic end the process. If the server ran on without the task, a test would blame the program that it tests.
 fn end_on_panic() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {

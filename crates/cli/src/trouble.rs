@@ -34,7 +34,7 @@ async fn say(calls: &Calls, patience: Duration, output: &Output) -> Infallible {
         let now = trouble.borrow_and_update().clone();
         if let Some(now) = now.filter(|now| now.since == begun.since) {
             output.say(&format!("{} (trying again for {patience:?})", now.why));
-            // After the trouble has ended, the next trouble is reported too.
+            // Waits until the cluster answers again, so that the next outage is reported too.
             if trouble.wait_for(Option::is_none).await.is_err() {
                 return std::future::pending().await;
             }

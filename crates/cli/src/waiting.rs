@@ -25,11 +25,11 @@ const LOOK_MAX: Duration = Duration::from_secs(2);
 /// Why the resource isn't free.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum WaitCause {
-    /// A lease, or a run of overlapping ones, with this fence epoch.
+    /// A lease holds it, or several overlapping leases do. `epoch` is the token of the first of them.
     Holders { epoch: u64 },
-    /// A lock-delay, or a release that keeps it closed.
+    /// It stays closed for a while after its last lease: by a lock-delay, or because the release asked for that.
     Delay,
-    /// An operator's closure.
+    /// An operator's closure (a maintenance block).
     Closure,
     /// An earlier request, which needs other resources too.
     WaitersAhead,
@@ -43,12 +43,12 @@ pub(crate) struct Queueing<'a> {
     output: &'a Output,
     /// Whether the cluster has refused to tell this caller who holds the lock.
     is_status_forbidden: bool,
-    /// The best place so far. Nobody jumps the queue, so a worse place comes from a stale response.
+    /// The best place in the queue so far. Nobody jumps the queue, so a worse place comes from a stale response.
     place_at_most: u64,
 }
 
 impl<'a> Queueing<'a> {
-    /// Says nothing yet.
+    /// Begins a wait about which nothing has been reported.
     pub(crate) fn new(calls: Calls, locks: &'a LockSet, wait: WaitArguments, output: &'a Output) -> Self {
         Self { calls, locks, wait, output, is_status_forbidden: false, place_at_most: u64::MAX }
     }
@@ -167,7 +167,7 @@ impl<'a> Queueing<'a> {
         let mode = kinds::mode(status.mode.as_deref(), status.permits_used, status.permits_of);
         let holders = kinds::holders(&owner, status.holder_count, mode);
         let since = status.held_ms.map(|ms| format!(", for {} so far", human(ms))).unwrap_or_default();
-        // More permits may come from any other holder.
+        // A request for permits doesn't wait for itself: any other holder may free the permits that it needs.
         let wants_more_permits = status.permits_of.is_some() && self.locks.mode().permits().is_some();
         let own = if is_own(resource, status) && !wants_more_permits {
             ": this command runs under that very lock, so it waits for itself; leave the inner `kunci` out"

@@ -95,7 +95,7 @@ fn flags_and_variables_that_pages_name_are_there() {
     assert!(unknown.is_empty(), "no manual page has:\n{}", unknown.join("\n"));
 }
 
-/// On other pages such names are also those of crates, functions and columns.
+/// Only docs/operations.md is checked: on other pages, names with `kunci_` are also those of crates, functions and columns.
 #[test]
 fn metrics_that_operations_names_are_there() {
     let is_of_name = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_';
@@ -147,7 +147,7 @@ fn events_have_the_same_kinds_on_both_pages() {
     assert_eq!(counted, documented);
 }
 
-/// Each library's own check runs the examples of its README.
+/// The page must show the README examples, since those are the ones that each library's own checks run.
 #[test]
 fn the_test_server_page_shows_the_tests_of_the_readmes() {
     let page = std::fs::read_to_string(root().join("docs/test-server.md")).unwrap();

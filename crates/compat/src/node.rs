@@ -85,7 +85,7 @@ pub struct KeyWatch {
     pub revision: Revision,
     /// The changes, in order of revision.
     pub events: BoxStream<'static, DoorResult<KeyEvent>>,
-    /// Revisions up to which `events` has given every change. One comes when many events of other keys have passed.
+    /// Revisions up to which `events` has given every change. The node sends one after many events of unwatched keys.
     pub progress: BoxStream<'static, Revision>,
 }
 

@@ -79,7 +79,7 @@ async fn grant(calls: &Calls, lock: LockRequest, wait: WaitArguments) -> Result<
     }
 }
 
-/// A grant for people.
+/// Formats a grant as text for people.
 pub(super) fn grant_card(title: &str, grant: &GrantBody) -> String {
     let fields = [
         ("lease", Some(grant.lease_id.clone())),

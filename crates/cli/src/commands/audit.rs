@@ -101,7 +101,7 @@ impl AuditArgs {
     }
 }
 
-/// A time, or how long ago it was; in ms since 1970.
+/// Parses a point in time, or a duration before now, as ms since 1970.
 fn time(text: &str) -> Result<u64, String> {
     if let Ok(ago) = duration::parse(text) {
         return Ok(now_ms().saturating_sub(duration::as_ms(ago)));

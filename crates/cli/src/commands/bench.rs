@@ -85,9 +85,9 @@ async fn measure(
     Ok(Exit::Done)
 }
 
-/// Without the option every acquire would be refused, and the run would only count these refusals.
+/// Refuses a priority cluster unless `--best-effort` was given: the run would only count refused acquires.
 async fn check_best_effort(args: &BenchArgs) -> Result<(), Failure> {
-    // A caller that may not read the cluster's status learns it from the refusals.
+    // If the caller may not read the status, the run starts anyway, and the refused acquires show the mistake.
     let status = args.cluster.target()?.calls(Duration::ZERO)?.cluster().status().await;
     match status {
         Ok(status) if status.is_best_effort() && !args.best_effort.is_taken => {

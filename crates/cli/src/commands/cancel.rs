@@ -28,7 +28,7 @@ pub(crate) struct CancelArgs {
     pub(crate) ask: AskArgs,
 }
 
-/// Takes a request out of the queue, or learns that its grant came first.
+/// Takes a request out of the queue, or reports that it was already granted.
 pub(crate) async fn run(args: &CancelArgs, output: &Output) -> Result<Exit, Failure> {
     let resource = names::resource(&args.resource)?;
     let cancelled = Cancelled {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// A hundred years.
+/// The longest validity of a certificate: a hundred years.
 const DAYS_MAX: i64 = 36_500;
 
 /// `kunci cert`.
@@ -137,7 +137,7 @@ pub(crate) fn run(args: &CertArgs, output: &Output) -> Result<Exit, Failure> {
     }
 }
 
-/// Has the authority in the directory make a certificate.
+/// Issues a certificate, signed by the certificate authority in the directory.
 fn issue(args: &IssueArgs, file: &str, names: &CertifiedNames, output: &Output) -> Result<Exit, Failure> {
     let folder = &args.place.folder;
     let (cert, key) = (read(folder, "ca.pem")?, read(folder, "ca.key")?);

@@ -1,4 +1,4 @@
-//! `kunci close`.
+//! `kunci close`: creates a closure, a maintenance block that stops new grants for a resource or a prefix.
 
 use crate::duration::{as_ms, parse_positive};
 use crate::exit::{CODES, Exit, Failure};
@@ -58,7 +58,7 @@ pub(crate) async fn run(args: &CloseArgs, output: &Output) -> Result<Exit, Failu
     Ok(Exit::Done)
 }
 
-/// The id of a closure that was given none. It has a hash of the name, since a name may be longer than an id.
+/// The default id of a closure. It contains a hash of the resource or prefix, which may be longer than an id.
 pub(super) fn derived_id(scope: &ResourceScope) -> String {
     let kind = match scope {
         ResourceScope::Prefix(_) => "prefix",
@@ -71,7 +71,7 @@ pub(super) fn derived_id(scope: &ResourceScope) -> String {
 mod tests {
     use super::*;
 
-    /// A later version has to replace the closures of this one.
+    /// A later version of kunci must derive the same ids, or it couldn't replace the closures that this version made.
     #[test]
     fn a_derived_id_never_changes_and_fits_the_longest_name() {
         assert_eq!(derived_id(&ResourceScope::everything()), "prefix-2d06800538d394c2");

@@ -1,4 +1,4 @@
-//! `kunci closures`.
+//! `kunci closures`: lists the closures, the maintenance blocks that stop new grants.
 
 use crate::duration::human;
 use crate::exit::{CODES, Exit, Failure};

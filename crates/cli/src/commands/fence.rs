@@ -17,7 +17,7 @@ pub(crate) struct FenceArgs {
     pub(crate) command: FenceCommand,
 }
 
-/// The places that compare tokens.
+/// The kinds of fence. A fence rejects a write whose fencing token is smaller than one that it has seen.
 #[derive(Debug, Subcommand)]
 pub(crate) enum FenceCommand {
     /// Guard tables of a PostgreSQL database.

@@ -45,7 +45,7 @@ pub(crate) async fn run(args: &ForceReleaseArgs, output: &Output) -> Result<Exit
     Ok(Exit::Done)
 }
 
-/// The usual advice for a wrong token is meant for a holder, not for an operator.
+/// Converts an error to a failure with advice for an operator. The usual advice for a wrong token is meant for a holder.
 fn refused(error: Error) -> Failure {
     let wrong_token = problem(&error).filter(|problem| problem.code == Code::NotHolder);
     let text =

@@ -40,7 +40,7 @@ pub(crate) struct WhoAmIArgs {
     pub(crate) ask: AskArgs,
 }
 
-/// Reads an access token, shows it to the cluster, and keeps it.
+/// Reads an access token, checks it with the cluster, and stores it.
 pub(crate) async fn login(args: &LoginArgs, output: &Output) -> Result<Exit, Failure> {
     let target = args.cluster.target()?;
     let token = read_token().map_err(|error| Failure::usage(format!("read the access token: {error}")))?;
@@ -55,7 +55,7 @@ pub(crate) async fn login(args: &LoginArgs, output: &Output) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-/// From a terminal without showing it; otherwise all of standard input.
+/// Reads the access token: from a terminal without echo, otherwise from all of standard input.
 fn read_token() -> std::io::Result<String> {
     if std::io::stdin().is_terminal() {
         return rpassword::prompt_password("access token: ");
@@ -63,7 +63,7 @@ fn read_token() -> std::io::Result<String> {
     kunci_process::text_file::read_from(std::io::stdin())
 }
 
-/// Forgets the access token of a cluster. It stays good: `kunci access token remove` ends it.
+/// Deletes the stored access token of a cluster. The token stays valid until `kunci access token remove` revokes it.
 pub(crate) fn logout(args: &LogoutArgs, output: &Output) -> Result<Exit, Failure> {
     let target = args.cluster.target()?;
     let was_there = Logins::own()

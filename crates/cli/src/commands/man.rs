@@ -26,7 +26,7 @@ pub(crate) fn run(args: &ManArgs, root: clap::Command, output: &Output) -> Resul
     Ok(Exit::Done)
 }
 
-/// A manual page would leave out the flags that `-h` leaves out.
+/// Unhides the flags that `-h` leaves out, which the manual page would leave out too.
 fn with_all_flags(command: clap::Command) -> clap::Command {
     command.mut_args(|arg| arg.hide_short_help(false)).mut_subcommands(with_all_flags)
 }

@@ -48,7 +48,7 @@ struct OpenedJson {
     still_closed: Vec<ClosureBody>,
 }
 
-/// Ends what keeps the resource or prefix closed, and tells what else does.
+/// Ends the closures of the resource or prefix, and lists the other closures that still overlap it.
 pub(crate) async fn run(args: &OpenArgs, output: &Output) -> Result<Exit, Failure> {
     let scope = args.scope.read()?;
     let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
@@ -59,7 +59,7 @@ pub(crate) async fn run(args: &OpenArgs, output: &Output) -> Result<Exit, Failur
 
 async fn open(calls: &Calls, scope: &ResourceScope, only: Option<&ClosureId>) -> Result<OpenedJson, Error> {
     let closures = calls.closures().await?.closures;
-    // A caller may close what it may not read, and then its closure isn't listed.
+    // A caller may close a resource that it may not read. That closure isn't listed, so its expected id is ended too.
     let expected = only.map_or_else(|| derived_id(scope), ClosureId::to_string);
     let mut ids = Vec::from_iter(closures.iter().all(|closure| closure.id != expected).then_some(expected));
     let mut still_closed = Vec::new();

@@ -64,7 +64,8 @@ pub(crate) async fn run(args: &TransferLeaseArgs, output: &Output) -> Result<Exi
     let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
     let grant = patiently(&calls, patience, output, calls.transfer_to(resource, lease_id, next)).await?;
     let title = format!("{} is transferred to {}", args.resource, quoted(&args.to));
-    // Unlike `acquire`, this doesn't release an unread lease: that would let in the waiters that it is to keep out.
+    // Unlike `acquire`, this keeps a lease whose id couldn't be printed: a release would give the lock to a waiter, which a
+    // transfer is meant to prevent.
     output.answer(&grant, |grant| grant_card(&title, grant)).map_err(|unwritten| {
         unwritten
             .with_loss(&format!("to read the new lease id, repeat with --request-id {}", grant.request_id))

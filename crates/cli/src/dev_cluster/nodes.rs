@@ -33,7 +33,7 @@ pub(super) struct Nodes {
 #[derive(Debug)]
 struct Running {
     id: u32,
-    /// Names this process, and never a later one with the same id.
+    /// A pidfd: it refers to this process, and never to a later one with the same id.
     handle: OwnedFd,
     pid_file: PathBuf,
 }
@@ -94,7 +94,7 @@ impl Nodes {
             // This fails only after a panic, and waiting doesn't panic.
             let Ok((index, status)) = self.ends.join_next().await? else { continue };
             if let Some(running) = self.running.remove(&index) {
-                // The number may soon be another process's.
+                // The pid file is removed, because another process may soon get the same id.
                 drop(std::fs::remove_file(running.pid_file));
             }
             return Some(EndedNode { index, how: status.map_or_else(|error| error.to_string(), how) });
@@ -141,7 +141,7 @@ fn command(node: &NodeLayout) -> io::Result<Command> {
     command.args(["--zone", &format!("zone-{}", node.index)]);
     command.args(["--protocols", &node.doors.to_string()]).args(node.redis_flush.then_some("--redis-flush"));
     command.arg("--wait-for-cluster").stdin(Stdio::null()).kill_on_drop(true);
-    // Settings in the environment are meant for a single node.
+    // `KUNCI_` variables are removed: settings in the environment are meant for a single node, not for all of them.
     for (name, _) in std::env::vars_os() {
         if name.as_encoded_bytes().starts_with(b"KUNCI_") {
             command.env_remove(name);
@@ -169,7 +169,7 @@ fn how(status: ExitStatus) -> String {
     }
 }
 
-/// A reader finds the whole file or none.
+/// Writes a file atomically: a reader finds the whole file or none.
 fn write_whole(path: &Path, text: &str) -> io::Result<()> {
     let beside = path.with_extension("new");
     std::fs::write(&beside, text)?;

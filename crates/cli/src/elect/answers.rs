@@ -22,7 +22,7 @@ const REPEAT_EVERY_MAX: Duration = Duration::from_secs(1);
 
 type SidecarBody = UnsyncBoxBody<Bytes, Infallible>;
 
-/// The paths of one candidate.
+/// The HTTP routes of one election candidate.
 pub(super) struct LeaderPaths {
     standing: Arc<Standing>,
     address: SocketAddr,
@@ -93,8 +93,8 @@ struct LeaderEvents {
 impl LeaderEvents {
     async fn next(&mut self) -> Option<Bytes> {
         if self.last.is_some() {
-            // While renewals get through, a leader has a sixth of the TTL left even with the longest grace. So the next
-            // event comes before the `remainingMs` of the last one is over.
+            // While renewals succeed, the reported `remainingMs` is at least a sixth of the TTL, even with the longest `--grace`.
+            // So the next event comes before the `remainingMs` of the last one is over.
             let _ = timeout(REPEAT_EVERY_MAX.min(self.standing.ttl() / 12), self.changes.changed()).await;
         }
         let now = self.standing.now();
@@ -102,7 +102,7 @@ impl LeaderEvents {
             (Some(last), token) if last == token => "state",
             (_, None) => "loss",
             (None | Some(None), Some(_)) => "gain",
-            // The reader was too slow for the loss in between. The end of the stream means the same.
+            // The candidate lost and regained leadership before the reader took an event. Ending the stream tells it of the loss.
             (Some(Some(_)), Some(_)) => return None,
         };
         let event = format!("event: {name}\ndata: {}\n\n", json(&now));

@@ -24,7 +24,7 @@ pub(super) struct Campaign<'a> {
     pub(super) client: &'a Client,
     /// The lock with its options.
     pub(super) request: LockRequest,
-    /// Where the holder is noted.
+    /// The candidate's shared state, in which the current holder is recorded.
     pub(super) standing: &'a Standing,
     /// Where messages go.
     pub(super) output: &'a Output,
@@ -61,7 +61,7 @@ impl Campaign<'_> {
         loop {
             let holder = match timeout(LOOK_MAX, calls.status(self.standing.resource().clone())).await {
                 Ok(Ok(body)) => KnownHolder::of(body.status),
-                // Each further question would be a denial in the audit log.
+                // The caller may not read the status. Each further request would add a denial to the audit log.
                 Ok(Err(error)) if error.code() == Some(Code::Forbidden) => break,
                 Ok(Err(_)) | Err(_) => None,
             };

@@ -24,7 +24,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Serves every connection.
 pub(super) async fn serve(listener: TcpListener, paths: LeaderPaths) -> Infallible {
     let paths = Arc::new(paths);
-    // Oldest first. Dropping a place ends its connection.
+    // One sender for each open connection, oldest first. Dropping a sender ends its connection.
     let mut places: VecDeque<oneshot::Sender<Infallible>> = VecDeque::new();
     loop {
         let Ok((stream, _)) = listener.accept().await else {
@@ -38,13 +38,13 @@ pub(super) async fn serve(listener: TcpListener, paths: LeaderPaths) -> Infallib
         let (place, displaced) = oneshot::channel();
         places.push_back(place);
         tokio::spawn(serve_one(stream, Arc::clone(&paths), displaced));
-        // In a flood of connections, renewals and the requests that have arrived get their turn.
+        // Yields, so that a flood of connections doesn't starve lease renewals and the requests that have arrived.
         tokio::task::yield_now().await;
     }
 }
 
 async fn serve_one(stream: TcpStream, paths: Arc<LeaderPaths>, displaced: oneshot::Receiver<Infallible>) {
-    // Without this a loss could wait for the acknowledgement of the event before it.
+    // Without `TCP_NODELAY`, a `loss` event could wait for the TCP acknowledgement of the event before it.
     let _ = stream.set_nodelay(true);
     let event_taken = Arc::new(Notify::new());
     let service =
@@ -55,7 +55,7 @@ async fn serve_one(stream: TcpStream, paths: Arc<LeaderPaths>, displaced: onesho
         .serve_connection(TokioIo::new(stream), service);
     let next_event = async || timeout(PROGRESS_WITHIN, event_taken.notified()).await.is_ok();
     let stalled = async {
-        // With its first event a stream gives up its place; streams have a limit of their own.
+        // After its first event a stream no longer counts towards `ASKING_MAX`; streams have a limit of their own.
         let is_stream = tokio::select! {
             biased;
             is_stream = next_event() => is_stream,

@@ -44,7 +44,7 @@ impl Hooks {
         }
     }
 
-    /// Collects the ended processes that hooks have left behind, which the first process of a container gets.
+    /// Reaps the orphans of hooks, which the system gives to this process if it is the first one of a container.
     pub(super) async fn bury_orphans(&self) -> Infallible {
         let mut orphans = Orphans::of_this_process();
         loop {
@@ -54,7 +54,7 @@ impl Hooks {
     }
 }
 
-/// A shell that leads a process group of its own, so that Ctrl-C for the sidecar doesn't end `--on-loss`.
+/// A hook's shell. It has a process group of its own, so that Ctrl-C for `kunci elect` doesn't end `--on-loss`.
 struct RunningHook(Child);
 
 impl RunningHook {
@@ -84,7 +84,7 @@ impl RunningHook {
 impl Drop for RunningHook {
     fn drop(&mut self) {
         if let Some(group) = self.id() {
-            // This fails only for a hook that has taken other rights, and nothing else could end that one.
+            // This fails only if the hook now runs as another user, and then this process has no other way to end it.
             let _ = kill_process_group(group, Signal::KILL);
         }
     }

@@ -1,4 +1,4 @@
-//! Tracks whether this candidate leads, and otherwise who does.
+//! Tracks a candidate's standing in an election: whether it leads, and otherwise who does.
 //!
 //! Every query reads the clock, because after a pause of the process a request may be served before any timer fires. A
 //! candidate that has stepped down never leads again under the same lease.
@@ -107,7 +107,7 @@ impl Standing {
         })
     }
 
-    /// The standing by the clock. A leader whose time is over steps down here.
+    /// The standing at this moment. A leader with too little of its lease left steps down here.
     pub(super) fn now(&self) -> LeaderJson {
         let follower = |holder| LeaderJson { leader: false, holder, remaining_ms: None };
         let lock = match &*self.role.borrow() {
@@ -123,7 +123,7 @@ impl Standing {
         LeaderJson { leader: true, holder: Some(own), remaining_ms: Some(as_ms(left)) }
     }
 
-    /// Waits until the candidate has stepped down because of its lock, and returns the reason.
+    /// Waits until the candidate has stepped down because its lease is lost or nearly over, and returns the reason.
     pub(super) async fn until_over(&self, lock: &HeldLock) -> String {
         let mut alarm = BootClock::current().alarm();
         // The clock is read first, so that the alarm can only be too early.

@@ -29,8 +29,8 @@ pub(super) async fn at_least(calls: &Calls, at_least: Option<Duration>) -> Resul
     Ok(())
 }
 
-/// Refuses an exclusive lock under a shared one, or under permits, of the same resource. It would wait for itself, and
-/// everybody who asks later would wait behind it.
+/// Refuses an exclusive lock if an outer `kunci exec` holds the same resource shared or with permits. The request would wait for
+/// that outer lock forever, and all later requests would wait behind it.
 pub(super) async fn no_upgrade(calls: &Calls, locks: &LockSet) -> Result<(), Failure> {
     for resource in locks.resources() {
         // The environment alone doesn't prove it: that lock may have ended, or belong to another cluster.

@@ -6,7 +6,7 @@ use kunci_types::LockSet;
 /// The variable whose text libpq passes to the server as options.
 pub(super) const VARIABLE: &str = "PGOPTIONS";
 
-/// The options that this process inherited, if those for these locks can be added.
+/// The inherited `PGOPTIONS`, or an error if the options for these locks can't be added.
 pub(super) fn inherited(locks: &LockSet) -> Result<String, Failure> {
     if locks.is_several() {
         return Err(Failure::usage(
@@ -52,7 +52,7 @@ fn unfinished_removed(existing: &str) -> &str {
 mod tests {
     use super::*;
 
-    /// As the server does it (`pg_split_opts`).
+    /// Splits options as the PostgreSQL server does (`pg_split_opts`).
     fn split(options: &str) -> Vec<String> {
         let mut arguments = Vec::new();
         let mut characters = options.chars().peekable();

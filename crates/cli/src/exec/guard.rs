@@ -51,7 +51,7 @@ fn kill_later(processes: &[Pid], mut left: Timespec) -> ! {
         left = rest;
     }
     for process in processes {
-        // An error couldn't be reported to anybody. The parent sees the processes when it continues.
+        // An error is ignored, since nobody could be told. The parent finds surviving processes when it continues.
         let _ = kill_process(*process, Signal::KILL);
     }
     #[expect(unsafe_code, reason = "an ordinary exit would run what belongs to the parent")]

@@ -18,7 +18,7 @@ pub(super) enum StopReason {
     Paused,
     /// The server said that the lease is over.
     Ended(String),
-    /// The total-hold limit is reached.
+    /// The limit on the total time for which a lock may be held is reached.
     HoldLimit,
 }
 

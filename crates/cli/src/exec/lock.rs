@@ -87,7 +87,7 @@ impl ExecLock {
         }
     }
 
-    /// Releases the lock so that it stays closed until `at_least` after its grant, and reports if that failed.
+    /// Releases the lock so that nobody else gets it until `at_least` after its grant, and reports if that failed.
     pub(super) async fn give_back_closed(self, at_least: Duration, output: &Output) {
         let why = match timeout(RELEASE_MAX, self.held.release_and_stay_closed(at_least)).await {
             Ok(Ok(())) => return,

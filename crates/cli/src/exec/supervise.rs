@@ -67,7 +67,7 @@ struct ExecProgress {
 }
 
 impl Supervisor<'_> {
-    /// Keeps the lock and the command together until nothing of the command runs.
+    /// Supervises the command and its lock until no process of the command runs.
     pub(super) async fn run(mut self) -> ExecOutcome {
         let mut alarm = BootClock::current().alarm();
         let mut progress = ExecProgress::default();
@@ -98,7 +98,7 @@ impl Supervisor<'_> {
                     Signal::CHILD => {}
                     // The loop first asks the keeper whether the lock is still held after the pause.
                     Signal::CONT => progress.goes_on = true,
-                    // The command got it too.
+                    // The terminal has sent this signal to the command too, so it isn't passed on.
                     signal if self.tree.has_terminal() && is_from_terminal(signal) => {}
                     signal => self.pass_on(signal),
                 },
@@ -248,7 +248,7 @@ fn out_of_reach(why: Errno) -> String {
     format!("can't signal the command ({}): it may run on beside the next holder", text(why))
 }
 
-/// The system's words, without the number.
+/// The system's error message, without the error number.
 fn text(why: Errno) -> String {
     let text = std::io::Error::from(why).to_string();
     text.split(" (os error").next().unwrap_or_default().to_owned()

@@ -125,7 +125,7 @@ impl Tree {
 
     /// Sends a signal to every process. Returns the system's error if it refused to signal any of them.
     pub(super) fn signal(&self, signal: Signal) -> Result<(), Errno> {
-        // Before the signal ends their parents, after which they would look like daemons.
+        // New sessions are recorded first: once the signal has ended their parents, their processes would look like daemons.
         if !matches!(signal, Signal::USR1 | Signal::USR2 | Signal::WINCH) {
             self.follow_new_sessions();
         }
@@ -135,7 +135,7 @@ impl Tree {
         let mut result = group.map_or(Ok(()), |group| is_sent(kill_process_group(group, signal)));
         for process in self.alive().unwrap_or_else(|_| Vec::new()) {
             let is_signalled = group.is_some() && process.group == group;
-            // The signal to the group succeeds if it reaches any process, so each one is tested.
+            // A signal to the group succeeds if it reaches any one process, so each process in the group is tested separately.
             let sent =
                 if is_signalled { test_kill_process(process.id) } else { kill_process(process.id, signal) };
             result = result.and(is_sent(sent));
@@ -192,7 +192,7 @@ impl Tree {
             let outside = all
                 .iter()
                 .filter(|process| process.is_alive && is_in(process.parent) && !is_in(Some(process.id)));
-            // A child that was started between the two lists may be in a session that counts already.
+            // A child that started between the two reads of /proc may be in a session that is already followed.
             let is_new = |session: &Pid| {
                 !sessions.contains(session) && alive.iter().all(|process| process.session != Some(*session))
             };
@@ -222,7 +222,7 @@ impl Tree {
     }
 }
 
-/// A process that has ended needs no signal.
+/// Treats "no such process" as success: a process that has ended needs no signal.
 fn is_sent(sent: rustix::io::Result<()>) -> Result<(), Errno> {
     if sent == Err(Errno::SRCH) { Ok(()) } else { sent }
 }

@@ -1,4 +1,4 @@
-//! The option by which a command takes locks from a cluster without a quorum.
+//! The option `--best-effort`, by which a command accepts locks from a priority cluster, where a lock may get two holders.
 
 use clap::Args;
 
@@ -14,7 +14,7 @@ pub(crate) struct BestEffortArgs {
     pub(crate) is_taken: bool,
 }
 
-/// An empty variable counts as unset, and a mistyped one never as consent.
+/// Parses `KUNCI_BEST_EFFORT`. An empty value counts as unset, and a mistyped one is an error.
 fn switch(text: &str) -> Result<bool, String> {
     match text {
         "1" | "true" => Ok(true),

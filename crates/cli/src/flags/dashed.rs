@@ -5,7 +5,7 @@ use std::ffi::OsString;
 /// Characters of a lease id: 16 bytes in unpadded base64url.
 const LEASE_ID_CHARS: usize = 22;
 
-/// Marks a lease id that begins with a dash, which would otherwise be read as options.
+/// Rewrites a lease id that begins with a dash as `--lease=ID`, so that it isn't read as options.
 ///
 /// One in 64 lease ids begins with a dash. No option has 22 characters with its dashes, so no option is taken for a
 /// lease id.

@@ -49,7 +49,7 @@ impl AskArgs {
         self.cluster.target()?.calls(patience)
     }
 
-    /// Its calls for reads, which aren't repeated: the person can ask again.
+    /// The calls of the cluster for reads. They aren't retried, since the user can ask again.
     pub(crate) fn reads(&self) -> Result<Calls, Failure> {
         self.calls(Duration::ZERO)
     }

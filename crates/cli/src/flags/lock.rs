@@ -121,7 +121,7 @@ impl LockArgs {
         self.resources.first().map_or("", String::as_str)
     }
 
-    /// The resources and their mode, if they go together.
+    /// The resources and their mode, or an error if that combination isn't allowed.
     pub(crate) fn locks(&self) -> Result<LockSet, Failure> {
         let resources = self.resources.iter().map(|name| names::resource(name)).collect::<Result<_, _>>()?;
         LockSet::new(resources, self.mode.mode()).map_err(|invalid| Failure::usage(invalid.to_string()))

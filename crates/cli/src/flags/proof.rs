@@ -89,7 +89,7 @@ impl LeaseIdArgs {
             let text = format!("which lease? give its id with --lease-file, {LEASE} or as an argument");
             return Err(Failure::usage(text));
         };
-        // Each resource of a lease on several names it, and all have its token.
+        // A lease on several resources can be named by any of them. In `KUNCI_HELD` they all have that lease's token.
         let epoch = variable(HELD).and_then(|held| epoch_in(&held, resource));
         let is_one_of_several = epoch.is_some_and(|epoch| variable(FENCING_TOKEN) == Some(epoch.to_string()));
         match variable(RESOURCE) {
@@ -164,7 +164,7 @@ mod tests {
         }
     }
 
-    /// Nobody who lists processes sees the proof, and under `kunci exec` nothing needs to be named.
+    /// A lease id needn't be an argument, which `ps` would show, and under `kunci exec` it needn't be given at all.
     #[test]
     fn a_lease_id_can_come_from_a_file_or_the_environment() {
         let folder = tempfile::tempdir().unwrap();

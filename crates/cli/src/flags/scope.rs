@@ -1,4 +1,4 @@
-//! What `kunci close` and `kunci open` are about.
+//! The arguments that name the resource or prefix for `kunci close` and `kunci open`.
 
 use crate::exit::Failure;
 use crate::names;

@@ -77,7 +77,7 @@ impl SecurityArgs {
         self.access_token_file.as_deref().or(self.login.as_deref())
     }
 
-    /// The file with the authority of the nodes.
+    /// The file with the certificate authority of the nodes.
     pub(crate) fn ca(&self) -> Option<&Path> {
         self.ca.as_deref()
     }

@@ -46,7 +46,7 @@ impl ConfigArgs {
         if args.json { Form::Json } else { Form::Human }
     }
 
-    /// Whether it is to refuse all that a node refuses.
+    /// Whether this is `kunci config check`, which must refuse everything that a node would refuse at its start.
     pub(crate) fn is_check(&self) -> bool {
         matches!(self.command, ConfigCommand::Check(_))
     }

@@ -72,7 +72,7 @@ fn flag(setting: Setting) -> Arg {
     let long = setting.flag().trim_start_matches('-').to_owned();
     let arg = Arg::new(setting.name()).long(long).value_parser(value_parser!(OsString));
     let arg = match setting.alias() {
-        // Both names may be given, if their values are equal.
+        // A flag and its alias may both be given, if their values are equal.
         Some(alias) => arg.visible_alias(alias.replace('_', "-")).action(ArgAction::Append),
         None => arg.action(ArgAction::Set),
     };

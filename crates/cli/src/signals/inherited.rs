@@ -17,7 +17,7 @@ const LAST: i32 = 31;
 #[used]
 static LOOK: extern "C" fn() = look;
 
-/// This only makes system calls, since the standard library isn't ready yet.
+/// Records which signals are ignored. It only makes system calls, since the standard library isn't ready before `main`.
 extern "C" fn look() {
     for number in 1..=LAST {
         if is_ignored_now(number) {

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 const KUNCI: &str = env!("CARGO_BIN_EXE_kunci");
-/// No lease ends by real time during a test.
+/// Long enough that no lease expires in real time during a test.
 const TTL: Duration = Duration::from_secs(900);
 const WITHIN: Duration = Duration::from_secs(30);
 const MOMENT: Duration = Duration::from_millis(50);

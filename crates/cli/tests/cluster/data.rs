@@ -58,7 +58,7 @@ fn no_other_account_can_read_the_data_of_a_node() {
     let core = limits.lines().find(|line| line.starts_with("Max core file size")).unwrap();
     assert!(matches!(core.split_whitespace().nth(4), Some("0" | "1")), "{core}");
 
-    // The rights that an earlier version gave it.
+    // Earlier versions of kunci gave the data directory these rights.
     std::fs::set_permissions(&data, std::fs::Permissions::from_mode(0o755)).unwrap();
     let again = start(&data, &[]);
     assert_eq!(mode(&data), 0o700);

@@ -5,8 +5,8 @@ use kunci_harness::cluster::{
 };
 use std::net::TcpListener;
 
-/// Defends S2 and L4: the cluster survives the death of its leader, and dev-cluster doesn't restart
-/// the node.
+/// The cluster survives the death of its leader: a new leader serves (guarantee L4), and fencing tokens keep growing (S2).
+/// dev-cluster doesn't restart the node.
 #[test]
 fn three_nodes_from_one_command_go_on_without_their_leader() {
     let folder = tempfile::tempdir().unwrap();
@@ -43,7 +43,7 @@ fn three_nodes_from_one_command_go_on_without_their_leader() {
     }
 }
 
-/// Of two nodes the one that is left can't elect a leader, whose reports would replace those of the dead one.
+/// With two nodes, the survivor can't elect a new leader whose health reports would replace those of the dead one.
 #[test]
 fn a_leader_whose_process_has_ended_is_not_shown_as_healthy() {
     let folder = tempfile::tempdir().unwrap();

@@ -9,7 +9,7 @@ use std::process::Command;
 
 const AGREEMENTS: [&str; 2] = ["quorum", "priority"];
 
-/// The only node that runs of its cluster.
+/// Starts a node that is the only running one of its cluster.
 fn start(data: &Path, agreement: &str) -> Node {
     let peer = format!("127.0.0.1:{}", free_port());
     let peers = format!("{peer},127.0.0.1:1");
@@ -28,7 +28,8 @@ fn copy(from: &Path, to: &Path) {
     assert!(Command::new("chmod").args(["-R", "go="]).arg(to).status().unwrap().success());
 }
 
-/// Writes a backup, and for each agreement the directory of a killed node: a snapshot from that backup, and a log behind it.
+/// Writes a backup, and for each replication mode the directory of a killed node: a snapshot from that backup, and a log after
+/// it.
 fn keep(release: &Path) {
     let (folder, backup) = (tempfile::tempdir().unwrap(), release.join("backup"));
     let first = start(&folder.path().join("first"), "quorum");
@@ -51,7 +52,7 @@ fn keep(release: &Path) {
         ));
         let node = start(&data, agreement);
         let grant = acquire(node.http(), "in-log", "b");
-        // A node of a priority cluster writes after it has answered.
+        // A node of a priority cluster writes to disk after it has answered, so it needs a moment before it is killed.
         std::thread::sleep(std::time::Duration::from_secs(1));
         node.kill();
         drop(std::fs::remove_dir_all(&kept));

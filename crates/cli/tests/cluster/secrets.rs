@@ -1,4 +1,4 @@
-//! What proves who somebody is stays with that one: no node writes it down or shows it.
+//! No node writes a client's secret, such as an access token, to a file or shows it in a response.
 
 use kunci_api::AccessToken;
 use kunci_harness::cluster::{Single, until, voters};
@@ -6,7 +6,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 
-/// Says a request as it is, and gives the whole answer.
+/// Sends a raw HTTP request, and returns the whole response.
 fn say(at: SocketAddr, first: &str, headers: &str, body: &str) -> String {
     let mut stream = TcpStream::connect(at).unwrap();
     let length = body.len();
@@ -38,7 +38,7 @@ fn files_with(folder: &Path, secret: &str) -> Vec<String> {
     found
 }
 
-/// Two nodes that log whatever they can, and clients that show good secrets and bad ones by every way there is.
+/// Two nodes log at the most verbose level, and clients present valid and invalid secrets in every possible way.
 #[test]
 fn no_secret_is_written_shown_or_passed_on() {
     let folder = tempfile::tempdir().unwrap();
@@ -90,7 +90,7 @@ fn no_secret_is_written_shown_or_passed_on() {
 
     drop((a, b));
     for secret in secrets {
-        // The number of an access token is no secret, so it is looked for without. The secret may have a `_` of its own.
+        // The id in an access token is no secret, so only the part after it is searched for. That part may contain a `_`.
         let secret = secret.splitn(3, '_').last().unwrap();
         assert_eq!(files_with(folder.path(), secret), [""; 0], "{secret}");
         assert!(shown.iter().all(|answer| !answer.contains(secret)), "{secret}");

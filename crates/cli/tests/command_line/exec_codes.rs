@@ -94,7 +94,7 @@ fn after_a_blocked_acquire_the_lease_is_renewed_before_the_command_starts() {
     assert_eq!(verbs, ["acquire", "renew", "release"]);
 }
 
-/// An allocator may forbid them for its process, and a child inherits that.
+/// A memory allocator may switch off huge pages for its process, and a child would inherit that.
 #[test]
 fn the_command_of_exec_may_use_huge_pages_if_its_caller_may() {
     let setting =

@@ -1,4 +1,4 @@
-//! `kunci exec`: signals to the wrapper, and processes that the command leaves behind.
+//! `kunci exec`, called the wrapper here: signals to it, and processes that its command leaves behind.
 
 use kunci_harness::fake::Fake;
 use kunci_harness::fake::commands::{exec, finish, is_alive, pids, signal, until};
@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// `su -c` and `runuser -c` run their command like this.
+/// `su -c` and `runuser -c` run their command in a new session, as this test does.
 #[test]
 fn a_job_in_a_session_of_its_own_has_ended_before_the_lock_is_released() {
     let (fake, folder) = (Fake::start(), tempfile::tempdir().unwrap());
@@ -160,7 +160,7 @@ fn signals_are_ignored_and_blocked_for_the_command_as_they_were_for_the_wrapper(
     }
 }
 
-/// A job in a script's background, and Ctrl-C.
+/// A job in the background of a script starts with INT ignored, so Ctrl-C must not end it.
 #[test]
 fn a_signal_that_was_ignored_at_the_start_ends_neither_wrapper_nor_command() {
     let fake = Fake::start();

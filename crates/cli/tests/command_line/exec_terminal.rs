@@ -1,4 +1,4 @@
-//! `kunci exec` on a terminal: keys, job control, pipelines, hanging up.
+//! `kunci exec`, called the wrapper here, on a terminal: keys, job control, pipelines, hanging up.
 
 use kunci_harness::fake::Fake;
 use kunci_harness::fake::commands::{finish, is_alive, pids, signal, until};
@@ -22,7 +22,7 @@ impl Session {
         Self::lead(fake, &[env!("CARGO_BIN_EXE_kunci"), "exec", "--ttl", ttl, "r", "--", "sh", "-c", script])
     }
 
-    /// An interactive shell leads it, in which `$kunci` is the binary.
+    /// An interactive shell leads the session. In that shell `$kunci` is the binary.
     fn shell(fake: &Fake) -> Self {
         Self::lead(fake, &["bash", "--norc", "--noprofile", "--noediting", "-i"])
     }
@@ -43,7 +43,7 @@ impl Session {
     }
 
     fn press(&mut self, keys: &str) {
-        // A shell that is just starting a command (vfork) neither stops nor traps before that has begun.
+        // A shell that is starting a command (vfork) neither stops nor runs traps until that command has begun.
         std::thread::sleep(Duration::from_millis(200));
         self.keys.write_all(keys.as_bytes()).unwrap();
     }
@@ -114,7 +114,7 @@ fn ctrl_z_stops_command_and_wrapper_and_going_on_in_time_harms_nothing() {
     hang_up(session);
 }
 
-/// The stopped wrapper can't end the command at the deadline, so it starts a guard before.
+/// A stopped wrapper can't kill the command at the deadline, so before it stops it starts a guard process that does.
 #[test]
 fn a_command_stopped_by_ctrl_z_is_dead_before_its_lease_ends_and_never_goes_on() {
     let fake = Fake::start();
@@ -148,7 +148,7 @@ fn a_command_asks_on_the_terminal_wherever_its_input_and_output_go() {
         ("$kunci exec r -- sh ASK | tee FILE", "/dev/tty"),
         ("$kunci exec r -- sh ASK </dev/null >FILE", "/dev/null"),
         ("true | $kunci exec r -- sh ASK 2>&1 | cat >FILE", "a pipe"),
-        // Without job control of its own.
+        // The inner `sh` has no job control.
         ("sh -c '$kunci exec r -- sh ASK | cat >FILE'", "/dev/tty"),
         ("sh -c '$kunci exec r -- sh ASK >FILE & wait'", "/dev/null"),
     ] {

@@ -48,7 +48,7 @@ fn a_wait_keeps_its_request_and_its_place_while_the_node_starts_again() {
     assert!(next.json()["fencingToken"].as_u64() > grant.json()["fencingToken"].as_u64());
 }
 
-/// A wait without a limit goes on when the policy's longest one is over, over either protocol.
+/// A wait without a limit continues after the longest wait that the policy allows, over HTTP and the native protocol.
 #[test]
 fn a_wait_without_a_limit_outlasts_the_longest_that_the_policy_allows() {
     let server = Server::start();

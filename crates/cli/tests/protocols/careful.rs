@@ -50,7 +50,7 @@ fn an_acquire_whose_answer_cannot_be_written_gives_the_lock_back() {
     }
 }
 
-/// The proof can be kept off the command line.
+/// The lease id, which proves ownership, can be kept off the command line.
 #[test]
 fn under_exec_a_lock_is_renewed_without_naming_its_lease() {
     let server = Server::start();

@@ -67,7 +67,7 @@ impl Server {
         Talk(BufReader::new(TcpStream::connect(&self.endpoint).unwrap()))
     }
 
-    /// A connection that is notified when its leases end. The leader that it hears of is the address with the faults.
+    /// A connection that is notified when its leases end. The server must name its fault-injecting address as the leader's.
     fn client(&self) -> Talk {
         let mut client = self.connect();
         client.ask("H 2", &format!("W H … leader={} …", self.endpoint));

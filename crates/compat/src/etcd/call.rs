@@ -86,7 +86,7 @@ impl EtcdCall {
         }
     }
 
-    /// A transaction of this client. Its keys show the session of its first put as their owner, or else the address.
+    /// Builds a transaction of this client. The owner of its keys is the session of its first put, or else the client's address.
     pub(crate) fn transaction(
         &self,
         compares: Vec<Compare>,
@@ -128,7 +128,8 @@ impl EtcdCall {
     pub(crate) fn header(&self, revision: Revision) -> Option<ResponseHeader> {
         let mut header =
             ResponseHeader { revision: revision.get().cast_signed(), ..ResponseHeader::default() };
-        // The leader may know a token that this node doesn't know yet. The leader's answer is still valid.
+        // The leader may accept an access token that this node doesn't know yet. The answer is then sent without the cluster's
+        // ids.
         if self.keys.is_admitted()
             && let Ok(facts) = self.keys.cluster()
         {

@@ -65,7 +65,8 @@ impl EtcdCall {
         match call.keys.authenticate().await {
             Err(problem) if problem.code == Code::Unauthenticated => Err(WRONG_PASSWORD.into()),
             Err(problem) => Err(self.refusal(&problem)),
-            // Access is off, and a password that was meant for etcd may not fit into a header. Clients go on without one.
+            // Access control is off, and a password that was meant for etcd may not fit into a header. After this error, clients
+            // continue without a token.
             Ok(()) if AccessToken::parse(&request.password).is_err() => Err(AUTH_NOT_ENABLED.into()),
             Ok(()) => {
                 let revision = call.facts().map_or(Revision::ZERO, |facts| facts.revision);

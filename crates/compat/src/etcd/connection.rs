@@ -51,7 +51,7 @@ pub(crate) async fn serve(node: &Arc<dyn DoorNode>, stream: BoxedStream, peer: &
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         // The calls of one program often share a deadline, and are all cancelled at once.
         .max_pending_accept_reset_streams(CALLS_MAX as usize)
-        // It would read the wall clock, and gRPC has no use for it.
+        // A `Date` header would need the wall clock, and gRPC has no use for it.
         .auto_date_header(false)
         .serve_connection(TokioIo::new(stream), service);
     let mut connection = pin!(connection);

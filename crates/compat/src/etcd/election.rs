@@ -41,7 +41,7 @@ impl EtcdCall {
         Ok(HeaderResponse { header: self.header(revision) })
     }
 
-    /// `Resign`. It succeeds for a key that has ended, too.
+    /// `Resign`. It also succeeds if the leader's key is already gone.
     pub(crate) async fn resign(&self, request: ProclaimRequest) -> Result<HeaderResponse, Status> {
         let proof = proof(&request.leader.ok_or(NO_LEADER_KEY)?)?;
         let delete = KeyOperation::Delete(KeySelection::One(proof.name.clone()));
@@ -89,7 +89,7 @@ struct ElectionObserver {
     queue: KeySelection,
     /// The leader key that was last sent to the client, unless it is known to have ended.
     leader: Option<KeyView>,
-    /// The changes of the queue since it was read; none when it has to be read again.
+    /// The changes of the candidates' keys since they were read; `None` when they have to be read again.
     events: Option<BoxStream<'static, DoorResult<KeyEvent>>>,
 }
 

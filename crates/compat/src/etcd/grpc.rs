@@ -126,7 +126,7 @@ impl Carrier for GrpcRequest {
     }
 }
 
-/// Nearly all messages are small, and a connection has thousands of calls.
+/// Small buffers, because nearly all messages are small, and a connection may have thousands of calls.
 fn buffers() -> BufferSettings {
     BufferSettings::new(512, 16 << 10)
 }

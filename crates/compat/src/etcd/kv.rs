@@ -91,8 +91,8 @@ fn compare(asked: &TxnCompare) -> Result<Compare, Status> {
         CompareResult::Less => Relation::Less,
         CompareResult::Greater => Relation::Greater,
     };
-    // Every number of a key is above any negative number and below the largest one, so the mirrored relation gives the same
-    // result.
+    // kunci's operands are unsigned. A key's number is above any negative operand and below `u64::MAX`, so comparing with
+    // `u64::MAX` by the mirrored relation gives the same result.
     let number = |part: fn(u64) -> Compared, operand: i64| match (u64::try_from(operand), relation) {
         (Ok(operand), _) => (relation, part(operand)),
         (Err(_), Relation::Less) => (Relation::Greater, part(u64::MAX)),
@@ -132,7 +132,7 @@ fn branch(asked: &[RequestOp]) -> Result<Vec<KeyOperation>, Status> {
 
 fn operation(asked: &RequestOp) -> Result<KeyOperation, Status> {
     match (&asked.request_range, &asked.request_put, &asked.request_delete_range, &asked.request_txn) {
-        // Whether the revision is the newest would be known only after the transaction's writes.
+        // Only the newest revision can be read, and which one that is would be known only after the transaction's writes.
         (Some(asked), None, None, None) if asked.revision > 0 => Err(COMPACTED.into()),
         (Some(asked), None, None, None) => range(asked),
         (None, Some(asked), None, None) => put(asked),
@@ -196,7 +196,7 @@ fn range(asked: &RangeRequest) -> Result<KeyOperation, Status> {
     range.created = between(asked.min_create_revision, asked.max_create_revision);
     if let Some(order) = order {
         range.order = order;
-        // Otherwise the limit waits until `range_answer` has sorted or left keys out.
+        // With a bound on the mod revision, `range_answer` applies the limit instead, after it has filtered the keys.
         if asked.min_mod_revision == 0 && asked.max_mod_revision == 0 {
             range.limit = limit(asked);
         }

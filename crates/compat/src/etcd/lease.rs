@@ -15,7 +15,7 @@ use kunci_core::key::{KeyLife, KeyOperation, KeyReply, KeyRequest, KeySelection,
 use kunci_types::{Revision, SessionId, Ttl};
 use tonic::Status;
 
-/// etcd refuses a longer TTL. A shorter one that the policy doesn't allow is moved into its bounds.
+/// The longest TTL that etcd accepts. A shorter TTL that kunci's policy doesn't allow is clamped to the policy's bounds.
 const TTL_SECONDS_MAX: i64 = 9_000_000_000;
 /// How many keep-alives of one stream are in progress at once. A client keeps all its sessions alive on one stream.
 const KEEP_ALIVES_AT_ONCE: usize = 128;
@@ -43,7 +43,7 @@ impl EtcdCall {
     }
 
     async fn begin_drawn(&self, ttl: Ttl) -> Result<(SessionId, KeyAnswer), Status> {
-        // 63 bits: clients take an id for a positive number.
+        // Only 63 bits, because clients expect an id to be a positive number.
         let id = SessionId::new((random()? >> 1).max(1)).ok_or_else(refusal::unexpected_reply)?;
         let mut answer = self.insist(&KeyRequest::BeginSession { id, ttl }).await;
         if matches!(&answer, Ok(answer) if answer.reply == KeyReply::SessionExists) {
@@ -53,7 +53,7 @@ impl EtcdCall {
         Ok((id, answer.map_err(|problem| self.refusal(&problem))?))
     }
 
-    /// Uses up revision 1 of a new cluster, which no key of etcd has.
+    /// Uses up revision 1 of a new cluster, because in etcd no key ever has that revision.
     ///
     /// A candidate waits for the keys created up to its own revision less one. A bound of 0 means no bound, so with
     /// revision 1 it would wait for itself.

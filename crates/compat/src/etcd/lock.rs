@@ -26,7 +26,7 @@ impl EtcdCall {
         let last_part = name.as_str().rsplit_once('/').map_or("", |(_, part)| part);
         let delete = vec![KeyOperation::Delete(KeySelection::One(name.clone()))];
         let delete = self.transaction(vec![], delete, vec![]);
-        // The name of one hold is never used again, so only the delete of such a name may be repeated.
+        // A name with a random part is never used again, so its delete can be retried. Another retry could delete a later hold.
         let (outcome, mut revision) = if last_part.contains(TURN_MARK) {
             self.transact_insisting(&delete).await?
         } else {
@@ -35,7 +35,7 @@ impl EtcdCall {
         if outcome.results.iter().all(|result| result.count == 0)
             && i64::from_str_radix(last_part, 16).is_ok()
         {
-            // The client has built etcd's name for the key itself, and means whichever hold its session has.
+            // The client sent etcd's name for the key, without the random part, so it means whichever hold its session has.
             let turns = KeyRange::of(names::prefix(&request.key)?);
             let (found, _) = self.operate(KeyOperation::Range(turns)).await?;
             for key in found.keys.into_iter().filter(|key| queue::is_key_of(key, name.as_str())) {

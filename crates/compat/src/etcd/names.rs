@@ -23,7 +23,7 @@ pub(crate) fn name(key: &[u8]) -> Result<ResourceName, Status> {
     ResourceName::parse(text(key)?).map_err(refusal::invalid)
 }
 
-/// The keys of sessions whose names begin with these bytes.
+/// Selects the keys that belong to a session and whose names begin with these bytes.
 pub(crate) fn prefix(key: &[u8]) -> Result<KeySelection, Status> {
     let scope = ResourceScope::prefix(text(key)?).map_err(refusal::invalid)?;
     Ok(KeySelection::WithSession(scope.as_str().into()))
@@ -34,7 +34,7 @@ pub(crate) fn selection(key: &[u8], end: &[u8]) -> Result<KeySelection, Status> 
     if key.is_empty() || end.is_empty() || end.strip_suffix(&[0]) == Some(key) {
         return name(key).map(KeySelection::One);
     }
-    // Clients ask for all keys, also of their namespace, by beginning at the byte 0.
+    // To ask for all keys, or all keys under their namespace prefix, clients begin the range with a final byte 0.
     let start = key.strip_suffix(&[0]).unwrap_or(key);
     let is_prefix = match (start.split_last(), end.split_last()) {
         (None, _) => end == [0],

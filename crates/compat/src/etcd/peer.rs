@@ -10,8 +10,8 @@ use tonic::{Code, Status};
 
 /// The most calls of one connection at once. A client queues further ones.
 pub(crate) const CALLS_MAX: u32 = 4_096;
-/// The most calls that wait or stream. This is below the limit on all calls, so that there is room for the unlock that they wait
-/// for.
+/// The most calls that wait or stream. This is below the limit on all calls, so that the client can still send the `Unlock` that
+/// its waiting calls need.
 pub(crate) const LASTING_CALLS_MAX: usize = 4_000;
 /// The most watches of all streams of one connection.
 pub(crate) const WATCHES_MAX: usize = 4_096;

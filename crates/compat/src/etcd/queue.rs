@@ -124,7 +124,7 @@ impl QueuedCall {
             let request = self.call.transaction(compares, then, vec![]);
             let (outcome, revision) = self.call.transact_insisting(&request).await?;
             let [.., own, first] = outcome.results.as_slice() else {
-                // The older key has ended meanwhile.
+                // The compare failed: the session's existing key has ended meanwhile, so a new key is put.
                 (compares, writes, written) = (vec![], vec![self.put(&fresh)], fresh.clone());
                 continue;
             };
@@ -181,7 +181,7 @@ impl QueuedCall {
         }
     }
 
-    /// Carries out a transaction that compares this call's key, however long the cluster has no leader.
+    /// Carries out a transaction that compares this call's key, and retries it for as long as the cluster has no leader.
     async fn while_queued(&self, request: &KeyRequest) -> Result<(Vec<OperationResult>, Revision), Status> {
         loop {
             match self.call.keys.ask(request.clone()).await {
@@ -247,7 +247,7 @@ pub(crate) fn stem(name: &str, session: SessionId) -> String {
     format!("{name}/{}{:x}", if lease < 0 { "-" } else { "" }, lease.unsigned_abs())
 }
 
-/// Whether a key is the place in a queue that etcd would name `stem`.
+/// Whether `key` belongs to the session and the queue that `stem` names. It may have a random part after `stem`.
 pub(crate) fn is_key_of(key: &KeyView, stem: &str) -> bool {
     let (Some((name, _)), Some(session)) = (stem.rsplit_once('/'), key.session) else { return false };
     let rest = key.name.as_str().strip_prefix(stem);

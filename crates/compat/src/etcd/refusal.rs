@@ -63,12 +63,12 @@ pub(crate) fn invalid(what: impl Display) -> Status {
     own(Grpc::InvalidArgument, what)
 }
 
-/// etcd does this, and a lock service doesn't.
+/// The error for a feature of etcd that kunci doesn't support.
 pub(crate) fn not_served(what: impl Display) -> Status {
     own(Grpc::Unimplemented, what)
 }
 
-/// The node answered a request with the reply to another kind.
+/// The error when the node's reply doesn't match the kind of the request.
 pub(crate) fn unexpected_reply() -> Status {
     own(Grpc::Internal, "the node's reply doesn't fit the request: report this as a bug")
 }
@@ -79,7 +79,7 @@ pub(crate) fn passes(problem: &Problem) -> bool {
         || matches!(problem.code, Code::NoLeader | Code::NoQuorum | Code::Overloaded)
 }
 
-/// The node's error in etcd's terms, for a client that showed a token.
+/// The node's error in etcd's terms, for a client that presented an access token.
 pub(crate) fn of_problem(problem: &Problem) -> Status {
     let with = |code| own(code, format_args!("{}: {}", problem.code.as_str(), problem.detail));
     match problem.code {

@@ -36,8 +36,8 @@ struct OpenWatch {
     wants_puts: bool,
     wants_deletes: bool,
     wants_previous: bool,
-    /// A client resumes a watch after the last revision that it received, and the node must still have the events from there.
-    /// Lock recipes name a start revision and don't ask for progress reports, so they get them anyway.
+    /// Whether the client gets progress reports. It resumes a watch after the last revision that it received, and the node must
+    /// still have the events from there. So lock clients, which name a start revision, get reports without asking.
     wants_progress: bool,
     /// The client has been sent every event up to this revision.
     reported: Revision,
@@ -97,7 +97,7 @@ impl WatchStream {
                 },
                 else => return Ok(None),
             }
-            // Requests that get no answer and events that are left out may come without a pause.
+            // Yields to other tasks: requests without a response and filtered events could keep this loop busy without a pause.
             tokio::task::coop::consume_budget().await;
         }
     }
@@ -206,7 +206,7 @@ impl WatchStream {
             }
             Err(problem) if refusal::passes(&problem) => return Err(unavailable(&problem)),
             Err(problem) if problem.code == Code::Compacted => {
-                // kunci watches after a revision, and etcd from one.
+                // A kunci watch begins after its revision, and an etcd watch at its revision.
                 why.compact_revision = problem.oldest.unwrap_or(0).cast_signed() + 1;
                 why.cancel_reason = Status::from(COMPACTED).message().to_owned();
             }
@@ -233,7 +233,7 @@ impl WatchStream {
 }
 
 impl OpenWatch {
-    /// The event as the client wants it, if it does.
+    /// The event in the form that the client asked for; `None` if its filters leave the event out.
     fn shown(&self, event: &KeyEvent) -> Option<KvEvent> {
         let (kind, kv) = match (&event.after, &event.before) {
             (Some(key), _) if self.wants_puts => (KvEventType::Put, names::kv(key)),
@@ -252,7 +252,7 @@ fn answer(call: &EtcdCall, watch_id: i64, revision: Revision) -> WatchResponse {
     WatchResponse { header: call.header(revision), watch_id, ..WatchResponse::default() }
 }
 
-/// Ends a stream so that clients resume its watches. They would give up after etcd's text `no leader`.
+/// The error that ends a stream so that clients resume its watches. After etcd's own text, `no leader`, they would give up.
 fn unavailable(problem: &Problem) -> Status {
     refusal::own(tonic::Code::Unavailable, format_args!("the watch can't be served now: {}", problem.detail))
 }

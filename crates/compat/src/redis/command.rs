@@ -1,4 +1,4 @@
-//! The table of the commands on keys, as functions over a [`KeyDraft`].
+//! The table of the commands on keys, as functions over a [`KeyDraft`]: a view of the keys that only records changes.
 //!
 //! A command touches nothing but the draft, so it can safely run again.
 
@@ -15,7 +15,7 @@ use kunci_core::key::KeyLife;
 use kunci_types::{KeyValue, ResourceName, ValueForm};
 use std::ops::RangeInclusive;
 
-/// Takes the words after the command's name, of which there are as many as its row allows.
+/// A command's code. It takes the words after the command's name, whose number was checked against the table.
 type Function = fn(&mut KeyDraft<'_>, &[Bytes]) -> CommandResult;
 
 /// One row of the table.
@@ -120,7 +120,7 @@ fn value(form: ValueForm, bytes: &[u8]) -> CommandResult<KeyValue> {
     KeyValue::new(form, bytes).map_err(CommandFault::refused)
 }
 
-/// The parts of a hash or a list; none when no key has the name.
+/// The parts of a hash (fields and values) or of a list (elements); empty when no key has the name.
 fn read_parts(draft: &mut KeyDraft<'_>, name: &ResourceName, form: ValueForm) -> CommandResult<Vec<Bytes>> {
     match draft.look(name)? {
         None | Some(Occupant::Native(_)) => Ok(Vec::new()),
@@ -129,7 +129,8 @@ fn read_parts(draft: &mut KeyDraft<'_>, name: &ResourceName, form: ValueForm) ->
     }
 }
 
-/// Each part is stored as two bytes of length, little-endian, and its bytes. Values are in the log, so this can't change.
+/// Splits a stored value into parts: each is a length of two bytes, little-endian, and its bytes. Values are in the replicated
+/// log, so this format can't change.
 fn parts(value: &KeyValue) -> Vec<Bytes> {
     let (mut rest, mut parts) = (value.as_bytes(), Vec::new());
     while let Some((length, after)) = rest.split_first_chunk()
@@ -141,7 +142,7 @@ fn parts(value: &KeyValue) -> Vec<Bytes> {
     parts
 }
 
-/// Writes a hash or a list. Without parts it ends, as in Redis.
+/// Writes a hash or a list. An empty one is deleted, as in Redis.
 fn write_parts(
     draft: &mut KeyDraft<'_>,
     name: &ResourceName,

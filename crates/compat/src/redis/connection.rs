@@ -1,4 +1,6 @@
 //! Serves one Redis connection. Commands take effect and are answered in the order in which they arrive.
+//!
+//! A job is one atomic step on keys. To decide a job is to run it and commit its writes.
 
 mod channels;
 mod flush;
@@ -33,13 +35,13 @@ use wire::RespWire;
 enum Hangup {
     /// The client has closed it, or asked for that.
     ClientLeft,
-    /// What the client sent is no command, or too much.
+    /// The client sent something that isn't a command, or is too large.
     Unreadable,
     /// It was silent, stopped within a command, or didn't read its answers.
     TooSlow,
     /// The client didn't authenticate.
     Stranger,
-    /// See [`OutcomeLost`].
+    /// A request may have taken effect, which no Redis response can say. See [`OutcomeLost`].
     OutcomeUnknown,
     /// A subscriber would miss messages.
     WatchEnded,
@@ -52,7 +54,7 @@ impl From<OutcomeLost> for Hangup {
     }
 }
 
-/// Why a command of the connection has no answer of its own.
+/// Why a command about the connection has no normal answer: an error reply, or the end of the connection.
 enum Unanswered {
     Fault(CommandFault),
     Hangup(Hangup),
@@ -308,7 +310,7 @@ impl RedisConnection {
                 self.wire.answer(&answer);
                 self.wire.flush_if_much().await?;
             }
-            // A grant doesn't wait for the commit of the commands behind it.
+            // Answers are sent now, so that a granted lock doesn't wait for the commit of later commands in the pipeline.
             self.wire.flush().await?;
             // Scripts that touch no key never wait, and would monopolize the thread.
             tokio::task::coop::consume_budget().await;

@@ -25,7 +25,8 @@ use std::sync::Arc;
 
 /// The TTL reported for a blocked name when the real time isn't known. Clients that sleep for that time then ask again.
 const BLOCKED_MS: u64 = 1_000;
-/// After so many rounds the first command goes on alone, so that a contended name doesn't hold up the others.
+/// After this many attempts, the first command of a pipeline is retried alone, so that a contended name doesn't hold up the
+/// others.
 const SHARED_ROUNDS_MAX: usize = 3;
 
 /// A request may have taken effect. RESP has no response for that: after an error, the client could hold a lock without knowing
@@ -109,7 +110,7 @@ impl KeyUser {
         knowledge.guesses.clear();
         for job in jobs {
             let (answer, mut one) = job.run(knowledge, self.database);
-            // A name has one write in a transaction: a release and the next grant would share a fencing token.
+            // A transaction writes each name only once: otherwise a release and the next grant would share a fencing token.
             let overlaps =
                 one.looked.keys().chain(one.written.keys()).any(|name| all.written.contains_key(name));
             if !answers.is_empty() && (overlaps || size(&all) + size(&one) > TRANSACTION_SIZE_MAX) {
@@ -156,7 +157,7 @@ enum GuessUse {
     Writes,
     /// To choose the names that are read.
     Names,
-    /// Nothing: a name that wasn't read is taken for free.
+    /// Nothing: a name that wasn't read is assumed to be free.
     Nothing,
 }
 
@@ -166,7 +167,7 @@ struct NameKnowledge<'a> {
     trust: GuessUse,
     /// States that were all read at the same instant.
     facts: BTreeMap<ResourceName, NameState>,
-    /// The guesses of this round.
+    /// The guesses of the current attempt.
     guesses: BTreeMap<ResourceName, NameState>,
     /// Names for which a put was refused. A read shows these names as free.
     blocked: BTreeMap<ResourceName, NameState>,
@@ -180,7 +181,7 @@ impl<'a> NameKnowledge<'a> {
 
     fn learn(&mut self, names: Vec<ResourceName>, results: Vec<OperationResult>) {
         if results.len() < names.len() && self.trust == GuessUse::Writes {
-            // The transaction had no room for reads, and the same guess would fail again.
+            // The transaction was too large to also read the names, and a write based on the same guess would fail again.
             self.trust = GuessUse::Names;
         }
         let states = names.into_iter().zip(results).map(|(name, result)| {
@@ -191,7 +192,7 @@ impl<'a> NameKnowledge<'a> {
         self.facts = states.collect();
     }
 
-    /// Notes the name that an error says is blocked, if it says so.
+    /// If the error says that a name is blocked, as by a lock-delay, records that and returns `true`.
     fn learn_of_block(&mut self, problem: &Problem) -> bool {
         let (Code::Held | Code::LockDelay | Code::Closed | Code::WaitersAhead, Some(name)) =
             (problem.code, &problem.resource)

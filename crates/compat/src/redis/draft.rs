@@ -1,6 +1,8 @@
 //! A draft: the keys as one command sees them, with the changes that it would make.
 //!
 //! The draft records what a run read and wrote, so that one transaction can check the reads and do the writes.
+//!
+//! A run is one execution of a command or script.
 
 use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::limits::{NAMES_MAX, STEPS_MAX};
@@ -24,7 +26,7 @@ pub(crate) enum NameState {
 }
 
 impl NameState {
-    /// The revision of its last change, as a compare has it.
+    /// The revision of its last change, for a transaction's compare; 0 if there is no key or lease.
     pub(crate) fn changed(&self) -> u64 {
         match self {
             Self::Held(key) => key.changed.get(),
@@ -44,11 +46,11 @@ pub(crate) trait NameSource {
 /// What a command finds under a name that isn't free.
 pub(crate) enum Occupant {
     Key(KeyValue),
-    /// A lease, or what else keeps keys out, with the text that `GET` shows. It has no fields and no elements.
+    /// A lease or a block such as a lock-delay, with the text that `GET` shows. It has no hash fields and no list elements.
     Native(KeyValue),
 }
 
-/// What a run did.
+/// What a run read and wrote.
 #[derive(Debug, Default)]
 pub(crate) struct Footprint {
     /// Each name that it looked at, with the revision of its last change.
@@ -83,7 +85,7 @@ impl Footprint {
     }
 }
 
-/// The view of one run.
+/// The keys as one run sees them.
 pub(crate) struct KeyDraft<'a> {
     source: &'a mut dyn NameSource,
     pub(crate) database: RedisDatabase,

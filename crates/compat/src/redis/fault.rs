@@ -42,7 +42,7 @@ impl CommandFault {
         Self::Mistake("WRONGTYPE Operation against a key holding the wrong kind of value".into())
     }
 
-    /// Clients that probe for a command match the first words of the error.
+    /// The error for an unknown command. Clients that probe for a command match its first words.
     pub(crate) fn unknown(kind: &str, word: &[u8]) -> Self {
         Self::Refused(format!(
             "ERR unknown {kind} '{}': kunci serves what locks need; see {PAGE}",

@@ -6,7 +6,7 @@
 use crate::redis::limits::CommandSize;
 use bytes::{Buf as _, Bytes, BytesMut};
 
-/// A sign, the digits of any length that is allowed, and the line's end.
+/// The longest header line: a type byte such as `*`, the digits of any allowed length, and CRLF.
 const HEADER_BYTES_MAX: usize = 16;
 
 /// Why no more commands can be read from a connection.

@@ -14,7 +14,7 @@ use bytes::{Bytes, BytesMut};
 use kunci_core::key::{KeyView, ViewOf};
 use kunci_types::{KeyValue, ResourceName, Revision, ValueForm};
 
-/// The bytes of a connection: the same commands wherever they are cut, and each command on keys runs within its bounds.
+/// Checks that a connection's bytes give the same commands however they are split, and that each command keeps its limits.
 pub fn connection(bytes: &[u8]) {
     let (commands, end) = frames(bytes, bytes.len().max(1));
     assert_eq!((commands.clone(), end), frames(bytes, 1 + bytes.len() % 7));
@@ -25,7 +25,7 @@ pub fn connection(bytes: &[u8]) {
     }
 }
 
-/// The text of a script: it is refused, or it ends within its bounds. Says whether it was taken.
+/// Checks that a script is refused, or ends within its limits. Returns whether it was accepted.
 pub fn script(text: &[u8]) -> bool {
     let Ok(script) = LuaScript::parse(&Bytes::copy_from_slice(text)) else { return false };
     let words = ["a", "b", "c", "1", "30000", "1", "publish", "100"].map(Bytes::from);
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn what_real_clients_sent_keeps_the_rules() {
         corpus("redis_connection").iter().for_each(|bytes| super::connection(bytes));
-        // The other scripts use sorted sets, or list keys.
+        // The remaining scripts of the corpus are refused, because they use sorted sets or list keys.
         assert!(corpus("redis_script").iter().filter(|text| super::script(text)).count() >= 25);
     }
 }

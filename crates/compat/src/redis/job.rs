@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub(crate) enum KeyJob {
     Command(&'static KeyCommand, Vec<Bytes>),
     Script(Arc<LuaScript>, ScriptInput),
-    /// One try of `BLPOP` on these keys.
+    /// One attempt of `BLPOP` on these keys, without waiting.
     Pop(Vec<Bytes>),
     Exec {
         /// Each name of `WATCH`, with the revision of its last change at that time.

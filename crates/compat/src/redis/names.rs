@@ -6,9 +6,9 @@ use crate::redis::command::integer;
 use crate::redis::fault::{CommandFault, CommandResult};
 use kunci_types::ResourceName;
 
-/// As many as Redis has by default.
+/// The number of databases: as many as Redis has by default.
 const DATABASES: u8 = 16;
-/// At the end, so that a right on a prefix covers the channels under it too.
+/// Marks the name of a channel. It is a suffix, so that an access right on a prefix also covers the channels under that prefix.
 const CHANNEL_SUFFIX: &str = "#channel";
 
 /// A database of Redis. The keys of database 0 are names as they are, and those of database 1 begin with `db1/`.
@@ -42,7 +42,7 @@ impl RedisDatabase {
         ResourceName::parse(&(self.prefix() + key)).map_err(CommandFault::refused)
     }
 
-    /// Its key that has this name, if the name is one of its own.
+    /// The Redis key for a resource name; `None` if the name doesn't belong to this database.
     pub(crate) fn key(self, name: &ResourceName) -> Option<&str> {
         let name = name.as_str();
         let is_own = Self::of(name) == self && !name.ends_with(CHANNEL_SUFFIX);

@@ -20,7 +20,7 @@ use crate::redis::fault::{CommandFault, CommandResult};
 use crate::redis::limits::{SCRIPT_BYTES_MAX, TEXT_BYTES_MAX};
 use bytes::Bytes;
 
-/// A script of which every word is known.
+/// A parsed script, which uses only the supported subset of Lua.
 #[derive(Debug)]
 pub(crate) struct LuaScript {
     text: Bytes,
@@ -58,7 +58,7 @@ pub(crate) struct ScriptInput {
 }
 
 impl ScriptInput {
-    /// From the number of keys, and the words after it.
+    /// Splits the words after `count`, the number of keys, into `KEYS` and `ARGV`.
     pub(crate) fn parse(count: &[u8], words: &[Bytes]) -> CommandResult<Self> {
         let count = usize::try_from(integer(count)?);
         let count = count.map_err(|_| CommandFault::mistake("Number of keys can't be negative"))?;
@@ -79,7 +79,7 @@ fn check_text(bytes: usize) -> CommandResult<()> {
     Ok(())
 }
 
-/// A script can't be read from this line on.
+/// The error for a script that can't be parsed at this line.
 fn unreadable(line: usize, what: impl std::fmt::Display) -> CommandFault {
     CommandFault::refused(format_args!("line {line} of the script: {what}"))
 }

@@ -16,7 +16,7 @@ use std::path::Path;
 struct Drawn<'a> {
     id: String,
     caller: &'a str,
-    /// Unless a file has it.
+    /// The token itself; `None` if it was written to a file.
     #[serde(skip_serializing_if = "Option::is_none")]
     access_token: Option<&'a str>,
 }
@@ -53,14 +53,14 @@ pub(super) async fn new(args: &NewTokenArgs, output: &Output) -> Result<(), Fail
     printed
 }
 
-/// Puts a token in force, and only then in the place of the one in `file`, which a program may be using.
+/// Registers a token, and only then replaces the token in `file`, which a program may be using.
 async fn put_with_file(
     calls: &Calls,
     token: &AccessToken,
     request: &AccessTokenRequest,
     file: &Path,
 ) -> Result<(), Failure> {
-    // Written first: a token that is in force and that nobody has would be of no use.
+    // The draft file is written first: a registered token that nobody has would be of no use.
     let draft = files::write_beside(file, &format!("{}\n", token.reveal()), SECRET)
         .map_err(|error| Failure::new(Exit::Refused, format!("write {}: {error}", file.display())))?;
     let (id, old, new) = (token.id().to_string(), file.display(), draft.display());
@@ -97,7 +97,7 @@ pub(crate) fn draw() -> Result<AccessToken, Failure> {
     Ok(AccessToken::new(&random))
 }
 
-/// Writes one to a file that only its owner can read.
+/// Writes an access token to a file that only its owner can read.
 pub(crate) fn write_token(file: &Path, token: &AccessToken) -> Result<(), Failure> {
     files::write(file, &format!("{}\n", token.reveal()), SECRET)
         .map_err(|error| Failure::new(Exit::Refused, format!("write {}: {error}", file.display())))

@@ -28,7 +28,7 @@ impl Following {
         Ok(Self { folder: folder.to_owned(), file: BufReader::new(file), inode, line: Vec::new() })
     }
 
-    /// The older files.
+    /// The files among `places` other than the followed one.
     pub(super) fn before(&self, places: &[AuditFile]) -> Vec<AuditFile> {
         let is_other =
             |place: &&AuditFile| std::fs::metadata(&place.path).is_ok_and(|data| data.ino() != self.inode);
@@ -70,8 +70,8 @@ impl Following {
     /// The files that are newer than the followed one, oldest first.
     fn next_files(&self) -> io::Result<Vec<File>> {
         let mut next = Vec::new();
-        // A reduced file holds only records that were shown already, or comes from files that were removed too early to
-        // be read.
+        // A reduced file keeps selected records of deleted files. They were shown already, or their files were deleted too early
+        // to be read.
         for place in files_of(&self.folder)?.iter().rev().take_while(|place| !place.is_reduced) {
             let Ok(file) = File::open(&place.path) else { continue };
             if file.metadata()?.ino() == self.inode {

@@ -24,7 +24,7 @@ struct HeldJson<'a> {
     resource: &'a str,
 }
 
-/// A lease that was current beside the oldest one.
+/// Another lease that held the resource at the same time as the oldest one.
 #[derive(Serialize)]
 struct OtherLeaseJson<'a> {
     end: Option<&'a AuditRecord>,
@@ -39,7 +39,7 @@ struct DoubtJson<'a> {
     why: &'static str,
 }
 
-/// Prints who held it, the data of the lease, and the reasons to doubt the answer.
+/// Prints who held `resource` at `at_ms`, the data of the lease, and the reasons to doubt the answer.
 pub(super) fn run(
     places: &[AuditFile],
     resource: &str,
@@ -61,7 +61,7 @@ pub(super) fn run(
             .collect(),
         resource,
     };
-    // This sorts the fields of the records by name too.
+    // Converting to a JSON value sorts all fields by name, also those of the audit records.
     let body = serde_json::to_value(body)?;
     let said = output.answer(&body, |_| text(resource, &found));
     Ok(said.map(|()| Exit::Done))

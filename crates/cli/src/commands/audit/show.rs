@@ -70,7 +70,7 @@ pub(super) fn text(record: &AuditRecord) -> String {
     text
 }
 
-/// The details that a record has in common with its event.
+/// Copies a record's details, such as the lock mode, into an event, so that both are formatted alike.
 fn as_event(record: &AuditRecord) -> EventBody {
     let AuditRecord { key, permits, permits_of, fence_epoch, closed_ms, .. } = *record;
     let (mode, to) = (record.mode.clone(), record.to.clone());

@@ -10,7 +10,7 @@ use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 const MIB: u64 = 1 << 20;
-/// About a second of reading or of receiving.
+/// The bytes between two progress messages: about a second of reading or of receiving.
 const PROGRESS_EVERY_BYTES: u64 = 32 * MIB;
 
 /// Reports on standard error how many bytes are done.
@@ -42,7 +42,7 @@ impl Read for CountedFile<'_> {
     }
 }
 
-/// A backup that was found whole, as `--json` shows it.
+/// A backup that passed all checks, as `--json` shows it.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct BackupJson {
@@ -75,7 +75,7 @@ pub(super) fn read(path: &Path, name: &Path, output: &Output) -> Result<(Backup,
 }
 
 impl BackupJson {
-    /// The same for people, under the file's name and `verdict`.
+    /// Formats the backup for people, under a title with the file's name and `verdict`.
     pub(super) fn card(&self, verdict: &str) -> String {
         let BackupContents { revision, leases, keys, closures, callers, requires_access } = self.contents;
         let fields = [

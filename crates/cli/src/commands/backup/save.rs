@@ -20,7 +20,7 @@ pub(super) struct SaveArgs {
     pub(super) ask: AskArgs,
 }
 
-/// Fetches a backup into a draft, and gives it its name once it is known to be whole.
+/// Downloads a backup into a temporary file, and renames that file once the backup has passed its checks.
 pub(super) async fn run(args: &SaveArgs, output: &Output) -> Result<Exit, Failure> {
     let unwritten = |error: io::Error| {
         let name = args.file.display();

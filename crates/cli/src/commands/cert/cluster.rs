@@ -16,7 +16,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
-/// The names beside the nodes' directories. `kunci cluster form` writes the last one.
+/// The files next to the nodes' directories. `kunci cluster form` writes the last one.
 const SHARED_FILES: [&str; 4] = ["ca.key", "ca.pem", "node.token", "admin.token"];
 /// The authority is valid at least this long, as by default with `kunci cert ca`.
 const AUTHORITY_DAYS: u32 = 3_650;

@@ -33,7 +33,7 @@ pub(super) struct CertifiedNames {
 }
 
 impl CertifiedNames {
-    /// `node-ID.kunci`, by which the other members know it, and the hosts by which clients reach it.
+    /// A node's names: `node-ID.kunci`, by which the other members know it, and the hosts by which clients reach it.
     ///
     /// # Errors
     /// When a host can't stand in a certificate.
@@ -48,7 +48,7 @@ impl CertifiedNames {
         Ok(Self { names, sans })
     }
 
-    /// `urn:kunci:caller:NAME`, with what a URI can't hold percent-encoded.
+    /// A client's name: `urn:kunci:caller:NAME`, percent-encoded where a URI requires it.
     ///
     /// # Errors
     /// When the name can't stand in a certificate.
@@ -62,7 +62,7 @@ impl CertifiedNames {
 }
 
 impl Authority {
-    /// Makes a new one, which signs certificates of nodes and clients and no further authority.
+    /// Creates an authority that can sign certificates of nodes and clients, but no further authority.
     pub(super) fn make(days: u32) -> Result<Issued, rcgen::Error> {
         let (mut params, ends) = params("kunci authority", days)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

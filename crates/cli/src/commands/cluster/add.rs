@@ -6,7 +6,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::trouble::patiently;
 
-/// Takes a new node into the cluster.
+/// Adds a new node to the cluster.
 pub(super) async fn run(args: &AddArgs, output: &Output) -> Result<Exit, Failure> {
     let patience = args.joining.times.retry.patience;
     let calls = args.ask.calls(patience)?;

@@ -153,7 +153,7 @@ pub(crate) struct InitArgs {
     pub(crate) ask: AskArgs,
 }
 
-/// The time limits of a command that takes nodes in.
+/// The time limits of a command that adds members.
 #[derive(Debug, Args)]
 pub(crate) struct MemberTimesArgs {
     /// How long to wait at most until a new node has caught up and is a full member.

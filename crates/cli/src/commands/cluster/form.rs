@@ -23,11 +23,11 @@ use tokio::time::sleep;
 pub(crate) struct WantedCluster<'a> {
     /// All its nodes. They get their ids in this order.
     pub(crate) nodes: Target,
-    /// The file of its first access token; without one it is open.
+    /// The file of its first access token; without one, access control is off.
     pub(crate) admin_token_file: Option<&'a Path>,
-    /// Its tokens are larger than this, if it is formed now.
+    /// If the cluster is formed now, all its fencing tokens are larger than this.
     pub(crate) token_floor: Option<u64>,
-    /// How long a call is repeated.
+    /// How long a call is retried while no node or no quorum answers.
     pub(crate) patience: Duration,
     /// How long one node may take to become a full member.
     pub(crate) within: Duration,
@@ -84,7 +84,7 @@ impl WantedCluster<'_> {
         nodes: &[NamedNode<'_>],
         output: &Output,
     ) -> Result<(), Failure> {
-        // Those that have an id first: a learner holds up every other change until it votes.
+        // Nodes that are already members come first: a learner blocks every other change of members until it is a voter.
         for node_id in nodes.iter().filter_map(|node| node.status.node_id) {
             check_is_member(cluster, node_id)?;
             if voters(cluster).all(|voter| voter.id != node_id) {
@@ -99,7 +99,7 @@ impl WantedCluster<'_> {
         Ok(())
     }
 
-    /// Waits until the leader of a priority cluster has taken a node in, and the node serves.
+    /// Waits until the leader of a priority cluster has added a node, and the node serves.
     async fn until_joined(&self, member: &Calls, node: &NamedNode<'_>) -> Result<(), Failure> {
         let (peer, own) = (own_peer(&node.status).unwrap_or_default(), self.calls_at(node.address)?);
         let give_up_at = boot_now().plus(self.within);
@@ -132,7 +132,7 @@ impl WantedCluster<'_> {
         Ok(NamedNode { address, status })
     }
 
-    /// Calls as the cluster's admin, once there is one.
+    /// A client for the node at `address`, which uses the admin token once that token's file exists.
     fn calls_at(&self, address: &str) -> Result<Calls, Failure> {
         let node = self.nodes.at(address)?;
         match self.admin_token_file.filter(|file| file.exists()) {
@@ -144,17 +144,17 @@ impl WantedCluster<'_> {
     async fn init(&self, address: &str, output: &Output) -> Result<(), Failure> {
         output.say(&format!("no node belongs to a cluster: forming one at {address}"));
         let token = self.admin_token_file.map(admin_token).transpose()?;
-        // With the credentials that were given: from another machine this takes the node token.
+        // This call uses the user's own credentials, not the new admin token. From another machine it needs the node token.
         let cluster = self.nodes.at(address)?.calls(self.patience)?.cluster();
         match cluster.form(self.token_floor, token.as_ref()).await.map_err(Failure::from) {
-            // The same command may run twice at once, or an answer was lost.
+            // `AlreadyFormed` is no error: the same command may run twice at once, or a response was lost.
             Err(failure) if failure.code != Some(Code::AlreadyFormed) => Err(failure),
             Ok(_) | Err(_) => Ok(()),
         }
     }
 }
 
-/// A cluster has one replication mode, and a node that is started with the other would be waited for in vain.
+/// Refuses nodes with different replication modes. A cluster has one mode, so a node with the other would never join.
 fn check_one_agreement(nodes: &[NamedNode<'_>]) -> Result<(), Failure> {
     let Some([one, other]) =
         nodes.array_windows().find(|[one, other]| one.status.agreement != other.status.agreement)

@@ -12,7 +12,7 @@ use kunci_client::Certainty;
 use serde::Serialize;
 use std::path::Path;
 
-/// The answer, and the access token that nobody sees again.
+/// The cluster's response, and the first access token, which is shown only this once.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Formed<'a> {
@@ -70,7 +70,7 @@ pub(super) async fn run(args: &InitArgs, output: &Output) -> Result<Exit, Failur
     Ok(Exit::Done)
 }
 
-/// The one in the file, or a new one. A command that is repeated has the same.
+/// Reads the admin token from `file`, or generates one and writes it there, so that a repeated command uses the same token.
 pub(super) fn admin_token(file: &Path) -> Result<AccessToken, Failure> {
     match kunci_process::text_file::read(file) {
         Ok(text) => AccessToken::parse(text.trim())

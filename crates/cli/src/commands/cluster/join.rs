@@ -7,7 +7,7 @@ use crate::output::Output;
 use crate::trouble::patiently;
 use kunci_api::ClusterBody;
 
-/// Reads the new node's peer address from itself, and asks a member to take it in.
+/// Asks the new node for its peer address, and then asks a member to add it to the cluster.
 pub(super) async fn run(args: &JoinArgs, output: &Output) -> Result<Exit, Failure> {
     let patience = args.joining.times.retry.patience;
     let new = args.ask.target()?;

@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure};
 use crate::output::Output;
 use crate::trouble::patiently;
 
-/// Takes a member out.
+/// Removes a member from the cluster.
 pub(super) async fn run(args: &RemoveArgs, output: &Output) -> Result<Exit, Failure> {
     let (patience, calls) = (args.retry.patience, args.ask.calls(args.retry.patience)?);
     let cluster = calls.cluster();

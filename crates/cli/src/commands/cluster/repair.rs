@@ -72,7 +72,7 @@ async fn answering(target: &Target) -> Result<Vec<NamedNode<'_>>, Failure> {
     }
 }
 
-/// Whether a node of no cluster has the addresses of this member.
+/// Whether the node at this member's addresses belongs to no cluster, which means that its data directory was emptied.
 async fn is_emptied(target: &Target, member: &NodeBody) -> Result<bool, Failure> {
     let status = target.at(&member.address)?.calls(Duration::ZERO)?.cluster().status().await;
     Ok(status.is_ok_and(|status| {

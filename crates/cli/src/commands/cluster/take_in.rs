@@ -11,7 +11,7 @@ use serde::Serialize;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The pause before a change is asked for again.
+/// The pause before a change of members is retried.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// A node that has become a voter.
@@ -19,11 +19,11 @@ const PAUSE: Duration = Duration::from_millis(200);
 #[serde(rename_all = "camelCase")]
 pub(super) struct NewVoter {
     pub(super) node_id: u64,
-    /// The member that had lost its data.
+    /// The id of the member that this node replaces, which had lost its data.
     pub(super) replaces: Option<u64>,
 }
 
-/// Takes in the new node at `peer` through a member, and waits until it votes.
+/// Asks a member to add the new node at `peer`, and waits until that node is a voter.
 pub(super) async fn take_in(
     member: &Calls,
     peer: &str,
@@ -40,7 +40,7 @@ pub(super) async fn take_in(
         };
         match taken.map_err(Failure::from) {
             Ok(node_id) => break (node_id, replaces),
-            // The previous change may still be going on.
+            // The previous change of members may still be in progress.
             Err(failure) if is_passing(&failure) && boot_now() < give_up_at => sleep(PAUSE).await,
             Err(failure) => return Err(failure),
         }

@@ -63,7 +63,7 @@ pub(super) async fn until_voter(calls: &Calls, joined: Joined, output: &Output) 
     let mut say_at = boot_now().plus(SAY_EVERY);
     let mut was_there = false;
     loop {
-        // The asked node may be back in a moment, and the change goes on meanwhile.
+        // An error is ignored: the asked node may be back in a moment, and the promotion continues meanwhile.
         let seen = calls.cluster().status().await.ok().map(|cluster| JoinProgress::of(&cluster, node_id));
         match seen {
             Some(JoinProgress::Voter) => return Ok(()),
@@ -122,7 +122,7 @@ impl JoinProgress {
         let applied = |id| node(id).map_or(0, |node| node.applied_index);
         match node(node_id) {
             None => Self::Nothing,
-            // A new member can be elected before the change is over, while the old voters are still needed.
+            // The role alone isn't enough: a new member can become leader before the change of members is complete.
             Some(node)
                 if node.pending.is_some() || NodeRole::parse(&node.role) == Some(NodeRole::Learner) =>
             {

@@ -6,16 +6,16 @@ use crate::output::quoted;
 use crate::scrape::{Scrape, quantile_ms};
 use kunci_api::{ClusterBody, ListedBody};
 
-/// As in the alert `KunciBackupOld`.
+/// The longest time without a backup that isn't reported, as in the alert `KunciBackupOld`.
 const BACKUP_SECONDS_MAX: f64 = 26.0 * 3_600.0;
-/// Fewer leases or renewals say nothing about TTLs.
+/// The fewest leases or renewals from which a finding about TTLs is drawn.
 const SAMPLES_MIN: f64 = 100.0;
-/// A TTL up to this is never too long: a shorter one would make pauses and changes of leader cost leases.
+/// A TTL up to this is never reported as too long: with a shorter one, pauses and leader changes would end leases.
 const TTL_MS_SAFE: u64 = 60_000;
 /// A queue from this length on makes its last waiter wait for long, however fast the holders are.
 const QUEUE_LONG: u64 = 16;
 
-/// What the cluster warns of itself, and members whose zone it can't know.
+/// Reports the cluster's own warnings, and members whose failure zone is unknown.
 pub(super) fn members(cluster: &ClusterBody) -> Vec<DoctorFinding> {
     let advice = match cluster.is_best_effort() {
         true => {
@@ -43,7 +43,7 @@ pub(super) fn members(cluster: &ClusterBody) -> Vec<DoctorFinding> {
     findings
 }
 
-/// A node doesn't know of backups from before its start, so only the time since then counts.
+/// Reports a missing recent backup. A node knows only the backups since its start, so only that time counts.
 pub(super) fn backups(nodes: &[Scrape]) -> Option<DoctorFinding> {
     let without_backup = |node: &Scrape| {
         let started = node.sum("process_start_time_seconds", &[])?;
@@ -60,7 +60,7 @@ pub(super) fn backups(nodes: &[Scrape]) -> Option<DoctorFinding> {
     ))
 }
 
-/// Renewals that come just in time or too late.
+/// Reports renewals that come just in time or too late.
 pub(super) fn short_ttls(nodes: &[Scrape]) -> Option<DoctorFinding> {
     let node = longest_running(nodes)?;
     let count = |outcome| node.sum("kunci_renewals_total", &[("outcome", outcome)]).unwrap_or(0.0);
@@ -73,7 +73,7 @@ pub(super) fn short_ttls(nodes: &[Scrape]) -> Option<DoctorFinding> {
     })
 }
 
-/// The current lease with the longest TTL, if no lease has ever needed a tenth of it.
+/// Reports the current lease with the longest TTL, if no lease was ever held for a tenth of that TTL.
 pub(super) fn long_ttls(nodes: &[Scrape], leases: &[ListedBody]) -> Option<DoctorFinding> {
     let holds = longest_running(nodes)?.buckets("kunci_lease_hold_seconds", &[("end", "released")]);
     let held_ms = leases.iter().filter_map(|lease| lease.held_ms).max()?;
@@ -99,7 +99,7 @@ pub(super) fn hot_resource(lock: &ListedBody) -> Option<DoctorFinding> {
     })
 }
 
-/// Every node counts the same leases, and this one has seen most of them.
+/// The metrics of the node that started first. Every node counts the same leases, so this one has counted the most.
 fn longest_running(nodes: &[Scrape]) -> Option<&Scrape> {
     let started = |node: &Scrape| node.sum("process_start_time_seconds", &[]).unwrap_or(f64::INFINITY);
     nodes.iter().min_by(|one, other| started(one).total_cmp(&started(other)))

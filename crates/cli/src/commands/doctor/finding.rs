@@ -35,7 +35,7 @@ impl DoctorFinding {
         Self { node_id: Some(node_id), ..self }
     }
 
-    /// The same for people.
+    /// Formats the finding for people.
     pub(super) fn card(&self) -> String {
         let node = self.node_id.map(|id| format!(", node {id}")).unwrap_or_default();
         let fields = [("found", Some(self.found.clone())), ("to do", Some(self.advice.to_owned()))];
@@ -43,7 +43,7 @@ impl DoctorFinding {
     }
 }
 
-/// A metric's seconds, for people.
+/// Formats a metric's value in seconds for people.
 pub(super) fn time(seconds: f64) -> String {
     human(as_ms(Duration::try_from_secs_f64(seconds).unwrap_or_default()))
 }

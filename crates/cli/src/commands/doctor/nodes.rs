@@ -3,16 +3,17 @@
 use super::finding::{DoctorFinding, time};
 use crate::scrape::{Scrape, quantile_ms};
 
-/// A time daemon that catches up is done by then, as in the alert `KunciClocksDisagree`.
+/// How long a node's clocks may run at different speeds, as in the alert `KunciClocksDisagree`. A time daemon that corrects the
+/// clock needs less.
 const CLOCKS_DISAGREE_SECONDS_MAX: f64 = 1_200.0;
-/// The interval of a leader's heartbeats.
+/// The limit for the 99th percentile of disk syncs: the interval of a leader's heartbeats.
 const SYNC_MS_MAX: f64 = 50.0;
 /// Fewer samples give no meaningful p99.
 const SYNCS_MIN: f64 = 100.0;
 /// Open files beside the connections of clients: the log, snapshots, the audit log and other members.
 const OWN_FILES: f64 = 256.0;
 const MIB: f64 = 1_048_576.0;
-/// As in the alert `KunciCertificateEnding`.
+/// A certificate that expires sooner than this is reported, as in the alert `KunciCertificateEnding`.
 const CERTIFICATE_SECONDS_MIN: f64 = 14.0 * 86_400.0;
 
 /// All findings about a node.
@@ -25,7 +26,7 @@ pub(super) fn findings(node_id: u64, node: &Scrape) -> impl Iterator<Item = Doct
 fn clock(node: &Scrape) -> Option<DoctorFinding> {
     let disagreed = node.sum("kunci_clocks_disagree_seconds_total", &[])?;
     let running = node.sum("kunci_wall_time_seconds", &[])? - node.sum("process_start_time_seconds", &[])?;
-    // Over months, the corrections of a sound clock add up too.
+    // The limit grows with uptime, because the small corrections of a healthy clock add up over months.
     (disagreed > CLOCKS_DISAGREE_SECONDS_MAX.max(running / 10.0)).then(|| {
         let found = format!(
             "its clocks ran at different speeds for {} of {}, so leases may end too early while it leads",

@@ -37,7 +37,7 @@ impl ComparedCluster {
         let Some(endpoints) = &self.endpoints else { return Ok(None) };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| Failure::usage(format!("start the runtime: {error}")))?;
-        // Every read that the leader answers has the revision, so any would do.
+        // Every response of the leader to a read contains the revision, so it doesn't matter what is read.
         let answer = runtime.block_on(async {
             let calls = Target::find(Some(endpoints), None)?.with(&self.security).calls(Duration::ZERO)?;
             calls.cluster().policy().await.map_err(Failure::from)
@@ -47,7 +47,7 @@ impl ComparedCluster {
 }
 
 impl ClusterRevision {
-    /// The message if a fence can't have this token from the cluster.
+    /// The error message if the fence's token `kept` is above this revision, so that this cluster can't have granted it.
     pub(super) fn fault(self, kept: u64) -> Option<String> {
         let Self(revision) = self;
         (kept > revision).then(|| {

@@ -103,7 +103,7 @@ struct FencedDatabase {
     version: u64,
 }
 
-/// Asks for a [`FencedDatabase`].
+/// The SQL query whose result is a [`FencedDatabase`].
 const PLACE: &str = "SELECT json_build_object('database', current_database(), 'server', current_setting('server_version'), \
      'version', kunci.fence_version());";
 
@@ -139,7 +139,7 @@ struct Guarded {
     table: String,
 }
 
-/// Asks for a [`Checked`], as one line of JSON. psql skips the parts that this version of the fence doesn't have.
+/// The SQL whose result is a [`Checked`], as one line of JSON. psql skips the parts that the installed fence doesn't have.
 const CHECK: &str = "
 SELECT to_regprocedure('kunci.fence_version()') IS NOT NULL AS is_installed \\gset
 \\if :is_installed

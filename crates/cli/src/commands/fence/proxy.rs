@@ -101,7 +101,7 @@ fn allow_more_files() {
     let _ = setrlimit(Resource::Nofile, files);
 }
 
-/// Begins to write log lines to standard error. No request waits for its reader.
+/// Starts logging to standard error. A slow reader of the log doesn't block any request.
 fn begin_log(format: LogFormat) -> Result<(), Failure> {
     ignore_terminal_output_stop();
     stderr::start().map_err(|error| {

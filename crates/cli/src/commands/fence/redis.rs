@@ -87,7 +87,7 @@ pub(crate) fn run(args: &RedisArgs, output: &Output) -> Result<Exit, Failure> {
     }
 }
 
-/// A server that has the library now.
+/// A server on which the fence's function library was loaded.
 #[derive(Serialize)]
 struct LoadedJson {
     address: String,

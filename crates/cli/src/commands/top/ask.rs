@@ -34,7 +34,7 @@ const HISTORY_MAX: usize = 100;
 /// What to ask about locks, and which nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LockQuery {
-    /// The prefix.
+    /// Only locks whose names begin with this prefix are listed.
     pub(super) prefix: String,
     /// The lock whose details are open.
     pub(super) opened: Option<String>,
@@ -42,7 +42,7 @@ pub(super) struct LockQuery {
     pub(super) ways: Vec<String>,
     /// The nodes among them that don't answer now.
     pub(super) dead: Vec<String>,
-    /// The revision, when one is known.
+    /// The cluster's revision (its count of events); 0 while it is unknown.
     pub(super) revision: u64,
 }
 
@@ -79,7 +79,7 @@ impl Clients {
     }
 }
 
-/// An update, and when its question was asked.
+/// An update for the screen, and when its request was sent.
 pub(super) type Learned = (Moment, TopUpdate);
 
 /// Asks one node about itself until the receiver is gone.
@@ -205,7 +205,7 @@ pub(super) async fn about_events(
     learned: mpsc::Sender<Learned>,
 ) {
     let mut turn = 0;
-    // A new stream begins with some events from before.
+    // A new stream begins with some past events.
     let (mut last_seen, mut looks_back) = (None, true);
     loop {
         let now = wanted.borrow_and_update().clone();

@@ -102,7 +102,7 @@ pub(super) struct Model {
     pub(super) hot: Read<Vec<Lock>>,
     /// The leases that end next, of all locks.
     pub(super) next: Read<Vec<Lock>>,
-    /// The closures in force, as they were sent.
+    /// The closures (maintenance blocks) in force, as the node sent them.
     pub(super) closures: Read<Vec<ClosureBody>>,
     /// The open lock: its name and its details.
     pub(super) detail: Option<(String, Read<Detail>)>,
@@ -116,14 +116,15 @@ pub(super) struct Model {
 }
 
 impl Model {
-    /// Begins with the URLs that the user named. A single node names the others; of several, only these are asked.
+    /// Begins with the URLs that the user named. With one URL the other members are discovered; with several, only these are
+    /// asked.
     pub(super) fn new(urls: &[String], prefix: &str, every: Duration) -> Self {
         let nodes = urls.iter().map(|url| Node::new(url.clone())).collect();
         let fresh = FRESH_MIN.max(every * 3);
         Self { nodes, are_all_named: urls.len() > 1, fresh, prefix: prefix.to_owned(), ..Self::default() }
     }
 
-    /// Takes in an update whose question was asked at `asked_at`.
+    /// Applies an update whose request was sent at `asked_at`.
     pub(super) fn take(&mut self, asked_at: Moment, now: Moment, news: TopUpdate) {
         match news {
             TopUpdate::Node { url, response } => self.take_node(&url, asked_at, now, response),
@@ -293,7 +294,7 @@ impl Model {
             }
         }
         for row in &mut rows {
-            // The node's own answer may be older than those of the others.
+            // The node may still call itself leader in a response that is older than those of the other nodes.
             if row.role == NodeRole::Leader.as_str() && leader.is_some() && row.id != leader {
                 row.role = NodeRole::Follower.as_str().to_owned();
             }

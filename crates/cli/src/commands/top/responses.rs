@@ -56,23 +56,23 @@ pub(super) struct Member {
 /// The state of one resource.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Lock {
-    /// Its name, as it is sent.
+    /// Its name, unchanged, so that it can be sent back to a node.
     pub(super) resource: String,
-    /// Who holds it; of many, the oldest.
+    /// Who holds it; the oldest holder if there are several.
     pub(super) holder: Option<String>,
     /// `shared` or `permits`; `None` for an exclusive lock, as are the four numbers below.
     pub(super) mode: Option<String>,
     /// How many hold it.
     pub(super) holder_count: Option<u64>,
-    /// What they show to a fence.
+    /// The fence epoch: the number that all its holders show to a fence.
     pub(super) epoch: Option<u64>,
     /// How many permits are taken.
     pub(super) permits_used: Option<u64>,
-    /// Whether a key holds it, in place of a lease.
+    /// Whether a key of a Redis or etcd client holds it, in place of a lease.
     pub(super) key: Option<bool>,
     /// How many permits it has.
     pub(super) permits_of: Option<u64>,
-    /// A sentence about the closure that it is under.
+    /// A sentence about the closure (maintenance block) that covers it.
     pub(super) closure: Option<String>,
     /// The token of the lease.
     pub(super) token: Option<u64>,
@@ -120,7 +120,7 @@ pub(super) struct Event {
     pub(super) owner: String,
     /// The token of the lease.
     pub(super) token: Option<u64>,
-    /// Why an operator ended the lease, or closed it.
+    /// Why an operator ended the lease, or closed the resource.
     pub(super) reason: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The controls between clients and the node: answers and links, and the journal.
+//! The test server's controls for faults between clients and the node, in responses and connections, and its journal.
 
 use super::{Server, Talk};
 use kunci_harness::processes::until;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 fn post(client: &mut Talk, path: &str, body: &str) {
-    // The end of the line that is sent belongs to the body.
+    // `send` appends a line break, which counts as part of the body.
     let headers =
         format!("Host: localhost\r\nContent-Type: application/json\r\nContent-Length: {}", body.len() + 1);
     client.send(&format!("POST {path} HTTP/1.1\r\n{headers}\r\n\r\n{body}"));

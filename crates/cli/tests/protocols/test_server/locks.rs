@@ -24,7 +24,7 @@ fn a_renewal_after_prepare_waits_for_the_advance_and_saves_no_lease_that_is_over
     server.control("clock", r#"{"prepare":true}"#);
     holder.send(&format!("N r {lease} 600"));
     server.control("clock", r#"{"advanceMs":30000}"#);
-    // The server holds requests back for 5 s at most, so after such a stall either answer is right.
+    // The server holds requests back for 5 s at most, so if this test stalled for longer, either answer is right.
     holder.hear(if began.elapsed().as_secs() < 5 { "E N r code=expired …" } else { "… N r …" });
 }
 
@@ -80,7 +80,7 @@ fn a_time_without_a_leader_ends_waiting_calls_and_is_followed_by_the_failover_gr
 
     server.control("leader", r#"{"do":"none","ms":1}"#);
     until("a leader serves", || waiter.ask("Q r", "…").starts_with('Q'));
-    // The new leader's clock is frozen too, so this moment doesn't count.
+    // The new leader's clock is frozen too, so the real time of this wait doesn't shorten the lease.
     waiter.hear_nothing();
     waiter.ask("Q r", "Q Q r held=true … ttl_ms=10000 … queue=1 …");
 }

@@ -10,7 +10,7 @@ fn campaign(scene: &Scene) -> JoinHandle<Result<CampaignResponse, Status>> {
     kunci_process::spawn(scene.client.call("Election/Campaign", request))
 }
 
-/// Lets session 2 join at revision 5 behind session 1, and look once. Gives the watches of the two keys.
+/// Lets session 2 join at revision 5 behind session 1, and read the queue once. Returns its watches of the two keys.
 async fn queued(scene: &mut Scene) -> (Watched, Watched) {
     let (holder, own) = (key(1, 4, 4), key(2, 5, 5));
     scene.transacts(5, Some(&[&[], &[&own], &[&holder]])).await;

@@ -10,7 +10,7 @@ enums! {
 messages! {
     /// Ask for alarms, or change them.
     AlarmRequest {
-        /// Which of the two.
+        /// Whether to list, raise or clear alarms.
         [int32, tag = 1] action: i32 as AlarmAction,
     }
 

@@ -62,7 +62,7 @@ messages! {
         [bytes = "vec", tag = 2] value: Vec<u8>,
         /// Its session, or 0.
         [int64, tag = 3] lease: i64,
-        /// Answer the key as it was.
+        /// Return the key as it was before the put.
         [bool, tag = 4] prev_kv: bool,
         /// Keep the value.
         [bool, tag = 5] ignore_value: bool,
@@ -78,13 +78,13 @@ messages! {
         [message, optional, tag = 2] prev_kv: Option<Kv>,
     }
 
-    /// End keys.
+    /// Delete keys.
     DeleteRangeRequest {
         /// The key, or the first of the range.
         [bytes = "vec", tag = 1] key: Vec<u8>,
         /// The first key after the range; empty for one key.
         [bytes = "vec", tag = 2] range_end: Vec<u8>,
-        /// Answer the keys as they were.
+        /// Return the keys as they were before the delete.
         [bool, tag = 3] prev_kv: bool,
     }
 
@@ -92,17 +92,17 @@ messages! {
     DeleteRangeResponse {
         /// The header.
         [message, optional, tag = 1] header: Option<ResponseHeader>,
-        /// How many keys ended.
+        /// How many keys were deleted.
         [int64, tag = 2] deleted: i64,
         /// The keys as they were, if that was asked for.
         [message, repeated, tag = 3] prev_kvs: Vec<Kv>,
     }
 
-    /// A condition of a transaction: `etcdserverpb.Compare`. Of the five operands the one of the target counts.
+    /// A condition of a transaction: `etcdserverpb.Compare`. Of the five operands, only the one that `target` names is used.
     TxnCompare {
         /// How the key's part relates to the operand.
         [int32, tag = 1] result: i32 as CompareResult,
-        /// Which part.
+        /// Which part of the key is compared.
         [int32, tag = 2] target: i32 as CompareTarget,
         /// The key.
         [bytes = "vec", tag = 3] key: Vec<u8>,
@@ -128,7 +128,7 @@ messages! {
         [message, optional, tag = 2] request_put: Option<PutRequest>,
         /// A delete.
         [message, optional, tag = 3] request_delete_range: Option<DeleteRangeRequest>,
-        /// A nested transaction. It is refused, so it isn't read and has no depth to bound.
+        /// A nested transaction. kunci refuses it without decoding it, so nesting needs no depth limit.
         [message, optional, tag = 4] request_txn: Option<EmptyMessage>,
     }
 

@@ -7,7 +7,7 @@ messages! {
     LeaseGrantRequest {
         /// How long it lasts after each keep-alive, in seconds.
         [int64, tag = 1] ttl = "TTL": i64,
-        /// Its id; 0 lets the node draw one.
+        /// Its id; 0 lets the node choose a random one.
         [int64, tag = 2] id = "ID": i64,
     }
 
@@ -31,7 +31,7 @@ messages! {
     LeaseTimeToLiveRequest {
         /// The session.
         [int64, tag = 1] id = "ID": i64,
-        /// Answer the names of its keys.
+        /// Also return the names of its keys.
         [bool, tag = 2] keys: bool,
     }
 

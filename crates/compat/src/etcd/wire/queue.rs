@@ -3,7 +3,7 @@
 use super::{Kv, ResponseHeader};
 
 messages! {
-    /// Wait for a turn: the request of `Lock` and of `Campaign`.
+    /// Wait for a lock or for leadership: the request of `Lock` and of `Campaign`.
     QueueRequest {
         /// The lock or the election.
         [bytes = "vec", tag = 1] name: Vec<u8>,
@@ -63,7 +63,7 @@ messages! {
 
     /// The request of `Proclaim` and of `Resign`.
     ProclaimRequest {
-        /// The proof.
+        /// The proof of the won election.
         [message, optional, tag = 1] leader: Option<LeaderKey>,
         /// The value from now on; `Resign` has none.
         [bytes = "vec", tag = 2] value: Vec<u8>,

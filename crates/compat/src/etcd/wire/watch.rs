@@ -16,7 +16,7 @@ messages! {
         [message, optional, tag = 1] create_request: Option<WatchCreateRequest>,
         /// End a watch.
         [message, optional, tag = 2] cancel_request: Option<WatchCancelRequest>,
-        /// Ask how far the watches are.
+        /// Ask up to which revision each watch has reported its events.
         [message, optional, tag = 3] progress_request: Option<EmptyMessage>,
     }
 
@@ -28,7 +28,7 @@ messages! {
         [bytes = "vec", tag = 2] range_end: Vec<u8>,
         /// The first revision to report; 0 for what happens from now on.
         [int64, tag = 3] start_revision: i64,
-        /// Say now and then how far the watch is, also without events.
+        /// Report the watch's current revision now and then, also without events.
         [bool, tag = 4] progress_notify: bool,
         /// The kinds of events to leave out.
         [int32, repeated, tag = 5] filters: Vec<i32> as WatchFilter,

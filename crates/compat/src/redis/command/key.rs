@@ -74,7 +74,8 @@ pub(super) fn persist(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResul
     Ok(RedisAnswer::number(has_end))
 }
 
-/// The client names its value, or its field of a hash. Otherwise it could get its successor's token.
+/// `KUNCI.TOKEN`: the key's fencing token. The client must name its value, or its field of a hash; otherwise it could get the
+/// token of the next holder.
 pub(super) fn token(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     let name = draft.name(&words[0])?;
     let Some(Occupant::Key(value)) = draft.look(&name)? else { return Ok(RedisAnswer::Nil) };

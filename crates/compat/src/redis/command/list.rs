@@ -26,7 +26,7 @@ pub(super) fn pop(draft: &mut KeyDraft<'_>, words: &[Bytes]) -> CommandResult {
     Ok(RedisAnswer::Text(first.clone()))
 }
 
-/// One try of `BLPOP`: the first of `keys` that has an element, and that element.
+/// `BLPOP` without the wait: pops from the first of `keys` that has an element, and answers that key and the element.
 pub(crate) fn pop_first(draft: &mut KeyDraft<'_>, keys: &[Bytes]) -> CommandResult {
     for key in keys {
         if let element @ RedisAnswer::Text(_) = pop(draft, std::slice::from_ref(key))? {

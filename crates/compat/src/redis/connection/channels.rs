@@ -17,7 +17,7 @@ use kunci_types::ValueForm;
 use std::collections::VecDeque;
 use std::task::Poll;
 
-/// The channels of one connection, each with its messages; `None` ends them.
+/// The channels of one connection, each with its stream of messages. A `None` in a stream means that its watch has ended.
 #[derive(Default)]
 pub(super) struct Subscriptions(VecDeque<(Bytes, BoxStream<'static, Option<Bytes>>)>);
 
@@ -70,7 +70,7 @@ impl RedisConnection {
         Ok(())
     }
 
-    /// Without channels: from all of them.
+    /// `UNSUBSCRIBE` from these channels, or from all if none is named.
     pub(super) fn unsubscribe(&mut self, channels: &[Bytes]) {
         let all: Vec<Bytes> = self.subscriptions.0.iter().map(|(channel, _)| channel.clone()).collect();
         let channels = if channels.is_empty() { &all } else { channels };

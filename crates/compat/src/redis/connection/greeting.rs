@@ -14,7 +14,7 @@ use kunci_types::Owner;
 
 /// The Redis version that this server reports. Clients choose their commands by it.
 const REDIS_VERSION: &str = "7.0.0";
-/// The longest client name. An owner shows only the beginning of a long one.
+/// The longest client name. The owner label of its keys shows only the beginning of a long name.
 const NAME_BYTES_MAX: usize = 1_024;
 
 impl RedisConnection {
@@ -64,7 +64,7 @@ impl RedisConnection {
         if let Some(token) = token {
             self.authenticate(token).await?;
         }
-        // Some clients try `HELLO` without a token first, and then send `AUTH`. That is no denial.
+        // Some clients try `HELLO` without a token first, and then send `AUTH`. So this refusal isn't recorded as a denial.
         if !self.is_admitted() {
             return Err(CommandFault::unauthenticated().into());
         }

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 /// What a connection has prepared for its next `EXEC`.
 #[derive(Default)]
 pub(super) struct MultiState {
-    /// Each name with the revision of its last change.
+    /// Each name of `WATCH`, with the revision of its last change.
     watched: BTreeMap<ResourceName, u64>,
     queue: Option<MultiQueue>,
 }

@@ -1,4 +1,4 @@
-//! `BLPOP`: waits for a signal in a list.
+//! `BLPOP`: waits for an element of a list. Lock clients push such an element, called a signal here, to wake a waiter.
 //!
 //! No signal is missed, a client that has left takes none, and one signal costs a node few requests however many clients wait.
 //! Waiters aren't ordered: the first whose transaction is committed gets the signal.
@@ -22,11 +22,11 @@ use tokio::time::Instant;
 
 /// A longer timeout means no timeout.
 const WAIT_SECONDS_MAX: f64 = 1e8;
-/// Keys are hashed to this many turns. That bounds the memory, and sometimes delays the waiter of another key by one commit.
+/// Keys are hashed to this many mutexes. That bounds the memory, and sometimes delays the waiter of another key by one commit.
 const TURNS: usize = 256;
 
-/// A signal wakes all its waiters on a node. They try one at a time, so that the later ones see that it is gone and send no
-/// request.
+/// Mutexes that let a node's waiters try to pop one at a time. A signal wakes them all, and the later ones then see that it is
+/// gone and send no request.
 pub(crate) struct PopTurns([Mutex<()>; TURNS]);
 
 impl Default for PopTurns {
@@ -46,7 +46,7 @@ impl PopTurns {
 #[derive(Default)]
 struct AwaitedLists {
     events: SelectAll<KeyChanges>,
-    /// Those that were put since the last try, and whose end wasn't seen.
+    /// The lists that were written since the last attempt to pop, and not deleted since.
     filled: BTreeSet<ResourceName>,
 }
 
@@ -75,7 +75,7 @@ impl RedisConnection {
         if keys.len() > WATCHES_MAX {
             return Err(CommandFault::refused(format_args!("BLPOP takes at most {WATCHES_MAX} keys")).into());
         }
-        // The watches begin before the first try, so nothing is pushed unseen in between.
+        // The watches begin before the first attempt to pop, so no push in between is missed.
         let mut lists = AwaitedLists::default();
         for key in keys {
             lists.events.push(watch_changes(&*self.user.keys, self.user.database.name(key)?).await?);
@@ -97,14 +97,14 @@ impl RedisConnection {
     }
 
     async fn try_to_pop(&mut self, job: &KeyJob) -> Served {
-        // The end of the connection may be behind bytes that aren't read yet.
+        // Reads all pending input first, to notice a client that has closed the connection. It must not take a signal.
         while let Some(read) = unconstrained(self.wire.read()).now_or_never() {
             read?;
         }
         self.decide(job).await
     }
 
-    /// What `awaited` ends with; `None` at the deadline.
+    /// Waits for the output of `awaited`; `None` at the deadline.
     async fn wait_for<F: Future>(
         &mut self,
         awaited: F,
@@ -116,7 +116,7 @@ impl RedisConnection {
                 biased;
                 () = self.stop.cancelled() => return Err(Hangup::NodeStops),
                 () = until(deadline) => return Ok(None),
-                // Polled before the client's input, so that no client can keep its turn by sending bytes.
+                // Polled before the client's input, so that a client can't hold its mutex in `PopTurns` longer by sending bytes.
                 output = &mut awaited => return Ok(Some(output)),
                 read = self.wire.read() => read?,
             }

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 const READ_BYTES: usize = 4 << 10;
 /// The most buffered input: an incomplete argument, or the commands after one that waits.
 const UNREAD_BYTES_MAX: usize = COMMAND.bytes_max + READ_BYTES;
-/// A socket that is closed with unread bytes is reset, and its peer may lose the last answer.
+/// How long a closing connection still reads. A socket closed with unread bytes is reset, and its peer may lose the last answer.
 const LINGER: Duration = Duration::from_millis(100);
 
 pub(super) struct RespWire {

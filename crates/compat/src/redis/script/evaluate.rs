@@ -11,7 +11,7 @@ use crate::redis::limits::STEP_BYTES;
 use crate::redis::names::RedisDatabase;
 use bytes::Bytes;
 
-/// A command costs as much as so many expressions.
+/// How many steps a call of a Redis command costs; an expression costs one.
 const COMMAND_STEPS: usize = 8;
 
 pub(super) fn run(script: &LuaScript, draft: &mut KeyDraft<'_>, input: &ScriptInput) -> CommandResult {

@@ -6,7 +6,7 @@ use crate::redis::fault::{CommandResult, shown};
 use bytes::Bytes;
 use std::fmt;
 
-/// The longer ones first.
+/// Operators and punctuation. Longer ones come first, so that `<=` isn't read as `<`.
 const SIGNS: [&str; 24] = [
     "==", "~=", "<=", ">=", "..", "<", ">", "=", "+", "-", "*", "/", "%", "#", "(", ")", "[", "]", "{", "}",
     ",", ";", ".", ":",

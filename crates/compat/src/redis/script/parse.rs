@@ -124,7 +124,7 @@ impl<'a> LuaParser<'a> {
             });
         }
         self.expect("in")?;
-        // Tables are lists here, so the two are the same.
+        // All tables are lists here, so `pairs` and `ipairs` are the same.
         if !self.take("pairs") {
             self.expect("ipairs")?;
         }

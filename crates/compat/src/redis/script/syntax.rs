@@ -2,12 +2,12 @@
 
 use super::value::LuaValue;
 
-/// The place of a variable. `KEYS` and `ARGV` have the first two.
+/// The index of a variable. `KEYS` and `ARGV` have the first two.
 pub(super) type Variable = usize;
 
 #[derive(Debug)]
 pub(super) enum LuaStatement {
-    /// Also `local`. Variables without a value become nil.
+    /// An assignment, with or without `local`. Variables without a value become nil.
     Assign(Vec<Variable>, Vec<LuaExpression>),
     /// `table[index] = value`
     Store {

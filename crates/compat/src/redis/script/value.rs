@@ -81,7 +81,7 @@ impl LuaValue {
             };
             Ok(Self::Boolean(order.is_some_and(rule)))
         };
-        // Each status and each error is a table of its own.
+        // Lua compares tables by identity, and each status and each error is a table of its own.
         let is_equal = || self == right && !matches!(self, Self::Status(_) | Self::Error(_));
         match operator {
             LuaOperator::Or => Ok(if self.holds() { self } else { right }),

@@ -1,4 +1,4 @@
-//! What a connection may do and take, by a paused clock.
+//! Tests of a connection's rules and limits, on a paused clock.
 
 use super::FakeNode;
 use crate::redis::limits::{

@@ -1,4 +1,4 @@
-//! How many requests a command costs, and that no answer rests on a guess.
+//! How many requests a command costs, and that no answer depends on a guess: the node's own, possibly stale, state.
 
 use super::FakeNode;
 use crate::redis::limits::{NAMES_MAX, ROUNDS_MAX};

@@ -184,7 +184,7 @@ impl Keys for FakeNode {
     }
 }
 
-/// A client. Answers are their lines with spaces between them, without the lengths of texts; the end is `closed`.
+/// A client. It returns an answer's lines joined by spaces, without the length headers; a closed connection is `closed`.
 pub(crate) struct Talker(pub(crate) BufReader<DuplexStream>);
 
 impl Talker {

@@ -13,9 +13,9 @@ pub(super) struct ServerFacts {
     pub(super) replicas_min: Option<String>,
     /// The setting `no-appendfsync-on-rewrite`.
     pub(super) skips_sync_on_rewrite: bool,
-    /// The library `kunci`.
+    /// Which version of the fence's function library, `kunci`, is loaded.
     pub(super) library: Library,
-    /// Why its function couldn't be called.
+    /// The error of a test call to a function of that library.
     pub(super) call_error: Option<String>,
     /// The message if a stored token comes from another cluster.
     pub(super) other_cluster: Option<String>,
@@ -26,9 +26,9 @@ pub(super) struct ServerFacts {
 pub(super) enum Library {
     /// The library of this version.
     Current,
-    /// Another text.
+    /// A library with other source code.
     Other,
-    /// None.
+    /// No library has that name.
     Missing,
     /// Unknown: the server refused to answer, for this reason.
     Unknown(String),
@@ -63,7 +63,7 @@ pub(super) struct RedisReport {
 }
 
 impl RedisReport {
-    /// Finds them from the facts.
+    /// Derives the findings from the facts about the server at `address`.
     pub(super) fn of(address: &str, facts: &ServerFacts) -> Self {
         let mut findings = Vec::new();
         of_library(facts, &mut findings);

@@ -82,7 +82,7 @@ impl RedisServer {
         };
         let (sync, replicas_min) = (setting("appendfsync"), setting("min-replicas-to-write"));
         let skips_sync_on_rewrite = setting("no-appendfsync-on-rewrite").is_some_and(|skips| skips == "yes");
-        // Either setting at 0 switches the wait for replicas off.
+        // Redis doesn't require replicas if either `min-replicas-max-lag` or `min-replicas-to-write` is 0.
         let replicas_min = setting("min-replicas-max-lag").filter(|lag| lag == "0").or(replicas_min);
         let library = self.library();
         let call =

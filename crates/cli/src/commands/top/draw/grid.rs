@@ -12,7 +12,7 @@ const GAP: u16 = 2;
 
 /// The contents of a table.
 pub(super) struct Grid<'a> {
-    /// The heads.
+    /// The column headings.
     pub(super) heads: &'a [&'a str],
     /// The cells and the style of each row.
     pub(super) rows: Vec<(Vec<String>, Style)>,
@@ -49,7 +49,7 @@ impl Grid<'_> {
         }
     }
 
-    /// The columns that fit: index, place, width.
+    /// The columns that fit, each as its index, its x position and its width.
     fn columns(&self, width: u16) -> Vec<(usize, u16, u16)> {
         let natural = |column: usize| {
             let cells = self

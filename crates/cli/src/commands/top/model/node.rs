@@ -65,7 +65,7 @@ impl Node {
         self.response.as_ref().and_then(|(_, cluster)| cluster.node_id).or(self.expected_id)
     }
 
-    /// Its own entry in its list of members.
+    /// This node's entry in the list of members that it reported.
     pub(super) fn member(&self) -> Option<&Member> {
         let (_, cluster) = self.response.as_ref()?;
         cluster

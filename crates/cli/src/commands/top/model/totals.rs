@@ -51,7 +51,7 @@ pub(in crate::commands::top) struct Totals {
 const REQUESTS: &str = "kunci_request_duration_seconds";
 
 impl Totals {
-    /// Computes them from the nodes that answer.
+    /// Computes the figures from the metrics of the nodes that answer.
     pub(super) fn of(nodes: &[&Numbers]) -> Self {
         let gauges = |name: &'static str| nodes.iter().filter_map(move |node| node.gauge(name, &[]));
         // Some gauges have the same value on every node, so the largest counts; others are added up.
