@@ -48,7 +48,7 @@ pub enum BenchError {
     /// The workload can't get the locks that it needs.
     #[error("prepare: {0}")]
     Prepare(String),
-    /// The system gives no random bits, or something in this program is wrong.
+    /// The system gives no random bits, or the benchmark has an internal error.
     #[error("begin: {0}")]
     Begin(String),
 }

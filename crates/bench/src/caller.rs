@@ -45,7 +45,7 @@ pub(crate) struct Failed {
 /// What is known about the effect of a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FailureCertainty {
-    /// A server has decided against it.
+    /// A server received the request and refused it.
     Decided,
     /// The request took no effect, and no server decided it.
     NotApplied,
@@ -117,7 +117,7 @@ impl Caller {
                 self.release(&Held { key: key.clone(), lease_id: lease_id(&grant)? }).await
             }
             Ok(CancelAnswer::Cancelled(_)) => Ok(()),
-            // The lease had expired.
+            // An error that a server decided means that the lease had already ended.
             Err(error) => Err(Failed::from(error)).or_else(|failed| match failed.known {
                 FailureCertainty::Decided => Ok(()),
                 _ => Err(failed),
@@ -156,7 +156,7 @@ impl Failed {
         self.known == FailureCertainty::Nothing
     }
 
-    /// Whether the request may be repeated, because the lease may not have ended.
+    /// Whether no server decided the request, so that its lease may still be current and the request may be repeated.
     pub(crate) fn is_undecided(&self) -> bool {
         self.known != FailureCertainty::Decided
     }

@@ -75,7 +75,7 @@ impl Phases<'_> {
         tokio::join!(self.all(running, progress), timeline.end()).0
     }
 
-    /// Returns how many locks couldn't be released.
+    /// Releases the workers' locks, and returns how many couldn't be released.
     async fn give_back<P: Worker>(&mut self, workers: Vec<P>) -> u64 {
         let giving_back: JoinSet<u64> = workers.into_iter().map(Worker::give_back).collect();
         self.all(giving_back, |elapsed, _| quiet(Phase::GivingBack, elapsed)).await.into_iter().sum()
@@ -131,7 +131,7 @@ fn progress(timeline: &Timeline, recorder: &Recorder, since_last: Duration) -> P
     Progress {
         phase,
         elapsed: now.since(since),
-        // Fewer than 2^53 operations: exact.
+        // The conversion to `f64` is exact, because there are fewer than 2^53 operations.
         per_second: recent_figures.operations as f64 / since_last.as_secs_f64().max(0.001),
         errors: recent_figures.errors,
         p50: recent_figures.p50,

@@ -1,4 +1,6 @@
 //! The plan of a benchmark (workload, rate and duration), with its defaults and its checks.
+//!
+//! An open loop starts operations at a fixed rate. In a closed loop, each client waits for its answer before it goes on.
 
 use kunci_types::LockMode;
 use std::num::NonZeroU32;
@@ -8,13 +10,13 @@ use std::time::Duration;
 const CLIENTS_MAX: u32 = 65_536;
 /// The most connections. A node accepts 20,000 by default.
 const CONNECTIONS_MAX: u32 = 1_024;
-/// A connection carries 4,096 requests; the bench itself needs a few.
+/// The most clients on one connection. A connection carries 4,096 requests, and the bench itself needs a few.
 const CLIENTS_PER_CONNECTION_MAX: u32 = 4_000;
 /// The most locks to hold: the policy's default limit for a namespace.
 const HELD_MAX: u32 = 1_000_000;
-/// The highest rate.
+/// The highest rate, in operations per second.
 const PER_SECOND_MAX: u32 = 1_000_000;
-/// A shorter lease may expire before its next renewal at any rate.
+/// The shortest TTL. A shorter lease may expire before its next renewal, whatever the rate.
 const TTL_MIN: Duration = Duration::from_secs(2);
 
 /// The workload of the clients.
@@ -66,7 +68,7 @@ pub struct Plan {
     pub workload: Workload,
     /// The mode of every lock.
     pub mode: LockMode,
-    /// The pace.
+    /// Whether operations start at a fixed rate, or after the previous answer.
     pub pace: Pace,
     /// How many operations may be in progress at once, from 1 (2 for hand-off) to 65,536.
     pub clients: u32,
@@ -88,7 +90,7 @@ pub enum InvalidPlan {
     /// A number outside its bounds.
     #[error("{found} {what}: expected {min} to {max}")]
     OutOfBounds {
-        /// What is counted.
+        /// The option that is out of bounds.
         what: &'static str,
         /// The given value.
         found: u32,
@@ -113,7 +115,7 @@ pub enum InvalidPlan {
         /// The given value.
         found: Duration,
     },
-    /// Nothing would be counted.
+    /// The duration is zero, so nothing would be measured.
     #[error("a duration of nothing: expected more, such as 10s")]
     NoDuration,
     /// At this rate locks expire between two operations on them.
@@ -124,11 +126,11 @@ pub enum InvalidPlan {
     TooSlowForTtl {
         /// The given value.
         found: u32,
-        /// Clients or locks.
+        /// What `found` counts: clients or held locks.
         what: &'static str,
         /// The given value.
         per_second: u32,
-        /// From one operation on a lease to the next.
+        /// The time from one operation on a lease to the next.
         every: Duration,
         /// The given value.
         ttl: Duration,
@@ -204,7 +206,7 @@ impl Plan {
             Workload::AcquireRelease => (self.clients, "clients", u64::from(self.clients)),
             // Two of three operations use the oldest lease.
             Workload::Mix { held } => (held, "held locks", u64::from(held) * 3 / 2),
-            // Only holders take turns.
+            // Only the current holders have a lease that could expire.
             Workload::HandOff => (self.clients, "clients", self.holders_max()),
             // A read needs no lease.
             Workload::Reads => return Ok(()),

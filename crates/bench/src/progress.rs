@@ -33,7 +33,7 @@ pub struct Progress {
     pub p50: Duration,
     /// The 99th percentile of these latencies.
     pub p99: Duration,
-    /// Operations so far that began late; of an open loop only.
+    /// How many operations so far began late; `None` unless operations start at a fixed rate.
     pub late: Option<u64>,
 }
 

@@ -134,7 +134,7 @@ impl Recorder {
         recent_figures
     }
 
-    /// The figures of each kind that had an operation, over `seconds` that were counted.
+    /// The figures of each kind that had an operation. `seconds` is the length of the measured time.
     pub(crate) fn figures(&self, seconds: f64) -> Vec<KindReport> {
         let records = self.records.lock().unwrap_or_else(PoisonError::into_inner);
         let written =
@@ -174,7 +174,7 @@ mod tests {
         (timeline.clone(), Recorder::new(timeline).unwrap())
     }
 
-    /// Latencies of 1 to `count` ms, as operations that all began at once.
+    /// Records `count` operations that began together, with latencies of 1 to `count` ms.
     async fn noted(timeline: &Timeline, recorder: &Recorder, count: u64) {
         let start = timeline.now();
         for _ in 0..count {

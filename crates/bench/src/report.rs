@@ -13,13 +13,13 @@ pub struct Report {
     pub workload: &'static str,
     /// `shared`, or as in `permits 2/10`; not for exclusive locks.
     pub mode: Option<String>,
-    /// `closed` or `open`.
+    /// `closed` if each client waited for its answer before it went on; `open` if operations started at a fixed rate.
     pub pace: &'static str,
     /// The planned operations per second; only for an open loop.
     pub rate: Option<u32>,
     /// Operations that could be in progress at once.
     pub clients: u32,
-    /// Client objects that they shared; over HTTP there is a connection for each client.
+    /// How many `kunci-client` objects the clients shared. Over HTTP there is a connection for each client.
     pub connections: u32,
     /// Locks that were held all the time; only for the mix.
     pub held: Option<u32>,
@@ -77,7 +77,7 @@ pub struct KindReport {
     pub errors: BTreeMap<String, u64>,
     /// The latency of successful operations; `None` if there was none.
     pub latency_us: Option<Latency>,
-    /// Whether it is a request of its own, and so counts in the totals.
+    /// Whether this kind is a request, and so counts in the totals. A hand-off isn't one.
     #[serde(skip)]
     pub(crate) is_request: bool,
 }
@@ -134,7 +134,7 @@ fn per_second(operations: u64, seconds: f64) -> f64 {
     if seconds <= 0.0 {
         return 0.0;
     }
-    // Fewer than 2^53 operations: exact.
+    // The conversion to `f64` is exact, because there are fewer than 2^53 operations.
     (operations as f64 / seconds * 10.0).round() / 10.0
 }
 

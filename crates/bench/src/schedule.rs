@@ -6,7 +6,7 @@ use std::time::Duration;
 
 const NANOS: u128 = 1_000_000_000;
 
-/// Starts at a fixed rate, the first at the beginning.
+/// Start times at a fixed rate. The first is `begins`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Schedule {
     begins: Moment,
@@ -18,7 +18,7 @@ impl Schedule {
         Self { begins, per_second }
     }
 
-    /// The start of the operation with this number, from 0. Each is computed from the beginning, so that no rounding adds
+    /// The start of the operation with this number, from 0. Each is computed from `begins`, so that rounding errors don't add
     /// up.
     pub(crate) fn start(&self, number: u64) -> Moment {
         let nanos = u128::from(number) * NANOS / self.rate();

@@ -1,4 +1,6 @@
 //! The time of one run: which operations are counted, when the next one starts, and when the run ends.
+//!
+//! An open loop starts operations at a fixed rate. In a closed loop, each client waits for its answer before it goes on.
 
 use crate::plan::{Pace, Plan};
 use crate::schedule::Schedule;
@@ -89,12 +91,12 @@ impl Timeline {
         self.over.cancel();
     }
 
-    /// Cancelled at the end.
+    /// A token that is cancelled when the run ends.
     pub(crate) fn over(&self) -> &CancellationToken {
         &self.over
     }
 
-    /// When it ended; `None` before.
+    /// When the run ended; `None` while it goes on.
     pub(crate) fn ended_at(&self) -> Option<Moment> {
         self.ended_at.get().copied()
     }
@@ -162,7 +164,7 @@ impl Turns {
             return None;
         }
         if now < start {
-            // This waits for `stop`, not for `over`: a start that was taken before the end is kept.
+            // This waits for `stop`, not for `over`, so an operation that was scheduled before the planned end still runs.
             timeline.stop.run_until_cancelled(alarm.ring_at(start)).await?;
         }
         timeline.begins(start);

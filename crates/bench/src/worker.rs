@@ -18,7 +18,7 @@ use std::future::Future;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// In a closed loop, a client waits this long after a failure, because an error may come at once each time.
+/// Without a fixed rate, a client waits this long after a failure. Otherwise immediate errors would make a busy loop.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(50);
 
 /// One client of a workload. It releases its locks at the end.
@@ -37,7 +37,7 @@ pub(crate) trait Worker: Send + 'static {
         async { Ok(()) }
     }
 
-    /// One operation, to start at `start`.
+    /// Runs one operation, and counts its latency from `start`.
     fn turn(&mut self, recorder: &Recorder, start: Moment)
     -> impl Future<Output = Result<(), Failed>> + Send;
 
@@ -113,7 +113,7 @@ mod tests {
         }
     }
 
-    /// One client against a fake, for 2 s.
+    /// Runs one client against a fake cluster for 2 s.
     async fn find(per_second: Option<u32>, warm_up: Duration, mut fake: Fake) -> Found {
         let pace = match per_second.and_then(NonZeroU32::new) {
             Some(per_second) => Pace::Open { per_second },

@@ -27,8 +27,8 @@ use kunci_types::{LockDelay, LockSet, Metadata, Owner, RequestId, Ttl};
 use std::time::Duration;
 use tokio::sync::SemaphorePermit;
 
-/// The most acquires of a client that wait at the server. A connection carries 4,096 unanswered requests, and the rest
-/// is for the renewals and releases that these acquires wait for.
+/// The most acquires of a client that wait at the server. A connection carries 4,096 unanswered requests. The rest is kept for
+/// renewals and releases, without which the waiting acquires could never be granted.
 pub(crate) const WAITING_MAX: usize = 3_072;
 
 /// How long to wait when the resource isn't free.
@@ -66,7 +66,7 @@ pub(crate) struct LockSpec {
     pub(crate) metadata: Option<Metadata>,
 }
 
-/// A request that the server may know. Dropped before it is closed, it is cancelled in the background.
+/// Guards an acquire that may have reached a server. Dropping it without calling `close` cancels the acquire in the background.
 struct Open<'a> {
     orders: &'a Orders,
     request: Option<OpenRequest>,
@@ -81,7 +81,7 @@ impl Open<'_> {
 impl Drop for Open<'_> {
     fn drop(&mut self) {
         if let Some(request) = self.request.take() {
-            // Without a keeper nothing can be cancelled, but then the connection ends too, and so does the wait.
+            // If the background task is gone, nothing can be cancelled. But then the connection ends too, and so does the wait.
             let _ = self.orders.send(KeeperCommand::TakeBack(request));
         }
     }
@@ -163,7 +163,8 @@ impl<'a> AcquireLoop<'a> {
         Self { core, wanted, began_at, asked_at: began_at, leaves_unknown: false, unclaimed, ttl }
     }
 
-    /// Waits until fewer than [`WAITING_MAX`] others wait. That time is part of the caller's wait.
+    /// Waits until fewer than [`WAITING_MAX`] acquires of this client wait at the server. That time is part of the caller's
+    /// wait.
     async fn room_to_wait(&mut self) -> Result<Option<SemaphorePermit<'a>>, Error> {
         let waiting = &self.core.waiting;
         let room = match (self.wanted.wait, waiting.try_acquire()) {
@@ -247,7 +248,7 @@ impl<'a> AcquireLoop<'a> {
     }
 }
 
-/// Whether an error response ends only its request id, and not the wait as a whole.
+/// Whether the caller's wait goes on under a new request id after this error response.
 fn may_begin_anew(wait: Wait, refused: &Error) -> bool {
     use crate::error::ErrorKind::{LeaseEnded, TimedOut};
     match (wait, refused.kind()) {
@@ -288,7 +289,7 @@ async fn hand_out(
     HeldLock::keep(core, wanted.owner.clone(), lease, timing, time).map(Ok)
 }
 
-/// Renews at once, and repeats this for as long as the client's retry timeout and the lease last.
+/// Renews a new lease at once, to learn its exact deadline. Retries for at most the TTL or the client's retry timeout.
 async fn sharpen(
     core: &Core,
     lease: &LeaseNames,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use kunci_process::sleep;
 use std::time::Duration;
 
-/// The pause after all servers were asked in vain.
+/// The pause before the servers are asked again, after none of them sent a backup.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// A backup on its way from a server.

@@ -54,7 +54,7 @@ impl Driver {
 impl Drop for Driver {
     fn drop(&mut self) {
         let Some(runtime) = self.runtime.take() else { return };
-        // Async code must not be blocked, so there the leases that aren't released yet expire.
+        // Async code must not be blocked. So a drop in async code doesn't wait, and leases that aren't released yet expire.
         if Handle::try_current().is_err() {
             runtime.block_on(self.client.close());
         }

@@ -338,7 +338,7 @@ impl Calls {
         Ok(String::from_utf8_lossy(&text).into_owned())
     }
 
-    /// The reason why no request is decided; `None` while requests are decided.
+    /// Follows the reason why no server decides this client's requests; the value is `None` while they are decided.
     pub fn trouble(&self) -> Receiver<Option<Trouble>> {
         self.core().trouble.subscribe()
     }

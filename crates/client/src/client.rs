@@ -76,7 +76,7 @@ pub(crate) struct Core {
     pub(crate) closed: CancellationToken,
     /// Acquires that are under way.
     pub(crate) acquiring: TaskTracker,
-    /// Room for acquires that wait at the server.
+    /// Limits how many acquires wait at the server at once.
     pub(crate) waiting: Semaphore,
     keys: AtomicU64,
 }
@@ -157,7 +157,7 @@ impl Client {
         let _ = timeout(ENDS_WITHIN, self.core.acquiring.wait()).await;
         let (reply, done) = oneshot::channel();
         if self.core.orders.send(KeeperCommand::Settle { reply }).is_ok() {
-            // Without a keeper there is no work in the background.
+            // If the background task is gone, there is no work to wait for.
             let _ = done.await;
         }
     }

@@ -6,7 +6,7 @@ use kunci_process::{BoxedStream, Network};
 use std::io;
 use std::sync::Arc;
 
-/// Connects to the nodes of one cluster, in two steps: each has a limit of its own.
+/// Connects to the nodes of one cluster. Connecting and the TLS handshake are separate calls, so each can have its own timeout.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeConnector {
     network: Network,

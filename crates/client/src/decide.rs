@@ -17,13 +17,13 @@ use kunci_process::Moment;
 use kunci_process::sleep;
 use std::time::Duration;
 
-/// How long an answer may take without a wait in the queue. A server refuses a try-once that it couldn't propose within
-/// 2 s.
+/// The response timeout of a request that doesn't queue. A server refuses an acquire without a wait if it couldn't propose it
+/// to the log within 2 s.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// How long the answer may take after the wait.
+/// How long the answer to an acquire may take after its wait in the queue is over.
 const WAITED_ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
-/// Returns the decision, and when its request was sent.
+/// Repeats a request until a server decides it. Returns the decision, and when the deciding attempt was sent.
 pub(crate) fn decided<'a>(
     core: &'a Core,
     request: &'a Request,
@@ -34,7 +34,8 @@ pub(crate) fn decided<'a>(
     })
 }
 
-/// The same for an acquire, which is cancelled if it is refused after a try without an answer.
+/// As `decided`. If an acquire is refused after an unanswered attempt, it is also cancelled; `unclaimed` says what becomes of a
+/// grant that came first.
 pub(crate) async fn repeat(
     core: &Core,
     request: &Request,
@@ -58,8 +59,8 @@ pub(crate) async fn repeat(
                 core.trouble.is_over();
                 if patience.certainty() == Certainty::Unknown {
                     forestall(core, request, &decision, unclaimed);
-                    // This error response came before any node looked for the request id, so it says nothing about
-                    // earlier tries.
+                    // A node sends `best_effort` before it looks for the request id, so an earlier attempt may still have taken
+                    // effect.
                     if let Decision::Refused(problem) = &mut decision
                         && problem.code == Code::BestEffort
                     {
@@ -69,8 +70,8 @@ pub(crate) async fn repeat(
                 return Ok((decision, sent_at));
             }
             AttemptOutcome::NoneLeft if is_late(tried_at) => return Err(patience.over()),
-            // All connections can break at the same moment although the servers are there. So each is made again after
-            // a moment before the servers count as unreachable.
+            // All connections can break at the same moment although the servers are up. So each is tried once more, after a
+            // pause, before the servers count as unreachable.
             AttemptOutcome::NoneLeft if may_be_cut && patience.certainty() == Certainty::Unknown => {
                 may_be_cut = false;
                 round.begin_anew();
@@ -112,18 +113,18 @@ pub(crate) async fn repeat(
     }
 }
 
-/// Cancels an acquire that was refused while an earlier try of it may still reach a server, because nobody would wait
-/// for the grant.
+/// Cancels an acquire that was refused while an earlier attempt may still reach a server. Otherwise that attempt could get a
+/// grant that nobody waits for.
 fn forestall(core: &Core, request: &Request, decision: &Decision, unclaimed: UnclaimedGrant) {
     let (Request::Acquire(acquire), Decision::Refused(_)) = (request, decision) else { return };
     let AcquireOne { locks, owner, request_id, .. } = acquire.clone();
     let resource = locks.first().clone();
-    // Without a keeper the connections end too, and so do the requests on them.
+    // If the background task is gone, the connections end too, and so do the requests on them.
     let _ = core.orders.send(KeeperCommand::TakeBack(OpenRequest { resource, owner, request_id, unclaimed }));
 }
 
-/// The time after which the request isn't repeated any more. A single slow try may have been a wait in the queue, but
-/// all tries together must not take longer than the whole wait. `None` for a wait without limit.
+/// The time after which the request isn't repeated any more: its wait plus the client's retry and outage timeouts. This also
+/// ends a series of slow attempts that each look like a wait in the queue. `None` for a wait without limit.
 fn decided_by(core: &Core, request: &Request) -> Option<Moment> {
     let wait = match request {
         Request::Acquire(AcquireOne { wait: WaitFor::AsLongAsAllowed, .. }) => return None,

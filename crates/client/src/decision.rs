@@ -24,7 +24,7 @@ pub(crate) enum Decision {
     Status(Box<StatusBody>),
     /// The body of the answer to a call that only HTTP has.
     Body(Bytes),
-    /// It was refused.
+    /// The request was refused.
     Refused(Box<Problem>),
 }
 
@@ -33,7 +33,7 @@ pub(crate) enum Decision {
 pub(crate) enum Answered {
     /// A decision.
     Decided(Decision),
-    /// Another node leads: `host:port`.
+    /// The node doesn't lead, and names the leader's `host:port`.
     Moved(String),
 }
 

@@ -10,7 +10,7 @@ pub const ENDPOINTS_DEFAULT: &str = "127.0.0.1:7400";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoints {
     addresses: Vec<String>,
-    /// With one, everything goes over HTTP: `http` or `https`.
+    /// `http` or `https` if the addresses are URLs; then every request goes over HTTP.
     scheme: Option<&'static str>,
 }
 

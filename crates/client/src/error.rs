@@ -25,9 +25,9 @@ pub enum Certainty {
 pub enum Retry {
     /// The same request would fail again.
     Never,
-    /// At any time.
+    /// The request may be tried again at any time.
     Anytime,
-    /// After this much time.
+    /// The request may be tried again after this much time.
     After(Duration),
 }
 
@@ -55,7 +55,7 @@ pub enum ErrorKind {
     ResourceClosed {
         /// The operator's reason.
         reason: String,
-        /// How much longer; `None` until it is opened.
+        /// How much longer it stays closed; `None` if until an operator opens it.
         remaining: Option<Duration>,
     },
     /// Nobody holds the resource, but an earlier request for several locks waits for it.
@@ -139,7 +139,7 @@ impl Error {
         self
     }
 
-    /// Marks the error of a request of which an earlier try may have taken effect.
+    /// Marks the outcome as unknown, because an earlier attempt of the request may have taken effect.
     pub(crate) fn unknown(mut self) -> Self {
         self.0.certainty = Certainty::Unknown;
         self

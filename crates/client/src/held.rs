@@ -264,7 +264,7 @@ impl HeldLock {
     pub fn leave(mut self) {
         self.is_given_back = true;
         self.shared.end();
-        // Without a keeper the lock isn't renewed anyway.
+        // If the keeper task is gone, the lock isn't renewed anyway.
         let _ = self.orders.send(KeeperCommand::Forget { key: self.key });
     }
 
@@ -289,7 +289,8 @@ impl HeldLock {
     /// Runs `work`, and never resumes it after the lock is lost.
     pub(crate) async fn until_lost<T>(&self, work: impl Future<Output = T>) -> Result<T, Loss> {
         let (mut work, mut lost) = (pin!(work), pin!(self.lost()));
-        // After a pause of the process the work may wake before the keeper has pushed the loss, so the clock is read too.
+        // After a pause of the process the work may wake before the keeper task has published the loss, so the clock is read
+        // too.
         poll_fn(|context| match (lost.as_mut().poll(context), self.loss()) {
             (Poll::Ready(loss), _) | (_, Some(loss)) => Poll::Ready(Err(loss)),
             (Poll::Pending, None) => work.as_mut().poll(context).map(Ok),
@@ -301,7 +302,8 @@ impl HeldLock {
         self.shared.loss()
     }
 
-    /// This neither blocks nor panics, and needs no runtime, because a destructor may run anywhere.
+    /// Tells the keeper task to release the lease. This neither blocks nor panics, and needs no runtime, because a destructor
+    /// may run anywhere.
     fn give_back(&self, close: Option<CloseFor>, reply: Option<oneshot::Sender<Result<(), Error>>>) {
         self.shared.end();
         let order = match self.shared.loss() {
@@ -310,7 +312,7 @@ impl HeldLock {
             // others the wait.
             _ => KeeperCommand::Release { key: self.key, lease: self.lease.names(), close, reply },
         };
-        // Without a keeper the lease expires.
+        // If the keeper task is gone, the lease expires.
         let _ = self.orders.send(order);
     }
 }

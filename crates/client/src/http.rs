@@ -41,9 +41,9 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// A server that is silent for this long is asked whether it is alive, and then again at growing intervals.
 const ASK_AFTER: Duration = Duration::from_secs(1);
 const ASK_EVERY_MAX: Duration = Duration::from_secs(10);
-/// A server that doesn't answer that within this time counts as dead.
+/// A server that doesn't answer the liveness check within this time counts as dead.
 const ALIVE_WITHIN: Duration = Duration::from_secs(4);
-/// The largest page of a list is far below this.
+/// The largest response body. The largest page of a list is far below this.
 const BODY_BYTES_MAX: usize = 64 << 20;
 /// The wait to ask for when the caller sets no limit. If the policy allows less, its error response says how much.
 const LONGEST_WAIT_MS: u64 = 3_600_000;
@@ -69,7 +69,7 @@ pub(crate) struct HttpCall {
     answer_within: Duration,
     /// Whether the call stays open while the server is silent.
     outlasts_silence: bool,
-    /// Whether a node that is best effort has to refuse it.
+    /// Whether a node of a priority cluster, which serves without a quorum, has to refuse the call.
     needs_quorum: bool,
 }
 
@@ -93,7 +93,7 @@ impl HttpCall {
         Self { method: Method::POST, body: Some(body.into()), ..Self::get(path) }
     }
 
-    /// The same by `PUT`.
+    /// As `post`, with the method `PUT`.
     pub(crate) fn put(path: impl Into<String>, body: &impl Serialize) -> Self {
         Self { method: Method::PUT, ..Self::post(path, body) }
     }
@@ -109,7 +109,8 @@ impl HttpCall {
         Self { answer_within, ..self }
     }
 
-    /// The same call, kept open for a late answer. Its caller needs a limit of its own to turn to another server.
+    /// The same call, kept open while the server is silent, so that a late answer still arrives. The caller needs its own
+    /// timeout to try another server meanwhile.
     #[must_use]
     pub(crate) fn heard_late(self) -> Self {
         Self { answer_within: LATE_ANSWER_WITHIN, outlasts_silence: true, ..self }
@@ -168,7 +169,8 @@ impl HttpServer {
         Ok((response.status(), self.body(response).await?))
     }
 
-    /// Sends a call whose answer comes bit by bit, such as the events after this id, or returns the error response.
+    /// Sends a call whose response body is a stream, such as the events after `last_event_id`. Returns the stream or the error
+    /// response.
     pub(crate) async fn stream(
         &self,
         call: &HttpCall,
@@ -213,8 +215,8 @@ impl HttpServer {
         }
     }
 
-    /// Sends a call and waits for the head of its answer, for the call's time limit and only while the server is alive,
-    /// unless a late answer counts. Every kind of call uses this, so none waits for ever.
+    /// Sends a call and waits for the head of its answer, within the call's time limit. Fails earlier if the server is dead,
+    /// unless the call has `outlasts_silence`. Every kind of call uses this, so none waits for ever.
     async fn send(
         &self,
         call: &HttpCall,
@@ -229,7 +231,8 @@ impl HttpServer {
         }
     }
 
-    /// Sends a call, and once more when its access token is refused and there is a newer one: nothing was applied.
+    /// Sends a call. If its access token is refused and there is a newer one, sends it once more: a refused call took no
+    /// effect.
     fn exchange<'a>(
         &'a self,
         call: &'a HttpCall,
@@ -265,7 +268,7 @@ impl HttpServer {
         if let Some(secret) = shown
             && let Ok(mut bearer) = HeaderValue::try_from(format!("Bearer {}", secret.reveal()))
         {
-            // No `Debug` of a request shows it.
+            // Keeps the token out of the request's `Debug` output.
             bearer.set_sensitive(true);
             request = request.header(AUTHORIZATION, bearer);
         }

@@ -1,4 +1,4 @@
-//! The one task that keeps all locks of a client: it renews, releases and transfers leases, and cancels requests whose
+//! The keeper: the one background task of a client. It renews, releases and transfers leases, and cancels requests whose
 //! callers have gone.
 //!
 //! The renewer decides when each lease is renewed.
@@ -22,14 +22,14 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
-/// The most leases whose end is waited for over HTTP, since each needs a connection. The next renewal reports the end
-/// of other leases.
+/// The most leases for which an HTTP call stays open to learn of their end, since each call needs a connection. For other
+/// leases, the next renewal reports the end.
 const ENDS_HEARD_MAX: usize = 64;
 
-/// The most remembered ends of leases that weren't kept. The next renewal reports an end that was forgotten.
+/// The most entries of `early_ends`. If such a report is dropped, the lease's next renewal reports the end.
 const EARLY_ENDS_MAX: usize = 256;
 
-/// The keeper's orders. They may come from any thread, or from a destructor.
+/// A command for the keeper. It may come from any thread, or from a destructor.
 #[derive(Debug)]
 pub(crate) enum KeeperCommand {
     /// Renew a granted lease from now on.
@@ -51,14 +51,14 @@ pub(crate) enum KeeperCommand {
     Settle { reply: oneshot::Sender<()> },
 }
 
-/// The names of a lease.
+/// What identifies a lease in a request.
 #[derive(Clone, Debug)]
 pub(crate) struct LeaseNames {
     pub(crate) resource: ResourceName,
     pub(crate) lease_id: LeaseId,
 }
 
-/// The names of an acquire that a server may know.
+/// What identifies an acquire that may have reached a server, so that it can be cancelled.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenRequest {
     pub(crate) resource: ResourceName,
@@ -101,7 +101,7 @@ struct ManagedLease {
     token: FencingToken,
     timing: Timing,
     shared: Arc<Shared>,
-    /// Ends a renewal that is on its way.
+    /// Cancelled when the lease is no longer kept, to stop the calls that are under way for it.
     forgotten: CancellationToken,
 }
 
@@ -112,11 +112,11 @@ struct Keeper {
     kept: BTreeMap<Key, ManagedLease>,
     /// Renewals that are under way. The answer for a lease that was released meanwhile is ignored.
     renewals: FuturesUnordered<BoxFuture<'static, Option<(Key, Renewal, Round)>>>,
-    /// Slow tries, which were repeated elsewhere. Their answers still count.
+    /// Renewals that timed out and are repeated on another connection. Their late answers still count.
     late: FuturesUnordered<BoxFuture<'static, Option<(Key, Renewal, Round)>>>,
-    /// Over HTTP, a call has to wait for the end of a lease.
+    /// The open HTTP calls that each wait for the end of a lease. Native connections report an end without a call.
     ends: FuturesUnordered<BoxFuture<'static, Option<(Key, Ending)>>>,
-    /// The end of a lease can be reported before the order to keep it comes. These are such reports, with their times.
+    /// Reports of ended leases that came before the `Keep` command for that lease, with the times at which they came.
     early_ends: VecDeque<(LeaseEnded, Moment)>,
     /// Releases, transfers and cancellations.
     others: FuturesUnordered<BoxFuture<'static, ()>>,
@@ -155,7 +155,7 @@ impl Keeper {
                 Some(ended) = self.ends.next() => if let Some((key, how)) = ended {
                     self.ended_so(key, how);
                 },
-                // Last, so that a flood of orders doesn't delay renewals.
+                // Commands are polled last, so that a flood of them doesn't delay renewals.
                 order = orders.recv(), if is_wanted => match order {
                     Some(order) => self.handle(order),
                     None => is_wanted = false,
@@ -257,7 +257,7 @@ impl Keeper {
         }
     }
 
-    /// Passes the result of a renewal to the renewer, and waits for late answers of the same round.
+    /// Passes the result of a renewal to the renewer, and goes on waiting for its attempts that may still be answered.
     fn record(
         &mut self,
         renewal: Option<(Key, Renewal, Round)>,

@@ -1,4 +1,7 @@
 //! Chooses a connection for each attempt of a request, and follows redirects to the leader.
+//!
+//! A link is the connection to one server. A round is one request's pass over the links, which tries each at most once. An
+//! answer is late if it comes after its attempt has timed out; it still counts.
 
 mod choice;
 mod cluster_view;
@@ -73,7 +76,7 @@ impl Peers {
 /// A decision, and when its request was sent.
 type Timed = (Decision, Moment);
 
-/// The tries of one request, once over each connection. A late answer still counts after another connection was tried.
+/// The attempts of one request, at most one on each connection, and the late answers that they may still get.
 #[derive(Debug, Default)]
 pub(crate) struct Round {
     tried: Vec<LinkId>,
@@ -84,7 +87,7 @@ pub(crate) struct Round {
 }
 
 impl Round {
-    /// Each connection may be tried once more.
+    /// Begins a new round, in which each connection may be tried once more.
     pub(crate) fn begin_anew(&mut self) {
         self.tried.clear();
     }
@@ -134,7 +137,7 @@ async fn late_decision(
 pub(crate) enum AttemptOutcome {
     /// A decision, and when its request was sent.
     Decided(Decision, Moment),
-    /// The server can't decide now, or doesn't lead.
+    /// A transient error: the server can't decide now, or doesn't lead.
     Passing(Passing),
     /// No answer on one connection.
     Failed(CallError),
@@ -229,7 +232,7 @@ impl Links {
                 biased;
                 ended = &mut trying => break ended,
                 Some(came) = late.next() => match came {
-                    // This try may succeed, because a lock that was held may be free by now.
+                    // A late refusal is only a fallback: the current attempt may succeed, because the lock may be free by now.
                     Some((Decision::Refused(_), _)) => *refused = came,
                     Some((decision, sent_at)) => return AttemptOutcome::Decided(decision, sent_at),
                     None => {}
@@ -245,7 +248,7 @@ impl Links {
         }
     }
 
-    /// One try. A late answer goes into the round.
+    /// Makes one attempt on the best untried connection. If it times out, also returns a future for its late answer.
     async fn try_next(
         &self,
         request: &Request,
@@ -340,7 +343,7 @@ impl LinksState {
         }
         let given = self.peers.count().max(2);
         if links.len() >= given + LEARNED_MAX {
-            // The connection that was learned first ends when its last user drops it.
+            // Forgets the oldest learned address. Its connection ends when its last user drops it.
             links.remove(given);
         }
         self.add(&mut links, address, connector)

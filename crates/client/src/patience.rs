@@ -9,13 +9,13 @@ use kunci_api::Applied;
 use kunci_process::Moment;
 use std::time::Duration;
 
-/// A try that took this long has reached a server.
+/// An attempt that took this long is assumed to have reached a server, and may have waited in a queue.
 pub(crate) const WAITED_LONG: Duration = Duration::from_secs(1);
 
 /// The longest pause from an error response to the next try.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// The tries of one request that no server has decided yet.
+/// What is known about the failed attempts of one request that no server has decided yet.
 #[derive(Debug)]
 pub(crate) struct Patience {
     limit: Duration,
@@ -47,8 +47,8 @@ impl Patience {
         self.last_failure = Some(error.to_string());
     }
 
-    /// A try took this long. If that is long, the request may have waited in the queue, and earlier failures no longer
-    /// count.
+    /// Notes how long an attempt took. After a long one the request may have waited in the queue, so its outcome is unknown and
+    /// the timeouts start again.
     pub(crate) fn waited(&mut self, under_way: Duration) {
         if under_way >= WAITED_LONG {
             (self.failing_since, self.alone_since) = (None, None);
@@ -75,7 +75,7 @@ impl Patience {
         if now.plus(after).since(since) >= self.limit { Err(self.unavailable()) } else { Ok(after) }
     }
 
-    /// A try that began at this time reached no server.
+    /// Notes that an attempt that began at `tried_at` reached no server.
     pub(crate) fn nobody_since(&mut self, tried_at: Moment) {
         self.alone_since.get_or_insert(tried_at);
     }

@@ -16,7 +16,7 @@ pub(crate) fn request_id() -> Result<RequestId, Error> {
     RequestId::parse(&text).map_err(|error| no_bits(error.to_string()))
 }
 
-/// 0 to 1,000, to spread renewals over time. Without random bits they aren't spread.
+/// A random number from 0 to 1,000, to spread renewals over time. Without random bits they aren't spread.
 pub(crate) fn jitter() -> u32 {
     let mut bits = [0_u8; 4];
     fill_random(&mut bits).map_or(0, |()| u32::from_le_bytes(bits) % 1_001)

@@ -16,11 +16,11 @@ use std::time::Duration;
 
 /// How long a release, a transfer or a cancellation is repeated.
 pub(crate) const BUDGET: Duration = Duration::from_secs(5);
-/// How long the answer to one may take.
+/// How long the answer to one attempt may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// Releases a lease for its holder. When the resource may not stay closed for `close`, the lease is released
-/// plainly, because its holder has let go of it.
+/// Releases a lease for its holder. If the policy refuses to keep the resource closed for `close`, the lease is released
+/// without that option, because its holder no longer uses it.
 pub(crate) async fn give_back(
     links: &Links,
     lease: &LeaseNames,
@@ -55,7 +55,8 @@ async fn release_with(links: &Links, lease: &LeaseNames, close: Option<CloseFor>
     }
 }
 
-/// Cancels a request, and releases its grant unless that is to be left; for 5 s each at most.
+/// Cancels a request. If it was granted first, releases the grant unless `unclaimed` says to leave it. Each step takes 5 s at
+/// most.
 pub(crate) async fn take_back(links: &Links, request: &OpenRequest) {
     let OpenRequest { resource, owner, request_id, unclaimed } = request.clone();
     let cancelled = Cancelled { owner, request_id };

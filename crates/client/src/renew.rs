@@ -12,12 +12,13 @@ use kunci_process::Moment;
 use kunci_process::sleep;
 use std::time::Duration;
 
-/// A server holds a call about the end of a lease open for 20 s.
+/// The timeout of a call that waits for the end of a lease. A server holds such a call open for 20 s.
 const HELD_OPEN_MAX: Duration = Duration::from_secs(25);
 /// The shortest time from one such call to the next.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 
-/// One try on one connection and its redirects. A late answer to an earlier try of the round counts if it comes first.
+/// Sends the renewal on one connection, and follows redirects. `round` has the earlier attempts of this renewal; a late answer
+/// to one of them counts if it comes first.
 pub(crate) async fn try_once(
     links: &Links,
     lease: &LeaseNames,
@@ -39,7 +40,7 @@ pub(crate) async fn try_once(
     }
 }
 
-/// The next late answer; `None` when no more can come.
+/// The next answer to an attempt that had timed out; `None` when no more can come.
 pub(crate) async fn late(round: &mut Round) -> Option<Renewal> {
     while let Some((decision, sent_at)) = round.late().await {
         if let Some(renewal) = read(&decision, sent_at) {

@@ -26,7 +26,7 @@ pub(crate) struct LeaseTime {
     pub(crate) remaining: Duration,
     /// Whether the answer said that no renewal extends the lease.
     pub(crate) is_final: bool,
-    /// How many wait; only a renewal says it.
+    /// How many requests wait for the resource. Only the answer to a renewal has this number.
     pub(crate) queue_length: u64,
 }
 
@@ -35,12 +35,12 @@ pub(crate) struct LeaseTime {
 pub(crate) struct Granted {
     pub(crate) timing: Timing,
     pub(crate) time: LeaseTime,
-    /// 0 to 1,000, so that leases that began together aren't renewed together.
+    /// A random number from 0 to 1,000, so that leases that began together aren't renewed together.
     pub(crate) jitter: u32,
 }
 
 impl Granted {
-    /// The first facts about the lease.
+    /// The lease's state right after the grant.
     pub(crate) fn facts(&self) -> LeaseFacts {
         Lease::new(self).facts
     }
@@ -53,14 +53,14 @@ pub(crate) enum Renewal {
     Renewed(LeaseTime),
     /// The try has no result.
     Failed(Failure),
-    /// It has ended.
+    /// The lease has ended.
     Ended(Ending),
 }
 
 /// Why a try has no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// One of this number of connections gave no answer, or none yet: see [`Renewer::record_late`].
+    /// One connection gave no answer, or none yet: see [`Renewer::record_late`]. The client has `connections` in all.
     NoAnswer { connections: u32 },
     /// A server can't decide now. Asking the others at once would only add load.
     Refused { connections: u32 },
@@ -71,7 +71,7 @@ pub(crate) enum Failure {
 pub(crate) struct Due {
     /// Send a renewal for each, in this order; report each result with [`Renewer::record`].
     pub(crate) renew: Vec<Key>,
-    /// Leases with new facts.
+    /// The leases whose state has changed, each with its new state.
     pub(crate) changed: Vec<(Key, LeaseFacts)>,
 }
 
@@ -81,7 +81,8 @@ pub(crate) struct Renewer {
     leases: BTreeMap<Key, Lease>,
     /// The leases by the time of their next renewal.
     renewals: BTreeSet<(Moment, Key)>,
-    /// The leases whose renewal has come due and waits for room, by their deadline. These aren't in `renewals`.
+    /// The leases whose renewal is due but not sent, because too many are under way; ordered by deadline. These aren't in
+    /// `renewals`.
     ready: BTreeSet<(Moment, Key)>,
     /// When [`Self::due`] was last asked.
     asked_at: Moment,
@@ -131,7 +132,8 @@ impl Renewer {
             self.change(key, &mut due.changed, |lease| lease.time_passed(now));
         }
         self.asked_at = now;
-        // Each answer is followed by this call, so a lease that has to wait is looked at only once.
+        // This runs after every answer. Due leases move to `ready`, so that one that can't be sent yet isn't sorted again each
+        // time.
         for (at, key) in self.near(now).collect::<Vec<_>>() {
             self.renewals.remove(&(at, key));
             self.ready.extend(self.leases.get(&key).map(|lease| (lease.facts.deadline, key)));
@@ -250,7 +252,7 @@ impl Renewer {
     }
 }
 
-/// Renewals that are due within this time are sent together.
+/// The most that a renewal is sent early, so that it can go out together with others.
 const TOGETHER_MAX: Duration = Duration::from_millis(250);
 
 #[cfg(test)]

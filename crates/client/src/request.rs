@@ -13,7 +13,7 @@ use std::time::Duration;
 
 /// A server holds a waiting call open for 20 s.
 const HELD_OPEN: Duration = Duration::from_secs(20);
-/// How long the answer to an acquire may take after its wait.
+/// How long the answer to an acquire may take after its wait in the queue is over.
 const WAITED_ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// One request, for either protocol.
@@ -32,7 +32,7 @@ pub(crate) enum Request {
         /// How long after the grant the resource stays closed.
         close: Option<CloseFor>,
     },
-    /// End a lease for a new one of another owner. It has a request id, so that it can be repeated.
+    /// End a lease, and grant a new one to another owner. It has a request id, so that it can be repeated.
     Transfer(TransferArguments),
     /// Cancel a request, also one that hasn't reached the server yet.
     Cancel {

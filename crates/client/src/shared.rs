@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The keeper's last facts about a lease. Changes by time alone are computed from the clock at each call.
+/// The state of a lease that the renewing task published last. Each read also checks the clock, for deadlines that have passed.
 #[derive(Debug)]
 pub(crate) struct Shared {
     clock: LeaseClock,

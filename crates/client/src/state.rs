@@ -85,7 +85,7 @@ pub enum Loss {
     /// The client's own deadline passed without a renewal. Another client may hold the lock by now.
     #[error("the lock is lost: no renewal was answered before its deadline")]
     Deadline,
-    /// The policy's total hold limit ended it, as the last renewals had said.
+    /// The lease reached the policy's limit on how long a lock may be held in total, as its last renewals had announced.
     #[error("the lock is lost: the policy's limit on holding it is reached")]
     HoldLimit,
     /// The server said that the lease has ended.
@@ -107,7 +107,7 @@ pub(crate) struct LeaseFacts {
     pub(crate) failing: bool,
     /// The total-hold limit is near: no renewal extends it any more.
     pub(crate) is_final: bool,
-    /// How many waited at the last renewal.
+    /// How many requests waited for the resource at the last renewal.
     pub(crate) queue_length: u64,
     pub(crate) lost: Option<Loss>,
 }

@@ -15,8 +15,8 @@ pub enum Status {
     Free {
         /// How long a lock-delay, or a release that stays closed, still keeps it closed.
         lock_delay: Option<Duration>,
-        /// How many requests wait: for the resource to open, for other resources too, or without an open
-        /// connection.
+        /// How many requests wait although it is free: because it is closed, because they need other resources too, or because
+        /// their clients are disconnected.
         queue_length: u64,
         /// Whether an operator has closed it.
         is_closed: bool,

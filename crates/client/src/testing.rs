@@ -263,7 +263,7 @@ impl TestServer {
         self.process.post("links", json!({ "do": "silent" })).await
     }
 
-    /// Ends the silence.
+    /// Ends the silence of `silence_links`: connections carry data again.
     ///
     /// # Errors
     ///
@@ -361,12 +361,12 @@ impl NextRequests {
         Self { kind, count: 1, resource: None }
     }
 
-    /// This many of them, at least 1. Each repetition by a client counts.
+    /// Applies the fault to this many requests, at least 1. Each retry by a client counts as one.
     pub fn count(self, count: u32) -> Self {
         Self { count, ..self }
     }
 
-    /// Only those about this resource.
+    /// Applies the fault only to requests about this resource.
     pub fn resource(self, resource: impl Into<String>) -> Self {
         Self { resource: Some(resource.into()), ..self }
     }

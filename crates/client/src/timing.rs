@@ -16,7 +16,7 @@ const TTL_MIN: Duration = Duration::from_millis(100);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Timing {
     pub(crate) ttl: Duration,
-    /// From the sending of one renewal to the next.
+    /// The time from sending one renewal to sending the next.
     pub(crate) renew_every: Duration,
     /// How long the answer to a renewal may take.
     pub(crate) answer_within: Duration,
@@ -40,7 +40,8 @@ pub(crate) enum InvalidTiming {
 }
 
 impl Timing {
-    /// Checks the options against each other. The defaults are a third of the TTL, and a sixth of it but 100 ms to 5 s.
+    /// Checks the options against each other. By default `renew_every` is a third of the TTL, and `answer_within` a sixth of
+    /// it, between 100 ms and 5 s.
     pub(crate) fn new(
         ttl: Duration,
         renew_every: Option<Duration>,
@@ -69,7 +70,7 @@ impl Timing {
         safety_margin(self.ttl)
     }
 
-    /// The pause from a round of failed renewals to the next.
+    /// The pause before the next attempt to renew, after all connections have failed or a server couldn't decide.
     pub(crate) fn retry_after(self) -> Duration {
         (self.ttl / 20).clamp(Duration::from_millis(20), Duration::from_secs(1))
     }

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-/// The PEM files by which a client and the nodes know each other.
+/// The PEM files with which the client verifies the nodes and authenticates itself.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TlsFiles {
     /// The authorities of the nodes' certificates. Without it, those that the system trusts.
@@ -29,16 +29,16 @@ pub(crate) struct TlsFiles {
 pub(crate) struct Tls {
     authorities: Authorities,
     cert: Option<(PathBuf, PathBuf)>,
-    /// Its name in the handshake.
+    /// The protocol's name in the handshake (ALPN).
     protocol: &'static [u8],
     current: Mutex<Arc<ClientConfig>>,
 }
 
-/// Whose signature makes a node's certificate a good one.
+/// The certificate authorities that may sign a node's certificate.
 enum Authorities {
     /// Those in a file.
     File(PathBuf),
-    /// Those that the system trusts. They are read once: they change with its updates only.
+    /// Those that the system trusts. They are read once, because only a system update changes them.
     System(Arc<RootCertStore>),
 }
 
@@ -165,7 +165,7 @@ fn in_words(error: io::Error) -> io::Error {
 fn words(error: &rustls::Error) -> String {
     match error {
         rustls::Error::InvalidCertificate(error) => match error {
-            // The second is another authority of the same name.
+            // `BadSignature` means that another authority with the same name signed the certificate.
             CertificateError::UnknownIssuer | CertificateError::BadSignature => {
                 "its certificate is signed by an authority that isn't known here; name the cluster's with --ca \
                  (KUNCI_CA_FILE)"
@@ -195,7 +195,7 @@ fn words(error: &rustls::Error) -> String {
     }
 }
 
-/// `DnsName("db1")` and `IpAddress(10.0.0.1)` as people write them.
+/// Extracts the name from `DnsName("db1")` or `IpAddress(10.0.0.1)`, for an error message.
 fn bare_name(name: &str) -> &str {
     let inner = name.split_once('(').and_then(|(_, rest)| rest.strip_suffix(')'));
     inner.unwrap_or(name).trim_matches('"')

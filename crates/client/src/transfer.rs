@@ -73,7 +73,7 @@ impl From<&str> for NextHolder {
     }
 }
 
-/// A transfer that the keeper carries out, so that it comes to an end even if its caller goes away.
+/// A transfer that the client's background task carries out, so that it finishes even if its caller goes away.
 #[derive(Debug)]
 pub(crate) struct TransferOrder {
     pub(crate) request: TransferArguments,
@@ -82,7 +82,8 @@ pub(crate) struct TransferOrder {
 }
 
 impl TransferOrder {
-    /// Transfers the lease, and releases what nobody will hold; for 5 s each at most.
+    /// Transfers the lease. Releases the old lease if the transfer is refused, and the new one if the caller has gone. Each
+    /// step takes 5 s at most.
     pub(crate) async fn run(self, links: Links) {
         let transferred = transfer(&links, self.request, self.locks).await;
         if let Err(Ok(unclaimed)) = self.reply.send(transferred)
@@ -103,7 +104,8 @@ async fn transfer(links: &Links, request: TransferArguments, locks: LockSet) -> 
     if let Some(ending) = ending(&problem) {
         return Err(Error::lost(Loss::Ended(ending), Certainty::NotApplied));
     }
-    // An earlier try without an answer may have taken effect. Only the end of the old lease in another way rules that out.
+    // An earlier, unanswered attempt may have transferred the lease. The release below shows that it didn't if it succeeds, or
+    // finds that the lease ended in another way.
     let refused = Error::refused(problem);
     Err(match release(links, &old).await.as_ref().map_err(Error::kind) {
         Ok(()) => refused,

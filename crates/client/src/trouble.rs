@@ -13,7 +13,7 @@ pub struct Trouble {
     pub why: String,
 }
 
-/// The trouble of one client, so that a program can show it to people.
+/// Publishes the current `Trouble` of one client, so that a program can show it to people.
 #[derive(Debug, Default)]
 pub(crate) struct Troubles(watch::Sender<Option<Trouble>>);
 

@@ -9,7 +9,7 @@ use kunci_process::sleep;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// A sequence of events over one stream after another.
+/// A sequence of events that continues on a new stream when one breaks.
 #[derive(Debug)]
 pub struct Watch {
     servers: Vec<HttpServer>,
@@ -22,7 +22,8 @@ pub struct Watch {
     arrived: VecDeque<SentEvent>,
     /// Whether the last stream broke or didn't begin.
     is_interrupted: bool,
-    /// Whether another cluster answers than before, so that all its kept events are read.
+    /// Whether another cluster has taken the place of the first. The watch then starts at the oldest event that this cluster
+    /// keeps.
     begins_anew: bool,
     /// The code with which a server last said that it can't serve now.
     unavailable: Option<Code>,
@@ -95,7 +96,7 @@ impl Watch {
             match stream.next().await {
                 Ok(events) => self.arrived.extend(events),
                 Err(why) => {
-                    // No revision ties the watch to this cluster yet.
+                    // No revision was read yet, so the next stream may come from any cluster.
                     self.cluster = None;
                     return self.interrupted(why);
                 }

@@ -9,11 +9,11 @@ use std::time::Duration;
 /// The pause between two tries when the server names no time.
 pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 
-/// The same after the leader's process has ended, because the members notice this too and elect another leader in about
-/// this time.
+/// The shorter pause after the leader's process has ended. The members notice that too, and elect another leader in about this
+/// time.
 pub(crate) const SUCCEEDED_AFTER: Duration = Duration::from_millis(50);
 
-/// The results that this version knows.
+/// The letters with which a response can begin, as far as this version knows them.
 const RESULTS: &[u8] = b"ARNCQTHMWPLE";
 
 /// The first request on every connection.
@@ -63,7 +63,7 @@ impl Passing {
         matches!(self.problem.code, Code::NoLeader | Code::NoQuorum)
     }
 
-    /// Reads it from an answer; `None` when the answer decides.
+    /// The transient error in a response; `None` if the response is final.
     pub(crate) fn read(decision: &Decision) -> Option<Self> {
         let Decision::Refused(problem) = decision else { return None };
         // An unknown code of a later release is read as an unknown outcome. The field `applied` is more precise.

@@ -94,7 +94,7 @@ async fn a_wait_ends_in_time_with_an_error() {
     assert_eq!(fake.waiters("r"), [""; 0]);
 }
 
-/// A wait above the policy's is refused, not cut.
+/// A wait longer than the policy allows is refused, not shortened.
 #[tokio::test(start_paused = true)]
 async fn a_wait_out_of_policy_is_refused() {
     let fake = Fake::three();
@@ -104,7 +104,7 @@ async fn a_wait_out_of_policy_is_refused() {
     assert_eq!((error.kind(), error.retry()), (&ErrorKind::Invalid, Retry::Never));
 }
 
-/// To try once, to wait for some time and to wait without limit are three things, and none is a magic number.
+/// Not waiting, waiting for some time and waiting without limit are separate calls. A wait of zero is an error.
 #[tokio::test(start_paused = true)]
 async fn trying_waiting_and_waiting_without_limit_are_three_things() {
     let fake = Fake::three();
@@ -204,7 +204,7 @@ async fn a_grant_that_comes_late_is_the_lock() {
     assert_eq!(fake.holder("r"), None);
 }
 
-/// The first try had no answer and may reach a server later, when nobody wants its grant any more.
+/// A refused acquire is also cancelled if an earlier attempt had no answer, because that attempt may still be granted.
 #[tokio::test(start_paused = true)]
 async fn a_refusal_after_a_try_without_an_answer_is_made_sure_of() {
     let fake = Fake::three();
@@ -324,14 +324,14 @@ async fn whoever_is_not_let_in_is_told_why_and_enters_nothing() {
     for (weather, why) in
         [(NodeCondition::Unnamed, "failed to lookup"), (NodeCondition::Unauthorized, "unauthorized")]
     {
-        // From the beginning.
+        // The nodes fail before the client connects.
         let fake = Fake::three();
         fake.all(&weather);
         let error = fake.builder().connect([A, B, C]).await.unwrap_err();
         assert_eq!((error.kind(), error.certainty()), (&ErrorKind::Unreachable, Certainty::NotApplied));
         assert!([A, B, C, why].iter().all(|part| error.to_string().contains(part)), "{error}");
 
-        // From one moment to the next.
+        // The nodes begin to fail while the client is connected.
         fake.lead(A);
         let client = fake.client().await;
         fake.all(&weather);
@@ -351,7 +351,7 @@ async fn whoever_is_not_let_in_is_told_why_and_enters_nothing() {
             assert!(error.to_string().contains(why), "{error} at {weather:?}");
         }
 
-        // One of three is no error.
+        // One failing node of three causes no error.
         fake.lead(A);
         fake.weather(C, weather);
         let client = fake.client().await;
@@ -360,7 +360,7 @@ async fn whoever_is_not_let_in_is_told_why_and_enters_nothing() {
     }
 }
 
-/// The real resolver fails, too.
+/// The system's real resolver fails on an unknown name, as the fake one does.
 #[tokio::test]
 async fn a_name_that_is_in_no_dns_is_an_error_soon() {
     let began_at = Instant::now();
@@ -570,7 +570,7 @@ async fn status_shows_what_everybody_may_see() {
     assert!(matches!(status, Status::Held { holder, queue_length: 0, .. } if holder == "another"));
 }
 
-/// The last of twenty-one who hold for 2 s each waits its 40 s, and no less.
+/// Each of twenty-one clients holds the lock for 2 s. The last one waits 40 s without giving up.
 #[tokio::test(start_paused = true)]
 async fn a_long_wait_behind_many_others_is_waited_out() {
     let fake = Fake::three();

@@ -27,7 +27,7 @@ async fn no_renewal_follows_a_release() {
             fake.next(Op::Renew, RequestFault::Slow(Duration::from_millis(300)));
         }
         let lock = hold(&client, s(1)).await;
-        // At once, before the first renewal, while it is under way, and after it.
+        // Over the iterations, the release comes at once, before the first renewal, during it, and after it.
         sleep(Duration::from_millis(round % 7 * 80)).await;
         lock.release().await.unwrap();
         assert_eq!(fake.holder("r"), None);
@@ -79,7 +79,7 @@ async fn nothing_is_left_running_when_the_last_handle_is_gone() {
     assert_eq!(tokio::runtime::Handle::current().metrics().num_alive_tasks(), before);
 }
 
-/// A dead server costs a release 5 s and no more; a known loss costs nothing.
+/// A release gives up on a dead server after 5 s.
 #[tokio::test(start_paused = true)]
 async fn a_release_ends_within_its_budget_whatever_the_server_does() {
     for weather in [
@@ -114,7 +114,7 @@ async fn a_release_ends_within_its_budget_whatever_the_server_does() {
     }
 }
 
-/// With a renewal stuck on its way, too.
+/// A release doesn't wait for a renewal that gets no answer.
 #[tokio::test(start_paused = true)]
 async fn a_renewal_that_is_stuck_holds_up_no_release() {
     let fake = Fake::three();
@@ -162,7 +162,7 @@ async fn a_lock_that_was_lost_by_its_deadline_is_still_given_back() {
     fake.until("released", |fake| fake.count(Op::Release) > 0).await;
 }
 
-/// A lost answer to a release is repeated: `already` is as good.
+/// A release without an answer is repeated. An answer that the lease was already released counts as success.
 #[tokio::test(start_paused = true)]
 async fn a_release_is_repeated_until_it_is_confirmed() {
     for fate in [
@@ -270,7 +270,7 @@ async fn a_dropped_lock_is_released_in_the_background() {
     }
 }
 
-/// On a plain thread, outside every runtime, unwinding too.
+/// A lock may be dropped on a thread without a runtime, also during a panic.
 #[test]
 fn a_lock_may_be_dropped_on_any_thread() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
@@ -289,7 +289,7 @@ fn a_lock_may_be_dropped_on_any_thread() {
     runtime.block_on(fake.until("released", |fake| fake.holder("r").is_none()));
 }
 
-/// After the runtime is gone nothing can be sent: the lock is known to be lost, and dropping it is quiet.
+/// After the runtime is gone nothing can be sent: the lock is known to be lost, and dropping it doesn't panic.
 #[test]
 fn a_lock_may_outlive_its_runtime() {
     let renewing =
@@ -299,7 +299,7 @@ fn a_lock_may_outlive_its_runtime() {
     let lock = renewing.block_on(hold(&client, s(30)));
     let forgotten = renewing.block_on(client.lock("q").acquire()).unwrap();
     std::mem::forget(forgotten);
-    // One is dropped by the runtime itself, in a task that it ends.
+    // The runtime itself drops this lock, when it ends the task that holds it.
     let inside = renewing.block_on(client.lock("p").acquire()).unwrap();
     renewing.spawn(async move {
         let _inside = inside;
@@ -316,7 +316,8 @@ fn a_lock_may_outlive_its_runtime() {
     drop(client);
 }
 
-/// The answer to the first call's cancel is the grant that the second call holds by then.
+/// Two acquires use one request id, and the first is dropped. Its cancel returns the grant that the second holds by then, which
+/// must not be released.
 #[tokio::test(start_paused = true)]
 async fn an_abandoned_acquire_does_not_release_the_lock_of_its_repetition() {
     let fake = Fake::one();
@@ -332,7 +333,7 @@ async fn an_abandoned_acquire_does_not_release_the_lock_of_its_repetition() {
     assert_eq!(fake.holder("r").as_deref(), Some("me"));
 }
 
-/// A connection carries 4,096 unanswered requests.
+/// A connection carries only 4,096 unanswered requests, so 4,200 waiters must not fill it.
 #[tokio::test(start_paused = true)]
 async fn waiters_leave_room_for_the_renewals_and_the_release_that_they_wait_for() {
     let fake = Fake::three();

@@ -70,7 +70,8 @@ async fn renewals_go_on_after_every_kind_of_hiccup_and_for_later_locks_too() {
     kept(&again, s(30)).await;
 }
 
-/// Refused, muted or swallowed: the loss comes by the lock's own deadline, before the server's.
+/// Whether the nodes refuse connections, stay silent or drop packets, the lock is lost at the client's deadline, before the
+/// server's.
 #[tokio::test(start_paused = true)]
 async fn the_loss_is_pushed_when_no_server_answers() {
     for weather in [NodeCondition::Refused, NodeCondition::Blackhole, NodeCondition::Mute] {
@@ -213,7 +214,7 @@ async fn a_lock_outlives_every_one_of_its_connections() {
     }
 }
 
-/// The cluster was rebuilt under the same addresses: a loss, and a new lock can be had.
+/// The cluster was rebuilt under the same addresses: the lock is lost, and a new one can be acquired.
 #[tokio::test(start_paused = true)]
 async fn a_rebuilt_cluster_is_a_loss_and_then_a_new_beginning() {
     let fake = Fake::three();
@@ -230,7 +231,7 @@ async fn a_rebuilt_cluster_is_a_loss_and_then_a_new_beginning() {
     assert_eq!(client.cluster_id().as_deref(), Some("two"));
 }
 
-/// The holder learns at once that the hold limit cut a renewal short, and the lock ends at its deadline.
+/// The holder learns at once when the policy's limit on the total hold shortens a renewal, and the lock ends at its deadline.
 #[tokio::test(start_paused = true)]
 async fn the_hold_limit_is_said_before_it_is_reached() {
     let fake = Fake::three();
@@ -262,7 +263,7 @@ async fn a_forgotten_lock_is_kept_until_the_hold_limit_and_no_longer() {
     assert_eq!(fake.count(Op::Renew), renewals, "nobody is left to renew");
 }
 
-/// Many locks: one task, few writes, no storm after a leader's death.
+/// A client with many locks keeps them through a leader's death, without a flood of requests.
 #[tokio::test(start_paused = true)]
 async fn two_thousand_locks_outlive_a_leader_without_a_storm() {
     let fake = Fake::three();
@@ -290,7 +291,7 @@ async fn a_holder_knows_of_its_loss_before_the_next_one_begins() {
         let fake = Fake::three();
         let client = fake.client().await;
         let other = fake.builder().owner("other").connect([C]).await.unwrap();
-        // Cut off at every phase between two renewals.
+        // The holder is cut off at different times between two renewals.
         for phase in 0..7 {
             let lock = hold(&client, ttl).await;
             sleep(ttl / 3 * 5 + ttl / 20 * phase).await;

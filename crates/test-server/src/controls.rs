@@ -1,4 +1,4 @@
-//! The controls, by which a test drives the test server. A control has taken effect when it is answered.
+//! The controls: the HTTP calls by which a test drives the test server. A control has taken effect when it is answered.
 
 mod bodies;
 
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// The path of a control is this and its name.
+/// The prefix of every control's path; the control's name follows.
 pub(crate) const PATH: &str = "/test/";
 
 /// The result of a control, or of a step of one.

@@ -1,4 +1,5 @@
-//! Serves one HTTP connection: controls are answered here, and all other requests go to the node, subject to the injected faults.
+//! Serves one HTTP connection. Controls, which are a test's commands under `/test/`, are answered here. All other requests go
+//! to the node, subject to the injected faults.
 //!
 //! No fault affects a control, and a web page can neither use a control nor use up a fault.
 
@@ -29,13 +30,14 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{sleep, timeout};
 
-/// More than a node takes, so that the node's own limits show.
+/// The largest request body. It is more than a node accepts, so that a client gets the node's own error.
 const BODY_BYTES_MAX: usize = 2 << 20;
-/// For the whole body of a request, as at a node.
+/// How long the whole body of a request may take to arrive, as at a node.
 const BODY_WITHIN: Duration = Duration::from_secs(10);
-/// From one request to the whole head of the next: as long as a node keeps an idle connection.
+/// How long the head of the next request may take to arrive: as long as a node keeps an idle connection.
 const HEAD_WITHIN: Duration = Duration::from_secs(90);
-/// Less than a node waits for a connection's first bytes, so that no request meets a connection that the node closes.
+/// How long an idle connection to the node is kept. It is less than a node waits for a connection's first bytes, so no request
+/// is sent on a connection that the node is closing.
 const NODE_IDLE_MAX: Duration = Duration::from_secs(5);
 
 /// The proxy's connections to the node.
@@ -47,7 +49,7 @@ pub(crate) fn node_client() -> NodeHttpClient {
     Client::builder(TokioExecutor::new()).pool_idle_timeout(NODE_IDLE_MAX).set_host(false).build(connector)
 }
 
-/// Serves a connection to its end. A cut ends it if its last request was for the node.
+/// Serves a connection to its end. When a test cuts the connections, this one breaks only if its last request was for the node.
 pub(crate) async fn serve(
     client: impl AsyncRead + AsyncWrite + Unpin,
     proxy: &Arc<FaultProxy>,
@@ -97,11 +99,11 @@ async fn pass_on(head: Parts, body: Bytes, proxy: Arc<FaultProxy>) -> io::Result
         Some(AnswerFault::Refuse(code)) => refuse(&proxy, refusal(code)).into_parts(),
         _ => ask_node(head, body, &proxy).await?.into_parts(),
     };
-    // The node bounds its own answers.
+    // No size limit is needed, because the node limits its own responses.
     let body = to_bytes(body, usize::MAX).await.map_err(io::Error::other)?;
     locked(&proxy.journal).answer(&noted, &[head.status.as_str().as_bytes(), b" ", &body].concat());
     match noted.fault {
-        // This ends with the connection.
+        // The response is never sent; this wait ends when the connection closes.
         Some(AnswerFault::Drop) => std::future::pending().await,
         Some(AnswerFault::Delay(delay)) => sleep(delay).await,
         Some(AnswerFault::Refuse(_)) | None => {}
@@ -136,7 +138,7 @@ async fn ask_node(mut head: Parts, body: Bytes, proxy: &FaultProxy) -> io::Resul
     Ok(response.map_err(io::Error::other)?.map(Body::new))
 }
 
-/// An error in the form that the node's have.
+/// An error response in the same form as the node's.
 fn refuse(proxy: &FaultProxy, problem: Problem) -> Response {
     let Refused { problem, position } = *proxy.service.refuse(problem);
     (

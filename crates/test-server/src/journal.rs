@@ -18,7 +18,7 @@ pub(crate) struct RequestJournal {
     entries: VecDeque<JournaledRequest>,
     /// How many older entries had to make room.
     omitted: usize,
-    /// The number of the oldest entry. Numbers go on after a reset, so that a late answer finds no wrong entry.
+    /// The number of the oldest entry. Numbers go on after a reset, so that a late answer isn't added to the wrong entry.
     #[serde(skip)]
     first: usize,
 }
@@ -86,7 +86,7 @@ impl RequestJournal {
     }
 }
 
-/// Every line of the native protocol is kept whole; a body of HTTP may be cut.
+/// The bytes as text, truncated to the longest line of the native protocol. So only an HTTP body can lose its end.
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes.get(..LINE_BYTES_MAX).unwrap_or(bytes).trim_ascii_end()).into_owned()
 }

@@ -76,7 +76,7 @@ impl RunningTestServer {
         self.endpoint
     }
 
-    /// The URL under which the controls are, without a slash at its end.
+    /// The base URL of the controls, the HTTP calls by which a test drives this server. It has no slash at its end.
     pub fn control_url(&self) -> String {
         format!("http://{}{}", self.endpoint, controls::PATH.trim_end_matches('/'))
     }

@@ -21,7 +21,7 @@ impl ClientLinks {
         self.cuts.send_replace(());
     }
 
-    /// Changes at each later cut.
+    /// A receiver that is notified at each later call of `cut`.
     pub(crate) fn cuts(&self) -> watch::Receiver<()> {
         self.cuts.subscribe()
     }
@@ -41,7 +41,7 @@ impl ClientLinks {
 
     /// Waits until bytes may pass, in either direction.
     pub(crate) async fn bytes_pass(&self) {
-        // The sender lives in `self`.
+        // The wait can't fail, because `self` keeps the sender.
         drop(self.is_silent.subscribe().wait_for(|is_silent| !is_silent).await);
     }
 
@@ -52,7 +52,7 @@ impl ClientLinks {
             self.bytes_pass().await;
             let until = *held_back_until.borrow_and_update();
             let Some(until) = until.filter(|until| Instant::now() < *until) else { return };
-            // Whichever comes first, both states are read again.
+            // Waits until the hold times out or is changed. Either way, the loop checks the silence and the hold again.
             drop(timeout_at(until, held_back_until.changed()).await);
         }
     }

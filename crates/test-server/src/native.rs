@@ -24,14 +24,14 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 /// How long a client may keep sending after the last response. Closing with unread input would lose that response.
 const LAST_BYTES_WITHIN: Duration = Duration::from_secs(1);
-/// How long a client may read nothing, as at a node.
+/// How long a write to a client that reads nothing may take, as at a node.
 const WRITE_WITHIN: Duration = Duration::from_secs(10);
 
 /// What the two directions of a connection share.
 struct LineRelay<'a> {
     proxy: &'a FaultProxy,
     open: Mutex<OpenRequests>,
-    /// There is an answer that didn't come from the node.
+    /// Notified when the proxy itself has refused a request, so that this answer is sent to the client.
     refused: Notify,
 }
 
@@ -43,7 +43,8 @@ pub(crate) async fn serve(
 ) -> io::Result<()> {
     let (from_node, mut to_node) = proxy.connect().await?.into_split();
     let relay = LineRelay { proxy, open: Mutex::default(), refused: Notify::new() };
-    // The node closes a connection that begins with silence, and a fault may keep the client's first line from it.
+    // The node closes a connection that begins with silence, and a fault may hold back the client's first line. So the proxy
+    // sends a ping of its own first.
     locked(&relay.open).add((Request::Ping.subject(), None), NotedRequest::OF_PROXY)?;
     to_node.write_all(b"P\n").await?;
 
@@ -73,7 +74,7 @@ impl LineRelay<'_> {
         loop {
             bytes.clear();
             let read = read_line(&mut client, &mut bytes).await;
-            // A silent link doesn't tell the node of the connection's end either.
+            // While a test has silenced the network, the node doesn't learn of the connection's end either.
             self.proxy.links.bytes_pass().await;
             if read? == 0 {
                 return Ok(());
@@ -94,7 +95,8 @@ impl LineRelay<'_> {
         let line = match Line::parse(bytes) {
             Ok(line) => line,
             Err(BadLine { subject: None, .. }) => return Ok(true),
-            // Its error mustn't be taken for the answer to the next request.
+            // The bad line counts as an open request, so that the node's error for it isn't taken for the answer to the next
+            // one.
             Err(BadLine { subject: Some(subject), tag, .. }) => {
                 return locked(&self.open).add((subject, tag), NotedRequest::default()).map(|()| true);
             }
@@ -160,7 +162,7 @@ impl LineRelay<'_> {
         }
     }
 
-    /// Gives a line of the node to its request. Returns a line that answers none, such as the end of a lease.
+    /// Matches a line from the node to its open request. Returns the line if it answers no request, as when a lease has ended.
     fn take_answer(&self, line: Vec<u8>) -> Option<Vec<u8>> {
         if let Ok(Answer { subject: Some(subject), tag, .. }) = Answer::parse(line.trim_ascii_end())
             && let Some(noted) = locked(&self.open).answer((subject, tag), &line)

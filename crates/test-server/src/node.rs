@@ -1,4 +1,4 @@
-//! The node behind the proxy, and what the controls do to it.
+//! The node behind the proxy, and what a test's commands (the controls) do to it.
 //!
 //! Every change of a lock goes through the log, so holders, waiters and watchers learn of it as they do in production.
 
@@ -40,7 +40,7 @@ const SERVES_WITHIN: Duration = Duration::from_secs(30);
 /// The node of a test server.
 pub(crate) struct TestNode {
     controlled: TestReplica,
-    /// The changes that lead from no callers and no roles to the access at the start.
+    /// The changes that recreate the initial callers and roles from none.
     first_access: Vec<AccessChange>,
     /// The leases of [`TestNode::hold`]. Some may have ended.
     holds: BTreeMap<ResourceName, FencingToken>,
@@ -134,7 +134,7 @@ impl TestNode {
             lock_delay: LockDelay::from_ms(0),
             metadata: None,
             lease_id: LeaseId::from_bytes(draw()?),
-            // No call waits for a try, so no attempt is looked up.
+            // This acquire never queues, so its attempt id is never used.
             attempt: Attempt::new(0),
         };
         let token = match self.propose(Command::Acquire(acquire)).await? {
@@ -158,7 +158,7 @@ impl TestNode {
         ended.ok_or_else(|| Problem::new(Code::NotHolder, detail).into())
     }
 
-    /// Returns the token if its lease was current.
+    /// Ends a lease, and returns its token if it was current.
     async fn end_lease(
         &mut self,
         resource: ResourceName,
@@ -274,7 +274,7 @@ fn not_granted(reply: &Reply) -> Problem {
         Reply::Acquire(AcquireReply::Refused(AcquireRefusal::OutOfPolicy(why))) => {
             Problem::new(Code::OutOfPolicy, format!("ttlMs: {why}"))
         }
-        // An exclusive try with a new request id has no other error.
+        // An exclusive acquire that doesn't wait and has a new request id can fail for no other reason.
         _ => Problem::new(Code::OverLimit, "the policy allows no further lease: release one, or reset"),
     }
 }

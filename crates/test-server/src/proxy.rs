@@ -21,7 +21,7 @@ use tokio::time::{sleep, timeout};
 const CONNECTIONS_MAX: usize = 10_000;
 /// How long a connection may take to send the bytes that identify its protocol, as at a node.
 const FIRST_BYTES_WITHIN: Duration = Duration::from_secs(10);
-/// The pause after a failed accept: descriptors come back as connections end.
+/// The pause after a failed accept, in which connections may end and free their file descriptors.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// What all connections and the controls share.
@@ -31,7 +31,7 @@ pub(crate) struct FaultProxy {
     /// Where the node listens. Clients never learn this address.
     pub(crate) node_address: SocketAddr,
     pub(crate) node_http: http::NodeHttpClient,
-    /// Gives the proxy's own errors the node's position and revision.
+    /// Supplies the node's log position and revision for the error responses that the proxy makes itself.
     pub(crate) service: Service,
     pub(crate) links: ClientLinks,
     pub(crate) rules: Mutex<AnswerRules>,
@@ -96,7 +96,7 @@ async fn connection(
             _ = cuts.changed() => Ok(()),
             served = native::serve(from_client, to_client, &proxy) => served,
         },
-        // The node says why it doesn't serve these.
+        // These protocols go to the node unchanged, which tells the client why it doesn't serve them.
         Protocol::Http2 | Protocol::Tls | Protocol::Redis | Protocol::Unknown => {
             let (mut client, mut node) = (join(from_client, to_client), proxy.connect().await?);
             timeout(FIRST_BYTES_WITHIN, copy_bidirectional(&mut client, &mut node)).await?.map(drop)

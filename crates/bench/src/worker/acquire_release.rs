@@ -27,7 +27,7 @@ impl Worker for AcquireRelease {
             return Ok(());
         };
         let released = noted(recorder, Kind::Release, start, self.caller.release(held).await);
-        // A lease that may still be current is released again.
+        // If no server decided the release, the lease may still be current, so the next turn releases it again.
         if !released.as_ref().is_err_and(Failed::is_undecided) {
             self.held = None;
         }

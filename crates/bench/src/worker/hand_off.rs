@@ -1,4 +1,6 @@
 //! One resource for all clients: each holder releases it at once, and queues again.
+//!
+//! A hand-off is the time from one holder's release to the next holder's grant.
 
 use super::{Worker, noted};
 use crate::caller::{Caller, Failed, Held};
@@ -15,7 +17,7 @@ use tokio::time::timeout;
 /// At the end of the run, a hand-off that is in progress is waited for this long.
 const LAST_HAND_OFF: Duration = Duration::from_secs(5);
 
-/// The one resource.
+/// The resource that all clients compete for.
 #[derive(Debug)]
 pub(crate) struct Hot {
     key: ResourceName,
@@ -37,7 +39,7 @@ impl Hot {
         self.released_at.send_replace(None)
     }
 
-    /// Returns once the run is over and no hand-off is in progress, or has been for too long.
+    /// Returns once the run is over and the last hand-off has ended or timed out.
     async fn quiet(&self, timeline: &Timeline) {
         timeline.over().cancelled().await;
         let mut released_at = self.released_at.subscribe();
@@ -46,7 +48,7 @@ impl Hot {
     }
 }
 
-/// Waits for the resource, or has it.
+/// A client that waits for the resource, or holds it.
 pub(crate) struct HandOff {
     caller: Caller,
     hot: Arc<Hot>,
@@ -73,7 +75,7 @@ impl Worker for HandOff {
         let granted = tokio::select! {
             granted = self.caller.acquire(key, &request_id, WaitFor::AsLongAsAllowed) => granted,
             () = self.hot.quiet(timeline) => {
-                // The run is over: the request leaves the queue, and counts as nothing.
+                // The run is over: the request is cancelled, and isn't recorded.
                 let _ = self.caller.take_back(key, &request_id).await;
                 return Ok(());
             }

@@ -1,4 +1,4 @@
-//! Held locks that are renewed, while others are acquired and released: a third of each.
+//! The `mix` workload: a third each of acquires, renewals and releases, while a fixed number of locks stay held.
 
 use super::{Worker, noted};
 use crate::caller::{Caller, Failed, Held};
@@ -23,7 +23,7 @@ enum Step {
 }
 
 /// A client that holds its share of the locks in a queue, with the one that was last acquired or renewed at the back. Renewals
-/// and releases take the front in turn, so each lock is renewed once, and none waits for longer than half a round.
+/// and releases take the front in turn, so each lock is renewed once before it is released.
 pub(crate) struct Mix {
     caller: Caller,
     number: u32,
@@ -47,7 +47,7 @@ impl Mix {
         self.caller.key(format_args!("{}/{}", self.number, self.named))
     }
 
-    /// The step to take now. It replaces a lock that was lost.
+    /// The step to take now. If a lock was lost, an acquire takes the place of a release.
     fn step(&mut self) -> Step {
         let next = self.next;
         self.next = match next {
@@ -107,7 +107,7 @@ impl Worker for Mix {
         };
         match &result {
             Ok(()) if keeps => self.held.push_back(held),
-            // It is tried again soon.
+            // No server decided, so the lock stays at the front and is tried again next.
             Err(failed) if failed.is_undecided() => self.held.push_front(held),
             Ok(()) | Err(_) => {}
         }

@@ -10,7 +10,7 @@ use std::borrow::Cow;
 pub struct ClusterStatus {
     /// The cluster's id; `None` while the node belongs to no cluster.
     pub cluster_id: Option<String>,
-    /// Whether it serves without a quorum.
+    /// Whether it is a priority cluster, which serves without a quorum and may give a lock two holders.
     pub is_best_effort: bool,
     /// The node that answered, if it is a member.
     pub answered_by: Option<NodeId>,
@@ -139,7 +139,7 @@ impl AddedMember {
 pub enum ChangeEffect {
     /// It changed them.
     Changed,
-    /// They were as requested before.
+    /// The members were already as requested.
     AlreadyDone,
 }
 

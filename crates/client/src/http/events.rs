@@ -51,7 +51,7 @@ impl EventParser {
         while let Some(end) = self.pending.windows(2).position(|pair| pair == b"\n\n") {
             let block: Vec<u8> = self.pending.drain(..end + 2).collect();
             let event = read(&String::from_utf8_lossy(&block));
-            // A block of comments only keeps the connection alive.
+            // The server sends comments without fields to keep the connection alive. They aren't events.
             if event != SentEvent::default() {
                 events.push(event);
             }

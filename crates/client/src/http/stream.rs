@@ -19,7 +19,7 @@ use tower_service::Service;
 
 /// How long a connect may take.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
-/// How long it may take to begin TLS: a node that starts again has many to begin with.
+/// How long the TLS handshake may take. A node that has just restarted has many handshakes to do at once.
 const SECURE_WITHIN: Duration = Duration::from_secs(5);
 
 /// Connects to the host of a URL.
@@ -34,8 +34,8 @@ pub(super) struct Dialer {
 pub(crate) struct OpenConnects(TaskTracker);
 
 impl OpenConnects {
-    /// Whether a call that has waited this long may still be waiting for the lookup of its server's name. Without a lookup its
-    /// connect would have ended.
+    /// Whether a call that has waited this long may still be resolving its server's name. Only the name lookup can make a
+    /// connect last longer than its timeout.
     pub(crate) fn may_await_lookup(&self, waited: Duration) -> bool {
         waited > CONNECT_WITHIN && !self.0.is_empty()
     }
@@ -102,7 +102,7 @@ impl AsyncWrite for HttpStream {
     }
 }
 
-/// Starts the tasks of the connections in the process of the client.
+/// Starts the HTTP library's connection tasks in the same way as the client's own tasks.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OwnTasks;
 

@@ -8,7 +8,7 @@ pub(crate) type LinkId = u32;
 pub(crate) enum Health {
     /// A server has answered on it.
     Up,
-    /// It is being made.
+    /// The client is still connecting.
     Connecting,
     /// It broke, or couldn't be made; it is tried again in the background.
     Down,

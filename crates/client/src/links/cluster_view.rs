@@ -7,7 +7,8 @@ use crate::state::LeaseEnded;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::mpsc;
 
-/// The most reports of ended leases that wait for the keeper. The next renewal shows the others.
+/// The most reports of ended leases that wait for the task that renews leases. If a report is dropped, the lease's next renewal
+/// shows the end.
 const ENDED_MAX: usize = 1_024;
 
 #[derive(Debug, Default)]
@@ -47,7 +48,7 @@ impl ClusterView {
         }
     }
 
-    /// Notes the welcome of the server at `address`.
+    /// Notes the cluster that the server at `address` names in its welcome, which is the answer to the client's hello.
     ///
     /// # Errors
     /// When it belongs to another cluster than the connected servers, because its locks are other locks.

@@ -27,12 +27,12 @@ use tokio::time::Instant;
 const ASK_AFTER: Duration = Duration::from_secs(1);
 /// On an idle connection, a ping is sent after this much silence.
 const ASK_IDLE_AFTER: Duration = Duration::from_secs(15);
-/// A server that doesn't answer a ping within this time counts as gone. If its welcome took more than half as long, it
-/// has twice that time.
+/// A server that doesn't answer a ping within this time counts as gone. On a slow network the limit is twice the time that its
+/// welcome took, if that is longer.
 const GONE_AFTER: Duration = Duration::from_millis(1_500);
-/// The same after a caller has waited in vain for an answer.
+/// The shorter limit for a ping that is sent because a request has timed out.
 const DOUBTED_GONE_AFTER: Duration = Duration::from_millis(100);
-/// How often it is checked whether callers still wait.
+/// While only late answers are read, how often to check whether any caller still waits for one.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The most unanswered requests on one connection, which is the protocol's limit.
 const UNANSWERED_MAX: usize = 4_096;
@@ -66,7 +66,7 @@ impl From<TooLong> for ConversationEnd {
     }
 }
 
-/// The server's welcome.
+/// The server's answer to the client's hello.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Welcome {
     pub(super) cluster: Option<String>,
@@ -85,20 +85,21 @@ pub(super) struct Conversation {
     secret: AccessSecret,
     /// The access token that this connection began with.
     shown: Option<Secret>,
-    /// False when the node is best effort, and the client doesn't accept that.
+    /// False when the node belongs to a priority cluster, which may give a lock two holders, and the client doesn't accept
+    /// that.
     carries_acquires: bool,
     /// Set while a ping is unanswered: the time at which the server counts as gone.
     gone_at: Option<Instant>,
-    /// Whether the silence was reported already.
+    /// Whether `run` has already returned that the server is silent.
     is_silent: bool,
     opened_at: Instant,
-    /// Since when an answer is missing.
+    /// Since when at least one request has been unanswered.
     busy_since: Instant,
 }
 
 impl Conversation {
-    /// Says hello and waits for the welcome. There is none for a client that the node doesn't know: each of its requests is
-    /// refused then, with the reason.
+    /// Sends the hello and waits for the welcome. A node that refuses the hello sends no welcome, and then refuses each request
+    /// with the reason.
     pub(super) async fn open(
         stream: BoxedStream,
         status: Arc<LinkStatus>,
@@ -271,7 +272,7 @@ impl Conversation {
     }
 
     fn take(&mut self, order: LinkRequest) {
-        // The caller has gone. So a renewal isn't sent after the release of its lease.
+        // A request whose caller has gone isn't sent. This keeps a renewal from following the release of its lease.
         if order.reply.is_closed() {
             return;
         }
@@ -327,7 +328,7 @@ impl Conversation {
         })
     }
 
-    /// When the silence has lasted too long.
+    /// When to act if the server stays silent: send a ping, or count the server as gone if a ping is already unanswered.
     fn silent_at(&self) -> Instant {
         let is_idle = self.unanswered.is_empty() && self.unwritten.is_empty();
         match self.gone_at {
@@ -359,7 +360,7 @@ impl Conversation {
         self.gone_at = Some(self.gone_at.map_or(gone_at, |before| before.min(gone_at)));
     }
 
-    /// Whether nothing was heard since that instant, which must lie within this conversation.
+    /// Whether this connection was already open at `sent_at`, and nothing was heard since. If not, marks it as up again.
     fn is_mute_since(&self, sent_at: Instant) -> bool {
         let is_mute = sent_at >= self.opened_at && self.status.heard() <= sent_at;
         if !is_mute {
@@ -369,13 +370,13 @@ impl Conversation {
     }
 }
 
-/// Waits until a caller has waited in vain, and returns when its request was sent.
+/// Waits until a request has timed out while the server was silent, and returns when that request was sent.
 async fn doubted(doubts: &mut watch::Receiver<Option<Instant>>) -> Instant {
     while doubts.changed().await.is_ok() {
         if let Some(sent_at) = *doubts.borrow_and_update() {
             return sent_at;
         }
     }
-    // All handles are gone, so no caller can wait in vain.
+    // All handles are gone, so no request can time out any more.
     std::future::pending().await
 }

@@ -6,7 +6,7 @@ use kunci_api::native::LINE_BYTES_MAX;
 #[derive(Debug, Default)]
 pub(super) struct Lines {
     unread: Vec<u8>,
-    /// The bytes before this have no line end.
+    /// How many bytes were already searched and contain no line end.
     searched: usize,
 }
 

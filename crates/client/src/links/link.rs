@@ -19,7 +19,8 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a connection may take to be made.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
-/// How long TLS and the welcome may take on a new connection: a server that only accepts doesn't count as one.
+/// How long TLS and the server's answer to the hello (its welcome) may take. A server that accepts a connection and stays
+/// silent doesn't count as up.
 const WELCOME_WITHIN: Duration = Duration::from_millis(2_500);
 /// A broken connection is tried again this often.
 const RETRY_EVERY: Duration = Duration::from_secs(3);
@@ -84,7 +85,7 @@ pub(crate) struct Link {
     pub(super) address: Arc<str>,
     orders: mpsc::Sender<LinkRequest>,
     status: Arc<LinkStatus>,
-    /// Only over HTTP, where a call makes its own connection.
+    /// The connects that are under way. Only an HTTP link has them, because there a call makes its own connection.
     connects: Option<OpenConnects>,
 }
 
@@ -96,7 +97,7 @@ pub(super) struct LinkStatus {
     heard: Mutex<Instant>,
     /// How long the last welcome took, so that a slow network isn't taken for silence.
     welcome_took: Mutex<Duration>,
-    /// When the request was sent whose caller has waited in vain.
+    /// When the last request was sent that timed out while the server was silent.
     doubted: watch::Sender<Option<Instant>>,
     /// Counts changes of health.
     pub(super) turns: watch::Sender<u64>,
@@ -245,7 +246,7 @@ impl Link {
         LinkOutcome::NotYet { why, late: Late(answer) }
     }
 
-    /// Marks the connection as doubtful if the server has been silent since `sent_at`.
+    /// Marks the connection as down, and has it checked, if the server has been silent since a request was sent at `sent_at`.
     fn doubt(&self, sent_at: Instant) {
         let is_long = kunci_process::now().saturating_duration_since(sent_at) >= self.status.answers_within();
         if is_long && self.status.heard() <= sent_at && self.health() == Health::Up {
@@ -291,7 +292,7 @@ impl LinkKeeper {
             tracing::debug!("{why}");
             self.status.set_down(&why);
             if not_before > kunci_process::now() {
-                // Requests that waited for this try have had their chance.
+                // The requests that waited for this connection fail now, instead of waiting for the next connect.
                 let queued = std::iter::from_fn(|| orders.try_recv().ok());
                 first.take().into_iter().chain(queued).for_each(|order| {
                     order.fail(CallError::NotSent(why.clone()));
@@ -356,8 +357,7 @@ impl LinkKeeper {
         Ok(conversation)
     }
 
-    /// Waits before the next try. A request that comes after `not_before` causes a try at once; an earlier one is
-    /// refused.
+    /// Waits before the next connect. A request that comes after `not_before` ends the wait at once; an earlier one fails.
     async fn rest(
         &self,
         orders: &mut mpsc::Receiver<LinkRequest>,

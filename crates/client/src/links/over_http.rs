@@ -38,7 +38,7 @@ impl HttpLinkKeeper {
                     Some(order) => under_way.push(self.carry(order)),
                     None => return,
                 },
-                // Another caller may have waited in vain.
+                // A caller whose request timed out may have marked the server as down. The loop then starts the liveness check.
                 Ok(()) = changes.changed() => {}
                 is_alive = self.lives_after_a_pause(), if self.status.is_down() => if is_alive {
                     self.status.heard_now();
@@ -57,7 +57,7 @@ impl HttpLinkKeeper {
         let LinkRequest { request, mut reply } = order;
         let answered = tokio::select! {
             biased;
-            // The caller has gone: the call ends, and its waiter is detached.
+            // The caller has gone, so the call is dropped. The server skips a queued acquire whose call has closed.
             () = reply.closed() => return,
             answered = self.server.ask(&request) => answered,
         };
@@ -99,7 +99,7 @@ mod tests {
 
     const ANSWERS_AFTER: Duration = Duration::from_secs(7);
 
-    /// Answers every call late, as a renewal.
+    /// A server that answers every call late, with the response to a renewal.
     #[derive(Debug)]
     struct SlowServer;
 

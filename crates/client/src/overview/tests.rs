@@ -1,4 +1,4 @@
-//! Watches against a server that follows a script.
+//! Tests of event streams, against a server that sends scripted answers.
 
 use crate::{Client, Code, ErrorKind};
 use kunci_api::Problem;

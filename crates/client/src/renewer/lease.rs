@@ -13,7 +13,7 @@ pub(super) struct Lease {
     pub(super) is_on_its_way: bool,
     renew_every: Duration,
     renew_at: Moment,
-    /// Tries that failed in a row.
+    /// How many attempts to renew have failed in a row.
     failed: u32,
     /// Whether the lease has become uncertain by time alone; see [`Self::turns_at`].
     is_doubted: bool,
@@ -23,7 +23,7 @@ impl Lease {
     pub(super) fn new(granted: &Granted) -> Self {
         let Granted { timing, time: LeaseTime { sent_at, remaining, is_final, queue_length }, jitter } =
             *granted;
-        // Up to a tenth earlier.
+        // The jitter shortens the renewal interval by up to a tenth.
         let renew_every = timing.renew_every - timing.renew_every / 10_000 * jitter.min(1_000);
         let deadline = deadline(timing, sent_at, remaining);
         let facts = LeaseFacts {
@@ -34,7 +34,7 @@ impl Lease {
             queue_length,
             lost: None,
         };
-        // A repeated grant has less than its TTL left, and is renewed sooner.
+        // The answer to a repeated acquire may leave less than the TTL, and then the first renewal comes sooner.
         let renew_at = sent_at.plus(renew_every.min(remaining / 3));
         Self { timing, facts, is_on_its_way: false, renew_every, renew_at, failed: 0, is_doubted: false }
     }
@@ -74,7 +74,7 @@ impl Lease {
         }
     }
 
-    /// Notes the answer to any try.
+    /// Notes the answer to an attempt to renew, whether it came in time or late.
     pub(super) fn answered(&mut self, renewal: Renewal, now: Moment) {
         match renewal {
             // A lost lease stays lost, even if a good answer comes late.
@@ -111,7 +111,7 @@ impl Lease {
     }
 }
 
-/// Until when no other client can get the resource, exclusive.
+/// The instant from which the lease counts as lost. Before it, no other client can get the resource.
 fn deadline(timing: Timing, sent_at: Moment, remaining: Duration) -> Moment {
     // No lease has more time than its TTL, so a larger number is wrong, and relying on it would be dangerous.
     let believed = remaining.min(timing.ttl);

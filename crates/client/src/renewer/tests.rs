@@ -116,7 +116,7 @@ impl Stage {
         let facts = self.reported[&key];
         let word = |state: State| format!("{state:?}").to_lowercase();
         line.check("state", word(facts.state_at(self.now)));
-        // At the clock's beginning, time alone has changed nothing.
+        // Reads the state at time zero, before any deadline, to see only what the renewer has reported.
         line.check("pushed", word(facts.state_at(Moment::default())));
         line.check("remaining", facts.remaining_at(self.now).as_millis());
         line.check("final", facts.is_final);

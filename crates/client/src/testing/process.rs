@@ -19,7 +19,7 @@ use tokio::process::{Child, Command};
 
 /// How long any step may take. It is long, so that a busy machine fails no test.
 pub(super) const WITHIN: Duration = Duration::from_secs(60);
-/// A test server's first line is far shorter.
+/// The most bytes that are read of the line that a test server prints when it is ready. The real line is far shorter.
 const FIRST_LINE_BYTES_MAX: u64 = 4_096;
 
 #[derive(Debug)]

@@ -47,7 +47,7 @@ pub(crate) enum NodeCondition {
     Hesitates(&'static str, Duration),
 }
 
-/// The fate of one request.
+/// A fault that a test injects into one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RequestFault {
     /// The connection breaks before anything is applied.
@@ -75,7 +75,7 @@ pub(crate) struct ReceivedRequest {
 pub(crate) struct Fixture {
     pub(crate) table: Table,
     pub(crate) weather: BTreeMap<String, NodeCondition>,
-    /// Cut together, by node.
+    /// For each node, the tokens that break its open connections.
     pub(crate) connections: BTreeMap<String, Vec<CancellationToken>>,
     pub(crate) connects: BTreeMap<String, usize>,
     pub(crate) fates: VecDeque<(Op, RequestFault)>,
@@ -91,7 +91,7 @@ pub(crate) struct Fixture {
     pub(crate) renewals_vanish: bool,
 }
 
-/// The cluster. A clone is another handle to the same.
+/// The cluster. A clone is another handle to the same cluster.
 #[derive(Clone)]
 pub(crate) struct Fake(pub(crate) Arc<Mutex<Fixture>>);
 
@@ -175,7 +175,7 @@ impl Fake {
         self.cut(node);
     }
 
-    /// Sets the fate of the next request of this kind.
+    /// Injects a fault into the next request of this kind.
     pub(crate) fn next(&self, op: Op, fate: RequestFault) {
         self.fixture().fates.push_back((op, fate));
     }
@@ -222,7 +222,7 @@ impl Fake {
         self.fixture().connects.values().sum()
     }
 
-    /// Waits until something is so.
+    /// Waits until `is_so` returns true.
     pub(crate) async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
         let waiting = async {
             while !is_so(self) {

@@ -45,7 +45,7 @@ fn is_silent(fake: &Fake, node: &str) -> bool {
     matches!(fake.fixture().weather.get(node), Some(NodeCondition::Mute | NodeCondition::Blackhole))
 }
 
-/// Returns whether the connection goes on.
+/// Handles one request line. Returns whether the connection stays open.
 fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<Answer>) -> bool {
     let Line { request, tag } = line;
     let subject = request.subject();
@@ -119,7 +119,7 @@ fn request(fake: &Fake, node: &str, line: Line, answers: &mpsc::UnboundedSender<
     apply(fake, request, reply, fate)
 }
 
-/// Applies a request, or lets it meet its fate. Returns whether the connection goes on.
+/// Applies a request, subject to its injected fault. Returns whether the connection stays open.
 fn apply(fake: &Fake, request: Request, mut reply: Reply, fate: Option<RequestFault>) -> bool {
     match fate {
         None => Table::handle(&fake.0, request, reply),

@@ -134,7 +134,7 @@ impl Table {
         });
     }
 
-    /// Returns when to look again.
+    /// Ends the lease and the waits that are overdue, and returns when to check the resource again.
     fn time_passes(&mut self, resource: &str) -> Option<Instant> {
         let now = Instant::now();
         if self.held.get(resource).is_some_and(|lease| lease.ends_at <= now) {

@@ -1,4 +1,4 @@
-//! Elections: campaigns through errors, and a leader's work at a loss.
+//! Elections: a candidate keeps campaigning after errors, and a leader's work stops when its lock is lost.
 
 use crate::fake::{Fake, NodeCondition};
 use crate::keeping::s;
@@ -99,6 +99,6 @@ async fn after_a_pause_past_its_lease_a_leader_takes_no_further_step() {
     clock.advance(s(600));
     next_step.notify_one();
 
-    // No other task has run since the pause, so nothing has pushed the loss.
+    // No other task has run since the pause, so the renewing task hasn't reported the loss yet.
     assert!(leading.now_or_never().is_none());
 }

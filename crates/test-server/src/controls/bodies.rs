@@ -1,4 +1,4 @@
-//! Parses the bodies of the controls. An unknown field is an error, because a test with a misspelt fault would pass without it.
+//! Parses the JSON bodies of a test's commands. An unknown field is an error, or a test with a misspelt fault would pass.
 
 use super::Controlled;
 use crate::answers::{AnswerFault, AnswerFaultName, AnswerRule, LockOp};

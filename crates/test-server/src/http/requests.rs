@@ -38,7 +38,7 @@ pub(super) fn lock_request(head: &Parts, body: &[u8]) -> Option<(LockOp, Vec<Res
     Some((op, vec![ResourceName::parse(&resource).ok()?]))
 }
 
-/// Refuses every request for a control that a browser would send for a web page.
+/// Refuses a control (a test's command) if a web page may have sent it.
 pub(super) fn check_control(head: &Parts) -> Result<(), Box<Problem>> {
     if may_be_from_web_page(head) {
         let detail = "the test server's controls were asked by a web page, or by another name than this machine's: ask \
@@ -55,10 +55,11 @@ pub(super) fn check_control(head: &Parts) -> Result<(), Box<Problem>> {
 }
 
 fn may_be_from_web_page(head: &Parts) -> bool {
-    // The owner of a domain can point it to 127.0.0.1, and a browser then sends neither of the other two headers.
+    // The owner of a domain can point it to 127.0.0.1 (DNS rebinding). A browser then sends neither `Origin` nor
+    // `Sec-Fetch-Site`, so `Host` is checked too.
     !header(head, &HOST).and_then(host_of).is_some_and(is_this_machine)
         || head.headers.contains_key(ORIGIN)
-        // `none` is an address that a person has typed.
+        // A browser sends `none` when a person has typed the address.
         || head.headers.get("sec-fetch-site").is_some_and(|site| site != "none")
 }
 

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 /// The most open requests, far more than a node takes at a time. A connection with more is closed.
 const OPEN_MAX: usize = 65_536;
 
-/// What an answer repeats of its request.
+/// The fields that a response repeats from its request, by which the two are matched.
 type Echo = (Subject, Option<Tag>);
 
 enum OpenRequest {
@@ -73,7 +73,7 @@ impl OpenRequests {
         None
     }
 
-    /// When [`Self::take_due`] may have something next.
+    /// The earliest time at which [`Self::take_due`] may return more lines.
     pub(super) fn next_due(&self) -> Option<Instant> {
         self.due.keys().next().copied()
     }
