@@ -38,7 +38,7 @@ fn of_three(count: u64) -> Ask {
     Ask { resources: &[0], mode: LockMode::Permits(Permits::new(count, 3).unwrap()) }
 }
 
-/// How far histories go.
+/// The limits within which all histories are explored.
 #[derive(Clone)]
 struct Bound {
     /// Every request has a client of its own.
@@ -48,7 +48,7 @@ struct Bound {
     calls: u64,
     steps: u64,
     takeovers: u8,
-    /// What time does in one entry at most.
+    /// The most overdue changes, such as expiries, that one entry makes.
     due_max: usize,
     /// Whether one lease may be transferred.
     transfers: bool,
@@ -65,7 +65,7 @@ enum Action {
     Try(usize),
     Wait(usize),
     Renew(usize),
-    /// Of the lease that the request was ever granted: late ones too.
+    /// Releases the lease that the request was granted, even if that lease has ended.
     Release(usize),
     ReleaseAndClose(usize),
     Transfer(usize),
@@ -80,14 +80,14 @@ enum Action {
     Force(usize),
     TakeOver,
     Step,
-    /// Time and a renewal in one entry.
+    /// Advances the time and renews a lease, in one entry.
     StepAndRenew(usize),
     StepAndTakeOver,
     /// A restart: the table is read back from its snapshot, and must do the same from there.
     Restore,
 }
 
-/// A table and what it said. Equal when the tables' digests are: a digest covers every bit of the state.
+/// A table, and the record of its output. Tables are compared by their digests, which cover the whole state.
 #[derive(Clone, Debug)]
 struct Fixture {
     table: LockTable,
@@ -125,7 +125,8 @@ impl Model for Bound {
         let memory = &fixture.memory;
         let may_step = fixture.table.now().as_ms() < self.steps * STEP_MS;
         for (request, known) in memory.requests[..self.asks.len()].iter().enumerate() {
-            // Of two clients that ask alike, the first begins: the other histories are the same under other names.
+            // Of two clients with equal requests, only the first may begin. The other order gives the same histories with the
+            // names swapped.
             let has_double = request > 0 && self.asks[request - 1] == self.asks[request];
             if has_double && memory.requests[request - 1] == Known::default() {
                 continue;
@@ -158,7 +159,7 @@ impl Model for Bound {
         if may_step {
             actions.push(Action::Step);
         }
-        // A sample: a restore costs as much as a dozen commands.
+        // Restore only one state in 16: a restore costs as much as a dozen commands.
         if fixture.digest.is_multiple_of(16) {
             actions.push(Action::Restore);
         }
@@ -257,7 +258,8 @@ fn explore(bound: Bound) -> usize {
     checker.unique_state_count()
 }
 
-/// Defends S1 to S3, S5 to S7.
+/// Checks one holder (S1), growing tokens (S2), proof of ownership (S3), one effect per request (S5), queue order (S6) and full
+/// lease time (S7).
 #[test]
 fn every_history_within_the_bounds_keeps_the_promises() {
     let apart = [WRITER, WRITER, exclusive(&[1])];
@@ -288,7 +290,8 @@ fn every_history_within_the_bounds_keeps_the_promises() {
         },
         // Taken one by one, these locks would deadlock.
         Bound::of(&ring, two_wait),
-        // Who waits for two resources holds up a free one. It leaves and returns, or an operator closes the other.
+        // A waiter for two resources blocks the one that is free. The waiter leaves and returns, or an operator closes its other
+        // resource.
         Bound { calls: 2, steps: 0, ..Bound::of(&bridge, two_wait) },
         Bound { steps: 0, closes: Some(0), ..Bound::of(&bridge, two_wait) },
         Bound {
@@ -308,7 +311,7 @@ fn every_history_within_the_bounds_keeps_the_promises() {
     assert!(all >= 1_000_000, "{all} states were visited: expected at least 1000000");
 }
 
-/// The same where time is always behind: it does one thing in each entry.
+/// Checks the same guarantees while overdue work piles up, because each entry makes only one overdue change.
 #[test]
 fn what_time_still_has_to_do_breaks_no_promise() {
     let bridge = [READER, exclusive(&[0, 1]), exclusive(&[1])];

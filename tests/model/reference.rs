@@ -93,9 +93,9 @@ fn live(history: History) -> Reference {
     reference
 }
 
-/// Runs a history through a table that handles at most `due_max` due things in an entry. The reference model is never behind, so
-/// it only helps to pick commands. The table is checked against its invariants, and against a copy that is restored now and
-/// then.
+/// Runs a history through a table that makes at most `due_max` overdue changes in an entry. The reference model has no such
+/// limit, so it only helps to pick commands. The table is checked against its invariants, and against a copy that is restored now
+/// and then.
 fn live_behind(history: History, due_max: usize) {
     let (mut table, mut reference, mut fixture) = beginning();
     table.set_due_max(due_max);
@@ -111,7 +111,7 @@ fn live_behind(history: History, due_max: usize) {
         assert_eq!(table.digest(), copy.digest());
         table.check();
     }
-    // Left alone, everything comes to its end.
+    // Without further commands, every lease, wait and record must end.
     for _ in 0..10_000 {
         let Some(next) = table.next_deadline() else { break };
         table.apply(&Entry::new(next, Vec::new()));
@@ -121,7 +121,7 @@ fn live_behind(history: History, due_max: usize) {
     assert_eq!(table.view().list("", None, 1), []);
 }
 
-/// Everything that both say about one entry.
+/// Asserts that the table and the reference model gave the same output for one entry.
 fn agree(applied: &AppliedEntry, outcome: &Outcome) {
     let replies: Vec<_> =
         applied.replies.iter().map(|reply| (reply.value.clone(), reply.revision.get())).collect();
@@ -144,8 +144,8 @@ fn agree(applied: &AppliedEntry, outcome: &Outcome) {
     assert!(places.is_sorted_by(|a, b| a < b) && places.iter().all(|place| *place < applied.steps));
 }
 
-/// Without the places, which the reference model doesn't count, and with only the caller in the key of a request: each has its
-/// own way to make one for a transfer.
+/// The events without the fields in which the table and the reference model may differ: `place`, which the model doesn't count,
+/// and the request id, which each derives differently for a transfer.
 fn comparable(events: &[Event]) -> Vec<Event> {
     let mut events = events.to_vec();
     for event in &mut events {
@@ -158,7 +158,7 @@ fn comparable(events: &[Event]) -> Vec<Event> {
     events
 }
 
-/// Everything that can be read of both.
+/// Asserts that every read gives the same result on the table and on the reference model.
 fn stand_alike(table: &LockTable, reference: &Reference) {
     let view = table.view();
     let (mut listed, mut holders, mut waiters) = (Vec::new(), Vec::new(), 0);
@@ -212,7 +212,8 @@ proptest! {
 proptest! {
     #![proptest_config(config(2_000))]
 
-    /// Defends S1 to S3, S5 to S7 over random histories.
+    /// Checks one holder (S1), growing tokens (S2), proof of ownership (S3), one effect per request (S5), queue order (S6) and
+    /// full lease time (S7) over random histories.
     #[test]
     fn the_table_and_its_naive_twin_agree(history in histories()) {
         live(history);

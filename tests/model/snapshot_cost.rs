@@ -117,9 +117,9 @@ fn worked() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap()
 }
 
-/// At 100,000 held resources neither taking a snapshot nor what it makes the next entries copy holds up an apply
-/// for more than 5 ms. The best of a few rounds counts, since a cold cache or page isn't the table's doing; a copy
-/// of the state would make every round slow.
+/// With 100,000 held resources, a snapshot delays no `apply` by more than 5 ms, neither when it is taken nor by the copying that
+/// it causes in later entries. The best of a few rounds counts, since a cold cache or page isn't the table's fault; a copy of the
+/// whole state would make every round slow.
 #[test]
 fn a_snapshot_of_100_000_held_resources_never_holds_up_apply_for_5_ms() {
     let mut table = held(HELD);
@@ -185,7 +185,8 @@ impl Measured {
         (ALLOCATED_BYTES.get().wrapping_sub(self.before) as u64, self.table.state_bytes())
     }
 
-    /// Applies a command for each number, each from an address of its own, and compares. Returns the bytes that are counted.
+    /// Applies a command for each number, each from its own address, and compares the table's memory with the bytes that it
+    /// counts. Returns the counted bytes.
     fn step(&mut self, what: &str, at_ms: u64, command: impl Fn(u64) -> Option<Command>) -> u64 {
         let (taken_before, counted_before) = self.taken_and_counted();
         for number in 0..Self::RECORDS {

@@ -23,11 +23,11 @@ pub const ROLES_MAX: usize = 1_000;
 pub const RULES_MAX: usize = 64;
 /// Roles of one caller, and its identities, at most.
 pub const PER_CALLER_MAX: usize = 64;
-/// Access tokens, sessions included, at most.
+/// The maximum number of access tokens in the cluster, browser sessions included.
 pub const TOKENS_MAX: usize = 40_000;
 /// The maximum number of access tokens of one caller. Several are valid at once during a rotation.
 pub const TOKENS_PER_CALLER_MAX: u32 = 16;
-/// Sessions of one caller, at most; the one that ends first makes room for another.
+/// The maximum number of browser sessions of one caller. At the limit, a new session replaces the one that expires first.
 pub const SESSIONS_PER_CALLER_MAX: u32 = 100;
 
 /// The built-in roles, and the rights that they have on all resources.
@@ -51,7 +51,7 @@ const BUILT_IN: [(&str, &[AccessRight]); 3] = [
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessState {
     pub(crate) mode: AccessMode,
-    /// The revision at which it was changed last; 0 in a new cluster.
+    /// The revision of the last change to this state; 0 in a new cluster.
     pub(crate) revision: Revision,
     pub(crate) callers: MapM<CallerName, Arc<CallerRecord>>,
     pub(crate) roles: MapM<RoleName, Arc<Vec<AccessRule>>>,
@@ -113,7 +113,7 @@ pub enum AccessRefusal {
 pub struct ProvenCaller {
     /// The caller.
     pub name: CallerName,
-    /// Its proof.
+    /// The credential that identified the caller.
     pub by: CallerProof,
 }
 
@@ -161,7 +161,7 @@ impl AccessState {
         self.mode
     }
 
-    /// The revision at which it was changed last; 0 in a new cluster.
+    /// The revision of the last change to the access-control state; 0 in a new cluster.
     pub fn revision(&self) -> Revision {
         self.revision
     }

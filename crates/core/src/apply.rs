@@ -29,9 +29,9 @@ use kunci_types::{Caller, Origin, RequestId};
 impl LockTable {
     /// Applies one entry whole.
     ///
-    /// In this order: renewals, keep-alives and the beginning of a term, so that a renewal is never beaten by the expiry that it
-    /// came to prevent, and a raise of the revision, so that no token of the entry is below it; then the changes that are due by time, up to
-    /// [`DUE_PER_ENTRY_MAX`](crate::DUE_PER_ENTRY_MAX); then the other commands as they arrived.
+    /// Renewals, keep-alives and takeovers by a new leader come first, so that a lease is extended before it can expire. So do
+    /// raises of the revision, so that no token of this entry is below the new floor. Next come the changes that are due by time,
+    /// such as expiries, up to [`DUE_PER_ENTRY_MAX`](crate::DUE_PER_ENTRY_MAX). The other commands follow in order of arrival.
     pub fn apply(&mut self, entry: &Entry) -> AppliedEntry {
         self.head.now = self.head.now.max(entry.now);
         let mut effects = Effects::of(entry.commands.len(), self.due_max);
@@ -97,7 +97,7 @@ impl LockTable {
     }
 }
 
-/// The request of an acquire.
+/// The caller and request id of the command, if it is an acquire.
 fn request_of(command: &Command) -> Option<(&Caller, &RequestId)> {
     let Command::Acquire(acquire) = command else { return None };
     Some((&acquire.caller, &acquire.request_id))

@@ -52,7 +52,7 @@ impl LockTable {
         let mut table = Self::of(head, without_logins(&self.access), RecordStore::default());
         let records = self.store.records();
         let of_leases = records.all_holdings().map(|holding| self.delay_of_holding(holding));
-        // A signal key only wakes waiters. It protects no work.
+        // A signal key only wakes waiting clients and protects no work, so its name needn't stay closed.
         let keys = records.all_keys().filter(|key| !key.value.form().is_signal());
         for delay in of_leases.chain(keys.map(|key| self.delay_of_key(key))) {
             table.put_holding(&delay);
@@ -92,7 +92,8 @@ impl LockTable {
     }
 }
 
-/// A delay that an operator can end by opening its resource. It has no secret of the old lease, and counts for no caller.
+/// A record that keeps `locks` closed until `until`, or until an operator opens them. It contains no secret of the old lease, and
+/// counts against no caller's limit.
 fn closed(locks: LockSet, owner: &Owner, token: FencingToken, until: ClusterTime) -> Holding {
     let terms = LeaseTerms {
         request: RequestKey::new(&Caller::Unproven(owner.clone()), &RequestId::from_log(RESTORE_CLOSURE)),
@@ -109,7 +110,7 @@ fn closed(locks: LockSet, owner: &Owner, token: FencingToken, until: ClusterTime
     Holding { terms: Arc::new(terms), token, until, kind: HoldingKind::StaysClosed }
 }
 
-/// A browser that has logged out since the backup mustn't be logged in again.
+/// The access-control state without its browser sessions: a browser that logged out after the backup must stay logged out.
 fn without_logins(access: &AccessState) -> AccessState {
     let mut kept = access.clone();
     let logins = access.tokens().filter(|(_, record)| record.kind != AccessTokenKind::Issued);

@@ -1,9 +1,13 @@
-//! The limit on work that no single command has asked for, so that it doesn't delay the commands.
+//! Limits the work that the passing of time causes in one log entry, such as expiries, so that it doesn't delay commands.
 
-/// The most changes that the passing of time causes in one entry: leases that get grace, waiters that are checked, waits,
-/// leases and delays that end, access tokens that end, and requests that are forgotten, all together. As many queues get their
-/// hand-off after the end of a closure. Twice the number of commands in the largest entry, so that time keeps up with them. It
-/// must be equal on every replica.
+/// The most changes that the passing of time may cause in one entry.
+///
+/// These count together: leases that get the failover grace, waiters that are checked after a leader change, waits, leases,
+/// delays and access tokens that end, and requests that are forgotten. After a closure ends, one entry also serves at most this
+/// many queues.
+///
+/// The value is twice the number of commands in the largest entry, so that expiries keep up with new leases. It must be equal on
+/// every replica.
 pub const DUE_PER_ENTRY_MAX: usize = 4_096;
 
 /// How many changes may still be made in this entry.
@@ -25,7 +29,7 @@ impl DueBudget {
         some
     }
 
-    /// Counts the waiters that a hand-off has answered, except the first, because one lease may end and a thousand begin.
+    /// Counts the waiters that one change has answered, except the first. One expiry can grant a thousand shared leases.
     pub(crate) fn count_answers(&mut self, answers: usize) {
         self.0 = self.0.saturating_sub(answers.saturating_sub(1));
     }

@@ -23,9 +23,9 @@ use kunci_types::ClusterTime;
 pub use bytes::DecodeError;
 pub(crate) use bytes::{ByteReader, ByteWriter};
 
-/// The format of entries with known origins, which follow the commands.
+/// The format of entries that record where their commands came from. These origins are encoded after the commands.
 pub const ENTRY_FORMAT: u8 = 8;
-/// The format of entries without known origins. There is no other for them, so that equal entries have equal bytes.
+/// The format of entries without known origins. Such an entry always uses it, so that equal entries have equal bytes.
 const ENTRY_FORMAT_WITHOUT_ORIGINS: u8 = 7;
 /// The format of snapshots.
 pub const SNAPSHOT_FORMAT: u8 = 5;

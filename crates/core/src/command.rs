@@ -83,7 +83,7 @@ pub enum Command {
     Transfer(Transfer),
     /// Stop new grants of a resource or a prefix.
     Close(CloseResources),
-    /// Allow them again.
+    /// Allow new grants again after a close.
     Open(OpenResources),
     /// Compare and change keys, or begin, extend or end a session.
     Keys(AskKeys),
@@ -95,7 +95,7 @@ pub enum Command {
     RaiseRevision(RaiseRevision),
     /// Allow commands that earlier releases don't know.
     RaiseFeatureLevel(RaiseFeatureLevel),
-    /// Change the access rules.
+    /// Change callers, roles, access tokens or the access mode.
     ChangeAccess(ChangeAccess),
     /// Merge in a part of the state of another leader that served at the same time.
     Merge(Merge),
@@ -153,7 +153,7 @@ pub struct Acquire {
     pub lock_delay: LockDelay,
     /// Shown to every client that may read the lock.
     pub metadata: Option<Metadata>,
-    /// The lease's id, should this be granted; drawn by the proposer from the system's CSPRNG.
+    /// The id that the lease gets if it is granted. The node that proposes the command draws it from the system's CSPRNG.
     pub lease_id: LeaseId,
     /// The call that waits for the answer.
     pub attempt: Attempt,
@@ -162,7 +162,7 @@ pub struct Acquire {
 /// Who chose a request id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestIdFrom {
-    /// The client, which can come back with it.
+    /// The client, which can therefore retry with the same id.
     Client,
     /// The server, so the client can't retry with it before it gets the answer.
     Server,
@@ -213,8 +213,8 @@ pub struct Release {
     pub close_for: Option<CloseFor>,
 }
 
-/// End a lease, and grant its resources to another owner, past the queue. The same lease id, recipient and request id
-/// again are the same request.
+/// End a lease, and grant its resources to another owner, ahead of any waiters. A transfer with the same lease id, recipient and
+/// request id as an earlier one is a retry of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
     /// A resource that the lease is on.
@@ -233,7 +233,8 @@ pub struct Transfer {
     pub new_lease_id: LeaseId,
 }
 
-/// Stop new grants. Holders stay, and waiters keep their places. The same id and scope again replace reason and end.
+/// Stop new grants. Holders stay, and waiters keep their places. Repeating the id and scope of an existing closure replaces its
+/// reason and its end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CloseResources {
     /// The closure's name.
@@ -256,7 +257,7 @@ pub enum OpenResources {
         /// Its scope, for which the caller's right was checked. A closure with another scope stays.
         scope: ResourceScope,
     },
-    /// Open a resource that releases have kept closed. A lock-delay goes on.
+    /// Open a resource that a release has kept closed. A lock-delay isn't ended by this.
     Resource(ResourceName),
 }
 
@@ -285,9 +286,9 @@ pub struct Detach {
 /// How the call of a waiter ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Departure {
-    /// Without an answer. A client that never learnt its request id can't come back with it.
+    /// The call ended without a response. If the server chose the request id, the client never learned it and can't retry.
     Lost,
-    /// With an answer that named the request id and asked the client to call again.
+    /// The call ended with a response that named the request id and asked the client to call again.
     Answered,
 }
 
@@ -348,7 +349,7 @@ pub struct RaiseFeatureLevel {
 /// Change the access rules. All changes are applied, or none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeAccess {
-    /// The revision of the state of access that these changes were made for; any if not given.
+    /// The revision that the access-control state must have for the changes to apply; any revision if not given.
     pub replaces: Option<Revision>,
     /// The changes, in the order in which they are made.
     pub changes: Vec<AccessChange>,

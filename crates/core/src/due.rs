@@ -6,6 +6,9 @@
 //! One entry makes a limited number of these changes, so that a million leases that end together don't delay other requests.
 //! The next entries do the rest. Each command first ends the overdue wait and leases that it concerns, so it never sees one
 //! that is past its end.
+//!
+//! A hand-off grants a freed resource to its waiters. A holding is a lease, or the delay that keeps its resources closed
+//! afterwards.
 
 use crate::broken::broken;
 use crate::budget::DueBudget;
@@ -30,7 +33,7 @@ impl LockTable {
         self.next_change().into_iter().chain(self.next_forgetting()).min()
     }
 
-    /// The same without the forgetting of ended requests, which no other request can see.
+    /// The next deadline, ignoring those at which ended requests are forgotten, since that affects no other request.
     pub(crate) fn next_change(&self) -> Option<ClusterTime> {
         let (head, index) = (&self.head, self.store.index());
         let deadlines = [
@@ -101,7 +104,7 @@ impl LockTable {
         }
     }
 
-    /// Detaches the waiters of earlier terms that have not come back in time.
+    /// Detaches the waiters whose clients didn't reconnect in time after a leader change.
     fn end_return_period(&mut self, effects: &mut Effects, budget: &mut DueBudget) {
         let Some(period) = self.head.return_period.filter(|period| period.until <= self.now()) else {
             return;
@@ -128,7 +131,7 @@ impl LockTable {
         }
     }
 
-    /// Ends the wait of a request if its time is over, and then returns how many other waiters that has answered.
+    /// Ends a request's wait if its time is over. Returns how many other waiters were answered as a result.
     fn end_wait_if_over(&mut self, effects: &mut Effects, request: &RequestKey) -> Option<usize> {
         let waiter = self.store.waiter(request)?.clone();
         let failure = WaitFailure::by_time(&waiter, self.now())?;
@@ -176,8 +179,8 @@ impl LockTable {
             Command::Transfer(transfer) => (slice::from_ref(&transfer.resource), None),
             Command::Open(OpenResources::Resource(resource)) => (slice::from_ref(resource), None),
             Command::Keys(asked) => return self.catch_up_keys(effects, &asked.request),
-            // Renewals are applied before expiries: a lease that hasn't ended is extended. A merge catches up record by
-            // record.
+            // Renewals are applied before expiries, so they may extend an overdue lease. A merge ends overdue holdings itself,
+            // for each record that it adds.
             Command::Renew(_)
             | Command::Merge(_)
             | Command::Close(_)

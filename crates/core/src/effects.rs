@@ -1,4 +1,6 @@
 //! The effects of one entry, gathered while it is applied, and the revisions that its events get.
+//!
+//! An entry is applied in steps: one for each command, and one for each change that time causes, such as an expiry.
 
 use crate::broken::broken;
 use crate::budget::DueBudget;
@@ -16,7 +18,7 @@ pub(crate) struct Effects {
     /// Steps taken so far.
     pub(crate) steps: u32,
     pub(crate) late_renewals: u32,
-    /// How many of the pending hand-offs the entry may still make.
+    /// How many more queues this entry may serve, of those that still wait for it after the end of a closure or a policy change.
     pub(crate) hand_offs: DueBudget,
 }
 
@@ -42,7 +44,7 @@ impl Effects {
         self.answers.push(WaiterAnswer { attempt, reply });
     }
 
-    /// The place of the current step.
+    /// The index of the current step, from 0.
     pub(crate) fn place(&self) -> u32 {
         self.steps.saturating_sub(1)
     }
@@ -57,7 +59,8 @@ impl LockTable {
             .unwrap_or_else(|| broken("I2: the revision reached 2^53 - 1: no token is left"))
     }
 
-    /// Counts one event and adds it to the effects. Nothing else increases the revision, except a raised floor.
+    /// Gives an event the next revision and adds it to the effects. Only this and a `RaiseRevision` command increase the
+    /// revision.
     pub(crate) fn add_event(&mut self, effects: &mut Effects, kind: EventKind) -> Revision {
         let revision = self.next_revision();
         self.head.revision = revision;

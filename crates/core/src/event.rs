@@ -19,7 +19,7 @@ pub struct Event {
     pub revision: Revision,
     /// When it took effect.
     pub at: ClusterTime,
-    /// The step of its entry that caused it, as in [`Placed`](crate::reply::Placed).
+    /// The index of the command or timed change within its entry that caused it, as in [`Placed`](crate::reply::Placed).
     pub place: u32,
     /// What happened.
     pub kind: EventKind,
@@ -38,7 +38,7 @@ pub enum EventKind {
         mode: LockMode,
         /// What happened to it.
         change: ResourceChange,
-        /// The wait or the lease that ended with it.
+        /// The wait or the lease that this event ended, if any.
         span: Option<Span>,
         /// Where the request came from.
         requester: Requester,
@@ -56,7 +56,7 @@ pub enum EventKind {
     PolicyChanged,
     /// The access rules changed.
     AccessChanged,
-    /// Revisions were raised; this event has the floor's number.
+    /// The revision was raised to a floor. That floor is this event's revision.
     RevisionRaised,
 }
 
@@ -138,7 +138,7 @@ pub enum ResourceChange {
         /// The new holder.
         to: Owner,
     },
-    /// A wait was over.
+    /// A waiter's wait timed out.
     TimedOut,
     /// A waiter was cancelled.
     Cancelled,
@@ -250,8 +250,8 @@ impl Requester {
 }
 
 impl Event {
-    /// This event as a watch of `keys` sees it, if it does. The grant and the end of a lease are those of a key for a watch
-    /// of just its name.
+    /// This event as a watch of `keys` sees it; `None` if the watch doesn't see it. A watch of a single name also sees the grant
+    /// and the end of a lease, as the creation and deletion of a key.
     pub fn of_key(&self, keys: &KeySelection) -> Option<KeyEvent> {
         let EventKind::Resource { resource, owner, change, span, requester, .. } = &self.kind else {
             return None;
@@ -268,7 +268,8 @@ impl Event {
             KeySelection::WithoutSession(prefix) => !has_session && resource.as_str().starts_with(&**prefix),
         };
         let [before, after] = match requester {
-            // A key that gains or loses its session enters or leaves a prefix.
+            // A prefix watch selects keys either with or without a session. So to the watch, a key that gains or loses its
+            // session appears or disappears.
             Requester::Key(states) => states
                 .0
                 .states()
@@ -283,7 +284,7 @@ impl Event {
         (before.is_some() || after.is_some()).then_some(KeyEvent { revision: self.revision, before, after })
     }
 
-    /// How many bytes of values it keeps in memory, at most.
+    /// An upper bound of the bytes of key values that this event keeps in memory.
     pub fn value_bytes(&self) -> usize {
         let EventKind::Resource { requester: Requester::Key(states), .. } = &self.kind else { return 0 };
         states.0.states().into_iter().flatten().map(|key| key.value.as_bytes().len()).sum()

@@ -1,4 +1,4 @@
-//! Fingerprints of what a retry must repeat.
+//! Hashes of a request's arguments, which tell a true retry from another request that reuses the request id.
 //!
 //! The arguments themselves would cost up to 5 KiB for each of millions of remembered requests. A fingerprint only tells a
 //! caller that it has used a request id twice; when two collide, the second request gets the first one's answer.
@@ -13,7 +13,8 @@ use twox_hash::XxHash3_64;
 pub(crate) struct RetryFingerprint(pub(crate) NonZeroU32);
 
 impl RetryFingerprint {
-    /// Of resources, mode, TTL, lock-delay and metadata. The wait isn't among them: the first call's wait stands.
+    /// Hashes resources, mode, TTL, lock-delay and metadata. A retry may ask for another wait; the first call's wait still
+    /// applies.
     pub(crate) fn of_acquire(acquire: &Acquire) -> Self {
         let mode = acquire.locks.mode();
         let numbers = [
@@ -31,7 +32,7 @@ impl RetryFingerprint {
         Self::of(numbers, names.chain(acquire.metadata.as_ref().map(Metadata::as_str)))
     }
 
-    /// Of the new owner and TTL.
+    /// Hashes the new owner and the TTL.
     pub(crate) fn of_transfer(transfer: &Transfer) -> Self {
         Self::of(
             [transfer.ttl.is_some().into(), transfer.ttl.map_or(0, Ttl::as_ms)],

@@ -1,4 +1,4 @@
-//! The failover grace: after a takeover, every holder gets time to find the new leader.
+//! The failover grace: when a new leader takes over, leases are extended so that their holders have time to find it and renew.
 
 use crate::budget::DueBudget;
 use crate::head::PendingGrace;
@@ -9,7 +9,8 @@ use core::ops::Bound;
 use kunci_types::{FencingToken, ResourceName};
 
 impl LockTable {
-    /// Gives grace to the leases that were held at the takeover. No lease ends by time before all have it.
+    /// Extends the leases that were held at the takeover, as many as `budget` allows. No lease expires until all have been
+    /// extended.
     pub(crate) fn give_grace(&mut self, budget: &mut DueBudget) {
         let Some(pending) = self.head.pending_grace else { return };
         // Only leases that end within the grace can need it.
@@ -26,8 +27,8 @@ impl LockTable {
         self.head.pending_grace = (budget.count() == 0).then_some(PendingGrace { seen, ..pending });
     }
 
-    /// Extends a lease to the end of a pending grace, unless an earlier takeover has extended it already. A command calls
-    /// this out of turn, before it decides about the lease.
+    /// Extends one lease to the end of the pending grace, unless an earlier takeover has extended it already. A command calls
+    /// this before it decides about a lease that `give_grace` may not have reached yet.
     pub(crate) fn give_grace_to(&mut self, resource: &ResourceName, token: FencingToken) {
         let Some(PendingGrace { since, .. }) = self.head.pending_grace else { return };
         let Some(holding) = self.store.lease(resource, token) else { return };

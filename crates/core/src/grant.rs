@@ -33,7 +33,7 @@ pub(crate) enum LeaseEnding<'a> {
 }
 
 impl LockTable {
-    /// Makes a lease that fits its resources. A request that waited leaves its queues.
+    /// Grants a lease. The caller has checked that its resources have room. A request that waited leaves its queues.
     pub(crate) fn begin_lease(
         &mut self,
         effects: &mut Effects,
@@ -59,7 +59,7 @@ impl LockTable {
             LeaseBeginning::Transferred(old) => {
                 lease.hold_until = old.current().hold_until;
                 if wanted > lease.hold_until {
-                    // Otherwise transfers and takeovers in turn could keep a lease past its total-hold limit for ever.
+                    // Otherwise alternating transfers and leader changes could keep a lease past its total-hold limit for ever.
                     lease.grace = old.current().grace;
                 }
                 (wanted.min(lease.hold_until.max(old.until)), None)
@@ -100,15 +100,15 @@ impl LockTable {
         let Some(holding) = self.store.lease_of(request) else {
             broken("I5: a request is granted and its resource isn't held");
         };
-        // An earlier call may have delivered this grant, and this one does. From now on it may be known to the client,
-        // so it is never abandoned.
+        // This reply delivers the grant, and an earlier one may have too. So the lease must never be abandoned as undelivered.
         let lease = Lease { delivery: GrantDelivery::Confirmed, ..holding.current() };
         let holding = holding.with(holding.until, HoldingKind::Lease(lease));
         self.put_holding(&holding);
         holding.grant(self.now(), Repeated::Yes)
     }
 
-    /// Ends a current lease, and leaves its delay. A hand-off or a new lease must follow.
+    /// Ends a current lease, and replaces it by its delay, if it has one. The caller must then serve the waiters or grant a new
+    /// lease.
     pub(crate) fn end_lease(&mut self, effects: &mut Effects, holding: &Holding, ending: LeaseEnding<'_>) {
         let (now, token, terms) = (self.now(), holding.token, &holding.terms);
         let delay = delay_after(holding, ending, now);
@@ -138,7 +138,8 @@ impl LockTable {
     }
 }
 
-/// The delay that a lease leaves: its lock-delay where its holder may still be at work, or what its release asks for.
+/// The delay that keeps a lease's resources closed after its end: its lock-delay if the holder may still be working, or the time
+/// that its release asks for.
 fn delay_after(holding: &Holding, ending: LeaseEnding<'_>, now: ClusterTime) -> Option<Holding> {
     let (until, kind) = match ending {
         LeaseEnding::Expired | LeaseEnding::Forced(_) => {

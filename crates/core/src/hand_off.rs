@@ -1,4 +1,4 @@
-//! The hand-off: after every change that may let a waiter in, waiters are granted for as long as it is their turn.
+//! The hand-off: after every change that may free a resource, its waiters are granted in queue order until one can't be.
 
 use crate::broken::broken;
 use crate::effects::Effects;
@@ -41,7 +41,7 @@ impl LockTable {
             if crate::injected::loses_wake_up(self.head.revision, answers) {
                 break;
             }
-            // The wait may be over without having been ended yet.
+            // The waiter's deadline may have passed before any entry ended its wait.
             if let Some(failure) = WaitFailure::by_time(&waiter, self.now()) {
                 effects.step();
                 self.end_wait(effects, &waiter, failure);
@@ -63,8 +63,8 @@ impl LockTable {
         answers
     }
 
-    /// Serves all queues whose names are `from` or later. There may be too many for one entry; then the next ones go on.
-    /// Meanwhile nobody passes the waiters, since they are first in their queues.
+    /// Serves the queues of all resources whose names are `from` or later. If they are too many for one entry, the next entries
+    /// continue. New requests can't overtake the waiters meanwhile, since the waiters are first in their queues.
     pub(crate) fn hand_off_from(&mut self, effects: &mut Effects, from: &str) {
         if self.head.pending_hand_off.as_ref().is_none_or(|pending| from < pending.as_str()) {
             self.head.pending_hand_off = Some(ResourceName::from_log(from));

@@ -8,15 +8,15 @@ pub(crate) struct Head {
     pub(crate) feature_level: u32,
     pub(crate) now: ClusterTime,
     pub(crate) revision: Revision,
-    /// How many takeovers there have been.
+    /// How many times a new leader has taken over.
     pub(crate) term: u64,
-    /// When the last one was.
+    /// When the last leader took over.
     pub(crate) taken_over_at: ClusterTime,
     /// Set from a takeover until all waiters of earlier terms came back or were detached.
     pub(crate) return_period: Option<ReturnPeriod>,
-    /// Set from a takeover until all leases have their grace.
+    /// Set from a takeover until all leases have been extended by the failover grace.
     pub(crate) pending_grace: Option<PendingGrace>,
-    /// The queues from this name on still need a hand-off: a closure has ended, or more holders are allowed.
+    /// The queues from this name on must still be served, because a closure has ended or the policy allows more holders.
     pub(crate) pending_hand_off: Option<ResourceName>,
     pub(crate) closures: ClosureMap,
     pub(crate) policy: Policy,
@@ -27,15 +27,15 @@ pub(crate) struct Head {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReturnPeriod {
     pub(crate) until: ClusterTime,
-    /// The last waiter that was checked since then, by its place in the index of waits.
+    /// The index key of the last waiter that was checked after the period ended. The next entry continues from there.
     pub(crate) seen: (ClusterTime, Revision),
 }
 
-/// A takeover after which some leases haven't got their grace yet.
+/// A takeover after which some leases haven't been extended by the failover grace yet.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingGrace {
     /// When the leader took over.
     pub(crate) since: ClusterTime,
-    /// The last lease that was checked, by its place in the index of deadlines.
+    /// The index key of the last lease that was checked. The next entry continues from there.
     pub(crate) seen: Option<(ClusterTime, FencingToken)>,
 }

@@ -1,4 +1,6 @@
 //! What occupies a resource: a key, or leases and the delays that ended leases leave.
+//!
+//! A delay keeps a resource closed for some time after its lease has ended. A holding is a lease or a delay.
 
 use crate::broken::broken;
 use crate::key::record::KeyRecord;
@@ -10,7 +12,7 @@ use core::mem;
 use kunci_types::{Attempt, ClusterTime, FencingToken, LockMode, Owner, Permits, Ttl};
 use triomphe::Arc;
 
-/// What occupies a name: a key or holdings, never both (S1).
+/// What occupies a name: a key or holdings, never both (guarantee S1: one holder).
 #[derive(Clone, Debug)]
 pub(crate) enum Occupants {
     Leases(Holdings),
@@ -41,7 +43,7 @@ impl Occupants {
     }
 }
 
-/// One lease or delay, on all resources of its terms. A delay takes the room that its lease took.
+/// One lease or delay, which covers all resources in its `terms`. A delay excludes the same requests as its lease did.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Holding {
     pub(crate) terms: Arc<LeaseTerms>,
@@ -110,7 +112,7 @@ impl Holding {
 
     pub(crate) fn grant(&self, now: ClusterTime, repeated: Repeated) -> Grant {
         let lease = self.current();
-        // I4 (S7, L1): a lease that is past its end was ended before any reply shows it.
+        // Invariant I4: an overdue lease is ended before any reply shows it.
         assert!(self.until > now, "I4: the lease with token {} is held past its end", self.token);
         Grant {
             lease_id: self.terms.lease_id,
@@ -132,7 +134,7 @@ impl Holding {
 #[derive(Clone, Debug)]
 pub(crate) struct Holdings {
     oldest: Holding,
-    /// A copy from `oldest`, so that a refused try doesn't have to read the lease's terms.
+    /// A copy of the owner of `oldest`, so that refusing an acquire doesn't have to read the lease's terms.
     owner: Owner,
     mode: LockMode,
     #[expect(clippy::box_collection, reason = "most resources have no others, and save 16 bytes")]
@@ -231,8 +233,8 @@ impl Holdings {
         mem::replace(&mut self.oldest, new)
     }
 
-    /// Adds, replaces or removes the holding with `token`, and gives what was there to `replaced`. Returns whether any
-    /// holding is left; if not, this must be dropped.
+    /// Adds, replaces or removes the holding with `token`, and passes the previous one to `replaced`. Returns whether any holding
+    /// is left; if not, the caller must drop `self`.
     pub(crate) fn set(
         &mut self,
         token: FencingToken,

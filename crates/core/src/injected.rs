@@ -18,13 +18,13 @@ use core::sync::atomic::{AtomicU8, Ordering};
 use kunci_types::{ClusterTime, LeaseId, LockMode, ResourceName, Revision, SessionId};
 use triomphe::Arc;
 
-/// A bug inside of one step.
+/// A bug that can be injected into the table's own code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Bug {
     /// None.
     None,
-    /// A released resource isn't handed on, now and then.
+    /// Sometimes a released resource isn't granted to its next waiter.
     WakeUpLost,
     /// The last waiter is served first.
     LastFirst,
@@ -46,7 +46,7 @@ pub enum Bug {
     ReaderBarges,
     /// The permits of an ended lease stay taken while others hold.
     PermitLeaks,
-    /// A hand-off grants one waiter, though more fit.
+    /// Only one waiter is granted a freed resource, though more would fit.
     SecondHeadSleeps,
     /// A lease that joins others has its own token as its fence epoch.
     EpochIsToken,
@@ -54,7 +54,7 @@ pub enum Bug {
     SeveralInPart,
     /// The id of a transferred lease proves the new one.
     TransferKeepsId,
-    /// A hand-off doesn't look at closures.
+    /// Waiters are granted a resource although an operator has closed it.
     ClosedGrants,
     /// The lock-delay of a shared lease never ends.
     SharedDelayForEver,
@@ -64,7 +64,7 @@ pub enum Bug {
     KeyPastItsEnd,
     /// A request for a lease doesn't see a key.
     LeaseBesideKey,
-    /// Time ends the keys of a session, and the session goes on.
+    /// When a session expires, its keys end but the session stays.
     SessionOutlivesKeys,
     /// A watch isn't notified of keys that expire.
     WatchMissesDelete,
@@ -91,7 +91,7 @@ pub(crate) fn is_unseen() -> bool {
     is(Bug::WakeUpLostUnseen) || BUG.load(Ordering::Relaxed) >= Bug::ReaderBarges as u8
 }
 
-/// Whether a hand-off stops too early, after this many grants.
+/// Whether serving a queue stops too early, after this many grants.
 pub(crate) fn loses_wake_up(revision: Revision, grants: usize) -> bool {
     let now_and_then = (is(Bug::WakeUpLost) || is(Bug::WakeUpLostUnseen)) && revision.get().is_multiple_of(3);
     now_and_then || (is(Bug::SecondHeadSleeps) && grants > 0)
@@ -102,7 +102,7 @@ pub(crate) fn barges(mode: LockMode) -> bool {
     is(Bug::ReaderBarges) && mode == LockMode::Shared
 }
 
-/// When the delay after a lease ends, which should be at `until`.
+/// When the delay after a lease ends. Without a bug that is `until`.
 pub(crate) fn end_of_delay(lease: &Holding, now: ClusterTime, until: ClusterTime) -> ClusterTime {
     let is_lock_delay = lease.until <= now && now < until;
     let stays = is(Bug::SharedDelayForEver) && lease.terms.locks.mode() == LockMode::Shared && is_lock_delay;
@@ -119,7 +119,7 @@ impl LockTable {
         is(Bug::ClosedGrants) && self.store.waiter(request).is_some()
     }
 
-    /// Makes room for a request's lease without notifying the holder of a key.
+    /// With `LeaseBesideKey`, silently removes the keys that would block an acquire.
     pub(crate) fn overlook_keys(&mut self, command: &Command) {
         let (true, Command::Acquire(acquire)) = (is(Bug::LeaseBesideKey), command) else { return };
         for name in acquire.locks.resources() {
@@ -129,7 +129,7 @@ impl LockTable {
         }
     }
 
-    /// Whether a key that is due goes on.
+    /// With `KeyPastItsEnd`, restarts the countdown of an expired key once. Returns whether it did.
     pub(crate) fn keeps_due_key(&mut self, key: &KeyRecord, countdown: Countdown) -> bool {
         let stays = is(Bug::KeyPastItsEnd) && countdown.grace == Grace::Unused;
         if stays {
@@ -140,7 +140,7 @@ impl LockTable {
         stays
     }
 
-    /// Whether the end of a session is done, by ending only its keys.
+    /// With `SessionOutlivesKeys`, ends the keys of an expired session but keeps the session. Returns whether it did.
     pub(crate) fn ends_half_a_session(
         &mut self,
         effects: &mut Effects,

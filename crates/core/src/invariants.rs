@@ -1,7 +1,12 @@
-//! The invariants, numbered. After every command they are checked for the resources that it touched; the whole table is
-//! checked on demand. I4, I6, I7 and I8 hold by the construction of the store, and are checked all the same.
+//! Checks the table's invariants, I1 to I10; each is stated where it is checked. After every command they are checked for the
+//! resources that it touched, and the whole table is checked on demand. I4, I6, I7 and I8 hold by the construction of the store,
+//! and are checked all the same.
 //!
 //! Outside input is validated before it gets here. So a broken invariant is a bug, and the replica stops.
+//!
+//! The ids in parentheses are the guarantees that an invariant supports (`docs/guarantees.md`): S1 one holder, S2 tokens grow, S5
+//! a request takes effect once, S6 waiters are served in order, S7 a lease lasts its full time, S9 a fence rejects older tokens,
+//! and L1 a dead holder's resource is freed in time.
 
 use crate::holding::{Holding, Holdings, Occupants};
 use crate::key::record::{KeyEnd, KeyRecord};
@@ -35,7 +40,7 @@ impl LockTable {
             let epoch = holdings.fence_epoch();
             for holding in holdings.iter() {
                 self.check_holding(resource, holdings, holding);
-                // I9 (S9): holders that hold together show one number to a fence.
+                // I9 (S9): leases that hold a resource at the same time have the same fence epoch.
                 assert!(
                     holding.lease().is_none_or(|lease| Some(lease.fence_epoch) == epoch),
                     "I9: {resource} has two fence epochs"
@@ -146,7 +151,7 @@ impl LockTable {
                 "I6: revision {place} is queued for {resource} and doesn't wait"
             );
         }
-        // I3 (S6, L1): nobody waits whose turn it is, unless the next entries are to serve the queues.
+        // I3 (S6, L1): no waiter that could be granted still waits, unless serving the queues is left to the next entries.
         let is_served = self.next_in_turn(queue).is_none() || self.head.pending_hand_off.is_some();
         assert!(is_served, "I3: {resource} is free for a waiter that still waits");
     }

@@ -18,8 +18,8 @@ pub use request::{
     Transaction,
 };
 
-/// The most compares and operations of one transaction, all together. Redisson renews 100 locks in one script, each with a
-/// compare and a put.
+/// The most compares and operations of one transaction, all together. Redisson, a Redis client for Java, renews 100 locks in one
+/// script, each with a compare and a put.
 pub const TRANSACTION_SIZE_MAX: usize = 256;
 /// The most keys of one session: they all end in one step.
 pub const SESSION_KEYS_MAX: usize = 1_024;

@@ -12,8 +12,8 @@ use crate::table::LockTable;
 use core::slice;
 use kunci_types::{Caller, CallerLimits, CallerName, ClientNetwork, Origin, ResourceName};
 
-/// Remembered cancels of unknown requests may use the policy's state limit divided by this number. A cancel rarely overtakes
-/// its own acquire, and cancels of requests that never come cost their sender nothing.
+/// A cancel of an unknown request is remembered, in case its acquire arrives later. Such cancels may use `state_bytes_max`
+/// divided by this number. The share is small because they are rare in normal use, and cheap for a client to flood.
 const STATE_PER_CANCELS: u64 = 64;
 /// Below this feature level a transfer may fill the whole limit of its recipient.
 const LEVEL_OF_TRANSFER_SHARE: u32 = 2;
@@ -24,7 +24,7 @@ impl LockTable {
         self.check_bytes_of(terms, state_bytes::of_lease(terms))
     }
 
-    /// Keys count as leases.
+    /// Checks that there is room for new keys with these names. Keys count against the limits of leases.
     pub(crate) fn check_room_for_keys(
         &self,
         names: &[ResourceName],
@@ -63,7 +63,7 @@ impl LockTable {
         require(is_fair(usage, (resources, source), of_namespace, max), OverLimit::Leases { max })
     }
 
-    /// Only the limit of a caller that authentication proved.
+    /// Checks the caller's own limit of leases. An unauthenticated caller has none.
     fn check_leases_of(
         &self,
         caller: Option<&CallerName>,
@@ -113,8 +113,8 @@ impl LockTable {
         require(of_namespace <= max, OverLimit::WaitersOfNamespace { max })?;
         let max = policy.waiters_max;
         require(is_fair(usage, (resources, terms.source), of_namespace, max), OverLimit::Waiters { max })?;
-        // A hand-off checks no limit, since one exclusive lock takes the place of the lease before it. The others may add
-        // leases, so they need room now; otherwise the queues would be a way around the limits of leases.
+        // No limit is checked when a waiter is granted, since one exclusive lock only replaces the lease before it. Other
+        // requests may add leases, so they need room now. Otherwise queueing would be a way around the limits of leases.
         if terms.locks.is_several() || !terms.locks.mode().is_exclusive() {
             self.check_room_to_hold(resources, caller.proven(), terms.source)?;
         }
@@ -166,7 +166,7 @@ fn require(has_room: bool, limit: OverLimit) -> Result<(), OverLimit> {
     if has_room { Ok(()) } else { Err(limit) }
 }
 
-/// The most that one namespace of `resources` would use with them.
+/// The highest count that any namespace of `resources` would have after adding them.
 fn of_namespace_with(usage: &LockUsage, resources: &[ResourceName]) -> u64 {
     let namespaces = || resources.iter().map(ResourceName::namespace_str);
     let with = |name| {
@@ -175,8 +175,8 @@ fn of_namespace_with(usage: &LockUsage, resources: &[ResourceName]) -> u64 {
     namespaces().map(with).max().unwrap_or(0)
 }
 
-/// Whether the request's namespaces and network each stay within their fair share of `max`: no more than what is left before
-/// the request's last resource.
+/// Whether the request's namespaces and network each stay within their fair share of `max`. The share is the room that is still
+/// free when all but the last of the request's resources are counted.
 fn is_fair(
     usage: &LockUsage,
     (resources, source): (&[ResourceName], Option<ClientNetwork>),
@@ -188,7 +188,7 @@ fn is_fair(
     of_namespace.max(of_source) <= max.saturating_sub(usage.total + count - 1)
 }
 
-/// The bytes that a namespace and a network may add: neither gets more than is left of `max`.
+/// How many bytes a request may add, so that neither its namespace nor its network uses more than remains free of `max`.
 fn room(usage: &ByteUsage, resource: &ResourceName, source: Option<ClientNetwork>, max: u64) -> u64 {
     let of_namespace = usage.namespaces.get(&NamespaceBucket::of(resource));
     let of_source = source.and_then(|source| usage.sources.get(&source));

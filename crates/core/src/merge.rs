@@ -28,7 +28,7 @@ pub struct Merge {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum MergePart {
-    /// With the revision of its last change.
+    /// The policy, and the revision of its last change.
     Policy(Box<Policy>, Revision),
     Closures(Vec<ClosureRecord>),
     Holdings(Vec<Holding>),

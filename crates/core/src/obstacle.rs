@@ -15,7 +15,7 @@ pub enum Obstacle {
         /// How long until the last delay ends, in ms.
         remaining_ms: u64,
     },
-    /// Nobody holds it, but earlier requests wait, as one for several resources does.
+    /// Nobody holds it, but earlier requests wait for it, such as one that also needs another resource.
     WaitersAhead {
         /// How many requests wait.
         queue_length: u64,

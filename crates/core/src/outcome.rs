@@ -20,9 +20,9 @@ const CHUNK: usize = 4_096;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OutcomeRecord {
     pub(crate) request: RequestDigest,
-    /// `None` when the acquire hasn't come: its cancel came first.
+    /// The fingerprint of the request's arguments. `None` if the request was cancelled before its acquire arrived.
     pub(crate) arguments: Option<RetryFingerprint>,
-    /// `None` for several resources.
+    /// The fingerprint of the resource's name. `None` for a request for several resources.
     pub(crate) resource: Option<RetryFingerprint>,
     pub(crate) namespace: NamespaceBucket,
     pub(crate) source: Option<ClientNetwork>,
@@ -54,8 +54,8 @@ impl RequestEnd {
     }
 }
 
-/// The namespaces whose outcomes are counted together. A name without a slash is a namespace of its own, and a count for
-/// each would cost more than its outcome.
+/// A 16-bit hash of a namespace, by which outcomes are counted for the limits. A name without a slash is a namespace of its own,
+/// so a counter for each namespace could take more memory than the outcomes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct NamespaceBucket(pub(crate) u16);
 
@@ -125,11 +125,11 @@ struct PackedOutcome {
     source: Option<ClientNetwork>,
     /// The token and the hash of the lease, if one has ended.
     lease: (FencingToken, u64),
-    /// The number of its end, times [`CHUNK`], plus the place of its time in the chunk.
+    /// The code of how the request ended, times [`CHUNK`], plus the index of its end time in the chunk's `times`.
     end_and_time: u16,
 }
 
-/// The numbers of ends. A lower one is a place in [`LeaseEnd::ALL`].
+/// The codes of how a request ended, for `end_and_time`. A lower code is an index into [`LeaseEnd::ALL`].
 const TIMED_OUT: usize = LeaseEnd::ALL.len();
 const CANCELLED: usize = TIMED_OUT + 1;
 
@@ -262,7 +262,7 @@ mod tests {
         let ends = LeaseEnd::ALL.map(|how| RequestEnd::Lease { how, token: Revision::MAX.token(), lease: 7 });
         let ends = ends.into_iter().chain([RequestEnd::TimedOut, RequestEnd::Cancelled]);
         for (step, end) in (0..20_000).zip(ends.cycle()) {
-            // At first each has a time of its own.
+            // The first 10,000 outcomes have distinct times; later ones share theirs.
             let at = ClusterTime::from_ms(if step < 10_000 { step } else { step / 3 });
             let outcome = OutcomeRecord { end, ..OutcomeRecord::of_cancel(&request, &resource, None, at) };
             let number = queue.push(outcome);

@@ -1,4 +1,4 @@
-//! Whether a caller's proof is of a current lease.
+//! Checks a proof of ownership (a lease id, or owner and token) against the current leases.
 
 use crate::command::Proof;
 use crate::holding::Holding;
@@ -9,7 +9,7 @@ use crate::table::LockTable;
 use kunci_types::{FencingToken, ResourceName};
 
 impl LockTable {
-    /// The token of the current lease of `resource` that `proof` is of.
+    /// The token of the current lease of `resource` that `proof` identifies.
     ///
     /// # Errors
     /// How the proof's lease ended, or why the proof isn't accepted.
@@ -17,7 +17,7 @@ impl LockTable {
         self.prove(resource, proof).map(|lease| lease.token)
     }
 
-    /// Finds the current lease of `resource` that `proof` is of; otherwise tells how the proof's lease ended.
+    /// Finds the current lease of `resource` that `proof` identifies. If that lease has ended, the error says how.
     pub(crate) fn prove(&self, resource: &ResourceName, proof: &Proof) -> Result<&Holding, NotHolder> {
         let lease = match proof {
             Proof::LeaseId(lease_id) => self.store.lease_by_id(resource, *lease_id),

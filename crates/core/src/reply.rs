@@ -25,7 +25,7 @@ pub struct AppliedEntry {
     pub answers: Vec<WaiterAnswer>,
     /// What happened, in order of revision.
     pub events: Vec<Event>,
-    /// How many steps the entry took; every place is smaller.
+    /// How many steps the entry took: one for each command, and one for each change that time caused. Every `place` is smaller.
     pub steps: u32,
     /// How many leases were renewed with less than a third of their TTL left.
     pub late_renewals: u32,
@@ -124,7 +124,7 @@ pub enum RenewReply {
 pub enum HoldLimit {
     /// The lease can be renewed again.
     NotReached,
-    /// The total-hold limit cut the lease short: no later renewal extends it.
+    /// The lease has reached the longest total time that the policy allows. No later renewal extends it.
     Reached,
 }
 
@@ -135,7 +135,7 @@ pub enum ReleaseReply {
     Released(Repeated),
     /// The lease isn't the caller's, or ended otherwise.
     NotHolder(NotHolder),
-    /// The closing time breaks the policy; the lease goes on.
+    /// The policy doesn't allow the requested `close_for`. The lease isn't released.
     OutOfPolicy(OutOfPolicy),
 }
 
@@ -182,9 +182,9 @@ pub enum OpenReply {
 pub enum CancelReply {
     /// No grant follows.
     Cancelled(Repeated),
-    /// The grant came first; the caller releases it.
+    /// The request was granted before the cancel. The caller must release the lease.
     Granted(Grant),
-    /// The grant came first and is over.
+    /// The request was granted before the cancel, and that lease has ended.
     LeaseEnded {
         /// How it ended.
         how: LeaseEnd,
@@ -207,7 +207,7 @@ pub enum DetachReply {
     },
     /// The waiter left the queue, since its client can't call again.
     Dropped,
-    /// The grant came first.
+    /// The request was granted before the detach.
     Granted(Grant),
     /// The request has ended or has a newer attempt.
     Stale,
@@ -218,7 +218,7 @@ pub enum DetachReply {
 pub enum AbandonReply {
     /// The lease is over.
     Abandoned,
-    /// The grant was asked for meanwhile, or the lease is over already.
+    /// Nothing was changed: the client has retried or renewed meanwhile, or the lease has ended already.
     Stale,
 }
 
@@ -230,7 +230,7 @@ pub enum ForceReleaseReply {
         /// Who held it.
         owner: Owner,
     },
-    /// Only other leases are current.
+    /// No current lease of the resource has the given token, but others hold it.
     OtherToken {
         /// The oldest of them.
         held_by: HeldBy,
@@ -247,7 +247,7 @@ pub enum SetPolicyReply {
         /// The revision of the change; grants that it made room for have later ones.
         policy_revision: Revision,
     },
-    /// It was made against a policy that isn't in force any more.
+    /// The change names a policy revision that is no longer current.
     OtherRevision {
         /// The revision of the policy in force.
         current: Revision,
@@ -261,7 +261,7 @@ pub enum SetPolicyReply {
 pub enum RaiseRevisionReply {
     /// Every later token is larger than the floor.
     Raised,
-    /// It was above the floor already.
+    /// The revision was above the floor already.
     AlreadyAbove,
     /// The floor is so high that tokens could run out above it.
     TooHigh {

@@ -46,9 +46,9 @@ pub(crate) struct LeaseTerms {
     pub(crate) lock_delay: LockDelay,
     pub(crate) metadata: Option<Metadata>,
     pub(crate) lease_id: LeaseId,
-    /// The network of the request's first call, for which its wait and its outcome count.
+    /// The client's network in the request's first call. The wait and the outcome count against that network's limits.
     pub(crate) source: Option<ClientNetwork>,
-    /// The address of the client in the request's newest call, for whose network its lease counts.
+    /// The client's address in the request's newest call. The lease counts against the limits of that address's network.
     pub(crate) address: Option<ClientAddress>,
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct Waiter {
     /// The revision at which it joined: its place in each of its queues.
     pub(crate) place: Revision,
     pub(crate) since: ClusterTime,
-    /// When the wait is over; set once.
+    /// When the wait times out. A retry doesn't change it.
     pub(crate) until: ClusterTime,
     pub(crate) attachment: Attachment,
     pub(crate) returnable: Returnable,
@@ -76,8 +76,8 @@ pub(crate) enum Returnable {
 /// Whether a call of the request is open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Attachment {
-    /// `term` counts takeovers. A waiter whose call was opened in an earlier term has until the end of the return
-    /// period to call again.
+    /// A call is open. `term` is the number of leader changes when it was opened. After another leader change, the client has a
+    /// short time to call again before the waiter is detached.
     Attached { attempt: Attempt, term: u64 },
     /// No call is open; dropped at `until`.
     Detached { until: ClusterTime },

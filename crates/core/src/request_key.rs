@@ -34,8 +34,8 @@ impl RequestKey {
         with_text(caller, request_id, XxHash3_64::oneshot) as u32
     }
 
-    /// The identity of a transfer. It belongs to the recipient, but another caller chooses it. With the old lease's id in
-    /// it, it can't be one of the recipient's own requests.
+    /// The identity of a transfer request. It belongs to the recipient, but the sender chooses the request id. The old lease's id
+    /// is included, so that it can't collide with one of the recipient's own requests.
     pub(crate) fn of_transfer(to: &Caller, request_id: &RequestId, from: LeaseId) -> Self {
         let from = u128::from_be_bytes(*from.as_bytes());
         Self::from_log(&alloc::format!("{}{SEPARATOR}{from:x}", Self::new(to, request_id).as_str()))

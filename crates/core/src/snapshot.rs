@@ -86,7 +86,7 @@ impl Snapshot {
         // This iterator is tens of kilobytes large, so it is boxed: otherwise every task that holds it would grow by as much.
         let mut access = Box::new(changes_of(&self.access));
         let mut holdings = self.records.all_holdings();
-        // The record of a granted request follows from its lease.
+        // Only waiters are encoded: a restore rebuilds the record of a granted request from its lease.
         let mut waiters = once(&self.records).flat_map(StoredRecords::all_waiters);
         let mut outcomes = self.records.outcomes.iter();
         let mut sessions = Box::new(self.records.sessions.into_iter().map(|(_, session)| session));
@@ -103,7 +103,8 @@ impl Snapshot {
             .chain(once([END].to_vec()))
     }
 
-    /// The same without the ended requests, which are most of a busy cluster's bytes. For a backup: a restore drops them.
+    /// This snapshot without the ended requests, which are most of a busy cluster's bytes. For a backup, since its restore drops
+    /// them.
     #[must_use]
     pub fn without_outcomes(mut self) -> Self {
         self.records.outcomes = OutcomeQueue::default();

@@ -9,19 +9,20 @@
 use crate::request::LeaseTerms;
 use kunci_types::{CallerName, KeyValue, Owner, ResourceName};
 
-/// An ended request, or a cancel whose request hasn't come, and the count of its network.
+/// The record of an ended request, or of a cancel whose request hasn't arrived, plus the usage counter of its network.
 pub(crate) const OUTCOME_BYTES: u64 = 128;
-/// The terms of a request, its record, its deadline and the counts of its network, without texts.
+/// The terms of a request, its record, its deadline and the usage counters of its network, without strings.
 const TERMS_BYTES: u64 = 352;
-/// One resource of a holding and the count of its namespace, without texts.
+/// One resource of a lease or delay, plus the usage counter of its namespace, without strings.
 const RESOURCE_BYTES: u64 = 416;
-/// The map of a resource's further holders. Its first node has places for eleven, and may outlast all but one holder.
+/// The B-tree of a resource's additional holders. Its first node has room for eleven, and may remain with only one holder left.
 const JOINT_BYTES: u64 = 1_152;
-/// What a waiter takes more than its lease, for each resource: it may be alone in the queue.
+/// The extra bytes of a waiter over its lease, for each resource. It is charged for a whole queue, since it may be alone in it.
 const QUEUE_BYTES: u64 = 832;
 /// A key and its places in the indexes, without texts.
 const KEY_BYTES: u64 = 896;
-/// The copies of a name: in the record, in the count of its namespace, and in an index that outlasts an earlier record.
+/// How often a name may be stored: in the record, in its namespace's usage counter, and in an index key left by an earlier
+/// record.
 const NAME_COPIES: u64 = 3;
 
 /// A lock-delay, or resources that stay closed after a release.
@@ -43,7 +44,8 @@ pub(crate) fn of_waiter(terms: &LeaseTerms) -> u64 {
     of_lease(terms) + QUEUE_BYTES * terms.locks.resources().len() as u64
 }
 
-/// A key. One transaction can replace it by a key of another owner and caller, so they count with their longest names too.
+/// A key. One transaction can replace it by a key of another owner and caller, so the longest possible names are counted for
+/// both.
 pub(crate) fn of_key(name: &ResourceName) -> u64 {
     KEY_BYTES + (KeyValue::BYTES_MAX + Owner::BYTES_MAX + CallerName::BYTES_MAX) as u64 + of_name(name)
 }

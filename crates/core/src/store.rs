@@ -1,8 +1,10 @@
 //! The store of all holdings, keys, sessions and requests, with their indexes.
 //!
-//! Only this module changes them. Each kind of record has one `set_…` function, which removes the old record from the indexes
-//! and adds the new one. So the indexes always match the records (invariants I4, I6, I7 and I8 in `invariants`). Outcomes are
-//! removed only by age.
+//! Only this module changes them. Each kind of record has one `set_…` function, which removes the old record from the indexes and
+//! adds the new one, so the indexes always match the records.
+//!
+//! A holding is a lease, or the delay that keeps its resources closed afterwards. An outcome is the record of an ended request;
+//! outcomes are removed only by age.
 
 mod index;
 mod key_index;
@@ -116,7 +118,7 @@ impl RecordStore {
                 self.records.sessions.insert_cow(id, new);
             }
             None => {
-                // I10: nothing would end a key whose session is gone.
+                // Invariant I10: a key's session must exist, or nothing would ever end the key.
                 assert!(self.keys_of(id).len() == 0, "I10: session {id} ends before its keys");
                 self.records.sessions.remove_cow(&id);
             }
@@ -144,14 +146,14 @@ impl RecordStore {
         }
     }
 
-    /// Adds the newest outcome; for a restore or a merge, where no record of the request ends with it.
+    /// Adds an outcome without removing a current request, as a restore or a merge needs.
     pub(crate) fn push_outcome(&mut self, outcome: OutcomeRecord) {
         let number = self.records.outcomes.push(outcome);
         self.outcome_index.add_newest(&outcome, number);
         self.index.usage.outcome(&outcome, Delta::In);
     }
 
-    /// Counts a lease for its caller once more.
+    /// For an injected bug: counts one lease too many against the request's caller.
     #[cfg(kunci_inject)]
     pub(crate) fn count_again(&mut self, request: &RequestKey) {
         let (callers, Some(name)) = (&mut self.index.usage.leases.callers, request.proven_caller()) else {
@@ -253,8 +255,8 @@ impl RecordStore {
         self.outcomes(OutcomeKey::Request(request.digest())).max_by_key(OutcomeRecord::recency)
     }
 
-    /// Reads the memory in which [`RecordStore::outcome`] will search for up to [`READ_AHEAD`](crate::maps::READ_AHEAD) requests, so
-    /// that the processor waits for all of it at once. It changes no answer.
+    /// Prefetches the memory that [`RecordStore::outcome`] will search for up to [`READ_AHEAD`](crate::maps::READ_AHEAD)
+    /// requests, so that the cache misses overlap. It changes no answer.
     pub(crate) fn read_ahead<'a>(&self, requests: impl Iterator<Item = (&'a Caller, &'a RequestId)>) {
         if self.records.outcomes.len() > OUTCOMES_CACHED_MAX {
             self.outcome_index.touch_requests(requests.map(|(caller, id)| RequestKey::tag_of(caller, id)));

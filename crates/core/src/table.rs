@@ -39,7 +39,7 @@ impl LockTable {
     /// The table of a new cluster: no lock, revision 0, the default policy, the first feature level.
     ///
     /// A replica without a snapshot applies the log to this table, so it must be the same in every release. A release that wants
-    /// another beginning says so in the first entry.
+    /// another initial state must set it with the first log entry.
     pub fn new() -> Self {
         let head = Head {
             feature_level: FEATURE_LEVEL_FIRST,

@@ -43,7 +43,7 @@ impl LockTable {
         self.first_blocked(&waiter.terms.request, &waiter.terms.locks).is_none().then_some(waiter)
     }
 
-    /// Whether a key may be created. One that takes the place of a key passes the queue, as a transfer does.
+    /// Whether a key may be created. A key that replaces another key goes ahead of any waiters, as a transfer does.
     pub(crate) fn has_room_for_key(&self, name: &ResourceName) -> bool {
         let is_free = match self.store.occupants(name) {
             None => self.store.queue(name).and_then(Queue::head).is_none(),
@@ -66,7 +66,7 @@ impl LockTable {
 }
 
 impl View<'_> {
-    /// The obstacle that is reported to a try on a blocked resource.
+    /// The reason that is reported when an acquire that doesn't wait finds its resource blocked.
     pub(crate) fn obstacle(&self, resource: &ResourceName) -> Obstacle {
         let (now, queue_length) = (self.now(), self.store.queue_length(resource));
         if let Some(closure) = self.head.closures.over(resource) {

@@ -11,7 +11,8 @@ use crate::view::View;
 use kunci_types::{Origin, Wait};
 
 impl View<'_> {
-    /// The reply to a try that is blocked, or to a request about keys that changes nothing. `None` for every other command.
+    /// The reply to a blocked acquire that doesn't wait, or to a request about keys that changes nothing. `None` for every other
+    /// command.
     ///
     /// Also `None` while anything is due. Only the log ends a lease or a key: after a takeover cluster time may be behind this
     /// view's, and a lease that was reported as ended would exist again.

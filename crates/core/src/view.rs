@@ -30,7 +30,7 @@ pub struct ResourceStatus {
     pub holder_count: u64,
     /// How many permits leases and delays take; 0 in the other modes.
     pub permits_used: u64,
-    /// While nobody holds it: how long the last delay lasts that an ended lease left, in ms.
+    /// While nobody holds the resource: the time in ms until it reopens, if an ended lease keeps it closed.
     pub lock_delay_ms: Option<u64>,
     /// The first closure that covers it.
     pub closure: Option<ClosureView>,
@@ -89,8 +89,8 @@ pub struct ListedResource {
     pub status: ResourceStatus,
 }
 
-/// The locks between two entries: as after the last one, at that time or a later one. It has the reads whose answers
-/// depend on the time.
+/// A read-only view of the state after the last applied entry, at that entry's time or a later one. It has the reads whose
+/// answers depend on the time.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
     table: &'a LockTable,
@@ -148,7 +148,7 @@ impl<'a> View<'a> {
     /// The resources that are held, in a delay or waited for, whose names begin with `prefix` and come after
     /// `after`, in order of name; at most `limit`.
     pub fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Vec<ListedResource> {
-        // A bound by text: the next name after `after` may not exist, so it is compared, not looked up.
+        // `after` need not name an existing resource, so it is used as a range bound and not looked up.
         let from = after.filter(|after| *after >= prefix).unwrap_or(prefix);
         let held = self.store.records().occupied_from(from);
         let queues = self.store.index().queues.range(ResourceName::from_log(from)..);
@@ -165,7 +165,7 @@ impl<'a> View<'a> {
 
     /// The resources with the longest queues, longest first; at most `limit`.
     pub fn hot(&self, limit: usize) -> Vec<ListedResource> {
-        // No entry is applied meanwhile, so only `limit` resources are kept and compared. The shortest queue is on top
+        // Entries can't be applied while this runs, so it keeps and compares only `limit` resources. The shortest queue is on top
         // of the heap.
         let mut hottest: BinaryHeap<(Reverse<usize>, &ResourceName)> = BinaryHeap::new();
         for (name, queue) in &self.store.index().queues {
@@ -264,7 +264,7 @@ impl LockTable {
         self.seen_at(self.now())
     }
 
-    /// The locks at `now`, if no entry follows before.
+    /// A view of the locks at `now`, assuming that no other entry is applied before then.
     pub fn seen_at(&self, now: ClusterTime) -> View<'_> {
         View { table: self, now: now.max(self.now()) }
     }
@@ -308,7 +308,7 @@ impl LockTable {
         self.head.revision
     }
 
-    /// How many leases are current; one of several resources counts for each.
+    /// How many leases are current. A lease on several resources counts once for each.
     pub fn held_count(&self) -> u64 {
         self.store.index().usage.held.iter().sum()
     }
@@ -328,7 +328,7 @@ impl LockTable {
         self.store.index().usage.sessions.total
     }
 
-    /// How many requests wait; one for several resources counts for each.
+    /// How many requests wait. A request for several resources counts once for each.
     pub fn waiter_count(&self) -> u64 {
         self.store.index().usage.waiters.total
     }
@@ -350,7 +350,7 @@ impl LockTable {
     }
 }
 
-/// Merges two runs that are sorted by name; a name in both comes once, with both values.
+/// Merges two iterators that are sorted by name. A name that is in both is returned once, with both values.
 fn merge<'a, A, B>(
     mut left: Peekable<impl Iterator<Item = (&'a ResourceName, A)>>,
     mut right: Peekable<impl Iterator<Item = (&'a ResourceName, B)>>,

@@ -1,4 +1,4 @@
-//! What happens to a waiter other than its grant. A hand-off must follow each: the waiter may have held others up.
+//! Ends or detaches a waiter without a grant. The caller must then serve its queues, since it may have blocked later waiters.
 
 use crate::effects::Effects;
 use crate::event::{ResourceChange, Span, SpanOf};

@@ -95,7 +95,7 @@ fn holders_max(table: &LockTable, holders_per_resource_max: u64) -> Command {
     Command::SetPolicy(SetPolicy { replaces: table.policy_revision(), policy })
 }
 
-/// So many resources, each waited for by the client of its number, since time 0 and after these commands.
+/// A table in which `commands` ran at time 0, and then client n queued for resource n, for each n below `count`.
 fn waited_for(count: usize, mut commands: Vec<Command>) -> LockTable {
     let mut table = LockTable::new();
     commands.extend((0..count).rev().map(|number| acquire(number, shared(number), PATIENT)));
@@ -104,7 +104,7 @@ fn waited_for(count: usize, mut commands: Vec<Command>) -> LockTable {
     table
 }
 
-/// The waiters that are granted by an entry with these commands, and by each that follows until time has caught up.
+/// Applies `commands`, then empty entries until no overdue work is left. Returns the waiters that each entry granted.
 fn granted_by_entry(table: &mut LockTable, ms: u64, commands: Vec<Command>) -> Vec<Vec<usize>> {
     let mut entries = vec![granted(&at(table, ms, commands))];
     while table.is_behind() {
@@ -114,7 +114,7 @@ fn granted_by_entry(table: &mut LockTable, ms: u64, commands: Vec<Command>) -> V
     entries
 }
 
-/// So many resources, each held since time 0 by the client of its number.
+/// A table in which client n has held resource n since time 0, for each n below `count`.
 fn held(count: usize) -> LockTable {
     let mut table = LockTable::new();
     let commands = (0..count).map(|number| acquire(number, name(number), Wait::Try)).collect();
@@ -138,7 +138,7 @@ fn leases_that_end_together_end_over_several_entries_in_order() {
         assert_eq!(table.is_behind(), left > 0);
     }
     assert!(ended.into_iter().eq((0..count).map(name)));
-    // The same bound holds for what is forgotten.
+    // The same limit per entry applies to forgetting ended requests.
     let window_ms = table.policy().retry_window_ms;
     for left in [DUE_PER_ENTRY_MAX + 10, 10, 0] {
         at(&mut table, TTL_MS + window_ms, Vec::new());
@@ -151,7 +151,7 @@ fn no_command_meets_a_lease_past_its_end() {
     let last = DUE_PER_ENTRY_MAX + 9;
     let mut table = held(last + 1);
     let proof = |number| Proof::LeaseId(lease_id(number));
-    // In the entry in which it is due, a renewal comes before time.
+    // In the entry in which a lease is due, its renewal is applied before its expiry.
     let renewal = Renewal { resource: name(last), proof: proof(last), ttl: None };
     let renew = Command::Renew(Renew { leases: vec![renewal] });
     let renewed =
@@ -213,7 +213,7 @@ fn waiters_that_stayed_away_are_detached_over_several_entries() {
     });
     at(&mut table, 0, waits.collect());
     at(&mut table, 1, vec![Command::TakeOver]);
-    // One comes back in time, and keeps its call.
+    // One waiter reconnects in time, and stays attached.
     at(&mut table, 2, vec![acquire(20_499, name(19), Wait::UpToMs(60_000))]);
     let mut attached = Vec::new();
     for _ in 0..3 {
@@ -230,10 +230,10 @@ fn waiters_that_stayed_away_are_detached_over_several_entries() {
 fn every_lease_gets_its_grace_from_a_takeover_however_many_there_are() {
     let count = 3 * DUE_PER_ENTRY_MAX;
     let mut table = held(count);
-    // A moment before they all end, somebody else takes over.
+    // A new leader takes over 1 ms before all the leases end.
     at(&mut table, TTL_MS - 1, vec![Command::TakeOver]);
     assert!(table.is_behind());
-    // The last one is asked for before its turn has come.
+    // An acquire asks for the last resource before the table has extended its lease by the grace.
     let last = reply(&mut table, TTL_MS, acquire(count, name(count - 1), Wait::Try));
     let Reply::Acquire(AcquireReply::Refused(AcquireRefusal::Blocked {
         by: Obstacle::Held(held_by), ..
@@ -274,7 +274,8 @@ fn the_end_of_a_closure_and_room_for_more_holders_grant_over_several_entries() {
     }
 }
 
-/// One queue is handed on whole, but its grants count: an entry doesn't grant a full queue of each of many resources.
+/// One queue is always served completely, but its grants count against the entry's limit. So one entry doesn't serve many full
+/// queues.
 #[test]
 fn the_readers_that_time_grants_count_as_its_work() {
     let mut closed = LockTable::new();
@@ -317,7 +318,7 @@ fn nobody_passes_a_waiter_that_an_open_has_not_reached() {
     assert_eq!(table.view().queue(&name(19))[0].owner.as_str(), "w100");
 }
 
-/// Ten readers of one resource since time 0, in a table whose time does one thing in each entry.
+/// Ten readers of one resource since time 0, in a table that makes only one overdue change in each entry.
 fn read_by_ten() -> LockTable {
     let mut table = LockTable::new();
     at(&mut table, 0, (0..10).map(|number| acquire(number, shared(0), Wait::Try)).collect());
@@ -347,7 +348,7 @@ fn no_command_meets_one_of_several_holders_past_its_end() {
     };
     let refused = Reply::Transfer(TransferReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired)));
     assert_eq!(reply(&mut read_by_ten(), TTL_MS, Command::Transfer(transfer)), refused);
-    // None of them is in the way, and a new reader doesn't join their run.
+    // None of the expired readers blocks a new request, and a new reader doesn't inherit their fence epoch.
     let several = LockSet::several(vec![ResourceName::from_log("a"), name(0)]).unwrap();
     for locks in [name(0).into(), shared(0), several] {
         let found = reply(&mut read_by_ten(), TTL_MS, acquire(100, locks, Wait::Try));

@@ -1,8 +1,8 @@
 //! Replays the transcripts in `transcripts/`, which list entries with their full expected output.
 //!
-//! After every entry all invariants are checked, the entry's bytes read back the same, time doesn't stand still before a
-//! deadline, and a table restored from a snapshot that was taken before the entry does exactly the same. `KUNCI_BLESS=1`
-//! writes what is found instead of comparing it.
+//! After every entry this checks that all invariants hold, that the entry's bytes read back the same, that nothing overdue is
+//! left, and that a table restored from a snapshot taken before the entry does exactly the same. `KUNCI_BLESS=1` writes the
+//! actual output to the transcripts instead of comparing it.
 #![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod harness;
@@ -118,7 +118,8 @@ fn a_closure_too_many_is_refused_and_those_in_force_can_be_changed() {
     assert_eq!(replies, wanted);
 }
 
-/// Polls cost no entry; but only the log ends a key, so a poll that comes after its end goes there.
+/// A request that changes nothing needs no log entry. But only an entry can end a key, so a request after the key's end needs
+/// one.
 #[test]
 fn what_changes_nothing_is_a_read_until_something_is_due() {
     let (mut names, mut table) = (Names::default(), LockTable::new());
@@ -179,7 +180,8 @@ fn transactions_sessions_and_ranges_have_bounds() {
     assert!(apply("0 txn a then get:p/*:limit=0 del:p/1.*").contains("RangeTooLarge"));
 }
 
-/// The largest request there is goes through the log and through snapshots, while it waits, holds and keeps closed.
+/// The largest possible request survives the log and snapshots: while it waits, while it holds, and while its resources stay
+/// closed.
 #[test]
 fn sixteen_locks_are_one_request() {
     let all = (10..26).map(|number| format!("r{number}")).collect::<Vec<_>>().join(",");
@@ -265,7 +267,7 @@ fn apply(table: &mut LockTable, entry: &Entry, names: &Names) -> String {
     assert_eq!(copy.apply(entry), applied, "a restored table does the same");
     copy.check();
     assert_eq!(copy.digest(), table.digest(), "a restored table becomes the same");
-    // A policy can shorten the retry window, so that something is due that time couldn't know of.
+    // A new policy can shorten the retry window. That makes records overdue after the entry has already handled its expiries.
     let shortened = entry.commands.iter().any(|command| matches!(command, Command::SetPolicy(_)));
     assert!(shortened || table.next_deadline().is_none_or(|at| at > table.now()), "what is due was done");
     let revisions: Vec<_> = applied.events.iter().map(|event| event.revision).collect();

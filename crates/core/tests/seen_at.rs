@@ -23,7 +23,7 @@ fn acquire(owner: &str, number: u8) -> Command {
     })
 }
 
-/// Between two entries the time left falls, and never below nothing.
+/// Between two entries a lease's remaining time falls, but never below 0.
 #[test]
 fn time_goes_on_between_two_entries() {
     let resource = ResourceName::from_log("r");

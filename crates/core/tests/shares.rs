@@ -78,7 +78,7 @@ fn named(text: &str) -> ResourceName {
 const FLOOD: &str = "10.0.0.1";
 const OTHER: &str = "10.0.0.2";
 
-/// Cancels with request ids that nobody uses cost nothing to send: they are remembered up to a small number of their own.
+/// Cancels of unknown request ids are cheap to flood, so they are remembered only up to a small, separate limit.
 #[test]
 fn cancels_of_unknown_requests_take_no_room_from_requests() {
     let mut fixture = Fixture::with(Policy { state_bytes_max: 64 * 1_280, ..Policy::default() });
@@ -93,7 +93,7 @@ fn cancels_of_unknown_requests_take_no_room_from_requests() {
     fixture.table.check();
 }
 
-/// One address with a namespace for each request, as much as it can: others find half of everything free.
+/// One address takes as much as it can, with a new namespace for each request. Half of each limit stays free for others.
 #[test]
 fn one_address_leaves_half_of_leases_waiters_and_bytes_to_others() {
     let few = |policy| Fixture::with(policy);

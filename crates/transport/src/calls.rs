@@ -29,7 +29,7 @@ pub struct IncomingConnections {
     pub members: mpsc::Receiver<Incoming>,
     /// Takes those that carry calls of clients.
     pub calls: mpsc::Sender<CallsFrom>,
-    /// Ends them all.
+    /// Stops the dispatch and its tasks.
     pub stop: CancellationToken,
 }
 

@@ -1,4 +1,7 @@
 //! Connects to another node and performs the handshake, within a time limit and without retries.
+//!
+//! The caller sends a hello, and the called node admits it with a welcome. An invitation gives a node without a cluster its
+//! cluster id and node id.
 
 use crate::cluster_id::ClusterId;
 use crate::frame::PeerConnection;
@@ -20,7 +23,7 @@ use tokio::time::Instant;
 /// The time limit from the first packet to the welcome: several round trips between far zones, and much less than a
 /// caller waits.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
-/// A new node creates its data directory before it accepts an invitation.
+/// How long to wait for a node to accept an invitation. It creates its data directory first.
 const ACCEPT_WITHIN: Duration = Duration::from_secs(10);
 
 /// Connects to other nodes. Clones share the same state.
@@ -149,8 +152,8 @@ impl Dialer {
     /// Connects to member `to` at `address`, a `host:port`, and performs the handshake, within 1 s in all.
     ///
     /// # Errors
-    /// Nothing was sent for the purpose then. When the other node says that this one was removed, the roster knows
-    /// it afterwards.
+    /// After an error, nothing but the handshake was sent. If the other node says that this one was removed, that is recorded
+    /// in the roster.
     pub async fn connect(
         &self,
         to: NodeId,
@@ -188,7 +191,7 @@ impl Dialer {
         }
     }
 
-    /// Who is at `address`? With TLS, its certificate must name the id `named`. Within 1 s.
+    /// Asks the node at `address` who it is, within 1 s. With TLS, its certificate must name the id `named`.
     ///
     /// # Errors
     /// When the node can't be identified.
@@ -204,8 +207,8 @@ impl Dialer {
         }
     }
 
-    /// Gives a new node its place in this cluster; returns once the node has stored it, within 11 s. With TLS it shows the
-    /// certificate of `certificate_of`, or else that of its new id.
+    /// Invites the node at `address` into this cluster as `node_id`. Returns once that node has stored its id, within 11 s. With
+    /// TLS, its certificate must name `certificate_of`, or else its new id.
     ///
     /// # Errors
     /// Unless the node refused, it may have accepted the invitation. Only asking it again who it is shows that.
@@ -245,7 +248,7 @@ impl DialAttempt<'_> {
         let connecting = streams::connect(&self.dialer.network, self.address);
         let connected = timeout_after_lookup(CONNECT_WITHIN, connecting).await;
         let plain = connected.map_err(|_| self.slow(DialStep::Connect))?;
-        // A slow lookup of the name leaves time for the handshake all the same.
+        // Even after a slow DNS lookup, leave time for the handshake.
         self.until = self.until.max(kunci_process::now() + CONNECT_WITHIN / 2);
         let plain = plain.map_err(|error| self.broken(DialStep::Connect, error))?;
         let mut stream = match &self.dialer.security {

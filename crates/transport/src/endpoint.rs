@@ -1,4 +1,6 @@
 //! The peer endpoint: accepts connections of other members, and invitations for a node without a cluster.
+//!
+//! With an invitation, a member gives such a node its cluster id and node id.
 
 mod called_node;
 mod connection_limit;
@@ -47,7 +49,7 @@ pub struct Incoming {
     pub connection: PeerConnection,
 }
 
-/// A place in a cluster, for a node that had none.
+/// An invitation that this node has received: the cluster that it is to join, and its id there.
 #[derive(Debug)]
 pub struct Invited {
     /// The cluster.
@@ -84,7 +86,8 @@ impl Drop for EndpointGuard {
 impl PeerEndpoint {
     /// An endpoint that accepts at `listener`, and connects on the same network.
     pub fn new(listener: Listener, security: PeerSecurity) -> Self {
-        // The handshake checks who answers, and members must find each other while the name server is gone.
+        // Remember resolved names, so that members find each other while DNS is down. A stale address is safe, since the
+        // handshake checks who answers.
         Self { network: listener.network().clone().remembering_names(), listener, security }
     }
 
@@ -106,8 +109,9 @@ impl PeerEndpoint {
         self.security.check_is_for(node_id)
     }
 
-    /// For a node without a cluster: answers who it is, refuses everything else, and waits for an invitation. `me` is how it
-    /// is reached, and `peers` its setting if it is to be in a priority cluster. Safe to drop; then nobody was invited.
+    /// Waits for an invitation, on a node without a cluster. Meanwhile it tells callers who it is, and refuses everything else.
+    /// `me` has this node's addresses, and `peers` is set if it is to join a priority cluster. Dropping the future accepts no
+    /// invitation.
     pub async fn invitation(&mut self, me: &Member, peers: Option<&Peers>) -> Invited {
         let (invitations, mut invited) = mpsc::channel(1);
         let host = CalledNode::New { member: me.clone(), peers: peers.cloned(), invitations };
@@ -120,8 +124,8 @@ impl PeerEndpoint {
         }
     }
 
-    /// Takes connections until the guard is dropped; each whose handshake is right goes to `to`. `member` is how this
-    /// node is reached, as far as the roster doesn't know better.
+    /// Accepts connections until the guard is dropped, and sends each to `to` after a successful handshake. `member` describes
+    /// this node as long as the roster has no entry for it.
     pub fn open(
         self,
         me: LocalNode,

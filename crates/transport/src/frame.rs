@@ -17,7 +17,7 @@ use tokio::io::{
 
 use kunci_process::BoxedStream;
 
-/// The most bytes of one body: a batch of entries with the bound of the batcher, with room to spare.
+/// The most bytes of one body: enough for the largest batch of log entries, with room to spare.
 pub const BODY_BYTES_MAX: usize = 64 << 20;
 /// Bytes before the body.
 const HEAD_BYTES: usize = 9;
@@ -69,7 +69,7 @@ impl PeerConnection {
         Self { stream }
     }
 
-    /// For the purposes that exchange frames.
+    /// Uses the connection for frames.
     pub fn into_frames(self) -> Frames {
         let (reader, writer) = tokio::io::split(self.stream);
         Frames {
@@ -78,7 +78,7 @@ impl PeerConnection {
         }
     }
 
-    /// For the purpose that brings a protocol of its own.
+    /// Uses the connection as a raw stream, for forwarded calls, which speak HTTP/2.
     pub fn into_stream(self) -> BoxedStream {
         self.stream
     }
@@ -105,8 +105,8 @@ pub struct FrameWriter {
 }
 
 impl FrameWriter {
-    /// Puts a frame into the buffer, and sends what is too much for it. After it was dropped halfway, or failed, the
-    /// connection is of no use.
+    /// Buffers a frame, and sends data only when the buffer is full. If this future fails or is dropped halfway, the connection
+    /// can't be used any more.
     pub async fn write(&mut self, frame: &Frame) -> io::Result<()> {
         write(&mut self.to, frame).await
     }

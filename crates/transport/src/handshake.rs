@@ -36,15 +36,15 @@ const TEXT_CHARS_MAX: usize = 512;
 pub enum Purpose {
     /// Raft: streams of entries.
     Append,
-    /// Raft: votes and other single questions, and the report.
+    /// Raft: single requests with one response each, such as votes and a member's health report to the leader.
     Ask,
     /// Raft: a snapshot.
     Snapshot,
-    /// Priority: the node called reports its state repeatedly.
+    /// Priority cluster: the called node reports its state repeatedly.
     Standing,
-    /// Priority: the node called sends its entries.
+    /// Priority cluster: the called node sends its log entries.
     Follow,
-    /// Priority: the caller has stepped down, and sends its holders.
+    /// Priority cluster: the caller has stepped down as leader, and sends its lock holders to be merged.
     Merge,
     /// HTTP/2 after the handshake: calls of clients, forwarded to the leader.
     Calls,
@@ -102,7 +102,7 @@ pub enum RefusalCode {
     Removed,
     /// The node called belongs to no cluster yet.
     NoCluster,
-    /// The node called belongs to a cluster already, and was invited all the same.
+    /// The called node was invited to a cluster, but already belongs to one.
     HasCluster,
     /// Too many connections, or the node is just accepting an invitation.
     Busy,
@@ -175,7 +175,7 @@ pub(crate) struct Hello {
     /// The node that it wants; `None` when it asks who is there.
     #[serde(default)]
     pub(crate) to: Option<NodeId>,
-    /// The caller's `peers`; `None` in a quorum.
+    /// The caller's setting `peers`, the nodes of its priority cluster; `None` in a quorum cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) peers: Option<Peers>,
     /// The earlier member whose certificate the caller shows.
@@ -203,7 +203,7 @@ impl Hello {
     }
 }
 
-/// What the node called says, to a hello and to an invitation.
+/// The called node's answer to a `Hello` or an `Invitation`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "answer", rename_all = "snake_case")]
 pub(crate) enum HandshakeAnswer {
@@ -276,7 +276,7 @@ pub(crate) enum Unreadable {
 pub(crate) async fn read<T: DeserializeOwned>(from: &mut (impl AsyncRead + Unpin)) -> Result<T, Unreadable> {
     let mut magic = [0; MAGIC.len()];
     let mut so_far = 0;
-    // Looked at as it arrives: a stranger may send less than this and then wait.
+    // Check the magic bytes as they arrive: a client of another protocol may send fewer bytes and then wait.
     while so_far < magic.len() {
         let read = from.read(&mut magic[so_far..]).await?;
         so_far += read;
@@ -318,7 +318,7 @@ pub(crate) async fn write<T: Serialize>(to: &mut (impl AsyncWrite + Unpin), mess
     to.flush().await
 }
 
-/// Whether a connection that begins with this byte is a plain one of ours.
+/// Whether a connection that begins with this byte speaks the peer protocol without TLS.
 pub(crate) fn begins_plain(first: u8) -> bool {
     first == MAGIC[0]
 }
@@ -330,7 +330,7 @@ fn foreign(bytes: &[u8]) -> Unreadable {
     Unreadable::Foreign(String::from_utf8_lossy(bytes).into_owned())
 }
 
-/// A cluster id as people see it everywhere else.
+/// Serializes a cluster id as hex text, the form in which it is shown everywhere else.
 mod as_text {
     use crate::cluster_id::ClusterId;
     use serde::de::Error as _;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// The most nodes of a priority cluster: each owns one in every `PEERS_MAX` blocks of tokens.
+/// The most nodes of a priority cluster. Fencing tokens are divided into blocks, and each node owns every `PEERS_MAX`th block.
 pub const PEERS_MAX: usize = 8;
 /// The placeholder for a node that has left, so that the nodes after it keep their ids.
 const LEFT: &str = "-";
@@ -26,7 +26,7 @@ pub enum InvalidPeers {
     Count {
         /// The addresses.
         addresses: usize,
-        /// The addresses, and the places that are left out.
+        /// The length of the list, counting the `-` placeholders.
         places: usize,
     },
     /// One address stands in two places.

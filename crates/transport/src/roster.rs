@@ -36,15 +36,15 @@ pub enum RosterStatus {
 #[derive(Clone, Debug, Default)]
 pub struct Roster {
     inner: Arc<Mutex<KnownMembers>>,
-    /// The setting of a priority cluster.
+    /// The setting `peers` of a priority cluster; `None` in a quorum cluster.
     peers: Option<Arc<Peers>>,
 }
 
 #[derive(Debug, Default)]
 struct KnownMembers {
     members: BTreeMap<NodeId, Member>,
-    /// The largest node id that was ever given out, as far as it is applied here: an addition that is rolled back frees its id
-    /// again.
+    /// The largest node id that was ever given out. Only applied log entries count, because an addition that is rolled back frees
+    /// its id again.
     ids_used: NodeId,
     heard: BTreeMap<NodeId, Instant>,
     /// When each member last forwarded a client's call.
@@ -109,21 +109,22 @@ impl Roster {
         self.known().members.get(&node_id).cloned()
     }
 
-    /// The id that the certificate of a node names: its own, unless it is a member that has kept an earlier one's.
+    /// The id that a node's certificate names: its own, unless it has kept the certificate of a member that it replaced.
     pub fn id_in_certificate(&self, node_id: NodeId) -> NodeId {
         self.known().members.get(&node_id).and_then(|member| member.certificate_of).unwrap_or(node_id)
     }
 
     /// Whether `node_id` may show the certificate that names `named`.
     ///
-    /// A certificate is good until its last holder is removed. So a node that isn't known yet may have any but those.
+    /// A certificate is valid until the last member that uses it is removed. A node that isn't known here yet may show any
+    /// certificate that is still valid in this sense.
     pub(crate) fn allows_certificate(&self, node_id: NodeId, named: NodeId) -> bool {
         if named == node_id {
             return true;
         }
         match self.standing(node_id) {
             RosterStatus::Member => self.id_in_certificate(node_id) == named,
-            // It is refused for its removal, and must learn of that.
+            // Pass this check, so that the node is refused as removed and learns of its removal.
             RosterStatus::Removed => true,
             RosterStatus::Newer => {
                 self.standing(named) != RosterStatus::Removed
@@ -154,7 +155,7 @@ impl Roster {
         }
     }
 
-    /// Whether a member has forwarded a call lately. Its clients may be waiting for what it applies.
+    /// Whether a member has forwarded a client's call lately. If so, its clients may be waiting for it to apply new log entries.
     pub fn has_clients(&self, node_id: NodeId) -> bool {
         self.known().called.get(&node_id).is_some_and(|at| kunci_process::since(*at) < CLIENTS_STAY)
     }
@@ -164,7 +165,8 @@ impl Roster {
         self.known().is_removed = true;
     }
 
-    /// Notes that a leader counts this node among the members. A member that said otherwise was behind.
+    /// Notes that a leader counts this node among the members. Any member that had refused it as removed had outdated
+    /// information.
     pub fn note_followed(&self) {
         self.known().is_removed = false;
     }

@@ -4,7 +4,7 @@ use kunci_process::{BoxedStream, Keepalive, Listener, Network};
 use std::io;
 use std::time::Duration;
 
-/// Every purpose has its own deadlines. The keepalive ends the dead streams that none of them covers.
+/// Each kind of connection has its own timeouts. The TCP keepalive ends the dead connections that none of those covers.
 const KEEPALIVE: Keepalive =
     Keepalive { after: Duration::from_secs(2), every: Duration::from_secs(1), unacknowledged_ms: 5_000 };
 

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;
 
-/// How much is on the way in one direction.
+/// How many bytes an in-memory stream buffers in each direction.
 const BYTES_ON_THE_WAY: usize = 64 << 10;
 
 type Arriving = mpsc::UnboundedReceiver<io::Result<Stream>>;
@@ -20,7 +20,7 @@ type Arriving = mpsc::UnboundedReceiver<io::Result<Stream>>;
 #[derive(Clone)]
 pub(crate) struct Wire {
     to: mpsc::UnboundedSender<io::Result<Stream>>,
-    /// Until the listener has it.
+    /// The receiving end of `to`, kept here until the listener takes it.
     arriving: Arc<Mutex<Option<Arriving>>>,
 }
 
@@ -80,7 +80,7 @@ pub(crate) struct Ca {
     issuer: Issuer<'static, KeyPair>,
 }
 
-/// What a certificate is like.
+/// The properties of a certificate to create.
 pub(crate) struct Made {
     pub(crate) names: Vec<String>,
     pub(crate) not_after_year: i32,
@@ -88,7 +88,7 @@ pub(crate) struct Made {
 }
 
 impl Made {
-    /// As it should be.
+    /// A valid certificate for this node.
     pub(crate) fn for_node(node_id: NodeId) -> Self {
         Self {
             names: vec![format!("node-{node_id}.kunci")],
@@ -113,7 +113,7 @@ impl Ca {
         self.folder.path().join("ca.pem")
     }
 
-    /// Makes a certificate and its key; where they are.
+    /// Creates a certificate and its key, and returns their paths.
     pub(crate) fn make(&self, made: Made) -> (PathBuf, PathBuf) {
         let key = KeyPair::generate().unwrap();
         let name = made.names.join("+");
@@ -129,7 +129,7 @@ impl Ca {
         files
     }
 
-    /// What a node is started with that has this certificate and trusts this CA.
+    /// The TLS settings of a node that has this certificate and trusts this CA.
     pub(crate) fn load(&self, made: Made) -> Result<PeerTls, TlsError> {
         self.load_believing(&self.file(), made)
     }

@@ -62,8 +62,8 @@ impl PeerSecurity {
         }
     }
 
-    /// Reads the files of TLS again; whether they have changed. A connection whose authority is gone ends. When they can't be
-    /// used, what was read before stays in force.
+    /// Reloads the TLS files, and returns whether they have changed. Connections whose peer's CA is no longer trusted end. If the
+    /// new files can't be used, the previous ones stay in force.
     ///
     /// # Errors
     /// As [`PeerTls::load`], and when the certificate is for another node.
@@ -150,7 +150,7 @@ impl PeerTls {
         Ok(true)
     }
 
-    /// Without the checks, as a node that was started long ago.
+    /// Loads the files without checking the certificate, to imitate a node whose certificate became invalid after its start.
     #[cfg(test)]
     pub(crate) fn load_unchecked(ca: &Path, cert: &Path, key: &Path) -> Result<Self, TlsError> {
         let (files, secret) = TlsFiles::read(ca, cert, key)?;
@@ -178,12 +178,12 @@ impl PeerTls {
         Ok((Box::new(Trusted { stream, trust }), ShownCertificate { certificate }))
     }
 
-    /// What a broken TLS connection that this node made means, if it broke over TLS.
+    /// Explains an error of an outgoing connection, if TLS caused it.
     pub(crate) fn explain_as_caller(&self, error: &io::Error) -> Option<String> {
         words::to_caller(tls_error(error)?, &self.inner().files)
     }
 
-    /// The same for one that another node made.
+    /// Explains an error of an incoming connection, if TLS caused it.
     pub(crate) fn explain_as_called(&self, error: &io::Error) -> Option<String> {
         words::to_called(tls_error(error)?, &self.inner().files)
     }

@@ -20,7 +20,7 @@ impl Default for NodeVersion {
 }
 
 impl NodeVersion {
-    /// Fails for a level above its own: this release would then decide differently from the other members.
+    /// Fails for a feature level that this version doesn't know: it would apply log entries differently from the other members.
     pub fn check_knows(&self, level: u32) -> io::Result<()> {
         let Self { number, feature_level } = self;
         if level <= *feature_level {

@@ -11,7 +11,8 @@ use proptest::prelude::*;
 
 type Side = (LockTable, Reference, Fixture);
 
-/// Goes on in a block of tokens, which no raise of a history leaves.
+/// Raises the revision to the start of a block of 2^30 tokens, and runs a history there. The history's own raises are dropped, so
+/// that it stays in the block.
 fn live_in(block: u64, (mut table, mut reference, mut fixture): Side, history: History) -> Side {
     let floor = Revision::new(block << 30).unwrap();
     let first = Entry::new(table.now(), vec![Command::RaiseRevision(RaiseRevision { floor })]);
@@ -45,7 +46,7 @@ proptest! {
             table.check();
         }
 
-        // Left alone, everything comes to its end.
+        // Without further commands, every lease, wait and record must end.
         while let Some(next) = table.next_deadline() {
             table.apply(&Entry::new(next, Vec::new()));
         }

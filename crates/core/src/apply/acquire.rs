@@ -41,7 +41,8 @@ impl LockTable {
         }
     }
 
-    /// The newest call of a waiter becomes its open call; an older one is answered as superseded.
+    /// Handles a retry of a waiting request: the retry becomes the waiter's open call, and an older call is answered as
+    /// superseded.
     fn reattach(
         &mut self,
         effects: &mut Effects,
@@ -56,7 +57,7 @@ impl LockTable {
         waiter.attachment = Attachment::Attached { attempt, term: self.head.term };
         let (locks, earlier) = (waiter.terms.locks.clone(), effects.answers.len());
         self.put_waiter(waiter);
-        // Its turn may have come while it was detached. Then the grant is the reply to this call, instead of a later answer.
+        // The waiter's turn may have come while it had no open call. Then the grant is the immediate reply to this call.
         self.hand_off(effects, &locks);
         let granted = effects.answers.extract_if(earlier.., |answer| answer.attempt == attempt).next();
         granted.map_or(AcquireReply::Queued, |answer| answer.reply.value)
@@ -141,7 +142,7 @@ impl LockTable {
     }
 }
 
-/// The answer to an acquire whose request id has an outcome.
+/// The refusal for a retry of an acquire that has already ended.
 fn refuse_again(outcome: &OutcomeRecord, acquire: &Acquire) -> AcquireRefusal {
     let is_repeated =
         outcome.arguments.is_none_or(|arguments| arguments == RetryFingerprint::of_acquire(acquire))

@@ -1,4 +1,5 @@
-//! Cancel: no grant may follow. If a grant came first, the caller gets it as the answer and releases it.
+//! Cancel: withdraw an acquire, so that it is never granted. If it was granted already, the reply is that grant, and the caller
+//! releases it.
 
 use crate::command::Cancel;
 use crate::effects::Effects;

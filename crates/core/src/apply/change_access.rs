@@ -1,4 +1,4 @@
-//! Change access: callers, roles, access tokens and the mode, all changes of one command or none.
+//! Change access: modify callers, roles, access tokens and the access mode. All changes of one command are applied, or none.
 
 use crate::access::{
     AccessState, CALLERS_MAX, PER_CALLER_MAX, ROLES_MAX, RULES_MAX, SESSIONS_PER_CALLER_MAX, TOKENS_MAX,
@@ -143,7 +143,7 @@ impl AccessState {
         if self.caller(&record.caller).is_none() {
             return Err(ChangeAccessRefusal::UnknownCaller { caller: record.caller.clone() });
         }
-        // The access token may have been removed between the login's admission and this entry.
+        // The access token that was used to log in may have been removed after the node checked it, and before this entry.
         if let AccessTokenKind::Session { of } = record.kind
             && self.token(of).is_none()
         {

@@ -1,4 +1,4 @@
-//! Detach: a waiter's call has gone away. It keeps its place for the waiter grace and is passed over meanwhile.
+//! Detach: the client of a waiter has disconnected. The waiter is skipped, but keeps its place for the policy's waiter grace.
 
 use crate::command::{Departure, Detach};
 use crate::effects::Effects;
@@ -28,7 +28,7 @@ impl LockTable {
         }
     }
 
-    /// The place in the queue, from 1; of several queues, the farthest back.
+    /// The waiter's position in its queue, from 1. For a waiter in several queues, the largest of its positions.
     fn position(&self, waiter: &Waiter) -> u64 {
         let queues = waiter.terms.locks.resources().iter().filter_map(|resource| self.store.queue(resource));
         queues.map(|queue| queue.all.range(..=waiter.place).count() as u64).max().unwrap_or(0)

@@ -60,8 +60,8 @@ impl LockTable {
                 }
             });
         }
-        // Hand off only after the whole request, so that no operation meets a lease that didn't exist when the request was
-        // decided.
+        // Grant freed names to waiters only after all operations. Otherwise a later operation could find a lease that didn't
+        // exist when the request was checked.
         for name in written {
             self.hand_off(effects, &name.into());
         }

@@ -1,7 +1,8 @@
 //! Merge: apply a part of the state of another leader that served at the same time.
 //!
-//! Where both sides have a holder, the one with the larger token stays, since a fence rejects the other. What only the other
-//! side has is kept. Of two policies, and of two states of access, the one with the larger revision stays.
+//! If both leaders have a holder for a resource, the one with the larger token stays, since a fence rejects the other. Records
+//! that only the other leader has are added. Of two policies, and of two access-control states, the one with the larger revision
+//! stays.
 
 mod holders;
 
@@ -41,7 +42,7 @@ impl TimeShift {
 
 impl LockTable {
     pub(super) fn merge(&mut self, effects: &mut Effects, merge: &Merge) -> MergeReply {
-        // I2: no token may be newer than the revision.
+        // Invariant I2: no token may be larger than the table's revision.
         if merge.revision > self.head.revision {
             return MergeReply::Behind;
         }

@@ -1,4 +1,5 @@
-//! Renew: extend leases to their full TTL from now. Never shortens one, never passes the total-hold limit.
+//! Renew: extend leases to their full TTL from now. A renewal never shortens a lease, and never extends it past the total-hold
+//! limit, which is the longest time that the policy lets one lease last.
 
 use crate::command::{Renew, Renewal};
 use crate::effects::Effects;
@@ -31,14 +32,14 @@ impl LockTable {
         let hold_limit = if wanted > lease.hold_until { HoldLimit::Reached } else { HoldLimit::NotReached };
         let until = wanted.min(lease.hold_until).max(before);
         if until <= now {
-            // The total-hold limit was reached: the lease is over, and time ends it in this very entry.
+            // The total-hold limit was reached: the lease expires later in this same entry.
             return RenewReply::NotHolder(NotHolder::Ended(LeaseEnd::Expired));
         }
-        // At the total-hold limit little time is left, however early the renewal comes.
+        // A lease at its total-hold limit has little time left however early it is renewed, so that doesn't count as late.
         let is_late = before.ms_since(now) < lease.ttl.as_ms() / 3 && before < lease.hold_until;
         effects.late_renewals = effects.late_renewals.saturating_add(u32::from(is_late));
-        // Only a renewal that extended the lease lets a later takeover give it grace again; otherwise a lease at
-        // the total-hold limit could live on from takeover to takeover.
+        // Only a renewal that extended the lease makes it eligible for another failover grace. Otherwise repeated leader changes
+        // could keep a lease alive past its total-hold limit.
         let grace =
             if hold_limit == HoldLimit::NotReached || until > before { Grace::Unused } else { lease.grace };
         let renewed = holding.with(

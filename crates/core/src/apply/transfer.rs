@@ -52,7 +52,7 @@ impl LockTable {
         TransferReply::Granted(grant)
     }
 
-    /// The answer to a transfer that was made before.
+    /// The reply to a retry of a transfer that has already taken effect.
     fn transfer_again(
         &mut self,
         request: &RequestKey,

@@ -1,4 +1,4 @@
-//! The bytes of commands. A number that was given to a command is never given to another.
+//! Encodes and decodes commands. Each kind of command has a tag number, which is never reused for another kind.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::{access, key_request, merge, policy};

@@ -1,4 +1,4 @@
-//! The bytes of a snapshot's head.
+//! Encodes and decodes the head of a snapshot: the table's single values, such as its time, revision and policy.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use super::policy;

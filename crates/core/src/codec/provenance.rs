@@ -1,4 +1,5 @@
-//! The bytes of an entry's provenance: the wall time, then one mark for each command.
+//! Encodes and decodes an entry's provenance, for the audit log: the wall time, then the origin (caller and address) of each
+//! command.
 //!
 //! Commands of one connection follow each other, so a command with the origin of the one before it costs one byte; a
 //! new origin costs 8 bytes for IPv4. Every value has exactly one encoding.

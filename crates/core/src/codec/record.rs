@@ -1,4 +1,4 @@
-//! The bytes of a snapshot's records: a holding, a waiter, an outcome.
+//! Encodes and decodes the records of a snapshot: holdings (leases and delays), waiters, and outcomes of ended requests.
 
 use super::bytes::{ByteReader, ByteWriter, DecodeError};
 use crate::fingerprint::RetryFingerprint;

@@ -136,7 +136,7 @@ impl ByteReader<'_> {
         Ok(Owner::from_log(self.text("owner")?))
     }
 
-    /// Reads an owner. It is mostly equal to the caller, and then shares the caller's text.
+    /// Reads an owner. It usually equals the caller's name, and then shares that string's allocation.
     pub(crate) fn owner_beside(&mut self, caller: &Caller) -> Result<Owner, DecodeError> {
         let text = self.text("owner")?;
         let same = caller.owner().filter(|owner| owner.as_str() == text);

@@ -61,7 +61,7 @@ impl LockTable {
         self.add_key_event(effects, KeyChange::Put { before, after: key }, change, None);
     }
 
-    /// Ends a key. A hand-off must follow.
+    /// Ends a key. The caller must then serve the waiters for its name.
     pub(crate) fn end_key(&mut self, effects: &mut Effects, name: &ResourceName, ending: KeyEnding<'_>) {
         let Some(key) = self.store.key(name).cloned() else { broken("I10: a key ends that isn't there") };
         let token = key.token;
@@ -108,7 +108,7 @@ impl LockTable {
         names.into_iter().map(|name| 1 + self.hand_off(effects, &name.into())).sum()
     }
 
-    /// Gives the failover grace to a key whose own time is over, or else ends it. Returns how many waiters that has answered.
+    /// Ends a key whose time is over, unless the failover grace extends it. Returns how many waiters were answered as a result.
     pub(crate) fn key_is_due(&mut self, effects: &mut Effects, key: &KeyRecord) -> usize {
         let KeyEnd::Time(countdown) = key.end else { broken("I4: a key without a time is due") };
         if let Some(graced) = countdown.graced(&self.head).filter(|graced| graced.until > self.now()) {
@@ -125,7 +125,7 @@ impl LockTable {
         self.hand_off(effects, &key.name.clone().into())
     }
 
-    /// The same for a session; returns as [`Self::end_session`].
+    /// Ends a session whose time is over, unless the failover grace extends it. Returns the count of [`Self::end_session`].
     pub(crate) fn session_is_due(&mut self, effects: &mut Effects, id: SessionId) -> usize {
         let Some(session) = self.store.session(id) else { broken("I4: a session is due that isn't there") };
         if let Some(countdown) =
@@ -154,7 +154,7 @@ impl LockTable {
         }
     }
 
-    /// Ends all that a request concerns and whose time is over.
+    /// Ends the overdue keys, leases and sessions that a request refers to.
     pub(crate) fn catch_up_keys(&mut self, effects: &mut Effects, request: &KeyRequest) {
         request.sessions().for_each(|id| self.catch_up_session(effects, id));
         let KeyRequest::Transact(transaction) = request else { return };

@@ -38,7 +38,7 @@ pub(crate) struct Branch<'a> {
 type Decided<'a> = Result<KeyDecision<'a>, KeyRefusal>;
 
 impl View<'_> {
-    /// Decides a request from `origin`. Nothing that it touches may be due.
+    /// Decides a request from `origin`. The keys and sessions that it refers to must not be overdue.
     pub(crate) fn decide<'r>(&self, request: &'r KeyRequest, origin: &Origin) -> Decided<'r> {
         let caller = origin.caller.as_ref();
         let with_session = |id: &SessionId, decide: &dyn Fn(&SessionRecord) -> KeyDecision<'r>| {
@@ -74,7 +74,8 @@ impl View<'_> {
 
     fn keep_alive<'r>(&self, session: &SessionRecord) -> KeyDecision<'r> {
         let (now, ttl) = (self.now(), session.countdown.ttl);
-        // etcd's protocol can't report less time than the session's TTL, so the reply says that the session is over.
+        // A keep-alive near the policy's total-hold limit could give only a part of the TTL. etcd's protocol can't report that,
+        // so the reply says that the session has ended.
         if self.policy().check_key_hold(now.ms_since(session.began_at), ttl).is_err() {
             return KeyDecision::Unchanged(KeyReply::UnknownSession);
         }
@@ -146,7 +147,7 @@ impl View<'_> {
         if names.nth(RANGE_NAMES_MAX).is_some() { Err(KeyRefusal::RangeTooLarge) } else { Ok(()) }
     }
 
-    /// Whether the caller may change or end what has this name.
+    /// Whether the caller may change or delete the key with this name. Refuses if the name has no key.
     fn check_write(&self, name: &ResourceName, caller: Option<&CallerName>) -> Result<(), KeyRefusal> {
         let Some(key) = self.store.key(name) else { return Err(self.blocked(name)) };
         let is_own = !is_of_other(&key.origin, caller) || key.value.form().is_signal();
@@ -178,7 +179,7 @@ impl View<'_> {
         KeyRefusal::Blocked { resource: name.clone(), by: self.obstacle(name) }
     }
 
-    /// The end that a put gives its key; `None` when it names a session that the caller doesn't have.
+    /// When the key ends after this put; `None` when the put names a session that the caller doesn't have.
     fn end_of(
         &self,
         put: &Put,

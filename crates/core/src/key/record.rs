@@ -20,7 +20,7 @@ pub(crate) struct KeyRecord {
     pub(crate) end: KeyEnd,
     pub(crate) created_at: ClusterTime,
     pub(crate) owner: Owner,
-    /// Who created it: the key belongs to this caller, and counts for it and its network.
+    /// Who created the key. It belongs to this caller, and counts against the limits of the caller and its network.
     pub(crate) origin: Origin,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct SessionRecord {
     pub(crate) origin: Origin,
 }
 
-/// The time that a key has since its last put, or a session since its last keep-alive.
+/// The lifetime of a key since its last put, or of a session since its last keep-alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Countdown {
     /// When it must be looked at next. It ends then, unless it gets the failover grace.
@@ -55,10 +55,10 @@ impl Countdown {
         Self { until: now.plus_ms(ttl.as_ms()), ttl, grace: Grace::Unused }
     }
 
-    /// The countdown with the grace of the last takeover, if that extends it.
+    /// This countdown, extended by the failover grace of the last leader change; `None` if the grace doesn't extend it.
     ///
-    /// The grace is given when the time is over, not at the takeover, so that a takeover costs nothing for keys and sessions.
-    /// One that started after the takeover ends later than its grace anyway.
+    /// The grace is added when the countdown runs out, so that a leader change needn't visit every key and session. A countdown
+    /// that started after the leader change outlasts its grace anyway.
     pub(crate) fn graced(self, head: &Head) -> Option<Self> {
         let until = head.taken_over_at.plus_ms(head.policy.failover_grace_ms.min(self.ttl.as_ms()));
         (self.grace == Grace::Unused && until > self.until).then_some(Self {
@@ -111,14 +111,14 @@ impl KeyView {
         }
     }
 
-    /// The same, with the time that it has left.
+    /// A lease as clients of keys see it, with the time that it has left.
     pub(crate) fn of_holding(name: &ResourceName, lease: &Holding, now: ClusterTime) -> Self {
         let remaining_ms = Some(lease.until.ms_since(now));
         Self { remaining_ms, ..Self::of_lease(name, &lease.terms.owner, lease.token) }
     }
 }
 
-/// Whether what came from `origin` belongs to another caller than `caller`. Without authentication nothing does.
+/// Whether a key or session created by `origin` belongs to a caller other than `caller`. Always false without authentication.
 pub(crate) fn is_of_other(origin: &Origin, caller: Option<&CallerName>) -> bool {
     origin.caller.as_ref().zip(caller).is_some_and(|(own, caller)| own != caller)
 }

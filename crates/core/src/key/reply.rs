@@ -15,8 +15,8 @@ pub enum KeyReply {
     SessionEnded,
     /// To a list of sessions, in order of id.
     Sessions(Vec<SessionId>),
-    /// The session that the request or one of its puts names isn't there, or a keep-alive would pass the limit of the total
-    /// hold. Nothing was changed.
+    /// The session that the request or one of its puts names doesn't exist, or a keep-alive would make it last longer in total
+    /// than the policy allows. Nothing was changed.
     UnknownSession,
     /// A session with this id has begun before. Nothing was changed.
     SessionExists,
@@ -53,7 +53,7 @@ pub struct KeyView {
     pub changed: Revision,
     /// The number of its puts, from 1.
     pub version: u64,
-    /// The session that it lives as long as.
+    /// The session with which the key ends, if it has one.
     pub session: Option<SessionId>,
     /// How long it lasts, in ms; `None` without an end, and in events.
     pub remaining_ms: Option<u64>,

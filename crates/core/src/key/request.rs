@@ -32,7 +32,7 @@ pub enum KeyRequest {
 /// Compares, and the operations that follow from them. All operations take effect in their order, or none does.
 ///
 /// One branch may not put a name and then put or delete it again. A delete and then a put replace a key by one with a new
-/// fencing token, past the queue.
+/// fencing token, ahead of any waiters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
     /// Shown as the holder of the keys that it creates.
@@ -98,14 +98,14 @@ impl Transaction {
     }
 }
 
-/// Whether a part of a key's state stands in a relation to a given one.
+/// A condition of a transaction: compares one field of a key with a given value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Compare {
     /// The key. A lease of this name is compared as [`KeyView`](super::KeyView) shows it.
     pub name: ResourceName,
-    /// How the key's part, on the left, relates to the given one.
+    /// The operator. The key's field is on its left, and the given value on its right.
     pub relation: Relation,
-    /// Which part, and the given one.
+    /// The field to compare, and the given value.
     pub with: Compared,
 }
 
@@ -122,7 +122,8 @@ pub enum Relation {
     Greater,
 }
 
-/// A part of a key's state. For an absent key each number is 0, and every comparison of the value is false.
+/// A field of a key, with the value to compare it to. For an absent key each number is 0, and every comparison of the value is
+/// false.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Compared {
     /// The revision of its creation.
@@ -231,7 +232,7 @@ pub enum KeyLife {
     For(Ttl),
     /// As long as this session.
     Session(SessionId),
-    /// As before; a new key as with [`KeyLife::Longest`].
+    /// The key keeps the end that it has. A new key lives as with [`KeyLife::Longest`].
     Kept,
     /// Without end where the policy allows that, and otherwise for the policy's longest lifetime.
     Longest,

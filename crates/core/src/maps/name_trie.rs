@@ -101,8 +101,8 @@ impl<K: Borrow<str> + Clone, V: Clone> NameTrie<K, V> {
         stack
     }
 
-    /// The first half byte in which `name` differs from the most similar name in the map, and that one's bit there.
-    /// `None` when the map has `name`, or is empty.
+    /// The position of the first half byte in which `name` differs from the most similar name in the map, and the `bit_of` that
+    /// name there. `None` when the map contains `name`, or is empty.
     fn parting_of(&self, name: &str) -> Option<(usize, u32)> {
         let mut node = &self.0;
         let other: &str = loop {
@@ -210,7 +210,8 @@ mod tests {
     use alloc::string::String;
     use proptest::prelude::*;
 
-    /// Few letters, so that names begin with each other. They differ in the high half of a byte, the low one, or both.
+    /// Few letters, so that names are often prefixes of each other. The letters differ in the high half of a byte, the low one,
+    /// or both.
     const NAME: &str = "[abqé\0]{0,4}";
 
     proptest! {

@@ -75,7 +75,7 @@ impl<T: Clone> SharedVec<T> {
         (if slot == self.length { last } else { core::mem::replace(self.at_mut(slot), last) }, self.length)
     }
 
-    /// A slot in use or the next one, in parts that no clone shares.
+    /// Mutable access to a used slot or the first free one. Copies its group and chunk first if a clone shares them.
     fn place(&mut self, slot: u32) -> &mut Option<T> {
         let ((group, chunk, at), groups) = (place_of(slot), Arc::make_mut(&mut self.groups));
         if group == groups.len() {

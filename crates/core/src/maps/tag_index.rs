@@ -39,7 +39,8 @@ pub(crate) struct TagIndex<K, const SEGMENT_MEAN: usize, const FILL: usize> {
     collided: BTreeSet<(K, u32)>,
 }
 
-/// Entries in order of tag, each with its tag above its number. An entry is in its home cell or after it, with no empty cell between.
+/// A hash table whose entries are sorted by tag. An entry has its tag in the high 32 bits, and its record number in the low ones.
+/// It is in its home cell, which its tag selects, or after it with no empty cell between.
 #[derive(Clone, Debug, Default)]
 struct Segment<const FILL: usize> {
     cells: Vec<u64>,
@@ -87,9 +88,9 @@ impl<K: Tagged, const SEGMENT_MEAN: usize, const FILL: usize> TagIndex<K, SEGMEN
         cells.take_while(move |cell| tag_of(**cell) == tag).map(|cell| *cell as u32)
     }
 
-    /// Reads the cells at which the searches for up to [`READ_AHEAD`] tags begin, so that the processor waits for all at once.
+    /// Prefetches the cells at which the searches for up to [`READ_AHEAD`] tags begin, so that their cache misses overlap.
     pub(crate) fn touch(&self, tags: impl Iterator<Item = u32>) {
-        // The tags first: the shorter the loop that reads is, the more reads are under way together.
+        // Compute the tags first: the shorter the reading loop is, the more memory reads overlap.
         let mut ready = [0; READ_AHEAD];
         let count = ready.iter_mut().zip(tags).map(|(place, tag)| *place = tag).count();
         let mut read = 0;
@@ -139,7 +140,7 @@ impl<K: Tagged, const SEGMENT_MEAN: usize, const FILL: usize> TagIndex<K, SEGMEN
         }
     }
 
-    /// A tag as it is kept, which is never that of [`EMPTY`], and its segment.
+    /// The tag as it is stored, which is never the tag of [`EMPTY`], and the index of its segment.
     #[inline]
     fn place_of(&self, tag: u32) -> (u32, usize) {
         let (tag, count) = (tag.min(u32::MAX - 1), self.segments.len());
@@ -176,9 +177,10 @@ impl<K: Tagged, const SEGMENT_MEAN: usize, const FILL: usize> TagIndex<K, SEGMEN
 }
 
 impl<const FILL: usize> Segment<FILL> {
-    /// Of entries in order of tag.
+    /// Builds a segment from entries that are sorted by tag.
     fn of(entries: &[u64]) -> Self {
-        // Allocators have four sizes for each power of two. The last cells take the entries that the last homes have no room for.
+        // Round up to a size class; allocators have four for each power of two. Spare cells at the end take the overflow of the
+        // last home cells.
         let wanted = Self::homes_for(entries.len()) * 65 / 64 + LINE;
         let cells = wanted.next_multiple_of(1 << (wanted.ilog2() - 2));
         let homes = ((cells - LINE) * 64 / 65 + 1) as u32;
@@ -260,7 +262,7 @@ impl<const FILL: usize> Segment<FILL> {
         }
     }
 
-    /// Adds the cell `at` if it is the first after the end.
+    /// Appends an empty cell if `at` is just past the end.
     #[inline]
     fn reach(&mut self, at: usize) {
         if at == self.cells.len() {
@@ -290,7 +292,7 @@ mod tests {
 
     const WINDOW: u32 = 10_000;
 
-    /// Moves a window over the keys, and returns the most that were kept whole at one time.
+    /// Inserts and removes keys in a sliding window. Returns the most keys that were in the collision tree at one time.
     fn collided_of(key: fn(u32) -> u128) -> usize {
         let (mut index, mut collided) = (TagIndex::<u128, 256, 6>::default(), 0);
         for number in 0..3 * WINDOW {

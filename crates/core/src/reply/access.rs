@@ -53,7 +53,7 @@ pub enum ChangeAccessRefusal {
         /// Whom it proves.
         caller: CallerName,
     },
-    /// The access token that a session was to begin with isn't in force any more.
+    /// The access token that was used to log in is no longer valid, so no browser session can begin.
     SessionWithoutToken,
     /// There is an access token with this number, and another secret.
     TokenIdTaken {

@@ -37,7 +37,7 @@ pub struct Grant {
 pub enum AcquireReply {
     /// The resource is the caller's.
     Granted(Grant),
-    /// The request waits; its answer follows for the same attempt.
+    /// The request waits. Its final answer is sent later, to the same call.
     Queued,
     /// The request has ended, or never began.
     Refused(AcquireRefusal),

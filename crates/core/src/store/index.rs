@@ -21,7 +21,7 @@ pub(crate) struct Index {
     pub(crate) waits: BTreeMap<(ClusterTime, Revision), RequestKey>,
     /// When each holding ends, and each key that has a time of its own, with its first resource.
     pub(crate) deadlines: BTreeMap<(ClusterTime, FencingToken), ResourceName>,
-    /// The current leases that aren't exclusive: their resource alone doesn't find them.
+    /// The current leases that aren't exclusive, by lease id. Their resource can have many holders, so it doesn't identify them.
     pub(crate) joint_leases: BTreeSet<(LeaseId, FencingToken)>,
     pub(crate) keys: KeyIndex,
     pub(crate) usage: Usage,
@@ -49,7 +49,8 @@ impl Queue {
 }
 
 impl Index {
-    /// Both have the same token and terms. What is equal in them stays untouched, which is nearly all in a renewal.
+    /// Updates the indexes for a changed holding. `old` and `new` have the same token and terms, and only entries that differ are
+    /// touched.
     pub(super) fn replace_holding(&mut self, old: Option<&Holding>, new: Option<&Holding>) {
         let same_end = old.zip(new).is_some_and(|(old, new)| old.until == new.until);
         let same_kind =

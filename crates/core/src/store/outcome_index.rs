@@ -1,6 +1,8 @@
-//! The indexes of outcomes: by request for a retry, by lease id and by token for a late renewal or release.
+//! The indexes of outcomes (records of ended requests): by request for a retry, by lease id and by token for a late renewal or
+//! release.
 //!
-//! Their cells are rarely in a cache. So outcomes enter and leave in batches, whose cells are read together first.
+//! The index cells are rarely in the CPU cache. So outcomes are added and removed in batches, whose cells are prefetched
+//! together.
 
 use crate::maps::{READ_AHEAD, TagIndex, Tagged as _};
 use crate::outcome::{OutcomeQueue, OutcomeRecord, RequestEnd};
@@ -25,7 +27,7 @@ pub(super) struct OutcomeIndex([KindIndex; 3]);
 struct KindIndex {
     /// The segments stay below 16 KiB, because above that size the allocator adds a page to each.
     older: TagIndex<u128, 640, 6>,
-    /// The keys and numbers of the next batch, the oldest first.
+    /// The keys and outcome numbers that aren't in `older` yet, the oldest first. They are moved there as one batch.
     newest: Vec<(u128, u32)>,
 }
 
@@ -38,7 +40,7 @@ impl OutcomeKey {
         core::iter::once(Self::Request(outcome.request)).chain(of_lease.into_iter().flatten())
     }
 
-    /// Which index has it, and as which bits.
+    /// Which of the three indexes holds this key, and the key's bits in that index.
     fn place(self) -> (usize, u128) {
         match self {
             Self::Request(digest) => (0, digest.bits()),
@@ -48,7 +50,7 @@ impl OutcomeKey {
     }
 }
 
-/// The key of a token. Those that follow each other have the same low bits, so that they are in the same few pages of memory.
+/// The index key of a token. Consecutive tokens get the same low bits, so that they land in the same few pages of memory.
 fn spread(token: FencingToken) -> u64 {
     let hash = |number: u64| number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48;
     token.get() << 32 | hash(token.get()) << 16 | u64::from((hash(token.get() >> 5) as u16).reverse_bits())
@@ -66,7 +68,7 @@ impl OutcomeIndex {
         });
     }
 
-    /// Takes out the outcome that was before those of `rest`.
+    /// Removes the oldest outcome from the indexes. `rest` holds the later outcomes, whose cells are prefetched.
     pub(super) fn remove_oldest(&mut self, outcome: &OutcomeRecord, number: u32, rest: &OutcomeQueue) {
         if (number as usize).is_multiple_of(READ_AHEAD) {
             let next = (1..=READ_AHEAD as u32).filter_map(|later| rest.get(number.wrapping_add(later)));
@@ -88,7 +90,7 @@ impl OutcomeIndex {
         });
     }
 
-    /// Reads the cells of the requests whose keys have these tags. Their digests have the same.
+    /// Prefetches the cells of the requests with these tags. A `RequestKey` and its digest have the same tag.
     pub(super) fn touch_requests(&self, tags: impl Iterator<Item = u32>) {
         self.0[0].older.touch(tags);
     }

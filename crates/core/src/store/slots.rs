@@ -1,4 +1,4 @@
-//! The slots of the records of resources and of current requests: found by a hash, and kept without gaps.
+//! Stores the records of resources and current requests in numbered slots without gaps, and finds a record's slot by a hash.
 
 use super::{RecordStore, StoredRecords};
 use crate::holding::Occupants;
@@ -18,7 +18,7 @@ pub(super) struct Slots {
     requests: SlotIndex<RequestKey>,
 }
 
-/// A name with a copy of its first bytes. To compare a short one reads no memory but that of its record.
+/// A name with an inline copy of its first bytes, so that comparing a short name follows no pointer.
 #[derive(Clone, Debug)]
 pub(super) struct NearName {
     name: ResourceName,
@@ -129,7 +129,7 @@ impl RecordStore {
 mod tests {
     use super::*;
 
-    /// Equal tags are too rare for other tests to get here with two different names.
+    /// Hash collisions are too rare for other tests to compare two different names here.
     #[test]
     fn a_near_name_is_only_itself() {
         let texts = [1, 23, 24, 25].map(|length| ["a", "b"].map(|end| "a".repeat(length - 1) + end));

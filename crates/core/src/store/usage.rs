@@ -1,4 +1,4 @@
-//! Counts the usage of each policy limit, in total and per user of it. Counts of zero are removed.
+//! Counts the usage of each policy limit: in total, and by namespace, client network and caller. Counts of zero are removed.
 
 use crate::holding::{Holding, HoldingKind};
 use crate::key::record::KeyRecord;
@@ -22,19 +22,20 @@ pub(crate) struct Usage {
     /// Resources of current leases, for each [`ModeName`].
     pub(crate) held: [u64; ModeName::ALL.len()],
     pub(crate) keys: u64,
-    /// Both, and the resources that stay closed after a release: they take as much memory, for as long.
+    /// Leases, keys, and resources that stay closed after a release. The last count too, because they take as much memory as a
+    /// lease.
     pub(crate) leases: LockUsage,
     pub(crate) waiters: LockUsage,
     /// Sessions have no namespace.
     pub(crate) sessions: LockUsage,
     /// Requests, ended or not, delays and keys. A lease counts with its request.
     pub(crate) state: ByteUsage,
-    /// Remembered cancels whose request hasn't come. Cancels of unused request ids cost their sender nothing, so they
-    /// take no room from the others.
+    /// Remembered cancels whose request hasn't arrived. They are cheap for a client to flood, so they have their own limit and
+    /// don't count in `state`.
     pub(crate) cancels: ByteUsage,
 }
 
-/// Leases, waiters or sessions. One of several resources counts for each.
+/// Counts of leases, waiters or sessions. A lease or waiter with several resources counts once for each resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LockUsage {
     pub(crate) total: u64,
@@ -145,7 +146,7 @@ impl Delta {
         };
     }
 
-    /// The same for a set.
+    /// Puts an item into a set, or takes it out.
     pub(super) fn add<T: Ord>(self, set: &mut BTreeSet<T>, item: T) {
         match self {
             Self::In => set.insert(item),

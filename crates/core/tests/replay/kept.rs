@@ -9,7 +9,7 @@ use kunci_core::command::Entry;
 use kunci_harness::releases;
 use std::path::Path;
 
-/// A release that decides otherwise at a level that was released can't be in one cluster with the release before.
+/// If this release applied an earlier release's entries differently, the two couldn't run in one cluster during an upgrade.
 #[test]
 fn the_entries_of_every_release_still_have_their_bytes_and_make_the_same_states() {
     if let Some(release) = releases::to_write() {

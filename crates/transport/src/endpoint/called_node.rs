@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a peer waits for a task that serves it, after it was let in.
 const SERVED_WITHIN: Duration = Duration::from_millis(200);
-/// How long an inviter waits, as it says in `dial.rs`, and a little more.
+/// How long this node has to accept an invitation to a cluster: a little longer than the inviter waits in `dial.rs`.
 const ACCEPT_WITHIN: Duration = Duration::from_secs(11);
 
 /// The node that another node has called.
@@ -37,7 +37,7 @@ pub(super) enum CalledNode {
 pub(super) struct MemberNode {
     pub(super) me: LocalNode,
     pub(super) roster: Roster,
-    /// How it is reached, unless the roster knows better.
+    /// This node's addresses and settings, used as long as the roster has no entry for it.
     pub(super) member: Member,
     pub(super) to: mpsc::Sender<Incoming>,
     pub(super) places: ConnectionLimit,
@@ -78,7 +78,7 @@ impl CalledNode {
         Ok((version, way))
     }
 
-    /// Whether the caller shows the certificate that it says it has, and may have that one.
+    /// Checks that the caller's certificate names the id that its hello claims, and that the caller may use that certificate.
     fn check_certificate(&self, hello: &Hello, shown: &ShownCertificate) -> Result<(), String> {
         let node_id = hello.caller.node_id;
         let named = hello.certificate_of.unwrap_or(node_id);
@@ -116,7 +116,8 @@ impl CalledNode {
             Self::New { member, .. } => (None, member.clone()),
             Self::Node(node) => {
                 let member = node.roster.member(node.me.node_id).unwrap_or_else(|| node.member.clone());
-                // The roster has the release that this node ran when the leader last heard of it.
+                // Report the running version: the roster's is from when the leader last heard from this node, and may be
+                // outdated.
                 (Some(node.me.into()), Member { version: node.member.version.clone(), ..member })
             }
         }
@@ -178,7 +179,7 @@ impl MemberNode {
             return Err(HandshakeRefusal::new(RefusalCode::WrongNode, text));
         }
         match self.roster.standing(caller.node_id) {
-            // One that isn't known yet may have been added by entries that this node hasn't got.
+            // An unknown caller may have been added to the cluster by log entries that this node hasn't received yet.
             RosterStatus::Member | RosterStatus::Newer => Ok(()),
             RosterStatus::Removed => {
                 let text = format!(
@@ -261,7 +262,7 @@ impl AdmittedPeer<'_> {
 }
 
 async fn tell_inviter(mut stream: BoxedStream, is_accepted: oneshot::Receiver<()>) -> io::Result<()> {
-    // Dropped without a message: closing the connection is the answer.
+    // If the invitation isn't accepted, the connection closes without a message, which tells the inviter so.
     if is_accepted.await.is_ok() {
         let welcome = HandshakeWelcome { version: *VERSIONS.end(), place: None, member: None };
         handshake::write(&mut stream, &HandshakeAnswer::Welcome(welcome)).await?;

@@ -20,9 +20,9 @@ pub(super) const SHAKING_MAX: usize = 32;
 /// When the limit is reached, a connection that has sent nothing for this long is dropped for the next one. Members
 /// send at once, so even a flood of silent connections doesn't keep a member waiting for long.
 const SILENT_MAX: Duration = Duration::from_millis(50);
-/// The same for a connection that has sent something.
+/// When the limit is reached, a connection that has sent something is dropped if its handshake has taken this long.
 const SLOW_MAX: Duration = Duration::from_millis(250);
-/// From one failed accept to the next try: descriptors come back as connections end.
+/// The pause after a failed accept. File descriptors become free again as connections end.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// Accepts connections for ever. Dropping this ends those whose handshake isn't over.
@@ -121,7 +121,7 @@ impl Handshakes {
         let Some(slot) = self.slots.iter_mut().min_by_key(|slot| slot.gives_way_at()) else {
             return;
         };
-        // It may have sent something since the limit was set.
+        // The peer may have sent something since the deadline was computed, which gives it more time.
         if slot.gives_way_at() <= kunci_process::now() {
             slot.abort.abort();
             slot.is_leaving = true;

@@ -20,7 +20,7 @@ impl PeekedStream {
         Ok((read > 0).then(|| (first[0], Self { first: Some(first[0]), stream })))
     }
 
-    /// The stream itself, if its first byte was read.
+    /// Unwraps the inner stream if the peeked byte has been consumed. Otherwise keeps the wrapper, so that the byte isn't lost.
     pub(super) fn into_stream(self) -> BoxedStream {
         if self.first.is_some() { Box::new(self) } else { self.stream }
     }

@@ -205,7 +205,7 @@ async fn there_are_so_many_places_in_all() {
     assert_eq!((code, text.as_str()), (RefusalCode::Busy, "256 connections of nodes are open here already"));
 }
 
-/// The receiver of connections stands still: one gets an answer in time all the same.
+/// Nothing takes accepted connections from the channel. The next caller is still refused in time, as busy.
 #[tokio::test(start_paused = true)]
 async fn a_node_that_is_behind_says_so() {
     let (_, end) = wire();
@@ -255,7 +255,7 @@ async fn who_is_there_is_answered_to_nodes_of_any_cluster() {
     assert_eq!((code, text), (RefusalCode::HasCluster, format!("it is node 1 of cluster {OURS} already")));
 }
 
-/// A node of no cluster, and the way to it.
+/// The endpoint of a node without a cluster, and the in-memory connection to it.
 fn new_node(security: PeerSecurity) -> (PeerEndpoint, Wire) {
     let (wire, end) = wire();
     (PeerEndpoint::new(end, security), wire)
@@ -283,13 +283,13 @@ async fn a_node_of_no_cluster_says_who_it_is_and_takes_one_invitation() {
     let taking = async {
         let invited = endpoint.invitation(&me, None).await;
         assert_eq!((invited.cluster_id, invited.node_id), (OURS.parse().unwrap(), NodeId::new(4)));
-        // It has to be written down first.
+        // The invited node takes a long time to store its new id.
         sleep(Duration::from_secs(9)).await;
         invited.accept();
     };
     tokio::join!(inviting, taking);
 
-    // Whoever comes later meets a member.
+    // From now on the node answers as a member.
     let guard = endpoint.open(node(4), roster(), me.clone(), mpsc::channel(1).0);
     let who = dialer.who("one:7402", NodeId::new(5)).await.unwrap();
     assert_eq!(
@@ -398,7 +398,7 @@ async fn a_flood_of_silent_connections_does_not_keep_a_member_out() {
     connected.unwrap();
 }
 
-/// Nor do strangers that send half a message: one of the member's tries succeeds.
+/// Strangers that send half a message don't keep a member out either: one of the member's attempts succeeds.
 #[tokio::test(start_paused = true)]
 async fn a_full_lobby_of_slow_handshakes_makes_room() {
     let open = Open::plain();
@@ -499,7 +499,7 @@ async fn a_certificate_of_another_node_is_refused_on_both_sides() {
     );
 }
 
-/// Node 4 has taken the place of node 2 and kept its certificate. Node 3 was removed, and nobody has kept that one's.
+/// Node 4 has replaced node 2 and kept its certificate. Node 3 was removed, and no member has kept its certificate.
 #[tokio::test(start_paused = true)]
 async fn a_certificate_is_good_until_its_last_holder_is_removed() {
     let (ca, roster) = (Ca::new(), Roster::default());
@@ -521,7 +521,7 @@ async fn a_certificate_is_good_until_its_last_holder_is_removed() {
     assert_eq!(refusal(4, 3).await, Some(RefusalCode::Certificate));
     assert_eq!(refusal(2, 2).await, Some(RefusalCode::Removed));
     assert_eq!(refusal(3, 2).await, Some(RefusalCode::Removed));
-    // Node 1 may be behind, and not know yet who has taken whose place.
+    // Node 9 is unknown to node 1, which may not have learned yet that it replaced a member and kept its certificate.
     for named in [1, 2, 5] {
         assert_eq!(refusal(9, named).await, None, "{named}");
     }
@@ -648,7 +648,7 @@ async fn over_tcp_a_refusal_reaches_a_peer_that_sent_more_than_was_read() {
     );
 }
 
-/// The same over real sockets: nothing here depends on how memory behaves.
+/// The flood of silent connections and the refusals, over real sockets instead of in-memory streams.
 #[tokio::test]
 async fn over_tcp_a_member_comes_in_beside_silent_strangers_and_refusals_arrive() {
     let ca = Ca::new();

@@ -17,7 +17,7 @@ async fn bytes_of<T: Serialize>(message: &T) -> Vec<u8> {
     bytes
 }
 
-/// What old and new releases must understand of each other; a change here cuts them off.
+/// All releases must understand each other's hello. Changing these bytes would keep old and new nodes from connecting.
 #[tokio::test]
 async fn a_hello_looks_like_this_for_ever() {
     let bytes = bytes_of(&hello()).await;

@@ -24,7 +24,7 @@ pub(super) struct TlsFiles {
     pub(super) cert: PathBuf,
     pub(super) key: PathBuf,
     pub(super) roots: Arc<RootCertStore>,
-    /// Of this node, then those between it and the CA. Never empty.
+    /// This node's certificate, then the intermediate ones up to the CA. Never empty.
     pub(super) chain: Vec<CertificateDer<'static>>,
 }
 
@@ -47,7 +47,7 @@ impl TlsFiles {
         Ok((Self { ca, cert, key, roots: Arc::new(roots), chain }, secret))
     }
 
-    /// Whether they hold what these did. A key that fits the same certificate is the same key.
+    /// Whether both have the same certificates. The keys needn't be compared: only one key fits a certificate.
     pub(super) fn say_the_same_as(&self, other: &Self) -> bool {
         self.chain == other.chain && self.roots.roots == other.roots.roots
     }

@@ -19,7 +19,8 @@ pub(super) struct Trust {
 }
 
 impl Trust {
-    /// After a handshake by the files `checked_by`. `current` must have been subscribed before those were taken.
+    /// `checked_by` is the TLS configuration that the handshake used. `current` must have been subscribed before that
+    /// configuration was read, so that no reload is missed.
     pub(super) fn new(
         session: &CommonState,
         checked_by: Arc<LoadedTls>,

@@ -65,7 +65,7 @@ fn of_certificate(error: &CertificateError, files: &TlsFiles) -> String {
     }
 }
 
-/// `None` when the other side only closes.
+/// The message for a TLS alert from the other side; `None` if the alert only closes the connection.
 fn of_alert(alert: AlertDescription, files: &TlsFiles) -> Option<String> {
     let cert = files.cert.display();
     Some(match alert {

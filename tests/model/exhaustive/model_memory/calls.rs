@@ -49,7 +49,7 @@ impl StepChecker<'_> {
     fn heard(&mut self, request: usize, reply: &AcquireReply) {
         let known = self.memory.requests[request];
         match reply {
-            // A call may be granted, and an abandon or a release in the same entry end the lease.
+            // A call may be granted, and then an abandon or a release in the same entry may end its lease.
             AcquireReply::Granted(grant) => {
                 let reported = (grant.token.get(), grant.fence_epoch.get());
                 self.expect(

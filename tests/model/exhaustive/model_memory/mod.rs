@@ -49,7 +49,7 @@ pub(crate) struct Memory {
     last_token: u64,
 }
 
-/// What it has said of one request.
+/// What the table has reported about one request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Known {
     pub(crate) calls: u64,
@@ -69,7 +69,7 @@ pub(crate) struct Current {
     pub(crate) token: u64,
     pub(crate) epoch: u64,
     since: u64,
-    /// At least.
+    /// The earliest time at which the lease may expire.
     until: u64,
 }
 
@@ -82,7 +82,7 @@ pub(crate) struct StepChecker<'a> {
     now: u64,
     /// Who is attached after the entry.
     attached: [bool; REQUESTS_MAX],
-    /// The place of the last request that this entry has granted each resource to.
+    /// For each resource, the queue place of the last request that this entry granted it to.
     served: [u64; RESOURCES_MAX],
 }
 
@@ -179,7 +179,7 @@ impl<'a> StepChecker<'a> {
     fn granted(&mut self, request: usize, lease: Current, call: u64) {
         let known = self.memory.requests[request];
         let is_transfer = self.action == Action::Transfer(request) && index(call) >= CALLS_MAX;
-        // Who is granted without having queued stands behind everybody.
+        // A request that is granted without having queued counts as last in the queue.
         let place = known.place.unwrap_or(u64::MAX);
         for &at in self.bound.asks[request].resources {
             let run = self.at(at).find_map(|(_, other)| other.lease).map_or(lease.token, |other| other.epoch);
@@ -228,7 +228,7 @@ impl<'a> StepChecker<'a> {
 
     /// After the entry, the table must show the holders that it has reported, and nobody may wait needlessly.
     fn resources(&mut self) {
-        // While time is behind, a delay may be there beyond its end, and an open may not have reached every queue.
+        // While overdue work is pending, a delay may outlast its end, and the queues of an opened resource may not be served yet.
         let is_behind = self.table.is_behind();
         let mut is_settled = [false; RESOURCES_MAX];
         for at in self.bound.resources() {

@@ -94,7 +94,7 @@ impl Bound {
         Command::Release(Release { resource, proof, close_for })
     }
 
-    /// To the same owner, by which the memory knows a request.
+    /// Transfers the lease to its own owner, because the checker identifies a request by its owner.
     fn transfer(&self, fixture: &Fixture, request: usize) -> Command {
         Command::Transfer(Transfer {
             resource: self.named(request),

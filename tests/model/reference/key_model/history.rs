@@ -18,7 +18,7 @@ use kunci_types::{
 };
 use std::slice::Iter;
 
-/// A lock, its queue, and a name beside them.
+/// A lock's name, three names under it as etcd clients use to queue, and an unrelated name.
 pub(super) const NAMES: [&str; 5] = ["a", "a/1", "a/2", "a/3", "b"];
 /// The name that closures are about.
 pub(super) const CLOSABLE: usize = 1;
@@ -36,12 +36,12 @@ pub(super) fn origin(command: &Command) -> Origin {
     Origin { caller, address: None }
 }
 
-/// Makes one entry of random bytes. A zero makes the first choice, which is the simplest, and so do bytes that have run out.
+/// Builds one entry from random bytes. A zero byte picks the first and simplest choice, as does running out of bytes.
 pub(super) struct EntryDraw<'a> {
     pub(super) bytes: Iter<'a, u8>,
     pub(super) model: &'a KeyModel,
-    /// Whether few keys and leases are allowed. Then no request waits or leaves a delay: the reference model has those at a
-    /// limit.
+    /// Whether the policy allows only a few keys and leases. Then no request waits or has a lock-delay, since the tests in
+    /// `reference.rs` cover those at a limit.
     pub(super) is_tight: bool,
     /// How many requests for leases there have been.
     pub(super) requests: &'a mut u64,
@@ -113,7 +113,7 @@ impl EntryDraw<'_> {
     fn acquire(&mut self) -> Acquire {
         *self.requests += 1;
         let number = *self.requests;
-        // Each wait is over before a takeover detaches its waiter.
+        // Waits are shorter than the 2 s after which a new leader detaches a waiter.
         let (wait_ms, delay_ms) =
             if self.is_tight { (0, 0) } else { (self.pick(&[0, 500, 1_900]), self.pick(&[0, 400])) };
         Acquire {
@@ -185,7 +185,7 @@ impl EntryDraw<'_> {
         match self.below(10) {
             0..4 => KeyLife::For(self.ttl()),
             4..7 => {
-                // Mostly one that is there.
+                // Usually pick a session that exists.
                 let drawn = self.session();
                 KeyLife::Session(self.model.sessions.range(drawn..).next().map_or(drawn, |(id, _)| *id))
             }

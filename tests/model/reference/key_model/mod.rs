@@ -57,7 +57,7 @@ enum NaiveEnd {
 #[derive(Clone, Copy, Debug)]
 struct NaiveTimer {
     ttl: u64,
-    /// Its end without a grace.
+    /// When it ends without a failover grace.
     own_end: u64,
     end: u64,
 }
@@ -85,7 +85,8 @@ impl NaiveTimer {
         Self { ttl, own_end: now + ttl, end: now + ttl }
     }
 
-    /// Its place among the keys or sessions that one entry ends. A grace counts only once an entry has found it running.
+    /// The deadline by which it is ordered among the keys or sessions that one entry ends. Its failover grace counts only if an
+    /// earlier entry was applied after `own_end`.
     fn turn(self, last_entry_at: u64) -> u64 {
         if last_entry_at < self.own_end { self.own_end } else { self.end }
     }
@@ -169,8 +170,8 @@ impl KeyModel {
         }
     }
 
-    /// Each gets the grace once: a lease at the first takeover that extends it, a key or a session from the last takeover
-    /// before its own time is over.
+    /// Applies the failover grace of a new leader. Each timer gets it once: a lease at the first takeover that extends it, a key
+    /// or a session from the last takeover before its own time is over.
     fn take_over(&mut self, last_entry_at: u64) {
         let of_names = self.names.values_mut().filter_map(|key| match &mut key.end {
             NaiveEnd::Time(timer) if key.lease.is_none() || timer.end == timer.own_end => Some(timer),

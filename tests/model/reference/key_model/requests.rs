@@ -71,7 +71,7 @@ impl KeyModel {
         self.sessions.get(&id).is_some_and(|session| !differ(session.caller.as_ref(), caller))
     }
 
-    /// How much longer the total hold may last of what began then.
+    /// How much longer the policy lets a key or session last that began at `since`.
     fn hold_left(&self, since: u64) -> u64 {
         match self.policy.key_hold_ms_max {
             0 => u64::MAX,
@@ -96,7 +96,7 @@ impl KeyModel {
         if self.sessions.contains_key(&id) {
             return fault("SessionExists");
         }
-        // A caller may have as many as it leaves for all others.
+        // A caller may have as many sessions as remain free for all others.
         let own =
             self.sessions.values().filter(|session| caller.is_some() && session.caller.as_ref() == caller);
         if (own.count() + self.sessions.len()) as u64 >= self.policy.sessions_max {
@@ -176,7 +176,8 @@ impl NaiveBranch<'_> {
             }
             KeyOperation::Delete(keys) => {
                 let before = self.model.read(&KeyRange::of(keys.clone()));
-                // As on etcd, the names count, and not whether the delete would find the key.
+                // As in etcd, a delete conflicts with an earlier put if its range covers the name, even if it wouldn't find the
+                // key.
                 let twice = self.put.iter().filter(|name| keys.scope().contains(name));
                 self.faults.extend(twice.map(|name| format!("WrittenTwice {name}")));
                 for key in &before.keys {

@@ -103,8 +103,8 @@ impl KeyReferences {
         self.stand_alike();
     }
 
-    /// An answer without an entry is the one that an entry would get, and that entry would change nothing. While nothing is
-    /// due, each request about keys that changes nothing gets one.
+    /// Checks that a reply given without a log entry equals the reply that an entry would get, and that this entry would change
+    /// nothing. While nothing is overdue, every request about keys that changes nothing must get such a reply.
     fn read_first(&mut self, command: &Command, now: ClusterTime) {
         let read = self.table.seen_at(now).answer(command, &origin(command));
         if read.is_none() && !matches!(command, Command::Keys(_)) {
@@ -167,7 +167,7 @@ impl KeyReferences {
         }
     }
 
-    /// Everything that can be read of both.
+    /// Asserts that every read gives the same result on the table and on the model.
     fn stand_alike(&self) {
         let (view, model) = (self.table.view(), &self.model);
         for name in (0..NAMES.len()).map(name) {

@@ -31,7 +31,7 @@ impl Reference {
                 self.level = self.level.max(raise.level);
                 Reply::RaiseFeatureLevel(self.level)
             }
-            // The transcripts have it.
+            // Other tests cover these commands, such as the transcripts in `crates/core/tests`.
             Command::ChangeAccess(_) | Command::Keys(_) | Command::Merge(_) => {
                 panic!("the naive table knows nothing of access, keys and merges")
             }

@@ -113,7 +113,7 @@ impl Fixture {
         LeaseId::from_bytes(self.drawn.to_be_bytes())
     }
 
-    /// A request that is known calls again as it did at first, but for the argument that `asked` is to change.
+    /// Builds an acquire. A retry repeats the arguments of the request's first call, except those that `asked.change` selects.
     fn acquire(&mut self, request: usize, asked: Asked) -> Acquire {
         let (caller, owner) = who(request);
         let new = Acquire {
@@ -143,7 +143,7 @@ impl Fixture {
         }
     }
 
-    /// All transfers have the request id of each caller's first acquire, with which they have nothing to do.
+    /// Every transfer reuses the request id of the callers' first acquires, to test that the table keeps the two apart.
     fn transfer(&mut self, shown: Shown, to: usize, ttl: Option<u64>, reference: &Reference) -> Transfer {
         let (to_caller, to_owner) = who(to);
         let transfer = Transfer {

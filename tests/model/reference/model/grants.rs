@@ -31,7 +31,8 @@ impl Reference {
         are_alike && are_free && has_room
     }
 
-    /// Grants to the heads of these resources' queues, for as long as they can be granted. `cause` is reached if one is.
+    /// Grants to the first waiters of these resources, for as long as they can be granted. A grant records the path `cause` as
+    /// taken.
     pub(super) fn hand_on(&mut self, resources: &[ResourceName], cause: Path) {
         let mut left: VecDeque<_> = resources.iter().cloned().collect();
         while let Some(resource) = left.pop_front() {
@@ -64,7 +65,7 @@ impl Reference {
         }
     }
 
-    /// The hand-off of every queue there is: it does nothing where nothing has changed.
+    /// Serves every queue from the name `text` on. This does nothing to a queue whose resource hasn't changed.
     pub(super) fn hand_on_from(&mut self, text: &str, cause: Path) {
         let mut names: Vec<_> =
             self.waiting().flat_map(|waiting| waiting.terms.locks.resources()).cloned().collect();
@@ -115,7 +116,7 @@ impl Reference {
         }
     }
 
-    /// Ends a lease, leaves its delay if it has one, and hands its resources on unless they are transferred.
+    /// Ends a lease, leaves its delay if it has one, and serves the waiters of its resources unless the lease is transferred.
     pub(super) fn end(&mut self, lease: &Lease, change: &ResourceChange) {
         let (how, delay) = match change {
             ResourceChange::Released { closed_ms, .. } => (LeaseEnd::Released, closed_ms.unwrap_or(0)),

@@ -33,9 +33,9 @@ pub(crate) enum Step {
 pub(crate) enum Whose {
     /// The first that hasn't called yet.
     Next,
-    /// So many before the newest.
+    /// The request this many places before the newest one.
     Recent(usize),
-    /// So many after the oldest waiter.
+    /// The waiter this many places after the oldest one.
     Waiter(usize),
     /// That of the newest lease.
     Holder,
@@ -50,11 +50,12 @@ pub(crate) struct Asked {
     pub(crate) delay: u64,
     pub(crate) meta: bool,
     pub(crate) server: bool,
-    /// Which of them a retry takes in place of its first call's, if any.
+    /// Selects the arguments, if any, in which a retry differs from the request's first call.
     pub(crate) change: u8,
 }
 
-/// What a caller shows: the lease at `pick` from the newest, as its id or as owner and token, mostly on a resource of its own.
+/// The proof that a caller shows: the lease `pick` places before the newest, as its id or as owner and token. It usually names
+/// one of that lease's resources.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Shown {
     pub(super) pick: usize,
@@ -81,7 +82,7 @@ fn among<T: Clone + std::fmt::Debug + 'static>(values: &[T]) -> impl Strategy<Va
     prop::sample::select(values.to_vec())
 }
 
-/// Readers mostly meet at one resource and permits at another, so that few are refused for their mode.
+/// Shared requests mostly use one resource and permits another, so that few are refused for an incompatible mode.
 fn locks() -> impl Strategy<Value = LockSet> {
     let permits = |count, total| LockMode::Permits(Permits::new(count, total).unwrap());
     let several = |numbers: Vec<usize>| LockSet::several(numbers.into_iter().map(name).collect()).unwrap();

@@ -12,7 +12,7 @@ use kunci_core::reply::{
 use kunci_types::{RequestId, ResourceName, Ttl};
 
 impl Reference {
-    /// The place among the leases of the one that is proven.
+    /// The index in `leases` of the lease that `proof` identifies.
     fn prove(&self, resource: &ResourceName, proof: &Proof) -> Result<usize, NotHolder> {
         if matches!(proof, Proof::OwnerToken { .. }) && !self.policy.owner_token_proof {
             return Err(NotHolder::ProofNotAllowed);
@@ -170,7 +170,7 @@ impl Reference {
         self.reach_if(epoch != token, Path::TransferBesideOthers);
         self.reach_if(self.head(locks.first()).is_some(), Path::TransferPastQueue);
         self.reach_if(until < wanted, Path::TransferAtHoldLimit);
-        // A lease at its hold limit doesn't live on from takeover to takeover.
+        // A lease at its total-hold limit gets no new failover grace, or leader changes could keep it alive for ever.
         let graced = old.graced && wanted > hold_until;
         Ok(self.begin(Lease {
             terms,

@@ -1,11 +1,11 @@
-//! The limits of the policy in the reference model: all that there is is counted anew for each request.
+//! The limits of the policy in the reference model. Usage is counted from scratch for each request.
 
 use super::paths::Path;
 use super::{Arguments, From, Reference, State, Terms, network};
 use kunci_core::reply::OverLimit;
 use kunci_types::{Caller, LockSet, ResourceName};
 
-/// One thing that counts: where it is, whose it is, and from which network.
+/// A lease or waiter that counts against a limit: its resource, its caller and its client's network.
 type Counted<'a> = (&'a ResourceName, &'a Caller, From);
 
 fn each(terms: &Terms, from: From) -> impl Iterator<Item = Counted<'_>> {
@@ -25,12 +25,12 @@ fn require(has_room: bool, limit: OverLimit) -> Result<(), OverLimit> {
     if has_room { Ok(()) } else { Err(limit) }
 }
 
-/// One thing that takes bytes: where it is, from which network, and how many.
+/// A record that counts against the byte limit: its resource, its client's network and its bytes.
 type Weighed<'a> = (&'a ResourceName, &'a From, u64);
 
 const OUTCOME_BYTES: u64 = 128;
 
-/// Whether the namespace and the network of a new thing would have no more with it than is left before it.
+/// Whether a new record fits: with it, neither its namespace nor its network may use more bytes than were free before it.
 fn has_bytes(there: &[Weighed<'_>], (resource, own, bytes): Weighed<'_>, max: u64) -> bool {
     let sum = |which: &dyn Fn(&ResourceName, &From) -> bool| -> u64 {
         there.iter().filter(|(name, from, _)| which(name, from)).map(|(.., bytes)| bytes).sum()
@@ -173,7 +173,7 @@ impl Reference {
         let has_room = self.each_has(&there, terms, |all, name| self.has_share(all, name, max));
         require(has_room, OverLimit::Waiters { max })?;
         if terms.locks == terms.locks.first().clone().into() {
-            // One exclusive lock takes the place of the lease before it.
+            // A waiter for one exclusive lock only replaces the lease before it, so it needs no room for another lease.
             return Ok(());
         }
         self.lease_room(terms).inspect_err(|_| self.reach(Path::WaiterOverLeaseLimit))

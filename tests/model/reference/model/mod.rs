@@ -43,7 +43,7 @@ pub(crate) struct Reference {
     pub(crate) records: Vec<Record>,
     answers: Vec<WaiterAnswer>,
     events: Vec<Event>,
-    /// Where the command comes from that is carried out.
+    /// The client address of the command that is being applied.
     address: Option<ClientAddress>,
     /// Every lease that there ever was, for the clients to pick from.
     granted: Vec<Lease>,
@@ -63,7 +63,7 @@ fn network(address: Option<ClientAddress>) -> From {
 /// An answer to a waiting call, and the revision after it.
 pub(crate) type WaiterAnswer = (Attempt, AcquireReply, u64);
 
-/// What an entry brings about, without the places.
+/// The output of one entry, without the step numbers that the real table adds.
 pub(crate) struct Outcome {
     pub(crate) replies: Vec<(Reply, u64)>,
     pub(crate) answers: Vec<WaiterAnswer>,
@@ -78,12 +78,13 @@ struct Lease {
     since: u64,
     until: u64,
     hold_until: u64,
-    /// The call that it was meant for and the term, until the holder was heard of.
+    /// The call that is to receive the grant, and the leader's term at the time. `None` once the holder is known to have the
+    /// grant.
     unseen: Option<(Attempt, u64)>,
     graced: bool,
 }
 
-/// What an ended lease has left.
+/// The time for which an ended lease keeps its resources closed.
 #[derive(Clone)]
 struct Delay {
     lease: Lease,
@@ -109,7 +110,7 @@ struct Terms {
     metadata: Option<Metadata>,
     id: LeaseId,
     server_made: bool,
-    /// Of the first call.
+    /// The client's network in the request's first call.
     from: From,
     address: Option<ClientAddress>,
 }
@@ -125,7 +126,7 @@ pub(crate) struct Record {
     request: RequestKey,
     caller: Caller,
     locks: LockSet,
-    /// Of the first call.
+    /// The client's network in the request's first call.
     from: From,
     arguments: Arguments,
     state: State,
@@ -139,7 +140,8 @@ impl Record {
         }
     }
 
-    /// By any of its resources; a request for several that has ended, by any at all.
+    /// Whether a command may refer to this request by `resource`. After a request for several resources has ended, any name
+    /// matches.
     fn is_named_by(&self, resource: &ResourceName) -> bool {
         self.locks.resources().contains(resource) || (self.locks.is_several() && self.ended_at().is_some())
     }
@@ -218,7 +220,7 @@ impl Reference {
         self.records.iter_mut().find(|record| record.request == *request).unwrap()
     }
 
-    /// One event for each resource, with what has ended and since when it had lasted.
+    /// Adds one event for each resource. `ended` is the start time and the kind of the wait or lease that the event ends.
     fn happened(&mut self, terms: &Terms, change: &ResourceChange, ended: Option<(u64, SpanOf)>) {
         for resource in terms.locks.resources() {
             self.happened_kind(EventKind::Resource {

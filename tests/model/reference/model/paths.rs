@@ -1,11 +1,11 @@
-//! The rare paths that a history can take. The model records those that it takes, because a match proves nothing about the
-//! others.
+//! The rare code paths that a history can take. The model records those that it takes, because agreement with the table proves
+//! nothing about a path that no history took.
 
 use super::Reference;
 
 macro_rules! paths {
     ($($path:ident),+ $(,)?) => {
-        /// A rare path of a history. `After…` is a grant to a waiter, by what caused its hand-off.
+        /// A rare path of a history. Each `After…` is a grant to a waiter, named for what made the grant possible.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum Path { $($path),+ }
 

@@ -13,7 +13,7 @@ impl Reference {
             let current = self.term;
             let stayed_away =
                 |waiting: &Waiting| matches!(waiting.call, Call::Open { term, .. } if term < current);
-            // All of them first, so that none is granted for another's sake.
+            // Detach all absent waiters before serving any queue, so that detaching one doesn't grant another.
             let mut left = Vec::new();
             while let Some(waiting) = self.first_due(stayed_away) {
                 self.detach_waiter(&waiting.terms.request);

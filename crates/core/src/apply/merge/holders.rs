@@ -1,6 +1,7 @@
-//! The leases, delays and keys of a merge.
+//! Merges the leases, delays and keys of another leader into this table. A delay keeps a resource closed after its lease ended.
 //!
-//! Two holders are compared by what they show to a fence: the fence epoch of a lease, and the token of a key or a delay.
+//! Of two conflicting holders, the one that shows the larger number to a fence stays. That number is the fence epoch of a lease,
+//! and the token of a key or a delay. "Here" is this table, and "the other side" is the other leader's.
 
 use super::TimeShift;
 use crate::effects::Effects;
@@ -17,7 +18,7 @@ use alloc::vec::Vec;
 use kunci_types::{FencingToken, LeaseEnd, LockSet, Reason, ResourceName};
 use triomphe::Arc;
 
-/// The reason with which the holder with the smaller token is forced.
+/// The reason that is recorded when a merge ends the holder with the smaller token.
 const REASON: &str = "another node was active too";
 
 /// The holdings that conflict with a holder from the other side, by token.
@@ -43,7 +44,7 @@ impl LockTable {
         terms.locks.resources().iter().for_each(|resource| self.catch_up_resource(effects, resource));
         let own = self.store.holding(terms.locks.first(), theirs.token).cloned();
         let Some(lease) = theirs.lease() else {
-            // A delay ends no lease.
+            // A delay of the other side is added only if its resources are free here, so it never ends a lease.
             if own.is_none() && self.rivals(&terms.locks, None).is_empty() {
                 self.insert_holding(&theirs.with(until, theirs.kind));
                 self.hand_off(effects, &terms.locks);
@@ -57,7 +58,7 @@ impl LockTable {
             ..lease
         };
         match own.map(|own| (own.kind, own)) {
-            // Its holder may have renewed it at either side.
+            // Both sides have the lease, and its holder may have renewed it at either. Keep the later end.
             Some((HoldingKind::Lease(_), own)) if own.until < until => {
                 self.put_holding(&own.with(until, HoldingKind::Lease(lease)));
             }
@@ -68,7 +69,7 @@ impl LockTable {
         }
     }
 
-    /// Adds a lease that isn't current here, or ends it.
+    /// Adds a lease of the other side that isn't current here. If a conflicting holder wins, records the lease as forced instead.
     fn merge_lease(&mut self, effects: &mut Effects, theirs: &Holding) {
         let (Holding { terms, token, .. }, fence_epoch) = (theirs, theirs.current().fence_epoch);
         let end = self.store.outcomes(OutcomeKey::Token(*token)).max_by_key(OutcomeRecord::recency);
@@ -81,7 +82,7 @@ impl LockTable {
             return;
         }
         let mut rivals = self.rivals(&terms.locks, Some(fence_epoch));
-        // A request that was retried at both sides keeps one lease.
+        // A request that was granted at both sides must keep only one lease, so its lease here is a rival too.
         rivals
             .extend(self.store.lease_of(&terms.request).map(|own| (own.token, Rival::Holding(own.clone()))));
         let stays = rivals.iter().all(|(other, rival)| other == token || rival.shown() < fence_epoch);
@@ -95,7 +96,7 @@ impl LockTable {
             return;
         }
         let freed = self.force_rivals(effects, rivals);
-        // The lease's own lock-delay, if it expired here.
+        // If the lease expired here, remove the lock-delay that it left.
         if self.store.holding(terms.locks.first(), *token).is_some() {
             self.store.set_holding(&terms.locks, *token, None);
         }
@@ -133,7 +134,7 @@ impl LockTable {
         }
     }
 
-    /// What occupies `locks`, unless a holder with this fence epoch can join it. A delay has no fence epoch.
+    /// The holders and delays on `locks` that conflict with a new holder. Leases with the same `fence_epoch` don't conflict.
     fn rivals(&self, locks: &LockSet, fence_epoch: Option<FencingToken>) -> Rivals {
         let mut rivals = Rivals::new();
         for occupants in locks.resources().iter().filter_map(|resource| self.store.occupants(resource)) {
@@ -152,7 +153,8 @@ impl LockTable {
         rivals
     }
 
-    /// Ends the rivals without a lock-delay, since their successor is at work already. Returns their resources, for the hand-off.
+    /// Ends the rivals without a lock-delay, since the winning holder is already working. Returns their resources, whose waiters
+    /// must be served next.
     fn force_rivals(&mut self, effects: &mut Effects, rivals: Rivals) -> Vec<LockSet> {
         let reason = Reason::from_log(REASON);
         let force = |(token, rival)| match rival {
@@ -183,8 +185,8 @@ impl LockTable {
         self.store.push_outcome(OutcomeRecord::of(terms, self.now(), end));
     }
 
-    /// Adds a holding that may be older than all that it joins. The store requires the holdings of a resource to be added
-    /// oldest first.
+    /// Adds a holding that may be older than the other holdings of its resource. The store requires them to be added oldest
+    /// first.
     fn insert_holding(&mut self, holding: &Holding) {
         let newer = self.holdings_after(holding.terms.locks.first(), holding.token);
         newer.iter().for_each(|own| self.store.set_holding(&own.terms.locks, own.token, None));

@@ -99,8 +99,9 @@ fn hash(token: &str) -> AccessTokenHash {
     AccessTokenHash::from_bytes([number(token); 32])
 }
 
-/// `may <who> <right> <scope>`. `-` shows nothing, `t1!` the number of `t1` with another secret, `t1+dns:a` both, `node` the
-/// node token; with `>` before it the client came to a node that other machines reach.
+/// Answers `may <who> <right> <scope>`. `<who>` is the credentials: `-` for none, `t1!` for the id of token `t1` with a wrong
+/// secret, `t1+dns:a` for a token and a certificate, `node` for the node token. A leading `>` means that the node requires
+/// authentication.
 pub(crate) fn may(table: &LockTable, who: &str, right: &str, about: &str) -> String {
     let (must_prove, who) = match who.strip_prefix('>') {
         Some(who) => (true, who),

@@ -1,4 +1,4 @@
-//! Readings as lines of a transcript.
+//! Answers the `?` lines of a transcript, which read the table without changing it.
 
 use super::parse::resource;
 use super::show::{closure, epoch, field, show_mode};
