@@ -1,4 +1,4 @@
-//! Checks a history against the oracle's `invariants`, and fails the test with a readable list of violations.
+//! Checks a history of recorded calls with `kunci_oracle`, and fails the test with a readable list of violations.
 
 use kunci_harness::assert_latency;
 use kunci_oracle::{ParsedAnswer, RecordedCall, Summary, check_history, falsify};
@@ -18,7 +18,7 @@ pub(crate) fn expect_clean(calls: &[RecordedCall], seed: u64) -> Summary {
     summary
 }
 
-/// P1: fails when two leases have one token.
+/// Fails if two leases have the same token, which even a priority cluster must prevent (promise P1).
 pub(crate) fn expect_no_token_twice(calls: &[RecordedCall]) {
     let mut leases = BTreeMap::new();
     for call in calls {

@@ -33,7 +33,7 @@ struct Node {
 }
 
 impl Caller {
-    /// A client of these nodes. Clients begin at different ones.
+    /// A client of these nodes. Different clients send their first call to different nodes.
     pub(crate) fn new(name: u64, addresses: &[SocketAddr], history: &History) -> Self {
         let node = |address: &SocketAddr| Node { address: *address, connection: None, left_out_until_us: 0 };
         Self {
@@ -51,7 +51,7 @@ impl Caller {
         self
     }
 
-    /// One call outside any history.
+    /// Makes one call that isn't recorded in any history.
     pub(crate) async fn ask(
         address: SocketAddr,
         method: &str,
@@ -67,7 +67,7 @@ impl Caller {
         Some((answer.status, answer.body))
     }
 
-    /// Asks one node, from 1, once.
+    /// Makes one call to the node with this number, counted from 1.
     pub(crate) async fn at(&mut self, node: usize, op: &Operation) -> RecordedOutcome {
         self.next = node - 1;
         self.once(op).await
@@ -97,7 +97,7 @@ impl Caller {
         });
         match &outcome {
             RecordedOutcome::Answer(answer) if answer.status < 500 => {}
-            // Its connection is good; the node isn't, for now.
+            // After a 5xx response the connection is kept, but the node is skipped for a while.
             RecordedOutcome::Answer(_) => self.leave_out(node),
             RecordedOutcome::NotSent(_) | RecordedOutcome::Unknown(_) => {
                 self.nodes[node].connection = None;
@@ -107,7 +107,7 @@ impl Caller {
         outcome
     }
 
-    /// Asks until the log has decided, with the same request id and at the next node each time, for at most `tries`.
+    /// Retries with the same request id, at the next node each time, until the answer is final or `tries` attempts are used up.
     pub(crate) async fn settle(
         &mut self,
         op: &Operation,
@@ -141,7 +141,7 @@ impl Caller {
         self.turn();
     }
 
-    /// Goes on to the next node that isn't left out, or else the one that comes back first.
+    /// Moves to the next node that isn't being skipped. If all are, takes the one whose skip time ends first.
     pub(crate) fn turn(&mut self) {
         let (count, now) = (self.nodes.len(), now_us());
         let in_turn = (1..=count).map(|step| (self.next + step) % count);

@@ -1,5 +1,5 @@
-//! Real processes and real faults: three nodes in network namespaces of their own, under a recorded workload whose
-//! history must be explained by the log's order and the guarantees S1 to S8.
+//! Real processes and real faults: three nodes in network namespaces of their own, under a recorded workload. Its history must
+//! match the log's order and the safety guarantees S1 to S8 of docs/guarantees.md (one holder, growing tokens, and so on).
 //!
 //! Read `cases` for what is shown, `testbed` for the faults, `workload` for the load and `checks` for what a history
 //! must keep to. Everything needs root and Linux, and the programs in `testbed/programs.rs`; nothing is skipped.

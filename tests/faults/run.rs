@@ -19,12 +19,12 @@ pub(crate) struct Run {
     seed: u64,
     folder: PathBuf,
     pub(crate) history: History,
-    /// The last field, so that the next run begins only when everything else is dropped.
+    /// Keeps other tests from running. It is the last field, so that it is dropped after everything else.
     _turn: MutexGuard<'static, ()>,
 }
 
 impl Run {
-    /// Waits for its turn and begins. `name` is the test function's.
+    /// Waits until no other test runs, and begins. `name` is the name of the test function.
     pub(crate) fn begin(name: &'static str) -> Self {
         let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         programs::find();

@@ -1,7 +1,8 @@
 //! A toy protected store: it keeps the largest token that it has seen, and compares and writes in one step.
 //!
-//! It is the smallest store that gives S9. A line `write <token> <writer>` is answered by `ok`, or by `refused <largest token>`.
-//! The store sees only tokens, and knows nothing of locks, leases or time.
+//! It is the smallest store that gives guarantee S9: after a token, no write with a smaller one is accepted. A line
+//! `write <token> <writer>` is answered by `ok`, or by `refused <largest token>`. The store sees only tokens, and knows nothing
+//! of locks, leases or time.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};

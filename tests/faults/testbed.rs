@@ -117,7 +117,7 @@ impl Testbed {
         inside::command(self.network.clients(), program)
     }
 
-    /// One call to one node that isn't part of the history: status and JSON.
+    /// Makes one call to one node, without recording it in the history. Returns the status and the JSON body.
     pub(crate) fn ask(
         &self,
         number: usize,

@@ -1,5 +1,5 @@
-//! Many clients at work, with everything that clients do: holds with renewals, waits, tries, cancels, lost answers,
-//! retries, late proofs and reads; and where the plan says so, with all `kinds` of locks.
+//! Many clients at work, with everything that clients do: holds with renewals, waiting and non-waiting acquires, cancels, lost
+//! answers, retries, use of expired lease ids, and reads. If the plan says so, they use all `kinds` of locks.
 
 mod jobs;
 mod kinds;
@@ -23,13 +23,13 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Resources change after this time, so that the history of each stays short enough to be searched.
+/// The clients move to new resources after this time, so that each resource's history stays short enough to check.
 const EPOCH_US: u64 = 1_500_000;
 
-/// Its name in histories.
+/// The client number, in histories, of the client that only reads the queues.
 const ONLOOKER: u64 = 901;
 
-/// How much there is to do.
+/// The size and mix of a workload.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
@@ -96,12 +96,12 @@ struct Names {
 }
 
 impl Names {
-    /// What they all begin with.
+    /// The prefix of the resource names that are in use now.
     fn prefix(self) -> String {
         format!("work/{}{}-", self.family, now_us().saturating_sub(self.began_us) / EPOCH_US)
     }
 
-    /// The one of this number, from 1.
+    /// The name of the resource with this number, counted from 1.
     fn of(self, number: u64) -> String {
         format!("{}{number}", self.prefix())
     }

@@ -238,7 +238,7 @@ fn records_are_followed_and_served() {
     let mut lines = BufReader::new(following.stdout.take().unwrap()).lines();
     let mut next = || serde_json::from_str::<Value>(&lines.next().unwrap().unwrap()).unwrap();
     assert_eq!(next()["kind"], "granted");
-    // More than a file of others' records comes in between.
+    // Records about other resources fill more than one file before the next record about this one.
     for number in 0..400 {
         acquire(http, &format!("filler-{number}"), "w", &format!("f-{number}")).unwrap();
     }

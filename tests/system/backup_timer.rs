@@ -26,7 +26,7 @@ fn the_nightly_timer_is_valid_and_its_command_saves_a_backup() {
     let backups = folder.path().join("backups");
     std::fs::create_dir(&backups).unwrap();
 
-    // A unit writes `$` and `%` twice.
+    // In a systemd unit, a literal `$` or `%` is written twice.
     let mut shell = Command::new("sh");
     shell.args(["-c", &command.replace("$$", "$").replace("%%", "%")]).env("STATE_DIRECTORY", &backups);
     let ran = shell.env("KUNCI_ENDPOINTS", &node.native).output().unwrap();

@@ -63,7 +63,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// The operations of each kind, and that each has latencies in order.
+/// Returns the number of operations of each kind, and checks that each kind's latency percentiles ascend.
 fn operations(figures: &Value) -> Vec<(String, u64)> {
     let kinds = figures["kinds"].as_array().unwrap().iter().map(|kind| {
         let at = |name: &str| kind["latencyUs"][name].as_u64().unwrap();

@@ -51,8 +51,8 @@ fn client(number: usize, http: SocketAddr, received: &Mutex<ReceivedAnswers>, st
     }
 }
 
-/// S2, S4 and S5 on one node: it is killed repeatedly under load, and after the last start every acknowledged grant and release
-/// is there, with its token and lease id.
+/// One node is killed repeatedly under load. After the last start every acknowledged grant and release is there, with its token
+/// and lease id. This tests the guarantees S2 (tokens grow), S4 (what is acknowledged is on disk) and S5 (one grant per request).
 #[test]
 fn nothing_acknowledged_is_lost_when_the_node_is_killed() {
     let folder = tempfile::tempdir().unwrap();
@@ -162,7 +162,7 @@ fn a_full_disk_ends_the_node_in_plain_words_and_loses_nothing() {
     }
 }
 
-/// Far more than the reserve that a node keeps.
+/// The size of the disk: far more than the free space below which a node refuses acquires.
 const DISK_MIB: usize = 112;
 
 /// Makes a file this large, or as large as there is room.

@@ -39,11 +39,11 @@ fn metrics_there_are() -> Vec<(String, String)> {
     rows.collect()
 }
 
-/// No leader, leader flapping, renewals failing, queue growing, fsync slow, disk filling, apply lag, fencing
-/// rejections, each at its time and not before.
+/// Each alert fires when it is due and not before: no leader, leader flapping, renewals failing, queue growing, fsync slow, disk
+/// filling, apply lag, fencing rejections.
 #[test]
 fn each_alert_comes_when_it_should() {
-    // The files that it names are an operator's own.
+    // Check only the syntax: the configuration names files that exist only on an operator's machine.
     promtool(&["check", "config", "--syntax-only", "prometheus.yml"]);
     promtool(&["test", "rules", "kunci-rules-test.yml", "kunci-slow-rules-test.yml"]);
 }

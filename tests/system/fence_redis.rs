@@ -155,7 +155,7 @@ fn every_command_of_the_page_does_what_it_shows() {
     let port = server.url().rsplit(':').next().unwrap().to_owned();
     let node = Node::serving(&folder.path().join("node"), free_port(), &[]);
 
-    // In place of `redis-cli`, with the port: the jobs of `kunci exec` have shells of their own.
+    // A `redis-cli` script that adds the test's port. A shell function wouldn't reach the shells that `kunci exec` starts.
     let own = folder.path().join("bin");
     std::fs::create_dir(&own).unwrap();
     std::fs::write(own.join("redis-cli"), format!("#!/bin/sh\nexec /usr/bin/redis-cli -p {port} \"$@\"\n"))

@@ -27,7 +27,8 @@ fn words(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
-/// S1, S2, S4 and L2 on one node that is killed repeatedly.
+/// On one node that is killed repeatedly, a lock has one holder (guarantee S1), tokens grow (S2), nothing acknowledged is lost
+/// (S4), and no request hangs (L2).
 #[test]
 fn twenty_writers_never_corrupt_their_counter_though_the_node_is_killed() {
     let output = twenty_writers(&[]);

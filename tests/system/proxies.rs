@@ -39,7 +39,7 @@ impl Drop for Proxy {
 
 impl Proxy {
     fn start(program: &str, arguments: &[&str], file: &Path) -> Self {
-        // A health check that came before the node would take it out for seconds, even if one call got through.
+        // Wait for the node first. After one failed health check, the proxy would treat it as down for seconds.
         let http = std::net::SocketAddr::from(([127, 0, 0, 1], 7400));
         until("the node is ready", || matches!(node::call(http, "GET", "/readyz", None), Ok((200, _))));
         let proxy = Command::new(program).args(arguments).arg(file).stdin(Stdio::null()).spawn().unwrap();

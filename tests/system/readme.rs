@@ -216,8 +216,8 @@ fn the_command_of_every_container_about_kubernetes_gets_its_lock() {
     check_page(&(console + "```"), 6);
 }
 
-/// The two commands that set everything up build the project, so this test can't run them. The first is what
-/// `main_job` runs, with `kunci` built already; the second is what runs this.
+/// The two setup commands in README.md build the project, so this test can't run them. The module `main_job` tests the first, and
+/// the second is `cargo test`.
 #[test]
 fn the_commands_that_set_everything_up_are_the_two_that_are_tested_elsewhere() {
     let page = include_str!("../../README.md");

@@ -84,14 +84,14 @@ fn text(error: &RedisError) -> String {
     format!("{} {}", error.code().unwrap_or_default(), error.detail().unwrap_or_default())
 }
 
-/// The resource and both numbers of a rejection.
+/// The resource and the two tokens in a rejection: the writer's, and the larger one that is stored.
 fn numbers<T: std::fmt::Debug>(answer: RedisResult<T>) -> (String, u64, u64) {
     let text = text(&answer.unwrap_err());
     let rejected = rejected(&text).unwrap_or_else(|| panic!("{text} is no rejection"));
     (rejected.resource.to_string(), rejected.found.get(), rejected.kept.get())
 }
 
-/// Runs a test by both ways, on one server each.
+/// Runs a test once with the function library and once with the script, each on its own server.
 fn by_both(test: impl Fn(&mut Writer)) {
     let guarded = Guarded::start(&[]);
     for by in [By::Library, By::Script] {
@@ -101,7 +101,7 @@ fn by_both(test: impl Fn(&mut Writer)) {
     }
 }
 
-/// S9: a larger token is stored, an equal one passes, and a smaller one is rejected with both numbers.
+/// Guarantee S9 (the fence): a larger token is stored, an equal one passes, and a smaller one is rejected with both tokens.
 #[test]
 fn a_smaller_token_is_rejected_with_both_numbers() {
     by_both(|writer| {
@@ -115,7 +115,7 @@ fn a_smaller_token_is_rejected_with_both_numbers() {
     });
 }
 
-/// S9: a rejected write changes nothing, whichever command it is; an admitted one is the command, with its answer.
+/// S9: a rejected write changes nothing, whatever the command. An admitted write runs the command and returns its answer.
 #[test]
 fn a_late_write_changes_nothing_whatever_the_command() {
     by_both(|writer| {
@@ -216,7 +216,7 @@ fn a_command_with_more_arguments_than_lua_can_pass_is_refused_with_the_limit() {
     });
 }
 
-/// S9: what makes a fence key expire is undone by the next write, also by one that has nothing new to keep.
+/// S9: the next write removes any expiry from the fence key, even if its token is the one already stored.
 #[test]
 fn a_fence_key_stays_although_somebody_gave_it_an_end() {
     by_both(|writer| {
@@ -229,7 +229,7 @@ fn a_fence_key_stays_although_somebody_gave_it_an_end() {
     });
 }
 
-/// S9: a fence key that can't be read is no empty one.
+/// S9: a fence key that holds something other than a token isn't treated as empty.
 #[test]
 fn a_fence_key_that_holds_something_else_refuses_everything() {
     by_both(|writer| {
@@ -310,7 +310,7 @@ fn a_write_touches_its_data_key_and_nothing_else() {
     });
 }
 
-/// S9: a write without room for it is refused whole.
+/// S9: when Redis is out of memory, neither the token nor the data is written.
 #[test]
 fn without_memory_nothing_is_kept_or_written() {
     let guarded = Guarded::start(&[]);

@@ -6,7 +6,8 @@ use kunci_harness::processes::{in_folder, signal};
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-/// S10: over TLS a node proves who it is, and with an authority for clients it admits no client without a certificate.
+/// Guarantee S10 (access control): over TLS a node proves who it is. With a certificate authority for clients, it admits no
+/// client without a certificate.
 #[test]
 fn clients_speak_tls_and_prove_themselves_where_the_node_wants_it() {
     let folder = tempfile::tempdir().unwrap();

@@ -13,7 +13,7 @@ const NODES: u16 = 3;
 const PORTS_EACH: u16 = 10;
 const TRIES: usize = 5;
 const STEP: Duration = Duration::from_millis(50);
-/// A cluster that isn't up after this many steps never will be.
+/// How many times a starting cluster is polled before it is given up.
 const STEPS_MAX: usize = 600;
 
 /// A running cluster; killed when dropped, and its nodes with it.
@@ -53,7 +53,7 @@ impl Cluster {
         succeed(Command::new("kill").arg(whole.process.id().to_string()));
         whole.process.wait().unwrap();
         let mut halves = [0, 1].map(|index| {
-            // Each looks for the other one where nobody listens.
+            // Each node gets a wrong address for the other one, so both believe that they are alone.
             let port = whole.base_port + PORTS_EACH * index;
             let mut peers = ["127.0.0.1:1".to_owned(), "127.0.0.1:2".to_owned()];
             let peer = format!("127.0.0.1:{}", port + 1);
@@ -162,7 +162,7 @@ fn succeed(command: &mut Command) -> Vec<u8> {
     output.stdout
 }
 
-/// A block of ports that was free a moment ago, below those that the system gives to connections.
+/// The first of a range of ports that was free a moment ago, below the system's ephemeral ports.
 fn free_base_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let start = 12_000 + u16::try_from(std::process::id() % 170).unwrap() * 100;

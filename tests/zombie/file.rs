@@ -1,4 +1,4 @@
-//! A file, used by programs that open the durable gate for each read and write.
+//! The zombie test on a file. Workers open a `FileGate`, which keeps the largest token on disk, for each read and write.
 
 use crate::target::{Fence, Handle, Rejected, Target};
 use kunci_fence::{AdmitError, FileGate, OpenError};
@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// S9: see `run`.
+/// Guarantee S9: the fence rejects a late write with an older token. `run` has the steps.
 #[test]
 fn a_late_write_to_a_file_is_refused_in_every_round() {
     crate::run::run::<Files>();
@@ -39,7 +39,7 @@ pub(crate) struct FileHandle {
 }
 
 impl FileHandle {
-    /// The gate, once no other process has it.
+    /// Opens the gate, and waits while another process has it open.
     async fn gate(&self) -> FileGate {
         loop {
             match FileGate::open(&self.folder.join("gate")) {

@@ -1,8 +1,9 @@
 //! Tests fencing on real servers: a worker that was stopped for longer than its lease wakes up and writes late. With the fence
 //! its write is refused and the data is intact; without it, the newer holder's work is lost.
 //!
-//! Read `round` for what happens, `readers` for the same with shared locks, `target` for what a protected resource shows of
-//! itself, and one file for each of them. `cargo xtask zombie` runs it; it needs no root, and the programs that the targets start.
+//! `round` has the steps of one such trial, `readers` the same with shared locks, and `target` the traits of a
+//! protected resource. Each kind of resource has its own file. `cargo xtask zombie` runs the tests; they need
+//! the servers' programs, but not root.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,

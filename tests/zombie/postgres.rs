@@ -4,7 +4,7 @@ use crate::target::{Fence, Handle, Rejected, Target};
 use kunci_harness::postgres::{Refused, Server, Session};
 use std::path::Path;
 
-/// S9: see `run`.
+/// Guarantee S9: the fence rejects a late write with an older token. `run` has the steps.
 #[test]
 fn a_late_write_to_postgres_is_refused_in_every_round() {
     crate::run::run::<Postgres>();
@@ -56,7 +56,8 @@ pub(crate) struct PostgresHandle {
 }
 
 impl PostgresHandle {
-    /// Half of the rounds call the function; the others are programs that know nothing of kunci, and have the settings.
+    /// Whether this worker calls `kunci.admit`, as it does for half of the items. Otherwise it only sets `kunci.token` and
+    /// `kunci.resource`, like a program that knows nothing of kunci.
     fn is_aware(&self) -> bool {
         self.item.bytes().last().is_some_and(|byte| byte % 2 == 0)
     }
@@ -96,7 +97,7 @@ impl Handle for PostgresHandle {
         self.attempt(&self.transaction(fence, token, value))
     }
 
-    // The guard doesn't see a `SELECT`, so every reader calls the function.
+    // The table's guard doesn't see a `SELECT`, so every reader calls `kunci.admit`.
     async fn read(&mut self, fence: Fence, token: u64) -> Result<String, Rejected> {
         let item = self.item.clone();
         let (table, admit) = match fence {

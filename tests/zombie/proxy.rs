@@ -18,13 +18,13 @@ use std::sync::{Arc, Mutex};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 
-/// S9: see `run`.
+/// Guarantee S9: the fence rejects a late write with an older token. `run` has the steps.
 #[test]
 fn a_late_write_through_the_proxy_is_refused_in_every_round() {
     crate::run::run::<Service>();
 }
 
-/// A worker's connection is idle for as long as the worker is stopped. Reads are fenced only where a rule names them.
+/// The proxy's settings. They must allow a connection to be idle while its worker is stopped, and need a rule to fence reads.
 const SETTINGS: &str = "
     [times]
     head_ms_max = 600000

@@ -1,5 +1,5 @@
-//! Rounds with readers, who hold the lock shared and show the fence their epoch. In one a writer is stopped and readers take
-//! over; in the other a reader is stopped and a writer takes over.
+//! Fencing trials ("rounds") with readers, who hold the lock shared. They all present the first reader's token, the epoch, to the
+//! fence. In one round a writer is stopped and readers take over; in the other a reader is stopped and a writer takes over.
 //!
 //! A reader must see no change while it holds one lease.
 
@@ -10,7 +10,7 @@ use std::fmt;
 
 /// What the readers find when they begin.
 const FIRST: &str = "the first value";
-/// What none of them may see.
+/// The value that a writer tries to store. No reader may see it.
 const SECOND: &str = "the second value";
 
 /// What happened in a round with readers.
@@ -18,7 +18,7 @@ const SECOND: &str = "the second value";
 pub(crate) struct Reading {
     item: String,
     stopped: Role,
-    /// What the stopped holder shows to the fence, and what those after it show.
+    /// The token that the stopped holder presents to the fence. The next field has that of its successors.
     older: u64,
     newer: u64,
     /// The response that the stopped holder got when it woke up.
@@ -81,8 +81,9 @@ fn stop_a_reader(item: &str, hold: Hold<'_>) -> Reading {
     Reading { item: item.to_owned(), stopped: Role::Reader, older, newer: newer.epoch, late, again }
 }
 
-/// A run of three readers, of whom the third comes when the first has left. Each reads before and after the one that came
-/// before it, which their own tokens wouldn't allow. Gives the last, who still holds, and the epoch.
+/// Starts three readers with overlapping leases; the third starts after the first has left. Each reads before and after its
+/// predecessor, which the fence would refuse if each presented its own token. Returns the last reader, which still holds the
+/// lock, and the epoch.
 fn read_together(item: &str, hold: Hold<'_>) -> (Worker, u64) {
     let (mut earlier, first) = hold("R1", Role::Reader);
     for owner in ["R2", "R3"] {
@@ -96,7 +97,7 @@ fn read_together(item: &str, hold: Hold<'_>) -> (Worker, u64) {
     (earlier, first.epoch)
 }
 
-/// Afterwards the worker has looked at its lock, and is convinced that it may go on.
+/// Lets the worker write. Afterwards the worker has checked its lock again, and believes that it still holds it.
 fn write(worker: &mut Worker, value: &str) -> Result<(), Rejected> {
     worker.tell(value);
     let wrote = worker.wrote();
@@ -104,7 +105,7 @@ fn write(worker: &mut Worker, value: &str) -> Result<(), Rejected> {
     wrote
 }
 
-/// As [`write`].
+/// Like [`write`], for a read.
 fn read(worker: &mut Worker) -> Result<String, Rejected> {
     worker.ask();
     let value = worker.read();

@@ -5,7 +5,7 @@ use kunci_harness::redis_server::RedisServer;
 use redis::{Connection, RedisError};
 use std::path::Path;
 
-/// S9: see `run`.
+/// Guarantee S9: the fence rejects a late write with an older token. `run` has the steps.
 #[test]
 fn a_late_write_to_redis_is_refused_in_every_round() {
     crate::run::run::<Redis>();

@@ -20,7 +20,7 @@ pub(crate) struct Outcome {
     pub(crate) stopped: Duration,
     /// The response to A's late write.
     pub(crate) late: Result<(), Rejected>,
-    /// The value after it.
+    /// The stored value after A's late write.
     pub(crate) found: Option<String>,
     /// The response to B's next write, and the value at the end.
     pub(crate) last: Result<(), Rejected>,
@@ -58,7 +58,7 @@ pub(crate) fn play_with_two_leaders<T: Target>(folder: &Path, target: &T) -> [Ou
     })
 }
 
-/// `of_b` gives B's cluster, once A is stopped.
+/// Runs one round. `of_b` is called once A is stopped, and returns the cluster that B asks.
 fn play_over<T: Target, C: Borrow<Cluster>>(
     of_b: impl FnOnce() -> C,
     of_a: &Cluster,
@@ -104,13 +104,13 @@ fn play_over<T: Target, C: Borrow<Cluster>>(
 }
 
 impl Outcome {
-    /// Checks S9, and that A was stopped past its lease.
+    /// Checks that the fence rejected the late write (guarantee S9), and that A was stopped for longer than its lease.
     pub(crate) fn check(&self) {
         assert!(self.stopped >= TTL / 2, "{}: B was granted after {:?}", self.item, self.stopped);
         self.check_fence();
     }
 
-    /// Checks S9: the late write was refused with both numbers, and what B wrote is there.
+    /// Checks that the late write was rejected with both tokens, and that what B wrote is there.
     pub(crate) fn check_fence(&self) {
         let Self { item, older, newer, .. } = self;
         assert!(older < newer, "{item}: B's token {newer} is larger than A's {older}");

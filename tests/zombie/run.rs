@@ -1,4 +1,5 @@
-//! Runs all rounds of one target, several at a time, and checks their results.
+//! Runs all rounds of one target (a protected resource), several at a time, and checks their results. In a round, a holder is
+//! stopped for longer than its lease and then writes late.
 
 use crate::cluster::Cluster;
 use crate::readers::{self, Reading};
@@ -9,16 +10,17 @@ use crate::worker::Role;
 use std::fmt::Write as _;
 
 const ROUNDS: usize = 20;
-/// Rounds without the fence, when that is what is to be shown.
+/// The number of rounds when the user asks to see what is lost without the fence.
 const BARE_ROUNDS: usize = 3;
 /// Rounds with readers: one in which a writer is stopped and one in which a reader is, so many times.
 const READER_PAIRS: usize = 2;
 /// Rounds at a time: each of them mostly waits for a lease to end.
 const LANES: usize = 10;
 
-/// S9 on a real server: in each of 20 rounds the late write is refused and the data is intact. A control round without the fence
-/// must lose data, or this test couldn't fail. Rounds with readers, and their controls, run meanwhile. In one more round the
-/// late writer holds a lease of a lost cluster. P3: in another, it holds a lease of the other leader of a priority cluster.
+/// Tests guarantee S9 (the fence rejects older tokens) on a real server: in each of 20 rounds the late write is refused and the
+/// data is intact. A control round without the fence must lose data, or this test couldn't fail. Rounds with readers, and their
+/// controls, run meanwhile. In one more round the late writer holds a lease of a lost cluster. In another, it holds a lease of
+/// the other leader of a priority cluster, where the fence must work too (promise P3).
 pub(crate) fn run<T: Target>() {
     let folder = tempfile::Builder::new().prefix("kunci-zombie-").tempdir().unwrap();
     let (home, cluster) = (folder.path().join("target"), folder.path().join("cluster"));
@@ -71,7 +73,7 @@ fn refuse_every_late_write<T: Target>(cluster: &Cluster, target: &T) {
     report::tell(T::NAME, &words);
 }
 
-/// Fails, as it should, with what was lost.
+/// Runs rounds without the fence, and fails on purpose with a report of the data that was lost.
 fn show_what_is_lost<T: Target>(cluster: &Cluster, target: &T) {
     let (outcomes, readings) = side_by_side(
         || rounds(cluster, target, BARE_ROUNDS, Fence::Off),
@@ -101,7 +103,7 @@ fn side_by_side<A, B: Send>(one: impl FnOnce() -> A, other: impl FnOnce() -> B +
     })
 }
 
-/// Several at a time, each over an item of its own.
+/// Runs the rounds several at a time, each on its own item.
 fn rounds<T: Target>(cluster: &Cluster, target: &T, rounds: usize, fence: Fence) -> Vec<Outcome> {
     let lane = |lane: usize| {
         let rounds = (1..=rounds).filter(move |round| round % LANES == lane);
@@ -110,7 +112,7 @@ fn rounds<T: Target>(cluster: &Cluster, target: &T, rounds: usize, fence: Fence)
     std::thread::scope(|scope| {
         let lanes: Vec<_> =
             (0..LANES).map(|number| scope.spawn(move || -> Vec<_> { lane(number) })).collect();
-        // A panic in a lane is this test's.
+        // A panic in one of these threads fails the test.
         let outcomes = lanes
             .into_iter()
             .map(|lane| lane.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));

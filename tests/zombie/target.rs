@@ -9,9 +9,9 @@ use std::path::Path;
 /// Whether reads and writes go through the fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Fence {
-    /// As the documentation says that one should write.
+    /// Reads and writes go through the fence, as the documentation describes.
     On,
-    /// As one writes to a store that knows nothing of tokens: the control, which shows what the fence is for.
+    /// Reads and writes bypass the fence. This is the control, which shows what the fence prevents.
     Off,
 }
 
@@ -51,6 +51,6 @@ pub(crate) trait Handle: Sized {
     /// Writes a value of one line under a token. Everything but a rejection is a panic.
     async fn write(&mut self, fence: Fence, token: u64, value: &str) -> Result<(), Rejected>;
 
-    /// Reads the value under a token, in one step with the comparison. It was written before.
+    /// Reads the value under a token, atomically with the token's check. The item must have been written before.
     async fn read(&mut self, fence: Fence, token: u64) -> Result<String, Rejected>;
 }

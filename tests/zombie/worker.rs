@@ -22,7 +22,7 @@ pub(crate) const TTL: Duration = Duration::from_secs(2);
 /// The round fails if a worker's next line takes longer than this.
 const PATIENCE: Duration = Duration::from_secs(30);
 const STEP: Duration = Duration::from_millis(2);
-/// A process that isn't stopped after this many steps isn't there.
+/// How many times a process is polled for having stopped before the test fails.
 const STEPS_MAX: usize = 5_000;
 /// The environment variable that gives a worker process its task.
 const ORDER: &str = "KUNCI_ZOMBIE_ORDER";
@@ -130,7 +130,7 @@ impl Worker {
         Grant { token, epoch }
     }
 
-    /// Waits until it has looked at its lock and is about to read or write.
+    /// Waits until the worker has checked its lock and is about to read or write. Returns the lock's state.
     pub(crate) fn looked(&mut self) -> String {
         self.hear(&["looked"]).1
     }
@@ -140,7 +140,7 @@ impl Worker {
         writeln!(self.orders.as_mut().unwrap(), "write {value}").unwrap();
     }
 
-    /// What became of the value.
+    /// Waits for the result of the worker's write.
     pub(crate) fn wrote(&mut self) -> Result<(), Rejected> {
         self.outcome("wrote").map(drop)
     }
@@ -165,7 +165,7 @@ impl Worker {
         }
     }
 
-    /// Stops the process as it stands, and waits until all of it does.
+    /// Sends the process SIGSTOP, and waits until all its threads have stopped.
     pub(crate) fn stop(&self) {
         kill_process(Pid::from_child(&self.process), Signal::STOP).unwrap();
         let pid = self.process.id();
@@ -232,8 +232,8 @@ fn the_worker_process() {
     });
 }
 
-/// Acquires, then looks at its lock, and does what comes next without looking again: every program has such a gap
-/// between its last look and its write. It is careful otherwise.
+/// Acquires the lock. Then, in a loop, checks the lock and runs the next command without checking again. Every program has such a
+/// gap between its last check and its write.
 async fn work<T: Target>(order: &Order) {
     let client = Client::builder().best_effort(true).connect(order.endpoints.clone()).await.unwrap();
     let mut handle = T::Handle::open(&order.address, &order.resource).await;
@@ -255,7 +255,7 @@ async fn work<T: Target>(order: &Order) {
             Err(Rejected { found, kept }) => eprintln!("rejected {found} {kept}"),
         }
     }
-    // Of a lock that was lost there is nothing to give back.
+    // The release may fail, because the lock may have been lost.
     drop(lock.release().await);
     client.close().await;
 }

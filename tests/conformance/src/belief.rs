@@ -1,5 +1,5 @@
-//! Checks that the times in which clients believed they held a lock never overlap, and follow the order of their tokens (S1,
-//! S2).
+//! Checks that the times in which clients believed they held a lock never overlap (guarantee S1, one holder), and follow the
+//! order of their fencing tokens (S2, tokens grow).
 
 use anyhow::{Context, bail};
 
@@ -14,7 +14,7 @@ pub(crate) struct HolderBelief<'a> {
 }
 
 impl<'a> HolderBelief<'a> {
-    /// Reads a driver's line.
+    /// Parses one line in which a driver, the process that uses the library under test, reports a lock that it held.
     pub(crate) fn read(driver: &'a str, line: &str) -> anyhow::Result<Self> {
         let read = || {
             let numbers = line.strip_prefix("belief ")?.split(' ').map(|number| number.parse().ok());

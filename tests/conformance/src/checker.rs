@@ -25,10 +25,10 @@ pub(crate) struct ScenarioChecker<'a> {
     /// How much later than the scenario says something may happen.
     room: Duration,
     log: &'a SharedLog,
-    /// By letter, as are `proxies` and `errors`.
+    /// The driver of each client, by the client's letter in the scenario. `proxies` and `errors` have the same keys.
     drivers: BTreeMap<&'a str, Driver>,
     proxies: BTreeMap<&'a str, LineProxy>,
-    /// The certainty and the retry of a client's last error.
+    /// The fields `certainty` and `retry` of each client's last error, as its driver reported them.
     errors: BTreeMap<&'a str, String>,
     /// The largest fencing token that a step has looked at.
     largest_token: u64,
@@ -65,7 +65,7 @@ impl<'a> ScenarioChecker<'a> {
         checker.end().await
     }
 
-    /// Connects the clients before the first step, so that the start of a process takes no lease's time.
+    /// Connects the clients before the first step, so that no lease is running out while a driver process starts.
     async fn begin(&mut self, steps: &[ScriptStep<'a>]) -> anyhow::Result<()> {
         for letter in LETTERS {
             let Some(first) = steps.iter().find(|step| step.words.first() == Some(&letter)) else { continue };

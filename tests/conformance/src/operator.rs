@@ -114,7 +114,7 @@ impl ClusterOperator {
         self.rotate_token().await
     }
 
-    /// Writes a new access token to the clients' file, and then ends the one before it.
+    /// Writes a new access token to the clients' file, and then revokes the previous one.
     pub(crate) async fn rotate_token(&mut self) -> anyhow::Result<()> {
         let made = self.insist(&format!("access token new worker --file {TOKEN_FILE}")).await?;
         let id = made["id"].as_str().context("the new access token has no id")?;
@@ -124,7 +124,7 @@ impl ClusterOperator {
         Ok(())
     }
 
-    /// Writes a new certificate to the clients' files, and then makes the one before it worthless.
+    /// Writes a new certificate to the clients' files, and then makes the cluster accept it in place of the previous one.
     pub(crate) async fn rotate_certificate(&self) -> anyhow::Result<()> {
         self.run("cert client next").await?;
         fs::rename(self.folder.join("client-next.pem"), self.folder.join(CERT_FILE))?;

@@ -16,7 +16,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-/// All clients of a soak connect at the same moment.
+/// The listen backlog. It is large because all clients of a soak test connect at the same moment.
 const BACKLOG: u32 = 4_096;
 
 /// What is wrong with a network now.
@@ -32,7 +32,7 @@ pub(crate) struct LinkFaults {
     pub(crate) unreachable: Option<usize>,
     /// The next answer that begins with this text is lost.
     pub(crate) drops: Option<&'static str>,
-    /// Answers have a field, and are followed by a line, that no version has yet.
+    /// Imitates a newer server: each answer gets an unknown field, and is followed by an unknown line.
     pub(crate) is_newer: bool,
 }
 
@@ -112,7 +112,8 @@ impl ProxyRoutes {
         Ok(())
     }
 
-    /// Carries lines until the connection ends. `treat` gives each line's delay and what arrives of it.
+    /// Forwards lines in one direction until the connection ends. `treat` returns a line's delay and the text
+    /// to deliver, or `None` to drop it.
     async fn one_way(
         &self,
         from: ReadHalf<'_>,

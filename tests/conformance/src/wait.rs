@@ -12,7 +12,7 @@ const HANGS_AFTER: Duration = Duration::from_secs(20);
 
 const ASK_EVERY: Duration = Duration::from_millis(100);
 
-/// Whether bounds that only a quiet machine keeps are checked.
+/// Whether to check the time limits that only an idle machine can meet.
 pub(crate) fn checks_latency() -> bool {
     std::env::var_os("KUNCI_CHECK_LATENCY").is_some_and(|value| value == "1")
 }

@@ -25,7 +25,7 @@ pub(super) struct Ask<'a> {
 }
 
 impl Ask<'_> {
-    /// The acquire. One request for each owner and resource.
+    /// Builds the acquire. Its request id is made of owner and resource, so the same pair always means the same request.
     pub(super) fn op(self) -> Operation {
         Operation::Acquire {
             resource: self.resource.to_owned(),

@@ -51,7 +51,7 @@ fn restart_with(scene: &mut Scene, number: usize, program: PathBuf) {
     pause(300);
 }
 
-/// Each release leads nodes of the other one, and the first node is downgraded once.
+/// Upgrades the nodes so that each release leads nodes of the other release at some time. The first node is downgraded once.
 fn upgrade(scene: &mut Scene) {
     let count = scene.testbed.count();
     restart_with(scene, 1, programs::kunci());
@@ -101,7 +101,7 @@ impl Job {
         std::fs::read_to_string(&self.file).unwrap().lines().map(|line| line.parse().unwrap()).collect()
     }
 
-    /// One run may have had its lock before, so this waits for two.
+    /// Fails unless the job still runs. It waits for two runs, because the first may have got its lock before this call.
     fn goes_on(&self, after: &str) {
         let before = self.tokens().len();
         let ran = wait_for(WITHIN, || (self.tokens().len() >= before + 2).then_some(()));
@@ -116,7 +116,7 @@ impl Drop for Job {
     }
 }
 
-/// The oracle checks the history of each cluster, and the job's tokens show the order across the restore.
+/// Each cluster's history of calls is checked, and the job's tokens show that tokens also grow across the restore.
 #[test]
 fn a_day_of_operations_breaks_no_guarantee() {
     let mut scene = machines("a_day_of_operations_breaks_no_guarantee", 5);
@@ -138,7 +138,7 @@ fn a_day_of_operations_breaks_no_guarantee() {
     scene.testbed.answers(2);
     let is_replaced =
         |scene: &Scene| scene.testbed.ask(2, "GET", "/cluster", None).filter(|(_, body)| body["nodeId"] == 6);
-    // A repair leaves a member alone that was heard a moment ago.
+    // `cluster mend` doesn't replace a member that the leader heard from a moment ago, so it is repeated.
     let mended = wait_for(WITHIN, || {
         try_kunci(&scene, 5, "cluster mend --after 0s");
         is_replaced(&scene)

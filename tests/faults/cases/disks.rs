@@ -58,13 +58,13 @@ fn slow_disks_of_both_followers_let_everybody_wait_and_refuse_nobody() {
     let sent_away: Vec<_> = sent_away.collect();
     assert!(sent_away.is_empty(), "{} were sent away, first {:?}", sent_away.len(), sent_away[0]);
     assert_eq!((scene.testbed.leader(), scene.takeovers()), (leader, before));
-    // The load's shortest leases may well end meanwhile.
+    // The clients' shortest leases may expire while the disks are slow, so lost leases are allowed.
     let (tally, _) = scene.close();
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// S4: a node whose sync fails stops at once with a clear message, and acknowledges nothing that depends on that sync. The
-/// others continue, and the node restarts with its data.
+/// Guarantee S4 (only what a quorum has on disk is acknowledged): a node whose sync fails stops at once with a clear message, and
+/// acknowledges nothing that depends on that sync. The others continue, and the node restarts with its data.
 #[test]
 fn a_failed_sync_stops_the_node_and_not_the_cluster() {
     let mut scene = Scene::busy("a_failed_sync_stops_the_node_and_not_the_cluster", 3);

@@ -7,11 +7,12 @@ use kunci_harness::assert_latency;
 use kunci_oracle::Random;
 use std::time::Duration;
 
-/// How long it goes on. A soak sets `KUNCI_FAULTS_SECONDS`.
+/// How long faults are injected. `KUNCI_FAULTS_SECONDS` overrides it for long runs.
 const SECONDS: u64 = 40;
 
-/// S1 to S8 under random faults: kills, stalls, partitions, packet loss, slow disks, planned stops, leadership transfers and
-/// power cuts, one after another and sometimes two at a time. Once all faults are repaired, every client is served again.
+/// The safety guarantees S1 to S8 (one holder, growing tokens and the others in docs/guarantees.md) hold under random faults:
+/// kills, stalls, partitions, packet loss, slow disks, planned stops, leadership transfers and power cuts, one after another and
+/// sometimes two at a time. Once all faults are repaired, every client is served again.
 #[test]
 fn no_mixture_of_faults_breaks_a_promise() {
     let mut scene = Scene::mixed("no_mixture_of_faults_breaks_a_promise", 3);

@@ -30,10 +30,10 @@ const HOLDERS: u64 = 20;
 const TTL_MS: u64 = 10_000;
 const RENEW_EVERY: Duration = Duration::from_millis(1_500);
 const RENEWALS: u32 = 8;
-/// The limit for an error response. It costs the node nothing, but the machine is busy with the flood.
+/// How long a refusal may take. Refusing is cheap for the node, but the machine is busy with the flood.
 const REFUSED_WITHIN: Duration = Duration::from_secs(2);
 
-/// A caller that does one thing after the other is served in the next entries, however much others ask for.
+/// The longest acquire of the quiet caller, which sends one request at a time. The flood must not queue ahead of it.
 const QUIET_WITHIN: Duration = Duration::from_secs(2);
 
 /// Requests that exceed the bound of the queue are refused at once, with a time after which to retry, over both protocols. No
@@ -72,7 +72,7 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
 
     let count = |kind| seen.answers.get(kind).copied().unwrap_or_default();
     let refused = count("E code=overloaded applied=no retry_ms=1000");
-    // One that isn't decided within two seconds is cancelled, which is decided as well.
+    // `H` is a grant. `T` is a request that the node cancelled after two seconds, which is a final outcome too.
     let decided = count("H") + count("T");
     assert!(refused > 0 && decided > 0, "{seen:?}");
     assert_eq!(refused + decided, seen.asked, "{seen:?}");
@@ -93,7 +93,7 @@ fn a_flood_is_refused_and_takes_nobodys_lease() {
 /// The responses that the flood got.
 #[derive(Debug, Default)]
 struct FloodAnswers {
-    /// How many tries were sent.
+    /// How many non-waiting acquires were sent.
     asked: usize,
     /// Counts by kind of response; errors are separated by their code and fields.
     answers: BTreeMap<String, usize>,
@@ -165,7 +165,7 @@ fn kind_of(answer: &str) -> String {
         .fold(result, |kind, word| kind + " " + word)
 }
 
-/// Sends tries over HTTP at a fixed interval, without waiting for responses, until one is refused because of overload.
+/// Sends non-waiting acquires over HTTP at a fixed interval, without awaiting responses, until one is refused as overloaded.
 async fn refused_over_http(address: SocketAddr) -> (Duration, String) {
     let mut tries = JoinSet::new();
     let mut next = interval(Duration::from_millis(50));

@@ -67,7 +67,7 @@ fn an_isolated_leader_acknowledges_nothing() {
     assert_eq!(tally.unsettled, 0, "{tally:?}");
 }
 
-/// S4: a minority refuses every request at once, and the majority continues.
+/// Guarantee S4 (nothing is acknowledged without a quorum): a minority refuses every request at once, and the majority continues.
 #[test]
 fn a_minority_refuses_at_once_and_the_majority_goes_on() {
     let mut scene = Scene::busy("a_minority_refuses_at_once_and_the_majority_goes_on", 3);
@@ -131,7 +131,7 @@ fn three_lonely_nodes_acknowledge_nothing() {
     for number in 1..=3 {
         scene.testbed.network().isolate(number, &scene.testbed.others(number));
     }
-    // What was on its way may still arrive.
+    // Packets that were sent before the cut may still arrive.
     pause(50);
     let cut_us = now_us();
     pause(3_000);

@@ -15,12 +15,12 @@ use std::time::Duration;
 
 const ROUNDS: u64 = 20;
 const TTL_MS: u64 = 1_000;
-/// Where the worker process finds everything: nodes, store, resource and its own name.
+/// The environment variable that tells the worker process its nodes, store, resource and own name.
 const WORK: &str = "FAULTS_WORK";
 
-/// S9: A holds token n and is stopped for longer than its lease. The leader is killed, and B gets a larger token and writes. A
-/// wakes up and writes late, and is refused in each of 20 rounds. A is a separate process that is really stopped, and the store
-/// knows only tokens.
+/// Guarantee S9 (a fence rejects older tokens): holder A has token n and is stopped for longer than its lease. The leader is
+/// killed, and B gets a larger token and writes. A wakes up and writes late, and is refused in each of 20 rounds. A is a separate
+/// process that is really stopped, and the store knows only tokens.
 #[test]
 fn a_stopped_holder_that_writes_late_is_refused_in_every_round() {
     let mut scene = Scene::quiet("a_stopped_holder_that_writes_late_is_refused_in_every_round", 3);
@@ -76,7 +76,7 @@ fn wait_accepted(store: &Store, token: u64) {
     wait_in_time(Duration::from_secs(5), accepted).expect("A writes under its token");
 }
 
-/// A as a process.
+/// The process of holder A, the late writer.
 struct Worker {
     process: Child,
     words: std::path::PathBuf,

@@ -7,7 +7,7 @@ use kunci_harness::assert_latency;
 use kunci_oracle::ParsedAnswer;
 
 const ROUNDS: usize = 20;
-/// L4, with the default timing.
+/// The limit of guarantee L4 with the default timing: a new leader serves within 1 s of the old one's death.
 const NEXT_GRANT_MS_MAX: u64 = 1_000;
 
 /// L4: from kill -9 of the leader to the next grant takes at most a second, in each of 20 rounds under load. The new leader

@@ -61,13 +61,14 @@ fn an_election_ends_no_live_lease() {
     }
     let took = since(back_us);
     println!("everybody was served {took:?} after the nodes came back");
-    // An election, the failover grace of at most the TTL, and what L1 allows.
+    // The 3 s beyond the TTL cover an election and the 250 ms in which a free lock must reach its waiter. The
+    // failover grace is at most the TTL.
     assert_latency!(took < Duration::from_millis(TTL_MS + 3_000), "{took:?}");
     scene.close();
 }
 
-/// L1: a holder dies, and the leader dies repeatedly. The lease ends after its TTL and at most one failover grace for all leader
-/// changes together, not one TTL for each.
+/// Guarantee L1 (a dead holder's lock is freed in bounded time): a holder dies, and the leader dies repeatedly. The lease ends
+/// after its TTL and at most one failover grace for all leader changes together, not one TTL for each.
 #[test]
 fn many_leader_changes_give_a_dead_holder_one_grace() {
     const TTL_MS: u64 = 4_000;
@@ -86,7 +87,7 @@ fn many_leader_changes_give_a_dead_holder_one_grace() {
         acquire(&mut client(2, &addresses, &history), ask).await;
         now_us()
     });
-    // The changes go on until B is granted. With a TTL for each of them, it never would be.
+    // Leaders keep changing until B has the lock. If each change extended the dead lease by a TTL, B would never get it.
     for change in 0_u64.. {
         pause(1_200);
         if change >= CHANGES && b.is_finished() {
@@ -131,7 +132,7 @@ fn remaining_time_is_sane_through_every_leader_change() {
                     for op in [&status, &mine.renew()] {
                         match super::asking::answer(caller.at(node, op).await) {
                             Some(answer) if answer.status == 200 => {
-                                // The checks look at the number itself.
+                                // The remaining time itself is checked at the end, with the whole history.
                                 assert!(matches!(
                                     ParsedAnswer::read(op, &answer),
                                     Ok(ParsedAnswer::Status { .. } | ParsedAnswer::Renewed { .. })

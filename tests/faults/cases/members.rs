@@ -107,7 +107,7 @@ fn applied(scene: &Scene) -> u64 {
     cluster.map_or(0, |(_, cluster)| cluster["nodes"][0]["appliedIndex"].as_u64().unwrap_or_default())
 }
 
-/// Whether a node has a whole snapshot. One that is still being written lets no entry leave the log.
+/// Whether a node has a complete snapshot. The log isn't purged while the snapshot is still being written.
 fn has_snapshot(scene: &mut Scene, number: usize) -> bool {
     let snapshots = scene.testbed.node(number).data().join("snapshots");
     let mut files = std::fs::read_dir(snapshots).into_iter().flatten().flatten();
@@ -176,7 +176,7 @@ fn an_emptied_member_is_nobody_until_it_is_replaced() {
     assert_eq!(seen["nodes"][0]["role"], "new", "{seen}");
     assert!(seen["clusterId"].is_null(), "{seen}");
 
-    // The third one alone has no quorum: the emptied one gives it no vote.
+    // The third node alone has no quorum, because the node with the emptied disk doesn't vote.
     scene.testbed.node(leader).kill();
     pause(3_000);
     assert_eq!(scene.testbed.leader_now(), None);

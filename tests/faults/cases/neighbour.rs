@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 const LOUD: &str = r#"{"limits":{"requestsPerSecondMax":50}}"#;
 /// Its clients. Each asks again as soon as it is answered.
 const CLIENTS: usize = 64;
-/// Rounds alternate, so that a pause of the machine hits one round and not one side.
+/// The test alternates between times with and without the flood, so that one pause of the machine doesn't skew the comparison.
 const ROUNDS: usize = 5;
 const ROUND: Duration = Duration::from_millis(1_500);
 /// The p99 beside the flood may be twice that without it, and this much more: the flood's own clients share the processors.

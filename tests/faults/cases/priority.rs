@@ -10,7 +10,7 @@ use kunci_harness::assert_latency;
 use serde_json::json;
 use std::time::Duration;
 
-/// Twice what P6 and P7 promise.
+/// Twice the 3 s in which a living node must serve (promise P6), and all nodes must follow one leader after a partition (P7).
 const WITHIN: Duration = Duration::from_secs(6);
 
 /// Runs a client that asks only this node.
@@ -47,7 +47,8 @@ fn expect_only_leader(scene: &Scene, number: usize) {
     assert!(leads.is_some(), "node {number} isn't the only leader: {:?}", scene.testbed.leader_now());
 }
 
-/// P1, P2, P6, P7.
+/// No token is granted twice (P1), a new leader's tokens are larger (P2), one living node serves (P6), and the
+/// nodes agree on one leader again (P7).
 #[test]
 fn the_first_living_node_serves_down_to_the_last() {
     let mut scene = Scene::by_priority("the_first_living_node_serves_down_to_the_last", 3, "off");
@@ -77,7 +78,7 @@ fn the_first_living_node_serves_down_to_the_last() {
     scene.close_best_effort();
 }
 
-/// P1, P7.
+/// No token is granted twice (P1), and all nodes follow one leader after the partition heals (P7).
 #[test]
 fn after_a_partition_the_larger_token_stays_and_other_leases_are_kept() {
     let mut scene =
@@ -111,7 +112,7 @@ fn after_a_partition_the_larger_token_stays_and_other_leases_are_kept() {
     scene.close_best_effort();
 }
 
-/// P5: with graceful stops alone, the history keeps every guarantee of a quorum.
+/// Acknowledged changes survive a hand-over (P5): with only graceful stops, the history passes the checks of a quorum cluster.
 #[test]
 fn a_rolling_restart_by_priority_loses_nothing_and_fails_no_request() {
     let mut scene =
@@ -130,14 +131,14 @@ fn a_rolling_restart_by_priority_loses_nothing_and_fails_no_request() {
     tally.expect_nothing_noticed();
 }
 
-/// P1, P2.
+/// No token is granted twice (P1), and a new leader's tokens exceed the earlier ones (P2).
 #[test]
 fn an_emptied_node_never_leads_alone_and_all_go_on_after_a_power_cut() {
     let mut scene =
         Scene::by_priority("an_emptied_node_never_leads_alone_and_all_go_on_after_a_power_cut", 2, "500");
     let kept = take(&scene, 1, "kept");
     scene.testbed.wait_in_sync(2);
-    // Many times `flush_ms`.
+    // Many times the setting `flush_ms`, so the first grant is on disk by then.
     pause(1_000);
     let unflushed = take(&scene, 1, "unflushed");
     [2, 1].into_iter().for_each(|number| scene.testbed.node(number).kill());
@@ -145,7 +146,7 @@ fn an_emptied_node_never_leads_alone_and_all_go_on_after_a_power_cut() {
     scene.testbed.node(1).wipe();
     scene.testbed.node(1).start();
     scene.testbed.answers(1);
-    // Longer than a node with data listens before it leads alone.
+    // A node that still had its data would lead alone after this time.
     pause(3_000);
     assert_eq!(scene.testbed.ask(1, "GET", "/readyz", None).unwrap().0, 503);
 

@@ -61,7 +61,7 @@ fn wait_queue(scene: &Scene, owners: &[&str]) {
         .unwrap_or_else(|| panic!("the queue is {:?}, expected {owners:?}", queue(scene)));
 }
 
-/// The queue has these owners, attached or not: on a quiet machine by now, on a busy one later.
+/// Expects these owners in the queue, each attached or not as given. Unless latencies are checked, it waits for that state.
 #[track_caller]
 fn expect_queue(scene: &Scene, expected: &[(&str, bool)]) {
     let is_so = || {
@@ -141,7 +141,8 @@ fn the_newer_of_two_calls_of_one_request_gets_the_answer() {
     scene.close();
 }
 
-/// S6: the leader dies while two requests wait. Both reconnect to any node and keep their places, and the first is served first.
+/// Guarantee S6 (waiters are served in order): the leader dies while two requests wait. Both reconnect to any node and keep their
+/// places, and the first is served first.
 #[test]
 fn waiters_keep_their_places_when_the_leader_dies() {
     let mut scene = Scene::quiet("waiters_keep_their_places_when_the_leader_dies", 3);
@@ -170,7 +171,8 @@ fn waiters_keep_their_places_when_the_leader_dies() {
     scene.close();
 }
 
-/// L3 through a follower: a waiter whose client is gone is skipped at once, and dropped after the grace period.
+/// Guarantee L3 (gone waiters leave), through a follower: a waiter whose client is gone is skipped at once, and
+/// dropped after the grace period.
 #[test]
 fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
     let mut scene = Scene::quiet("a_waiter_that_hangs_up_at_a_follower_holds_nobody_up", 3);
@@ -181,7 +183,7 @@ fn a_waiter_that_hangs_up_at_a_follower_holds_nobody_up() {
     scene.testbed.inside(move || async move {
         let mut caller = client(2, &addresses, &history);
         caller.at(follower, &Operation::Status { resource: RESOURCE.to_owned() }).await;
-        // Were it granted, its lease would outlast the wait of the next one.
+        // With this long TTL, a wrong grant to the gone waiter would make the next waiter time out.
         let gone = Ask { ttl_ms: 600_000, ..ask("gone") };
         drop(caller.once_within(&gone.op(), Duration::from_millis(500)).await);
     });
@@ -207,8 +209,9 @@ fn wait_natively(scene: &mut Scene, node: usize, owner: &str, ttl_s: u64) -> Tcp
     })
 }
 
-/// L1 and L3 over the native protocol: a waiter's host vanishes without sending a packet. The next waiter is delayed by at most
-/// the vanished one's lease, and not at all once the dead connection is detected, which takes at most 20 s.
+/// Guarantees L1 (a dead holder's lock is freed) and L3 over the native protocol: a waiter's host vanishes without sending a
+/// packet. The next waiter is delayed by at most the vanished one's lease, and not at all once the dead connection is detected,
+/// which takes at most 20 s.
 #[test]
 fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     let mut scene = Scene::quiet("a_waiter_whose_host_vanishes_holds_nobody_up_for_long", 3);
@@ -234,7 +237,7 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     let soon = Duration::from_secs(5);
     let mine = hold(&scene);
 
-    // The grant goes out to somebody who is gone, before anybody can know.
+    // First case: the vanished waiter is granted the lock before the node can know that it is gone.
     let gone = wait_natively(&mut scene, leader, "gone", 3);
     is_queue(&scene, &[("gone", true)], soon);
     let c = waiter(&scene, 2, "c");
@@ -253,7 +256,8 @@ fn a_waiter_whose_host_vanishes_holds_nobody_up_for_long() {
     scene.testbed.network().heal();
     drop(gone);
 
-    // The connection is found to be dead while its request still waits. A grant to it would outlast the next wait.
+    // Second case: the node detects the dead connection while the request still waits. A wrong grant to it
+    // would make the next waiter time out.
     let leader = scene.testbed.leader();
     assert!(through[0] != scene.testbed.addresses()[leader - 1], "the lead has moved to the follower");
     let gone = wait_natively(&mut scene, leader, "gone-too", 600);

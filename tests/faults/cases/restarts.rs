@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The longest gap in service while a stopping leader hands over.
 const GAP_MS_MAX: u64 = 50;
-/// The time that the prober needs to retry at another node.
+/// The time that the prober, the client that measures gaps in service, needs to retry at another node.
 const RETRY_MS: u64 = 20;
 
 /// A rolling restart by TERM under load, which mostly hits the current leader. A client with retries notices no loss and no
@@ -155,7 +155,7 @@ fn waiters_of_a_stopping_leader_keep_their_places() {
         .collect();
     let leader = scene.testbed.leader();
     scene.testbed.node(leader).stop(Duration::from_secs(10));
-    // Everybody is back before the holder goes.
+    // All waiters reconnect before the holder releases the lock.
     pause(2_500);
     scene.testbed.inside(move || async move { release(&mut client(0, &addresses, &history), &mine).await });
     let served: Vec<Mine> = waiters.into_iter().map(|waiter| waiter.join().unwrap()).collect();

@@ -12,7 +12,7 @@ use std::time::Duration;
 const EACH_KIND_MIN: u64 = 5;
 /// If a kind is still too rare after this much extra load, that isn't chance.
 const EACH_KIND_WITHIN: Duration = Duration::from_secs(60);
-/// A history of a priority cluster has at least so many answers with a grant after its last fault.
+/// A priority cluster must grant at least this many acquires after its last fault.
 const GRANTS_MIN: usize = 20;
 
 /// The nodes, the clients and the history. The fields are in the order in which they must be dropped.
@@ -25,7 +25,7 @@ pub(super) struct Scene {
 }
 
 impl Scene {
-    /// A cluster with nothing to do.
+    /// A cluster without any load.
     pub(super) fn quiet(name: &'static str, nodes: usize) -> Self {
         let run = Run::begin(name);
         let testbed = Testbed::start(&run, nodes);
@@ -42,7 +42,7 @@ impl Scene {
         scene
     }
 
-    /// A cluster that was made in another way.
+    /// Wraps a testbed that the test has set up itself.
     pub(super) fn of(run: Run, testbed: Testbed) -> Self {
         Self { load: None, prober: None, kinds: Kinds::Exclusive, testbed, run }
     }
@@ -111,7 +111,7 @@ impl Scene {
 
     /// Ends the load, and checks the guarantees that a priority cluster keeps through every fault.
     pub(super) fn close_best_effort(&mut self) {
-        // The faults may be over in a moment, and the tokens after them count too.
+        // The faults may have lasted only a moment. Wait for more grants, so that the tokens after the faults are checked too.
         let healed_us = now_us();
         let went_on =
             wait_for(EACH_KIND_WITHIN, || (self.grants_after(healed_us).len() >= GRANTS_MIN).then_some(()));
@@ -121,7 +121,7 @@ impl Scene {
         checks::expect_no_token_twice(&self.run.history.calls());
     }
 
-    /// Lets the clients go on if chance or a slow machine has left a kind too rare.
+    /// Keeps the clients running until each kind of lock has occurred often enough.
     fn await_each_kind(&self) -> Happened {
         let began_us = now_us();
         loop {

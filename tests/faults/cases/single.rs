@@ -6,8 +6,8 @@ use crate::clock::pause;
 use kunci_harness::assert_latency;
 use std::time::Duration;
 
-/// S1 to S8 without any fault: a failure here is a bug in the checks, or a basic one in the product. L1: a resource whose holder
-/// lets its lease expire reaches the next waiter in time.
+/// The safety guarantees S1 to S8 (docs/guarantees.md) hold without any fault: a failure here is a bug in the checks, or a basic
+/// one in the product. Guarantee L1 holds too: a resource whose holder lets its lease expire reaches the next waiter in time.
 #[test]
 fn a_node_without_faults_keeps_its_promises() {
     let mut scene = Scene::busy("a_node_without_faults_keeps_its_promises", 1);
@@ -16,14 +16,14 @@ fn a_node_without_faults_keeps_its_promises() {
     tally.expect_nothing_noticed();
     let hand_overs = kunci_oracle::hand_overs(&scene.run.history.calls());
     println!("{hand_overs:?}");
-    // What L1 allows, and time for an answer on a busy machine.
+    // An expired lock must reach its waiter within 250 ms (L1). The other 150 ms are for the response on a busy machine.
     assert_latency!(hand_overs.iter().all(|hand_over| hand_over.delay_ms <= 250 + 150), "{hand_overs:?}");
     let (_, summary) = scene.close();
     assert_latency!(summary.grants > 100, "{summary:?}");
     checks::expect_falsifications_found(&scene.run.history.calls());
 }
 
-/// S4 and S5: killed again and again under load, a node loses nothing that it acknowledged.
+/// Killed again and again under load, a node loses nothing that it acknowledged (S4), and grants no request twice (S5).
 #[test]
 fn a_node_that_is_killed_again_and_again_keeps_its_promises() {
     let mut scene = Scene::mixed("a_node_that_is_killed_again_and_again_keeps_its_promises", 1);

@@ -29,9 +29,9 @@ use vitals::Vitals;
 /// How long it goes on unless `KUNCI_SOAK_SECONDS` says otherwise.
 const SECONDS: u64 = 60;
 const CLIENTS: u64 = 1_000;
-/// Each with a thread and a runtime of its own.
+/// The number of client groups. Each group has its own thread and runtime.
 const CROWDS: u64 = 4;
-/// One connection of each client to each node, and room for the rest.
+/// The limit on open files: one connection from each client to each node, and some to spare.
 const FILES: u64 = 8_192;
 /// If nobody gets a lock for this long, the cluster is down. Failover time is measured elsewhere, since here the nodes share two
 /// cores with a thousand clients.
@@ -41,8 +41,8 @@ const LOCKS_PER_SECOND_MIN: u64 = 5;
 /// The memory limit in MiB. A few hundred leases and a thousand connections need less.
 const MEMORY_MAX_MIB: u64 = 512;
 
-/// S1, S2: however often nodes die, no two clients believe at once that they hold the same lock, tokens grow, and renewals keep
-/// their schedule. At the end no waiter, lease, task, connection or file is left.
+/// However often nodes die, no two clients believe at once that they hold the same lock (guarantee S1), tokens grow (S2), and
+/// renewals keep their schedule. At the end no waiter, lease, task, connection or file is left.
 #[test]
 fn a_thousand_clients_outlive_every_node_and_leave_nothing_behind() {
     more_files();
@@ -124,7 +124,7 @@ fn two_who_believe_in_one_lock_are_found() {
     assert!(violations.iter().any(|what| what.contains("comes after token")), "{violations:?}");
 }
 
-/// What was seen meanwhile.
+/// The measurements taken while nodes were being killed.
 #[derive(Debug, Default)]
 struct SoakReadings {
     deaths: u64,
@@ -133,7 +133,7 @@ struct SoakReadings {
     nodes_max: Vitals,
 }
 
-/// Starts a share of the clients on a thread and a runtime of their own, which must be as empty afterwards as before.
+/// Starts one group of clients on its own thread and runtime. None of their tasks may be left when they have finished.
 fn gather(testbed: &Testbed, crowd: u64, shared: &Shared) -> JoinHandle<()> {
     let shared = shared.clone();
     testbed.begin_inside(move || async move {

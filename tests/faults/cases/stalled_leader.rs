@@ -4,7 +4,8 @@ use super::scene::Scene;
 use crate::clock::{now_us, pause};
 use kunci_harness::assert_latency;
 
-/// S3, S4, S7, S8: a paused leader is replaced. When it wakes up, it acknowledges nothing as leader and serves no stale state.
+/// A paused leader is replaced. When it wakes up, it acknowledges nothing as leader and serves no stale state. This tests the
+/// guarantees S3 (only the current lease renews), S4 (quorum), S7 (no lease ends early) and S8 (no stale reads).
 #[test]
 fn a_leader_that_was_stopped_for_longer_than_a_lease_comes_back_as_a_follower() {
     let name = "a_leader_that_was_stopped_for_longer_than_a_lease_comes_back_as_a_follower";

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-/// On one machine a connection is there at once or not at all.
+/// On one machine, connecting succeeds at once or not at all.
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 
 /// An open connection.

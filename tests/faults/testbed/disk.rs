@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Mounted while it lives.
+/// A tmpfs that is unmounted when this is dropped.
 pub(crate) struct SmallDisk {
     path: PathBuf,
 }

@@ -45,7 +45,7 @@ impl Testbed {
         self.wait_voter(leader, id);
     }
 
-    /// Lets node 1 found a cluster, once so many nodes answer.
+    /// Waits until `count` nodes answer HTTP, and then lets node 1 found a cluster.
     fn found(&mut self, count: usize) {
         for number in 1..=count {
             self.answers(number);

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread::JoinHandle;
 
-/// Where `ip netns` keeps them.
+/// The directory in which `ip netns` keeps the named namespaces.
 pub(super) const NAMESPACES: &str = "/run/netns";
 
 /// Runs a future on a thread in a namespace.
@@ -32,8 +32,8 @@ pub(super) fn join<T>(thread: JoinHandle<T>) -> T {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// A command in a namespace. It becomes the program itself, so its process id is the program's; it ends with the
-/// thread that starts it, so that a killed test leaves nothing running.
+/// A command that runs in a namespace. No wrapper process remains, so the child's process id is the program's. The process dies
+/// with the thread that starts it, so that a killed test leaves nothing running.
 pub(super) fn command(namespace: &str, program: &Path) -> Command {
     let mut command = Command::new("nsenter");
     command.arg(format!("--net={NAMESPACES}/{namespace}"));

@@ -26,7 +26,7 @@ pub(crate) fn clean(runs: &Path) {
     }
 }
 
-/// Nodes end with the thread that started them; this is for what doesn't.
+/// Kills the processes left in a namespace. Nodes die with the thread that started them, but other processes may not.
 fn end_processes(namespace: &str) {
     let Ok(output) = Command::new("ip").args(["netns", "pids", namespace]).output() else { return };
     for process in String::from_utf8_lossy(&output.stdout).split_whitespace() {

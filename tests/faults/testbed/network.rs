@@ -16,7 +16,7 @@ pub(super) const PREFIX: &str = "kunci-faults-";
 /// The last byte of the clients' address.
 const CLIENTS: u8 = 200;
 
-/// Which packets are meant.
+/// The direction in which a cut between two nodes drops packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CutDirection {
     /// From the first to the second only.
@@ -25,7 +25,7 @@ pub(crate) enum CutDirection {
     Both,
 }
 
-/// Namespaces, joined.
+/// The network namespaces of one test, joined by a bridge.
 pub(crate) struct Network {
     prefix: String,
     nodes: Vec<String>,
@@ -33,7 +33,7 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Makes one for so many nodes.
+    /// Creates the network for `count` nodes.
     pub(super) fn make(count: usize) -> Self {
         let testbed = TESTBEDS.fetch_add(1, Ordering::Relaxed);
         let prefix = format!("{PREFIX}{}-{testbed}", std::process::id());
@@ -113,7 +113,7 @@ impl Network {
         }
     }
 
-    /// Lets a node send only so many kilobits a second; what is over waits, up to half a second.
+    /// Limits a node's outgoing traffic to this many kilobits a second. Excess packets are queued for up to half a second.
     pub(crate) fn slow(&self, number: usize, kilobits: u32) {
         let rate = format!("{kilobits}kbit");
         let tail = ["dev", "eth0", "root", "tbf", "rate", &rate, "burst", "16k", "latency", "500ms"];
@@ -143,7 +143,7 @@ impl Drop for Network {
     }
 }
 
-/// Node 1 is 10.77.0.1.
+/// The last byte of a node's IP address: node 1 is 10.77.0.1.
 fn last_byte(number: usize) -> u8 {
     u8::try_from(number).unwrap()
 }

@@ -146,7 +146,7 @@ impl Node {
         assert!(ended.is_none(), "node {} ended by itself: {ended:?}\n{}", self.number, self.words());
     }
 
-    /// Undoes the faults of this node.
+    /// Resumes the node if it is paused, and starts it if it isn't running.
     pub(crate) fn go_on_or_start(&mut self) {
         self.must_not_have_ended();
         match (&self.process, self.is_paused) {

@@ -30,7 +30,7 @@ pub(crate) fn kunci_before() -> PathBuf {
     std::env::var_os("KUNCI_BEFORE").map_or_else(kunci, PathBuf::from)
 }
 
-/// Looks for them all, once.
+/// Checks, once per process, that all these programs are installed.
 pub(crate) fn find() {
     static FOUND: OnceLock<Result<(), String>> = OnceLock::new();
     if let Err(missing) = FOUND.get_or_init(look) {

@@ -13,19 +13,19 @@ const LOG_THREAD: &str = "log-writer";
 /// What a sync does.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum DiskFault {
-    /// Takes so much longer.
+    /// Each sync takes this much longer.
     Slow(Duration),
     /// Fails with an I/O error.
     Fails,
 }
 
-/// As long as it lives, the disk is bad.
+/// An injected disk fault, which lasts until this is dropped.
 pub(crate) struct SlowDisk {
     tracer: Child,
 }
 
 impl SlowDisk {
-    /// Makes the log disk of a process bad. What the tracer says goes to `log`.
+    /// Injects the fault into the log syncs of a process. The output of `strace` goes to `log`.
     pub(super) fn of(process: u32, fault: DiskFault, log: &Path) -> Self {
         let thread = log_thread(process).expect("the node has no thread that syncs the log");
         let inject = match fault {

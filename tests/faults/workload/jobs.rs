@@ -13,7 +13,7 @@ use tokio::time::sleep;
 /// How often a call is repeated before its outcome stays unknown: about 15 s of a cluster without a leader.
 pub(super) const TRIES: u32 = 90;
 
-/// What clients with retries noticed of all faults.
+/// The effects of faults that clients noticed in spite of their retries.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) jobs: u64,
@@ -72,7 +72,7 @@ impl Worker {
         self.tally
     }
 
-    /// Asks until it is decided.
+    /// Retries a call until its answer is final, at most `tries` times.
     async fn settle(&mut self, op: &Operation, tries: u32) -> Option<ParsedAnswer> {
         let settled = self.caller.settle(op, tries).await;
         if settled.is_none() && tries >= TRIES {
@@ -94,7 +94,7 @@ impl Worker {
         }
     }
 
-    /// One of the resources of a job: each of them names the request and its lease.
+    /// Picks one of a job's resources at random. A request or lease for several resources can be addressed by any of them.
     fn any_of(&mut self, wanted: &Wanted) -> String {
         let other = wanted.also.iter().find(|_| self.random.percent(40));
         other.unwrap_or(&wanted.resource).clone()
@@ -138,7 +138,7 @@ impl Worker {
         let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&op, TRIES).await else { return };
         let mut mine = Mine { resource: self.any_of(wanted), lease, ttl_ms };
         if self.random.percent(10) {
-            // Everybody may ask twice; the answer is the same lease.
+            // A client may repeat a granted acquire, and must get the same lease again.
             drop(self.settle(&op, 3).await);
         }
         if wanted.mode != AskedMode::Exclusive && self.random.percent(40) {
@@ -147,7 +147,8 @@ impl Worker {
         if self.mixes_in(15) {
             mine = self.transfer(mine).await;
         }
-        // Behind a long hold, a request for several locks stops all its queues: with as many long holds, little would happen.
+        // With all kinds of locks, long holds are made rarer. A request for several locks that waits behind one
+        // blocks all its queues.
         let is_brief = self.mixes_in(60);
         match self.random.between(0, 99) {
             0..4 if !is_brief => self.forget(&mine).await,
@@ -160,7 +161,8 @@ impl Worker {
         }
     }
 
-    /// Takes a second lease beside its first for a moment. It only tries: behind a writer it would wait for itself.
+    /// Briefly takes a second lease while this client holds the first. It doesn't wait: behind an exclusive
+    /// waiter it would deadlock.
     async fn join_in(&mut self, wanted: &Wanted) {
         let op = self.acquire_within(wanted, 0);
         let Operation::Acquire { ttl_ms, .. } = op else { return };
@@ -180,18 +182,18 @@ impl Worker {
         };
         self.lose_answer(&op, 6_000).await;
         let Some(ParsedAnswer::Granted { lease, .. }) = self.settle(&op, TRIES).await else { return mine };
-        // The old lease id must prove nothing any more, at whichever node.
+        // The next node must refuse the old lease id too.
         self.caller.turn();
         drop(self.settle(&Operation::Renew { resource: mine.resource.clone(), lease: mine.lease }, 3).await);
         Mine { lease, ..mine }
     }
 
-    /// Holds for longer than the TTL.
+    /// Keeps the lease for a while by renewing it up to four times.
     async fn keep(&mut self, mine: &Mine) {
         for _ in 0..self.random.between(1, 4) {
             sleep(Duration::from_millis(mine.ttl_ms / 3)).await;
             let renew = Operation::Renew { resource: mine.resource.clone(), lease: mine.lease.clone() };
-            // Three nodes can be asked before the lease is over.
+            // This timeout leaves time to try three nodes before the lease expires.
             let within = Duration::from_millis(mine.ttl_ms / 5);
             match self.caller.settle_within(&renew, 20, within).await {
                 Some((ParsedAnswer::Renewed { .. }, _)) | None => {}

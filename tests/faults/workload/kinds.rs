@@ -4,7 +4,7 @@ use super::Names;
 use kunci_oracle::{AskedMode, Operation, ParsedAnswer, Random, RecordedCall};
 use std::collections::BTreeSet;
 
-/// So few that requests have to wait for them, and so many that any two fit together.
+/// The total of permits: few enough that requests have to wait, and enough for any two requests together.
 const PERMITS: u64 = 4;
 
 /// Which kinds of locks the clients use.
@@ -16,7 +16,7 @@ pub(crate) enum Kinds {
     All,
 }
 
-/// What a job is about.
+/// The resources and the mode that one job asks for.
 pub(super) struct Wanted {
     pub(super) resource: String,
     pub(super) also: Vec<String>,
@@ -35,7 +35,7 @@ impl Kinds {
         match random.between(0, 99) {
             0..15 => plain,
             15..27 => {
-                // The next ones in a circle: taken one by one, these would deadlock.
+                // Adds the next resources, wrapping around. Clients that acquired such sets one lock at a time would deadlock.
                 let next = (0..random.between(1, 2)).map(|step| (number + step) % names.count + 1);
                 Wanted { also: next.map(|number| names.of(number)).collect(), ..plain }
             }

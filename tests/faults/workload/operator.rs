@@ -36,7 +36,7 @@ pub(super) async fn close_and_open(mut caller: Caller, names: Names, seed: u64, 
     }
 }
 
-/// If the block has already ended, the granted lease is left to expire.
+/// A non-waiting acquire that probes a maintenance block. If the block has already ended, the granted lease is left to expire.
 fn try_of(resource: String, request: String) -> Operation {
     Operation::Acquire {
         resource,

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// The prober's name in histories.
 const NAME: u64 = 900;
-/// A node that is silent for so long is left for the next.
+/// If a node doesn't answer within this time, the prober moves to the next one.
 const PATIENCE: Duration = Duration::from_millis(250);
 
 /// Runs until it is dropped.

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::time::Duration;
 
-/// How often a test looks for something before it fails.
+/// How many times a test polls for a condition before it fails.
 const STEPS_MAX: usize = 1_200;
 const STEP: Duration = Duration::from_millis(50);
 
@@ -92,7 +92,7 @@ pub struct Single {
 }
 
 impl Single {
-    /// Starts it, and waits until it waits for a cluster.
+    /// Starts the node, and returns once it is ready to join a cluster.
     pub fn start(folder: &Path, name: &str, flags: &[&str]) -> Self {
         let peer = format!("127.0.0.1:{}", free_port());
         let flags = [&["--peer", &peer, "--wait-for-cluster"], flags].concat();

@@ -24,7 +24,7 @@ pub fn acquire(number: u64) -> Acquire {
     }
 }
 
-/// One grant of `r/number`, asked once.
+/// Acquires the resource `r/<number>`, without retries.
 pub async fn grant(replica: &Replica, number: u64) -> Result<Grant, Refusal> {
     granted(replica, acquire(number)).await
 }

@@ -1,4 +1,4 @@
-//! The commands of a page, and the output that the page shows.
+//! Extracts the commands from a Markdown page of the docs, with the output that the page shows for them.
 //!
 //! In a `console` block a prompt (`$ `, or a machine's name and `$ `) begins a command, and the lines up to the next prompt are
 //! its output. `…` stands for anything, and output that isn't shown isn't compared.

@@ -51,7 +51,7 @@ pub struct State {
     pub held: Option<Held>,
     pub queue: VecDeque<String>,
     pub weather: NodeCondition,
-    /// After this many requests the weather is fine again.
+    /// The number of requests after which the weather returns to `Fine`.
     pub showers: usize,
     pub log: Vec<(String, Value)>,
     pub released: HashSet<String>,
@@ -62,7 +62,7 @@ pub struct State {
     tokens: u64,
 }
 
-/// A running fake.
+/// A running scripted server.
 #[derive(Clone)]
 pub struct Fake {
     address: SocketAddr,
@@ -307,11 +307,11 @@ async fn answer(
     let body = request.into_body().collect().await.map_err(|_| Breaks)?.to_bytes();
     let body: Value = serde_json::from_slice(&body).unwrap_or(Value::Null);
     let verb = if is_read { path.clone() } else { path.rsplit('/').next().unwrap().to_owned() };
-    // Asked on each new connection, before anything else.
+    // The client sends this probe on each new connection, before any other request.
     if path == "/livez" {
         return Ok(Response::new(Full::from(r#"{"live":true,"revision":1}"#)));
     }
-    // Held open, whatever the weather, until the lease has ended.
+    // The call `ended` is answered only once the lease has ended, whatever the weather.
     if verb == "ended" {
         loop {
             let how = state.lock().unwrap().ended.get(body["leaseId"].as_str().unwrap()).copied();

@@ -7,7 +7,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 const STEP: Duration = Duration::from_millis(10);
-/// How often a test looks for a line before it fails.
+/// How many times a test polls the log for a line before it fails.
 const STEPS_MAX: usize = 2_000;
 
 /// A running proxy; killed when dropped.

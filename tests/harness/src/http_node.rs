@@ -134,7 +134,7 @@ impl Node {
         self.post(&format!("/locks/{resource}/release"), json!({ "leaseId": grant.body["leaseId"] })).await
     }
 
-    /// Waits until so many wait for the resource and are attached.
+    /// Waits until the resource's queue has `wanted` waiters whose clients are connected.
     pub async fn attached(&self, resource: &str, wanted: usize) {
         until("so many are attached", async || {
             let queue = self.get(&format!("/locks/{resource}/queue")).await;
@@ -236,7 +236,7 @@ impl Connection {
         reply
     }
 
-    /// `None` when the connection ended instead.
+    /// Reads the next response. Returns `None` if the connection ends instead.
     pub async fn read_reply(&mut self) -> Option<Reply> {
         let (status, headers) = self.head().await?;
         let length = headers.get("content-length").map_or(0, |length| length.parse().unwrap());
@@ -276,7 +276,7 @@ impl Connection {
         }
     }
 
-    /// Waits until what came so far contains `text`, and gives it all back.
+    /// Reads until the received data contains `text`, and returns all of it.
     pub async fn read_until(&mut self, text: &str) -> String {
         let read = async {
             loop {

@@ -1,4 +1,4 @@
-//! Fixtures that the tests of several crates share: real nodes and clusters, other servers, and the pages' commands.
+//! Fixtures that the tests of several crates share: real nodes and clusters, other servers, and the commands in the docs.
 #![expect(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -116,7 +116,7 @@ impl Node {
         Client::connect(self.address).await
     }
 
-    /// Waits until so many wait for the resource and are attached.
+    /// Waits until the resource's queue has `wanted` waiters whose clients are connected.
     pub async fn attached(&self, key: &str, wanted: usize) {
         until("so many are attached", async || {
             let queue =
@@ -197,7 +197,7 @@ impl Client {
         }
     }
 
-    /// None when the connection ended instead.
+    /// Reads the next answer. Returns `None` if the connection ends instead.
     pub async fn hear_or_end(&mut self) -> Option<String> {
         loop {
             if let Some(end) = self.unread.iter().position(|byte| *byte == b'\n') {

@@ -98,13 +98,13 @@ impl Drop for Node {
     }
 }
 
-/// A free port that no other test of this process gets. It is below those that the system hands out, so nobody takes it
-/// before its node listens, or while that is down; and below the blocks of whole clusters.
+/// A free port that no other test of this process gets. It is below the system's ephemeral ports, so nobody takes it while its
+/// node is down. It is also below the ranges of `free_base_port`.
 pub fn free_port() -> u16 {
     const FIRST: u32 = 10_000;
     const COUNT: u32 = 2_000;
     static NEXT: AtomicU32 = AtomicU32::new(0);
-    // Processes that were started one after the other begin far apart.
+    // Test processes with consecutive ids start their search at ports that are far apart.
     let start = std::process::id() % COUNT * 763;
     (0..COUNT)
         .map(|_| u16::try_from(FIRST + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT).unwrap())

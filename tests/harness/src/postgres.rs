@@ -13,11 +13,11 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 const STEP: Duration = Duration::from_millis(20);
-/// A server that doesn't answer after this many steps never will.
+/// How many times a starting server is polled before the test fails.
 const STEPS_MAX: usize = 3_000;
 
-/// Runs the server until nobody holds the other end of standard input any more, however the test ended; then nothing
-/// of it is left.
+/// A shell script that runs the server until the script's standard input closes, which happens however the test ends. It then
+/// stops the server and removes its directory.
 const KEEPER: &str = r#"
 exec 3<&0
 folder=$1

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// How long a test waits for something before it fails.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// A run that is over.
+/// The result of a command that has exited.
 #[derive(Debug)]
 pub struct Ran {
     pub code: Option<i32>,
@@ -64,16 +64,16 @@ pub fn pids(file: &Path, count: usize) -> Vec<u32> {
     read()
 }
 
-/// Whether a process runs. An ended one that waits to be collected doesn't.
+/// Whether a process runs. A zombie process doesn't count.
 pub fn is_alive(pid: u32) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let state = stat.rsplit_once(')').and_then(|(_, rest)| rest.trim().chars().next());
     !matches!(state, None | Some('Z' | 'X'))
 }
 
-/// The binary with these words, split at spaces, and with no other cluster in its environment than this one.
+/// The `kunci` binary with these arguments, split at spaces. `KUNCI_ENDPOINTS` is set to `endpoints`, or removed.
 pub fn kunci(endpoints: Option<&str>, words: &str) -> Command {
-    // Under nohup, or in a script's background, signals are ignored from the start; a test's aren't.
+    // Under nohup, or in a script's background, a process inherits ignored signals. `env` resets them to their defaults.
     let mut command = Command::new("env");
     command.args(["--default-signal", crate::program()]).args(words.split_whitespace());
     match endpoints {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 const TRIES: usize = 5;
 const STEP: Duration = Duration::from_millis(10);
-/// A server that doesn't answer after this many steps never will.
+/// How many times a starting server is polled before it is given up.
 const STEPS_MAX: usize = 1_000;
 
 /// A running `redis-server`; killed when dropped.

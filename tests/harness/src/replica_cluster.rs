@@ -24,7 +24,7 @@ pub struct Cuts(Arc<Mutex<Ways>>);
 #[derive(Debug, Default)]
 struct Ways {
     cut: BTreeSet<(String, String)>,
-    /// The links whose responses are held back, cut or not, with the tasks that wait for them.
+    /// The links whose responses are held back, with the tasks to wake afterwards. `None` once responses may pass again.
     delayed: BTreeMap<(String, String), Option<Vec<Waker>>>,
 }
 
@@ -139,7 +139,7 @@ pub struct Node {
 pub struct Cluster {
     pub nodes: Vec<Node>,
     pub cuts: Cuts,
-    /// A snapshot after this many bytes of log, which keeps this many entries behind it.
+    /// The bytes of log after which a snapshot is taken, and the number of entries that stay in the log after it.
     snapshots: (u64, u64),
     folder: tempfile::TempDir,
 }
@@ -150,7 +150,7 @@ impl Cluster {
         Self::with_snapshots(count, (64 << 20, 1_000)).await
     }
 
-    /// The same, with snapshots after so many bytes of log, which keep so many entries behind them.
+    /// The same, with a snapshot after `snapshots.0` bytes of log, after which `snapshots.1` entries stay in the log.
     pub async fn with_snapshots(count: usize, snapshots: (u64, u64)) -> Self {
         log();
         let folder = tempfile::tempdir().unwrap();
@@ -176,7 +176,7 @@ impl Cluster {
         self.until_voter(added.node_id).await;
     }
 
-    /// A node of no cluster that waits for its invitation.
+    /// A node that belongs to no cluster yet. It can join once a member is asked to add it.
     pub async fn new_node(&self, priority: u8) -> NewNode {
         let (endpoint, member) = self.endpoint(None).await;
         let data = self.folder.path().join(format!("data-{}", member.peer.replace(':', "-")));
@@ -273,7 +273,7 @@ pub struct NewNode {
 }
 
 impl NewNode {
-    /// Waits for the invitation and joins.
+    /// Waits until a cluster's member invites this node, and joins that cluster.
     pub async fn join(self) -> Node {
         let Self { mut endpoint, member, config } = self;
         let config = ReplicaConfig { member: member.clone(), ..config };

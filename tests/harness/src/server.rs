@@ -1,4 +1,4 @@
-//! One node, and running the binary.
+//! Starts a single node, and runs `kunci` commands against it.
 
 pub use crate::processes::{Ran, Supervised, deaf_pair, finish, run, signal, until};
 
@@ -78,7 +78,7 @@ impl Server {
         status["held"] == false && status["queueLength"] == 0
     }
 
-    /// Lets another client hold `r`; the grant.
+    /// Acquires the resource `r` as another client, and returns the grant.
     pub fn hold(&self, options: &str) -> Value {
         let mut acquire = kunci(&format!("acquire r --json {options}"));
         let ran = run(acquire.args(self.option("native")));

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-/// Forms a cluster of this node; the options by which its administrator asks it.
+/// Forms a cluster of this node. Returns the options with which a command runs as its administrator.
 fn form(node: &Single, token_file: &Path) -> String {
     let (url, file) = (node.url(), token_file.display());
     done(&format!("cluster init --endpoints {url} --admin-token-file {file}"));

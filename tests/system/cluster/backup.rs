@@ -25,7 +25,7 @@ fn names_in(folder: &Path) -> Vec<String> {
     names
 }
 
-/// S2.
+/// Guarantee S2: fencing tokens keep growing, also across a restore.
 #[test]
 fn a_lost_cluster_goes_on_from_its_backup_with_larger_tokens() {
     let (old_folder, new_folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -140,7 +140,7 @@ fn readers_that_stall_hold_up_no_lock_and_are_cut_off_when_they_lose_the_right()
     let folder = tempfile::tempdir().unwrap();
     let node = single(&folder.path().join("node"));
     let at = node.http();
-    // 8 MB: more than the sockets of both ends take.
+    // Makes a backup of 8 MB, which is more than the socket buffers of both ends hold.
     let fill = |lane: u32| {
         for number in 0..100 {
             let names: Vec<_> = (0..16).map(|each| format!("{lane}-{number}-{each:0240}")).collect();

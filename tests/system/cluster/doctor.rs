@@ -1,4 +1,4 @@
-//! `kunci doctor`, with real nodes. The tests beside its code have the findings that need a bad machine, or a day.
+//! `kunci doctor`, with real nodes. Its unit tests cover the findings that need a faulty machine or a day's wait.
 
 use kunci_harness::cluster::{Single, acquire, done, kunci, until, words};
 use kunci_harness::node::call;
@@ -55,7 +55,7 @@ fn zones_long_ttls_and_long_queues_are_found() {
     done(&format!("acquire hot --ttl 1h --endpoints {at}"));
     let waiter = json!({ "clientId": "w", "waitTimeoutMs": 600_000 });
     for waiter in vec![waiter; 16] {
-        // It ends with the nodes.
+        // This thread ends when the nodes are killed.
         std::thread::spawn(move || drop(call(at, "POST", "/locks/hot/acquire", Some(&waiter))));
     }
 
@@ -69,7 +69,7 @@ fn zones_long_ttls_and_long_queues_are_found() {
     has(&found, "hot_resource null: 16 requests wait for hot");
 }
 
-/// Renaming a metric would silently disable a check.
+/// `kunci doctor` reads metrics by name, so renaming one would silently disable a check.
 #[test]
 fn a_node_has_every_metric_that_is_looked_at_and_tells_when_it_sent_a_backup() {
     let folder = tempfile::tempdir().unwrap();

@@ -118,7 +118,7 @@ fn adding_a_wrong_address_changes_nothing() {
     let nobody = format!("127.0.0.1:{}", free_port());
     let said = refused(69, &format!("cluster add {nobody} --patience 0s --endpoints {}", a.url()));
     assert!(said.contains(&nobody), "{said}");
-    // Nobody answers peers at its client address either.
+    // Adding a node's client address fails too, because the peer protocol isn't served there.
     refused(69, &format!("cluster add {} --patience 0s --endpoints {}", a.http(), a.url()));
     assert!(refused(2, &format!("cluster add nowhere --endpoints {}", a.url())).contains("host:port"));
 

@@ -4,8 +4,8 @@ use kunci_harness::cluster::free_base_port;
 use kunci_harness::node::free_port;
 use std::process::{Command, Stdio};
 
-/// Runs kunci as the first process of a PID namespace in which orphans end. Returns how many of them the system still
-/// lists, after checking that kunci can be stopped as usual.
+/// Runs kunci as the first process of a PID namespace in which orphaned processes exit. Returns how many of them remain as
+/// zombies, after checking that kunci can be stopped as usual.
 fn left_over(words: &str) -> u32 {
     let script = format!(
         "exec 3>&1; (sleep 2; for n in 1 2 3 4 5; do (sleep 0.1 &); done; sleep 1; \

@@ -16,7 +16,7 @@ fn two_nodes(folder: &Path) -> Dev {
 fn answer(node: SocketAddr, request: &str) -> String {
     let mut stream = TcpStream::connect(node).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
-    // An HTTP request asks the node to close, and would be dropped with a client that has closed.
+    // Shut down the sending side, except for HTTP: the node would drop that request, which asks it to close anyway.
     if !request.starts_with("GET") {
         stream.shutdown(Shutdown::Write).unwrap();
     }
@@ -112,7 +112,7 @@ fn a_client_whose_hello_was_refused_gets_no_lock_without_a_welcome() {
     );
 }
 
-/// S2.
+/// Guarantee S2: fencing tokens keep growing, also across a restore.
 #[test]
 fn it_goes_on_from_a_backup_with_larger_tokens() {
     let (old_folder, new_folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());

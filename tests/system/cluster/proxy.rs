@@ -1,4 +1,5 @@
-//! A proxy to a peer address. It lets a new node be asked who it is and be invited, and lets nothing else through.
+//! A proxy in front of a node's peer address. It forwards only the connections by which a cluster identifies a new node and
+//! invites it to join, so the node never gets the log.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};

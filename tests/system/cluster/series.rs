@@ -115,7 +115,7 @@ fn documented() -> Vec<(String, Lists)> {
     rows.collect()
 }
 
-/// `increase` misses the first event of a series that begins with it, so every series exists from the start.
+/// Prometheus' `increase` misses the event that creates a series, so every series must exist from the start.
 #[test]
 fn a_fresh_node_shows_every_series_that_alerts_panels_and_docs_name() {
     let folder = tempfile::tempdir().unwrap();

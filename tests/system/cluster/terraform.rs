@@ -259,7 +259,7 @@ fn close(node: SocketAddr, folder: &Path) {
     done(&format!("access mode required {admin}"));
 }
 
-/// Defends S10.
+/// Guarantee S10: a call is executed only if the rules allow it to the authenticated caller.
 #[test]
 fn the_password_proves_a_caller_on_this_path_alone_and_each_call_needs_its_right() {
     let folder = tempfile::tempdir().unwrap();

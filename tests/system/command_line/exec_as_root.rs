@@ -6,14 +6,15 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Orphans of others come to the first process of a container, while it waits for the lock too.
+/// The first process of a container inherits all orphaned processes. `kunci exec` must reap them, also while it
+/// waits for the lock.
 #[test]
 fn as_the_first_process_of_a_container_it_buries_everybody_and_knows_its_commands_end() {
     let fake = Fake::start();
     let folder = tempfile::tempdir().unwrap();
     let count = folder.path().join("count");
     fake.take();
-    // The shell turns into the wrapper by `exec`, so its children become the wrapper's.
+    // The shell replaces itself with `kunci exec`, which so inherits the shell's children.
     let script = format!(
         "for n in 1 2 3 4 5; do (sleep 0.2 & sleep 0.1) & done; \
          (sleep 1; n=0; while [ $n -lt 50 ] && cat /proc/[0-9]*/stat 2>/dev/null | grep -q ') Z 1 '; \

@@ -1,4 +1,4 @@
-//! `kunci exec`: the lock is lost, or nearly.
+//! `kunci exec`: the lock is lost, or nearly. The "wrapper" is the `kunci exec` process, and the "group" its command's processes.
 
 use kunci_harness::assert_latency;
 use kunci_harness::fake::commands::{
@@ -119,7 +119,7 @@ fn after_the_server_has_ended_the_lease_nothing_is_released() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let script = format!("echo $$ > {}; exec sleep 1000", file.path().display());
     let running = exec(&fake, "--ttl 1s", &script).spawn().unwrap();
-    // A lease that ends before it is handed out is asked for anew, so the command has to run first.
+    // `kunci exec` acquires again if the lease ends before the command starts, so wait until the command runs.
     pids(file.path(), 1);
     fake.end_lease("forced");
     assert_eq!(finish(running).code, Some(76));

@@ -1,4 +1,4 @@
-//! The program against a scripted server, where leases have to run out.
+//! Tests of the `kunci` program against a scripted server that have to wait for leases to expire.
 
 mod exec_as_root;
 mod exec_interrupt;

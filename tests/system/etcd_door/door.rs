@@ -22,7 +22,7 @@ pub(crate) fn lone_node() -> (Node, TempDir) {
     (node, folder)
 }
 
-/// Ends with the future, and fails the test when that takes a minute.
+/// Awaits the future, and fails the test if that takes a minute.
 pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(60), future).await.unwrap()
 }

@@ -46,7 +46,7 @@ async fn a_repeated_unlock_spares_the_next_turn_of_its_session() {
     let lease = client.grant(600).await.unwrap();
     let first = client.locked("q", lease).await;
     assert_eq!(client.locked("q", lease).await, first);
-    // etcd has no key of revision 1, and its candidates can't win with one.
+    // A real etcd never creates a key at revision 1, and its clients can't win an election with such a key.
     assert!(client.queue("q", 1).await[0].create_revision > 1);
     client.unlock(&first).await.unwrap();
 

@@ -1,7 +1,8 @@
 //! The same random program gets the same responses from kunci and from a real etcd.
 //!
-//! Revisions are compared by the step that made them. A branch has one write, because etcd gives all writes of a transaction
-//! one revision. What docs/etcd.md lists as different is not generated, or is blanked in both answers.
+//! A program is a sequence of requests. The servers' revisions differ, so each is compared by the step that made it. A
+//! transaction's branch has one write, because etcd gives all writes of a transaction one revision. What docs/etcd.md lists as
+//! different is not generated, or is blanked in both answers.
 
 use crate::etcd_door::client::Client;
 use crate::etcd_door::door::{lone_node, soon, under};
@@ -19,10 +20,11 @@ use tonic::Status;
 
 const CASES: u32 = 32;
 const KEYS: [&str; 5] = ["a", "a/1", "a/2", "a/3", "b/1"];
-/// The last of them isn't granted at the start.
+/// The number of etcd leases that a program uses. The last one isn't granted at the start.
 const LEASES: i64 = 3;
 
-/// Keys are relative to the program's own prefix, leases count from 1, and a revision is so many steps ago, from 1.
+/// One request of a program. Keys are relative to the program's prefix, and leases are numbered from 1. A revision n means the
+/// server's revision n steps ago, where 1 is the current one.
 #[derive(Clone, Debug)]
 enum Step {
     Alone(RequestOp),
@@ -162,7 +164,7 @@ impl Run<'_> {
         self.revisions.push(header.unwrap().revision);
     }
 
-    /// Keys with each revision as the step that made it.
+    /// Formats keys, with each revision replaced by the number of the step that made it.
     fn shown<'k>(&self, kvs: impl IntoIterator<Item = &'k Kv>) -> String {
         let step = |revision| self.revisions.partition_point(|after| *after < revision);
         let shown = kvs.into_iter().map(|kv| {

@@ -1,4 +1,4 @@
-//! A newer write waits until the older ones have ended for certain.
+//! The proxy holds back a write with a newer fencing token until all writes with older tokens have certainly ended.
 
 use crate::fence_proxy::ask::{connect, get, put, rest, text};
 use crate::fence_proxy::upstream::Upstream;
@@ -17,8 +17,8 @@ fn start(more: &str) -> (tempfile::TempDir, Upstream, Proxy) {
     (folder, upstream, proxy)
 }
 
-/// S9: with only a check of tokens the newer write would pass an older one that is still under way, and the older one
-/// would land last.
+/// Guarantee S9 (no older token writes after a newer one): if the proxy only compared tokens, the newer write would overtake an
+/// older one that is still under way, and the older one would land last.
 #[test]
 fn an_older_write_that_is_on_its_way_lands_before_a_newer_one_begins() {
     let (_folder, upstream, proxy) = start("");
@@ -55,7 +55,7 @@ fn an_older_write_whose_client_has_gone_is_waited_for_all_the_same() {
     assert_eq!(upstream.tokens(), [1, 2]);
 }
 
-/// The upstream may still apply a write that it never answered, so the proxy waits for the settle time.
+/// The upstream may still apply a write that it never answered, so the proxy waits for a configured time, the settle time.
 #[test]
 fn after_an_older_write_that_never_is_answered_a_newer_one_waits_for_the_settle_time() {
     let (_folder, upstream, proxy) = start(TIMES);

@@ -13,7 +13,7 @@ fn start(more: &str) -> (tempfile::TempDir, Upstream, Proxy) {
     (folder, upstream, proxy)
 }
 
-/// S9.
+/// Guarantee S9: once a token was accepted, a request with a smaller one is rejected.
 #[test]
 fn equal_and_newer_tokens_pass_and_an_older_one_gets_both_numbers_and_a_line_in_the_log() {
     let (_folder, upstream, proxy) = start("");

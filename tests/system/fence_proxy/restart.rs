@@ -10,7 +10,8 @@ use tokio::time::Instant;
 
 const TIMES: &str = "[times]\nsettle_ms = 2500\n";
 
-/// S9 across a crash of the proxy: the largest token is kept, and so is the order with writes that were under way.
+/// Guarantee S9 (older tokens are rejected) across a crash of the proxy: the largest token is kept, and newer writes still wait
+/// for those that were under way.
 #[test]
 fn a_proxy_that_was_killed_compares_with_what_it_has_admitted_and_waits_for_what_it_left_on_the_way() {
     let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());
@@ -87,7 +88,7 @@ fn a_stop_that_can_not_wait_longer_leaves_doubt_and_a_second_signal_ends_it_at_o
     assert_eq!(proxy.ended().code(), Some(128 + 15));
 }
 
-/// After the stored tokens were lost, a floor refuses all holders from before.
+/// After the stored tokens were lost, a configured minimum token (the floor) makes the proxy refuse all earlier holders.
 #[test]
 fn a_floor_keeps_everybody_from_before_outside() {
     let (folder, upstream) = (tempfile::tempdir().unwrap(), Upstream::start());

@@ -56,7 +56,7 @@ fn a_large_body_goes_through_whole_and_a_client_may_send_all_of_it_before_it_rea
             rest(&mut stream)
         });
         let length = String::from_utf8_lossy(&got).matches("abcdef").count();
-        // A chunk may end in the middle of one.
+        // A chunk boundary may split an `abcdef`, so a few matches may be missing.
         assert!(length + 300 > body.len() / 16, "{length}");
         assert!(got.len() >= body.len());
     }

@@ -17,7 +17,7 @@ fn empty(name: &str) -> Database {
     SERVER.get_or_init(|| Server::start(&[])).database(name)
 }
 
-/// A node that serves.
+/// Starts a single node, and waits until it serves.
 fn started(data: &Path) -> Node {
     Node::serving(data, free_port(), &[])
 }

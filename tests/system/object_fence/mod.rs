@@ -1,5 +1,5 @@
-//! Fenced objects in real stores: in memory, and a server that speaks S3. Local files can't write on a condition, and say
-//! so.
+//! Fenced objects in real stores: in memory, and a server that speaks S3. A store of local files has no
+//! conditional writes, which must be reported.
 
 mod s3;
 
@@ -25,7 +25,7 @@ fn in_memory() -> Arc<dyn ObjectStore> {
     Arc::new(InMemory::new())
 }
 
-/// Both numbers of a rejection.
+/// The two tokens in a rejection: the writer's, and the larger one that is stored.
 fn numbers<T: std::fmt::Debug>(written: Result<T, WriteError>) -> (u64, u64) {
     match written {
         Err(WriteError::Rejected(rejected)) => (rejected.found.get(), rejected.kept.get()),
@@ -37,7 +37,8 @@ async fn value(object: &FencedObject) -> Option<Bytes> {
     object.get().await.unwrap().unwrap().value
 }
 
-/// S9: a larger token is stored, an equal one passes, a smaller one is rejected with both numbers. A deletion keeps the token.
+/// Guarantee S9 (the fence): a larger token is stored, an equal one passes, and a smaller one is rejected with an error that
+/// names both tokens. A deletion keeps the token.
 async fn tokens_are_compared(store: Arc<dyn ObjectStore>) {
     let object = object(&store);
     assert_eq!(object.get().await.unwrap(), None);
@@ -114,8 +115,8 @@ async fn the_order_of_writes_is_the_order_of_tokens_in_s3() {
     the_order_of_writes_is_the_order_of_tokens(server.store(), 10).await;
 }
 
-/// S9: a late writer that has read before its successor wrote is refused, also when the successor wrote the very value
-/// that was there. An S3 ETag is a digest of the content, so that a token beside the content wouldn't do.
+/// S9: a late writer that read before its successor wrote is refused, even if the successor wrote the same value again. An S3
+/// ETag is a digest of the content, so the token has to be part of the content to change it.
 #[tokio::test]
 async fn a_value_that_comes_back_opens_no_way_for_a_late_writer() {
     let server = S3Server::start(Faults::default()).await;
@@ -135,7 +136,7 @@ async fn a_value_that_comes_back_opens_no_way_for_a_late_writer() {
     assert_eq!(numbers(object.put(token(5), "same").await), (5, 6));
 }
 
-/// A write whose response was lost is recognised by its name, and isn't made again.
+/// Each write stores a random name. A writer whose response was lost finds that name, and doesn't write again.
 #[tokio::test]
 async fn a_change_whose_answer_was_lost_is_made_once() {
     let server = S3Server::start(Faults { loses_answers_of_puts: 2, ..Faults::default() }).await;
@@ -191,7 +192,7 @@ async fn an_object_that_was_not_written_through_the_fence_stays() {
     assert!(matches!(refused, Err(WriteError::TooLarge { .. })));
 }
 
-/// A store that can't hold a fence is found before any data is in it.
+/// A store without conditional writes is detected before any data is written to it.
 #[tokio::test]
 async fn a_store_that_can_not_write_on_a_condition_is_found_out() {
     let scratch = "probe".into();

@@ -44,7 +44,7 @@ struct FaultyS3 {
     s3: Mutex<S3Service>,
     faults: Faults,
     lost: AtomicU32,
-    /// Locked by a test to hold the answers of 500 back.
+    /// A test locks this to delay the injected 500 responses.
     late: Mutex<()>,
 }
 
@@ -61,7 +61,7 @@ impl S3Server {
         let folder = tempfile::tempdir().unwrap();
         std::fs::create_dir(folder.path().join(BUCKET)).unwrap();
         let mut builder = S3ServiceBuilder::new(s3s_fs::FileSystem::new(folder.path()).unwrap());
-        // A signature covers the headers, so it goes where one of them is taken away.
+        // A signature covers the headers, so signatures aren't checked when the front removes a header.
         if faults.ignores.is_none() {
             builder.set_auth(SimpleAuth::from_single(KEY, SECRET));
         }
@@ -77,7 +77,7 @@ impl S3Server {
         Self { at, front, serving, _folder: folder }
     }
 
-    /// The store, as a program has it.
+    /// An `ObjectStore` client for this server, as an application would have.
     pub(crate) fn store(&self) -> Arc<dyn ObjectStore> {
         let builder = AmazonS3Builder::new()
             .with_endpoint(format!("http://{}", self.at))

@@ -2,7 +2,7 @@
 
 use super::fenced;
 
-/// S9.
+/// Guarantee S9: once a token was admitted, a smaller one is rejected.
 #[test]
 fn a_smaller_token_is_rejected_with_both_numbers_and_an_equal_one_passes() {
     let mut session = fenced("smaller").session();
@@ -35,7 +35,7 @@ fn what_is_no_token_is_refused_and_changes_nothing() {
         ("SELECT kunci.admit('r', -1)", "KF003"),
         ("SELECT kunci.admit('r', 9007199254740992)", "KF003"),
         ("SELECT kunci.admit('r', 9223372036854775807)", "KF003"),
-        // PostgreSQL's own: no bigint.
+        // PostgreSQL itself refuses this token, because it doesn't fit a bigint.
         ("SELECT kunci.admit('r', '9223372036854775808')", "22003"),
         ("SELECT kunci.admit('r', 'garbage')", "22P02"),
         ("SET kunci.token = '0'; SELECT kunci.admit()", "KF003"),

@@ -19,7 +19,7 @@ struct Tally {
 /// What one writer does with a token, in one transaction that is left open when it fails.
 type Write = fn(&mut Session, level: &str, token: u64) -> Result<bool, Refused>;
 
-/// As a program that knows the fence.
+/// Writes as a program that knows of the fence: it calls `kunci.admit` first.
 fn admit_then_write(session: &mut Session, level: &str, token: u64) -> Result<bool, Refused> {
     session.query(&format!("BEGIN ISOLATION LEVEL {level}"))?;
     session.query(&format!("SELECT kunci.admit('r', {token})"))?;
@@ -28,7 +28,7 @@ fn admit_then_write(session: &mut Session, level: &str, token: u64) -> Result<bo
     Ok(true)
 }
 
-/// As a program that only has the setting.
+/// Writes as a program that doesn't call the fence, and only has its token in the setting `kunci.token`.
 fn write(session: &mut Session, level: &str, token: u64) -> Result<bool, Refused> {
     session.query(&format!("SET SESSION kunci.token = '{token}'; SET SESSION kunci.resource = 'r'"))?;
     session.query(&format!("BEGIN ISOLATION LEVEL {level}"))?;
@@ -37,7 +37,7 @@ fn write(session: &mut Session, level: &str, token: u64) -> Result<bool, Refused
     Ok(true)
 }
 
-/// What many do instead: look, then write.
+/// Writes without the fence: reads the largest token so far, and then writes if its own isn't smaller.
 fn check_then_write(session: &mut Session, level: &str, token: u64) -> Result<bool, Refused> {
     session.query(&format!("BEGIN ISOLATION LEVEL {level}"))?;
     let newest = session.query("SELECT coalesce(max(token), 0) FROM written")?;
@@ -79,7 +79,7 @@ fn writer(database: &Database, number: u64, level: &str, write: Write, mint: &At
     tally
 }
 
-/// Lets all writers go, and gives what became of their tokens and how many rows came after a newer token's.
+/// Runs all writers. Returns what became of their tokens, and how many rows were written after a row with a newer token.
 fn load(database: &Database, level: &str, writes: [Write; 2]) -> (Tally, u64) {
     let mint = AtomicU64::new(1);
     let tallies: Vec<_> = std::thread::scope(|scope| {
@@ -112,7 +112,7 @@ fn load(database: &Database, level: &str, writes: [Write; 2]) -> (Tally, u64) {
 /// Rows that say in which order they were written.
 const WRITTEN: &str = "CREATE TABLE written (place bigserial, token bigint NOT NULL)";
 
-/// S9.
+/// Guarantee S9: once a token was admitted, no write with a smaller one lands.
 #[test]
 fn no_write_of_an_older_token_comes_after_one_of_a_newer_in_any_isolation_level() {
     for level in LEVELS {
@@ -127,7 +127,7 @@ fn no_write_of_an_older_token_comes_after_one_of_a_newer_in_any_isolation_level(
     }
 }
 
-/// The load is one that shows it: without the fence, late writes land.
+/// The control: without the fence, this load does make late writes land, so the test above can fail.
 #[test]
 fn to_check_and_then_write_lets_late_writes_land() {
     for level in ["READ COMMITTED", "REPEATABLE READ"] {

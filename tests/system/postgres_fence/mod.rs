@@ -14,7 +14,7 @@ use std::sync::OnceLock;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// Ends with the process: it goes when nobody holds its standard input any more.
+/// The database server ends with this process: it stops when its standard input is closed.
 static SERVER: OnceLock<Server> = OnceLock::new();
 
 /// The three isolation levels that PostgreSQL has.
@@ -34,7 +34,7 @@ fn fenced(name: &str) -> Database {
     database
 }
 
-/// A statement that somebody waits for.
+/// A statement that is blocked on a database lock, in a thread of its own.
 struct Pending(JoinHandle<(Session, Result<Rows, Refused>)>);
 
 impl Pending {

@@ -3,7 +3,7 @@
 use super::{LEVELS, Pending, fenced};
 use std::time::Duration;
 
-/// S9: what was admitted first is written first.
+/// Guarantee S9 (no older token writes after a newer one): what was admitted first is written first.
 #[test]
 fn a_newer_token_waits_for_the_writes_of_an_older_one() {
     let database = fenced("newer_waits");
@@ -21,7 +21,7 @@ fn a_newer_token_waits_for_the_writes_of_an_older_one() {
         first.run(&format!("INSERT INTO word VALUES ({older}); COMMIT"));
         let (mut second, result) = pending.end();
 
-        // With one snapshot for the whole transaction it would not see what it waited for.
+        // Above READ COMMITTED, the newer transaction's snapshot would miss the older one's write, so it has to fail and retry.
         if *level == "READ COMMITTED" {
             assert_eq!(result.unwrap(), [[newer.to_string()]], "{level}");
         } else {
@@ -37,13 +37,13 @@ fn a_newer_token_waits_for_the_writes_of_an_older_one() {
     }
 }
 
-/// S9: the late writer, at the worst moment.
+/// S9: the older token arrives after the newer one was admitted, but before that is committed.
 #[test]
 fn an_older_token_that_waits_behind_a_newer_one_is_rejected() {
     let database = fenced("older_waits");
     let mut observer = database.session();
     for (number, level) in LEVELS.iter().enumerate() {
-        // 41 has written before; 40 never has.
+        // `kept` is the token that the fence has stored before: the late writer's own, a smaller one, or none (0).
         for (kept, older) in [(41, 41), (40, 41), (0, 41)] {
             let resource = format!("r{number}-{kept}");
             if kept > 0 {
@@ -113,7 +113,8 @@ fn a_newer_token_that_is_rolled_back_lets_the_older_one_go_on() {
     }
 }
 
-/// Equal tokens don't wait once the token is committed. Before that, the second can't know whether the first one's stays.
+/// Transactions with equal tokens don't wait for each other once the token is committed. Before that, the second must wait,
+/// because the first may still roll back.
 #[test]
 fn transactions_of_one_token_go_side_by_side_after_its_first_commit() {
     let database = fenced("side_by_side");
@@ -181,7 +182,7 @@ fn a_prepared_transaction_holds_off_a_newer_token_until_it_is_decided() {
     assert_eq!(pending.end().1.unwrap(), [["5"]]);
 }
 
-/// Stopped in the middle of a transaction, which would hold the resource for ever.
+/// A writer that is paused in the middle of a transaction would otherwise block the resource for ever.
 #[test]
 fn the_transaction_of_a_stopped_writer_is_ended_by_the_server_after_its_time() {
     let database = fenced("stopped");

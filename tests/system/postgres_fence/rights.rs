@@ -63,7 +63,7 @@ fn who_may_admit_may_do_nothing_else() {
     for sql in denied {
         assert_eq!(writer.refused(sql).code, "42501", "{sql}");
     }
-    // Even with every function: none of the others runs with its owner's rights.
+    // Even the right to execute every function isn't enough, because these functions run with the caller's rights.
     owner.run("GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA kunci TO admitter");
     for sql in
         ["SELECT kunci.forget()", "SELECT kunci.compare_and_keep('r', 9)", "SELECT kunci.unprotect('t')"]

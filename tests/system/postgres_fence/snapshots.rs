@@ -21,7 +21,7 @@ fn pays_once_in_all_nine_pairs(database: &Database, begin: fn(&str, usize) -> St
     for (number, (older_level, newer_level)) in pairs.enumerate() {
         let token = 33 + 2 * number;
         observer.run(&format!("SELECT kunci.admit('r', {token}); DELETE FROM payment"));
-        // Shared holders show the same token. The one that came last gives up.
+        // Holders of a shared lock present the same token. The one that was admitted last rolls back.
         let (mut older, mut sharing) = (database.session(), database.session());
         older.run(&format!("{}; {PAY}", begin(older_level, token)));
         sharing.run(&begin(older_level, token));
@@ -71,7 +71,7 @@ fn a_snapshot_from_before_an_older_commit_is_refused_without_any_wait() {
     let database = fenced("stale_snapshot");
     let (mut older, mut newer) = (database.session(), database.session());
     older.run("SELECT kunci.admit('r', 33); UPDATE kunci.fence SET raised_at = now() - interval '31 days'");
-    // The older session's first row, a later version of that row, and a row that is gone again.
+    // Three states of the older session's row in `kunci.fence_session`: inserted, updated, and deleted again.
     for then in ["", "", "SELECT kunci.forget()"] {
         newer.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");
         older.run(&format!("SELECT kunci.admit('r', 33); {then}"));

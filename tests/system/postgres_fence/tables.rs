@@ -28,7 +28,7 @@ const WRITES: [&str; 11] = [
     "SELECT writes()",
 ];
 
-/// S9.
+/// Guarantee S9: once a token was admitted, no write with a smaller one changes the table.
 #[test]
 fn every_kind_of_write_needs_a_token_and_an_older_one_changes_nothing() {
     let (database, mut session) = guarded("kinds");
@@ -136,7 +136,7 @@ fn a_table_takes_only_the_resource_that_it_is_bound_to() {
     let sql = "BEGIN; SELECT kunci.admit('other', 99); DELETE FROM t";
     assert_eq!(session.refused(sql).code, "KF005");
     session.run("ROLLBACK");
-    // One after the other, a transaction may write tables of several.
+    // One transaction may write the tables of several resources, if it admits each resource's token in turn.
     session.run(
         "CREATE TABLE u (id int); SELECT kunci.protect('u', 'other');
         BEGIN; SELECT kunci.admit('r', 6); DELETE FROM t; SELECT kunci.admit('other', 99); DELETE FROM u;
@@ -207,7 +207,8 @@ fn a_late_statement_that_waits_behind_a_newer_token_is_rejected() {
     }
 }
 
-/// Why `kunci.admit` comes first: a statement that waits in its guard has looked before.
+/// Why a program should call `kunci.admit` first: a statement that waits in the table's guard has already taken its snapshot, and
+/// misses what the older token commits meanwhile.
 #[test]
 fn who_admits_first_sees_all_that_older_tokens_wrote_and_a_lone_statement_does_not() {
     let (database, mut session) = guarded("admit_first");

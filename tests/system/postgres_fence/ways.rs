@@ -36,7 +36,7 @@ const PAST_THE_GUARDED_TABLE: [&str; 14] = [
     "SET session_replication_role = replica; TRUNCATE child",
 ];
 
-/// S9: a guard on only one way to the data protects nothing.
+/// Guarantee S9 (older tokens are rejected) must hold for every table name through which a statement can reach the rows.
 #[test]
 fn a_guarded_table_is_guarded_whatever_table_a_statement_names() {
     let (database, mut session) = below_unguarded_tables("ways");
@@ -44,7 +44,7 @@ fn a_guarded_table_is_guarded_whatever_table_a_statement_names() {
         assert_eq!(database.session().refused(sql).code, "KF002", "{sql}");
         let mut late = database.session_with("postgres", "-c kunci.token=4");
         assert_eq!(late.refused(sql).code, "KF001", "{sql}");
-        // What was admitted a statement ago says nothing about another token.
+        // The guard checks the token again if it changes within a transaction.
         let both = format!(
             "BEGIN; SELECT kunci.admit('r', 5); INSERT INTO part VALUES (9, 'nine'); SET kunci.token = 4; {sql}"
         );
@@ -59,7 +59,7 @@ fn a_guarded_table_is_guarded_whatever_table_a_statement_names() {
     assert_eq!(session.value("SELECT count(*) FROM kunci.protected WHERE fault IS NULL"), "2");
 }
 
-/// S9: the guard of the rows waits as that of the statement does.
+/// S9: the guard's row-level trigger waits for a newer token, as its statement-level trigger does.
 #[test]
 fn a_late_write_by_way_of_an_unguarded_table_waits_for_a_newer_token_and_is_rejected() {
     let (database, mut session) = below_unguarded_tables("ways_late");
@@ -117,7 +117,7 @@ fn tables_that_come_and_go_below_a_guarded_one_are_guarded_or_told_of() {
     assert_eq!(session.refused("INSERT INTO plain VALUES (1)").code, "KF002");
 }
 
-/// Whoever may change the table itself can't be stopped by it.
+/// A role that may alter the table can bypass its guard, so the check can only report such ways.
 #[test]
 fn a_way_that_stays_open_is_told_of_with_how_to_close_it() {
     let database = fenced("open_ways");

@@ -8,7 +8,7 @@ use kunci_harness::server::{Server, exec, run};
 fn a_short_job_that_every_machine_starts_runs_once() {
     let server = Server::start();
     for protocol in ["native", "http"] {
-        // Longer than any lease may be.
+        // `--at-least 2h` is longer than the longest TTL that a lease may have.
         let job = |command| {
             server.ask(protocol, &format!("exec {protocol} --try --skip-ok --at-least 2h -- {command}"))
         };

@@ -164,7 +164,7 @@ fn a_loss_ends_on_gain_and_a_failed_on_gain_ends_the_lead() {
     until("it has led twice", || elector.read("hooks").starts_with("loss 1\nloss 3\n"));
     assert!(!is_alive(hook));
     assert!(elector.read("log").contains("--on-gain failed (exit status: 3)"));
-    // Asking again can't help with this.
+    // A retry can't fix a TTL that is too long, so the command exits.
     assert_eq!(Elector::start(&server, "--ttl 100h", NOTING).exit_code(), Some(1));
 }
 

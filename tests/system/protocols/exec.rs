@@ -88,7 +88,7 @@ fn an_interrupt_in_the_queue_cancels_the_wait_and_starts_nothing() {
     }
 }
 
-/// Whichever comes first, the interrupt or the grant.
+/// No lease is left behind, whether the interrupt or the grant comes first.
 #[test]
 fn an_interrupt_around_the_grant_leaves_no_lease_behind() {
     let server = Server::start();

@@ -38,7 +38,7 @@ fn a_forced_release_is_heard_long_before_the_next_renewal() {
     }
 }
 
-/// The server keeps the lease until its TTL after the last renewal that it saw; the group is dead before.
+/// The server keeps the lease for one TTL after the last renewal that it saw. The command's process group is dead before that.
 #[test]
 fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_ends() {
     for ending in ["STOP", "KILL"] {
@@ -59,7 +59,7 @@ fn when_the_node_falls_silent_or_dies_the_whole_group_is_dead_before_the_lease_e
     }
 }
 
-/// A wrapper that wakes up after its deadline kills at once, and harms no successor.
+/// If `kunci exec` is paused past its lease's deadline, it kills its command as soon as it wakes up, and harms no successor.
 #[test]
 fn after_a_pause_past_the_lease_the_command_is_dead_at_once_and_the_successor_keeps_the_lock() {
     let server = Server::start();

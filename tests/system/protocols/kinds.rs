@@ -69,7 +69,7 @@ fn a_command_cannot_upgrade_its_lock_but_may_share_it_again() {
         let ran = run(&mut exec(&server, "r", mode, &format!("{} exec r {mode} -- true", program())));
         assert_eq!(ran.code, Some(0), "{ran:?}");
     }
-    // A variable that has outlived its lock.
+    // `KUNCI_HELD` names a lock that an outer `kunci exec` no longer holds.
     server.hold("--shared");
     assert_eq!(run(exec(&server, "r", "--try", "true").env("KUNCI_HELD", "1 r")).code, Some(75));
     assert_eq!(run(&mut exec(&server, "r", "--permits 1/2 --skip-ok", "true")).code, Some(77));

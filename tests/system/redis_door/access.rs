@@ -30,7 +30,7 @@ fn each_command_needs_an_access_token_in_force_and_its_right() {
         let answer = second.ask(command);
         assert!(answer.starts_with("-NOPERM"), "{command}: {answer}");
     }
-    // A signal belongs to nobody.
+    // A list, which Redis lock libraries use as a wake-up signal, has no owner: another caller may pop from it.
     assert_eq!([first.ask("LPUSH jobs/signal 1"), second.ask("LPOP jobs/signal")], [":1", "$1"]);
     assert_eq!(forcing.ask("DEL jobs/a"), ":1");
 

@@ -15,7 +15,8 @@ pub(crate) fn lone_node(flags: &[&str]) -> (Node, TempDir) {
     (node, folder)
 }
 
-/// An answer is its lines with spaces between them, a text as `$` and its bytes. The connection's end is `closed`.
+/// A Redis client. It returns an answer as its lines joined by spaces, a string as `$` and its bytes, and the end of the
+/// connection as `closed`.
 pub(crate) struct Client(BufReader<TcpStream>);
 
 impl Client {

@@ -9,7 +9,7 @@ use proptest::test_runner::{Config, TestRunner};
 use serde_json::json;
 use std::cell::{Cell, RefCell};
 
-/// `K` is a key, `V` a value or a field, `N` a small number, `S` and `M` a life in seconds and in ms.
+/// Templates of commands. `K` is a key, `V` a value or a field, `N` a small number, `S` and `M` a TTL in seconds and in ms.
 const COMMANDS: &str = "SET K V|SET K V NX PX M|set K V ex S nx|SET K V XX|SET K V XX GET KEEPTTL|SET K V NX GET|\
     SET K V NX XX|SET K V PX 0|SET K V EX V|SET K V PX M EX S|SET K|GET K|GET K|SETNX K V|SETEX K S V|PSETEX K M V|\
     PSETEX K 0 V|GETSET K V|GETDEL K|DEL K|UNLINK K K|EXISTS K K|TYPE K|TTL K|PTTL K|EXPIRE K S|PEXPIRE K M|\
@@ -25,7 +25,7 @@ fn command(among: &'static str) -> impl Strategy<Value = (&'static str, Picks)> 
     (select(among.split('|').collect::<Vec<_>>()), vec(0..3_usize, 8))
 }
 
-/// The words of the command at `place` of its program. Lives differ by 100 s at least, so no answer depends on when.
+/// Fills in the template of the command at index `place`. TTLs differ by at least 100 s, so no answer depends on timing.
 fn words((shape, picks): &(&str, Picks), place: usize) -> Vec<String> {
     let words = shape.split(' ').zip(picks).map(|(word, pick)| match word {
         "K" => ["a", "b", "c"][*pick].to_owned(),
@@ -77,7 +77,7 @@ fn comparable(words: &[String], answer: &str) -> String {
     parts.take(count).collect::<Vec<_>>().join(" ")
 }
 
-/// The answers to commands that are sent `together` at a time.
+/// Sends the commands in batches of `together`, and returns their answers.
 fn answers(client: &mut Client, program: &[Vec<String>], together: usize) -> Vec<String> {
     let batches = program.chunks(together).flat_map(|commands| {
         client.send(commands);

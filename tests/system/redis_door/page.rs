@@ -14,7 +14,7 @@ fn every_command_of_the_page_does_what_it_shows() {
     let programs = Path::new(kunci_harness::program()).parent().unwrap().display();
     let mut script = format!("exec 2>&1\nPATH={programs}:$PATH\n");
     for step in &steps {
-        // As on a terminal.
+        // `--no-raw` makes `redis-cli` print as it does on a terminal.
         let command = step.command.replace("-p 7400", &format!("--no-raw -p {}", node.http().port()));
         script += &format!("{command}\nprintf '\\036'\n");
     }

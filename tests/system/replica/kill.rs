@@ -25,7 +25,7 @@ fn acquire(number: u64) -> Acquire {
 }
 
 async fn open(data: &Path) -> Replica {
-    // A snapshot for every few entries, so that a kill falls into its making as often as not.
+    // Take a snapshot every few entries, so that about half of the kills interrupt one.
     let config =
         ReplicaConfig { snapshot_every_bytes: 8 << 10, ..ReplicaConfig::new(data, Member::default()) };
     let replica = replica::alone(config).await.unwrap();
@@ -53,7 +53,7 @@ async fn process_to_kill() {
     let (Ok(data), Ok(from)) = (std::env::var(DATA), std::env::var(FROM)) else { return };
     let replica = open(Path::new(&data)).await;
     let mut out = std::io::stdout();
-    // The test runner has begun a line.
+    // The test runner has printed the test's name without a newline.
     writeln!(out).unwrap();
     for number in from.parse::<u64>().unwrap().. {
         let (token, _) = token_of(&replica, number).await.unwrap();
@@ -98,7 +98,8 @@ fn work_and_kill(data: &Path, from: u64, after: Duration) -> Vec<(String, u64, u
     reader.join().unwrap()
 }
 
-/// Defends S2, S4 and S5 against kills during appends, snapshots and purges.
+/// Kills during appends, snapshots and purges don't break the guarantees S2 (tokens grow), S4 (what is acknowledged is on disk)
+/// and S5 (one grant per request).
 #[tokio::test]
 async fn nothing_acknowledged_is_lost_at_any_kill() {
     let folder = tempfile::tempdir().unwrap();

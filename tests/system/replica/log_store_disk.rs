@@ -1,4 +1,4 @@
-//! What is acknowledged is on disk, by name and by content; and a full disk loses nothing.
+//! A log syncs a file's content and its directory entry before it acknowledges a write, and loses nothing on a full disk.
 
 use kunci_harness::log_store::{append, at_once, entry, membership, small_files, texts, vote};
 use kunci_harness::small_disk::SmallDisk;
@@ -186,7 +186,7 @@ impl Disk {
     }
 }
 
-/// Excludes the lock files, and the mark of what was synced, which is correct however old it is.
+/// Whether a file must be synced. Lock files needn't be, nor the file `synced`, which is valid even when it is out of date.
 fn is_data(path: &str) -> bool {
     path.contains("/DATA/") && !["/lock", "/synced"].iter().any(|name| path.ends_with(name))
 }
@@ -228,7 +228,7 @@ async fn a_full_disk_loses_nothing_acknowledged_and_a_restart_with_room_goes_on(
     assert_eq!((texts(&mut log).await.len() as u64, cut.len()), (found + 1, 0));
 }
 
-/// A snapshot that found no room leaves the old one, and takes none.
+/// A snapshot that doesn't fit on the disk leaves the old snapshot in place, and no partial file.
 #[test]
 fn a_snapshot_that_finds_no_room_leaves_the_old_one_and_no_file() {
     use kunci_replica::ClusterId;

@@ -30,8 +30,8 @@ async fn only_the_last_file_of_an_open_log_is_padded_and_a_start_cuts_that_witho
     assert_eq!((texts(&mut log).await.len(), log.lost_entry().unwrap()), (12, None));
 }
 
-/// What a killed node leaves whose last record is the first entry of `text` with `wanted` as the last byte of its checksum, or else a
-/// vote; and where that record begins and ends.
+/// Returns a log directory as a killed node leaves it, and the offsets at which its last record begins and ends. That record is
+/// an entry with `text` whose checksum ends in the byte `wanted`, or a vote if `wanted` is `None`.
 async fn killed_after(wanted: Option<u8>, text: &str) -> (tempfile::TempDir, usize, usize) {
     let folder = tempfile::tempdir().unwrap();
     let (mut log, _) = LogStore::open(folder.path(), &LogOptions::default()).await.unwrap();
@@ -51,14 +51,15 @@ async fn killed_after(wanted: Option<u8>, text: &str) -> (tempfile::TempDir, usi
     unreachable!("some checksum ends with each byte")
 }
 
-/// Defends S4: the record may have been acknowledged, and the zeros behind it mustn't make it look unfinished.
+/// Guarantee S4 (nothing acknowledged is lost): the record may have been acknowledged, so the zeros behind it mustn't make it
+/// look like an unfinished write.
 #[tokio::test]
 async fn a_flipped_bit_in_the_last_record_before_the_padding_refuses_to_open() {
-    // The scan doesn't try every bit of a long record: only the rest of its checksum shows the damage.
+    // In a long record, recovery doesn't search for the flipped bit. Only the rest of the checksum shows the damage.
     let long = "text".repeat(70);
     for (wanted, text) in [(None, ""), (Some(0), "text"), (Some(0xff), "text"), (Some(0), &long)] {
         let (folder, start, end) = killed_after(wanted, text).await;
-        // The mark may be older than the record.
+        // The file `synced`, which says how far the log was synced, may lag behind the record, so recovery can't rely on it.
         fs::remove_file(folder.path().join("synced")).unwrap();
         let file = log_files(folder.path()).remove(0);
         let content = fs::read(&file).unwrap();
@@ -83,7 +84,7 @@ async fn a_last_record_whose_next_sector_is_still_padding_is_cut() {
     // The first record of a file has 18 bytes, and an entry 38 beside its text.
     let fills_sector = 512 - 18 - 38;
     let ends_anywhere = (fills_sector - 2..fills_sector + 12).map(|length| (length, 0));
-    // Some of these lack a byte with a single bit, as if that had flipped.
+    // In some of these records the lost byte has only one bit set, so the loss looks like a flipped bit.
     let lacks_one_byte = (0..64).map(|index| (fills_sector + 1, index));
     for (length, index) in ends_anywhere.chain(lacks_one_byte) {
         let folder = tempfile::tempdir().unwrap();

@@ -11,7 +11,7 @@ use openraft::storage::RaftLogStorage;
 use std::fs;
 use std::path::Path;
 
-/// A log of five entries in one file, and where the file ended after each record from the third entry on.
+/// Writes a log of five entries in one file. Returns the file's length after each entry.
 async fn five_entries(folder: &Path) -> Vec<usize> {
     let (mut log, _) = LogStore::open(folder, &LogOptions::default()).await.unwrap();
     log.save_vote(&vote(1)).await.unwrap();
@@ -23,8 +23,8 @@ async fn five_entries(folder: &Path) -> Vec<usize> {
     ends
 }
 
-/// Opens `folder`, whose file was changed to `content`, and expects the entries that were whole at `cut`.
-/// Then writes one more and expects it, too, after another restart.
+/// Opens a copy of `original` whose log file is replaced by `content`, and expects the first `whole` entries. Then writes one
+/// more entry, and expects it too after another restart.
 async fn expect_recovery(original: &Path, content: &[u8], whole: usize, what: &str) {
     let copy = copy_of(original);
     fs::write(&log_files(copy.path())[0], content).unwrap();
@@ -55,7 +55,7 @@ async fn a_log_cut_at_any_byte_of_its_last_three_records_starts_with_all_whole_o
     }
 }
 
-/// The length reached the disk before the bytes.
+/// After a crash, a file may have its new length on disk but zeros in place of its new bytes.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_goes_on_in_zeros_from_any_byte_of_its_last_three_records_starts_with_all_whole_ones() {
     let folder = tempfile::tempdir().unwrap();
@@ -76,8 +76,8 @@ async fn a_log_that_goes_on_in_zeros_from_any_byte_of_its_last_three_records_sta
     }
 }
 
-/// Defends S4: a node that forgot its vote could follow a leader of an earlier term, and one that forgot its last entry could
-/// elect a leader without it.
+/// Guarantee S4 (nothing acknowledged is lost): a node that forgot its vote could follow a leader of an earlier term, and one
+/// that forgot its last entry could elect a leader without it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_lost_its_synced_end_keeps_its_vote_and_knows_the_lost_entry_until_it_is_back() {
     let folder = tempfile::tempdir().unwrap();
@@ -97,8 +97,8 @@ async fn a_log_that_lost_its_synced_end_keeps_its_vote_and_knows_the_lost_entry_
     assert_eq!(open().await.lost_entry().unwrap(), None);
 }
 
-/// A log of five entries, and what its file had when it was written to once more: ten entries in one write, over several
-/// pages. Its mark says whether that write was synced.
+/// Writes five entries, and then ten more in one write of several pages. The file `synced` covers that write only if `is_synced`.
+/// Returns the directory, the log file's length before that write, and its content afterwards.
 async fn with_a_long_write(is_synced: bool) -> (tempfile::TempDir, usize, Vec<u8>) {
     let folder = tempfile::tempdir().unwrap();
     let before = *five_entries(folder.path()).await.last().unwrap();
@@ -115,7 +115,8 @@ async fn with_a_long_write(is_synced: bool) -> (tempfile::TempDir, usize, Vec<u8
     (folder, before, content)
 }
 
-/// Every piece of a write that a disk may not have got to, by its size: a sector, or a page of the file system.
+/// Copies of `content`, each with one sector or one page after `before` zeroed, as if the disk hadn't written it. Each comes with
+/// the offset of its gap.
 fn without_a_piece(before: usize, content: &[u8]) -> Vec<(usize, Vec<u8>)> {
     let mut all = Vec::new();
     for size in [512, 4096] {
@@ -131,7 +132,7 @@ fn without_a_piece(before: usize, content: &[u8]) -> Vec<(usize, Vec<u8>)> {
     all
 }
 
-/// A power cut leaves what wasn't synced in any order.
+/// After a power cut, any part of an unsynced write may be missing, not only its end.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_lacks_any_piece_of_an_unsynced_write_starts_with_all_that_comes_before_it() {
     let (folder, before, content) = with_a_long_write(false).await;
@@ -186,7 +187,7 @@ async fn a_newly_begun_file_without_its_whole_first_record_is_taken_away() {
         for length in [cut, first_record.len(), 4096] {
             let mut torn = first_record[..cut].to_vec();
             torn.resize(length, 0);
-            // Bytes of the checksum alone can't be missing.
+            // Skip a record that lacks only bytes of its checksum: a disk writes no piece that small.
             if torn == first_record || (length == first_record.len() && cut + 4 > length) {
                 continue;
             }
@@ -204,7 +205,7 @@ async fn a_newly_begun_file_without_its_whole_first_record_is_taken_away() {
     }
 }
 
-/// Every bit of the log is guarded, and none is taken for an unfinished write: also not in the last record,
+/// A flip of any bit is detected as damage and never mistaken for an unfinished write, even in the last record,
 /// which may have been acknowledged.
 #[tokio::test]
 async fn a_flipped_bit_anywhere_in_the_log_refuses_to_open() {
@@ -234,7 +235,7 @@ async fn a_flipped_bit_anywhere_in_the_log_refuses_to_open() {
     assert_eq!(log.vote().unwrap(), Some(vote(2)));
 }
 
-/// For each kind of record as the very last one.
+/// A flipped bit in the log's last record is detected, whatever kind of record that is.
 #[tokio::test]
 async fn a_flipped_bit_in_a_last_record_of_any_kind_refuses_to_open() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Replicas of a priority cluster in one process, on real disks: what neither the rules' own tests nor the simulator reach.
+//! Replicas of a priority cluster in one process, on real disks. This covers what the unit tests and the simulator don't reach.
 
 use kunci_core::LockTable;
 use kunci_core::command::{Acquire, Command, RaiseRevision};
@@ -29,7 +29,7 @@ impl Machines {
         Self { peers, folder: tempfile::tempdir().unwrap(), preempt_after: None }
     }
 
-    /// Of the machine with this number, from 1, with the machines of these numbers as its `peers`.
+    /// The configuration of the machine with this number, from 1. Its `peers` are the machines whose numbers are in `among`.
     fn config_among(&self, number: usize, among: &[usize]) -> ReplicaConfig {
         let peers: Vec<&str> = among.iter().map(|number| self.peers[number - 1].as_str()).collect();
         let settings = PrioritySettings {
@@ -57,7 +57,7 @@ impl Machines {
         replica
     }
 
-    /// Starts a node again, or lets an empty one wait for its invitation.
+    /// Starts a node again. A node without data waits until a member invites it to join.
     async fn start(&self, number: usize) -> Replica {
         start(self.config(number)).await.unwrap()
     }
@@ -93,7 +93,7 @@ async fn are_equal(one: &Replica, other: &Replica) {
     until("both have one state", || digest(one) == digest(other)).await;
 }
 
-/// Asks until it is granted: on a busy machine a leader may take itself for stalled.
+/// Retries an acquire until it is granted, and returns the token. On a busy machine a leader may think that it has stalled.
 async fn token(replica: &Replica, number: u64) -> u64 {
     loop {
         leads(replica).await;

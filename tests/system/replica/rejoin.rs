@@ -18,10 +18,10 @@ use std::process::{Command as Process, Stdio};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Snapshots so often, and so little log behind them, that whoever was away for a moment needs one.
+/// A snapshot after each 8 KiB of log, with only 5 entries kept, so that a member that was away for a moment needs a snapshot.
 const OFTEN: (u64, u64) = (8 << 10, 5);
 const KILLS_MIN: u64 = 30;
-/// On a busy machine a member takes longer to come back, so it may be killed too early too often.
+/// The most kills to attempt. On a busy machine a member starts slowly, so many kills come before it gets the snapshot.
 const KILLS_MAX: u64 = 120;
 const DATA: &str = "KUNCI_TEST_REJOIN_DATA";
 const PEER: &str = "KUNCI_TEST_REJOIN_PEER";
@@ -171,7 +171,7 @@ async fn killed_at_any_moment_of_its_return_a_member_takes_nothing_that_was_not_
     let old = cluster.led().await.replica.clone();
     write(&old, 0, 20).await;
     cut_off(&cluster, cluster.node(old.node_id()));
-    // Appended there and nowhere else.
+    // These entries reach only the isolated leader's log.
     for number in 9_000..9_020 {
         let call = old.acquire(acquire(number)).await;
         drop(call);
@@ -196,10 +196,10 @@ async fn killed_at_any_moment_of_its_return_a_member_takes_nothing_that_was_not_
         if round >= KILLS_MIN && taken_in.len() > 3 {
             break;
         }
-        // Far enough that the log doesn't bring it back.
+        // Write enough entries that the absent member needs a snapshot to catch up.
         write(&leader, written, 20).await;
         written += 20;
-        // The next snapshot is made once the log has grown by as much as the last one has.
+        // The next snapshot is made once the log has grown by the size of the last snapshot.
         grow_log(&leader, 300 * written).await;
         return_and_die(&away, &away.data, Duration::from_millis(60 + 11 * round));
         taken_in.extend(
@@ -229,7 +229,7 @@ async fn killed_at_any_moment_of_its_return_a_member_takes_nothing_that_was_not_
 async fn a_limit_holds_whoever_leads() {
     let cluster = Cluster::of(3).await;
     let leader = cluster.led().await.replica.clone();
-    // Half of it is for one client alone.
+    // One client may use only half of this limit, which is five leases.
     let policy = Policy { leases_max: 10, ..Policy::default() };
     let changed =
         leader.propose(Command::SetPolicy(SetPolicy { replaces: Revision::ZERO, policy })).await.unwrap();

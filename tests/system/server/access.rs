@@ -1,4 +1,5 @@
-//! S10 over real sockets and real replicas: who may do what, by every call of every protocol and through every node.
+//! Tests guarantee S10, that a call is executed only if the rules allow it to its caller. It uses real sockets and real replicas,
+//! every call of every protocol, and every node.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 
@@ -15,12 +16,12 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// Everybody may: no credentials are asked for.
+/// In place of a right: the call needs no credentials.
 const PUBLIC: &str = "";
-/// Any caller may.
+/// In place of a right: any authenticated caller may make the call.
 const ANY: &str = "any";
 
-/// Every call of HTTP with a body that can be read, and the right that it needs. `R` is a resource.
+/// Every HTTP call, with a valid body and the right that it needs. `R` stands for a resource.
 fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
     let lease = || json!({"leaseId": "A".repeat(22)});
     let sha256 = "ab".repeat(32);
@@ -79,7 +80,7 @@ fn calls() -> Vec<(&'static str, &'static str, Value, &'static str)> {
 
 const RIGHTS: [&str; 9] =
     ["lock", "read", "force", "audit", "policy", "access", "cluster", "monitor", "backup"];
-/// Those that can be given for some resources alone.
+/// The rights that a rule can limit to certain resources.
 const OF_RESOURCES: [&str; 4] = ["lock", "read", "force", "audit"];
 
 /// The access token of a caller: the same each time, so that tests needn't hand it around.
@@ -99,7 +100,7 @@ async fn call_as(at: SocketAddr, caller: &str, method: &str, path: &str, body: &
     let mut connection = connect(at).await;
     say_as(&mut connection, caller, method, path, body).await;
     if is_stream(path) {
-        // The head of a stream tells enough.
+        // A stream doesn't end, so only its status and headers are read.
         let (status, headers) = connection.head().await.unwrap();
         return Reply { status, headers, body: Value::Null, text: String::new() };
     }
@@ -190,7 +191,7 @@ async fn walk_calls(node: &Node) {
         if needed == PUBLIC {
             continue;
         }
-        // These come first, while there is a maintenance block to delete.
+        // Try the callers with rights on other resources first, while the maintenance block that a call deletes still exists.
         for right in OF_RESOURCES.iter().filter(|_| needed != ANY) {
             let reply = asked(&format!("other-{right}")).await;
             let of_one = &reply.body["results"][0]["problem"]["code"];
@@ -312,7 +313,7 @@ async fn every_line_needs_its_right_and_a_hello_can_take_the_place_of_another() 
     assert!(refused.starts_with("E H code=unauthenticated"), "{refused}");
 }
 
-/// No node decides a later call by the old rules, neither for it nor against it, however far behind it is.
+/// After a change of the rules, no node allows or refuses a call by the old rules, however far its log lags.
 #[tokio::test]
 async fn a_change_holds_at_once_through_every_node_and_after_a_change_of_the_leader() {
     let nodes = three().await;
@@ -410,7 +411,8 @@ async fn a_callers_rate_counts_every_acquire_and_read_and_nothing_that_keeps_or_
     .await;
 }
 
-/// S5: the identity of a request is the caller and the request id, and no other caller gets its answer.
+/// Guarantee S5 (one grant per request): a request is identified by its caller and request id, so no other
+/// caller gets its answer.
 #[tokio::test]
 async fn the_same_request_of_another_caller_is_another_request() {
     let node = Node::start().await;

@@ -50,7 +50,7 @@ async fn idle_connections_are_cheap_and_without_descriptors_the_server_waits() {
 
     many_idle(&node, before).await;
 
-    // The clients have their descriptors before; the server finds five for thirty of them.
+    // Create the 30 client sockets before lowering the limit. The server then has descriptors for only five connections.
     let sockets: Vec<TcpSocket> = (0..30).map(|_| TcpSocket::new_v4().unwrap()).collect();
     let open = descriptors();
     setrlimit(Resource::Nofile, Rlimit { current: Some(open + 5), ..before }).unwrap();
@@ -63,7 +63,7 @@ async fn idle_connections_are_cheap_and_without_descriptors_the_server_waits() {
         assert!(holder.ask(&renew).await.starts_with("N N k"));
         sleep(Duration::from_millis(100)).await;
     }
-    // A task that spins takes the second; a node that waits takes a tenth of it, unoptimised.
+    // A busy loop would use the whole second of CPU time. A waiting node uses a tenth of it, even in a debug build.
     let used = processor_time() - began;
     assert!(used < Duration::from_millis(500), "it spins: {used:?} of processor time in a second");
 
@@ -84,9 +84,9 @@ fn descriptors() -> u64 {
     u64::try_from(std::fs::read_dir("/proc/self/fd").unwrap().count()).unwrap()
 }
 
-/// 10,000 idle connections take less than 200 MB. Their other ends are in a process of their own, for whose descriptors and
-/// memory the node isn't to be charged. Ends when the node has closed them all: what it does for that is no part of what
-/// comes next, nor are the descriptors that it gives back.
+/// Checks that 10,000 idle connections take less than 200 MB. The clients run in another process, so that their
+/// descriptors and memory aren't counted. Returns once the node has closed all connections, so that closing
+/// them doesn't disturb the next measurement.
 async fn many_idle(node: &Node, before: Rlimit) {
     setrlimit(Resource::Nofile, Rlimit { current: before.maximum, ..before }).unwrap();
     let at_first = resident_bytes();
@@ -112,7 +112,8 @@ async fn many_idle(node: &Node, before: Rlimit) {
     setrlimit(Resource::Nofile, before).unwrap();
 }
 
-/// The other ends: opens them all, has each answered once, and waits until its input ends. Nothing without an address.
+/// Not a test itself: the clients' process. It opens all connections, gets one answer on each, and waits until its standard input
+/// ends. It does nothing unless the environment gives it an address.
 #[test]
 fn the_clients_of_the_idle_connections() {
     let Ok(address) = std::env::var(ADDRESS) else { return };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Times that a test can wait for.
+/// Limits with timeouts that are short enough for a test to wait for.
 fn short() -> NativeLimits {
     NativeLimits {
         line_within: Duration::from_millis(400),
@@ -38,7 +38,7 @@ async fn a_peer_that_speaks_something_else_is_closed_after_eight_lines() {
     node.stop().await;
 }
 
-/// A browser can be made to send HTTP to any address, with lines of its page's choice behind the head.
+/// A web page can make a browser send HTTP to any address, with native protocol lines in the body. The node must not run them.
 #[tokio::test]
 async fn nothing_behind_the_head_of_an_http_request_is_taken() {
     let node = Node::start().await;
@@ -96,7 +96,7 @@ async fn half_a_line_is_closed_after_its_time_however_slowly_it_goes_on() {
     node.stop().await;
 }
 
-/// Every piece ends one line and begins another: none takes long, though there is always half of one.
+/// Each packet ends one line and begins the next. The timeout for an incomplete line must start again with each line.
 #[tokio::test]
 async fn lines_that_come_in_pieces_have_each_a_time_of_their_own() {
     let node = Node::start_with(short()).await;
@@ -128,7 +128,7 @@ async fn an_idle_connection_is_closed_and_one_that_waits_is_not() {
     node.stop().await;
 }
 
-/// A connection has so many requests under way and no more; the rest waits in the socket.
+/// At its limit of requests in flight, the node stops reading a connection. Further requests wait in the socket.
 #[tokio::test]
 async fn beyond_its_requests_in_flight_a_connection_isnt_read() {
     let node = Node::start_with(NativeLimits { in_flight_max: 2, ..NativeLimits::default() }).await;
@@ -144,7 +144,7 @@ async fn beyond_its_requests_in_flight_a_connection_isnt_read() {
     node.stop().await;
 }
 
-/// More answers than may stay unread become due together, and leave in one write.
+/// More answers than the node may buffer for a connection become ready at once, and are sent in one write.
 #[tokio::test]
 async fn a_connection_is_read_again_after_many_answers_at_once() {
     let (node, name) = (Node::start().await, "k".repeat(200));

@@ -6,7 +6,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, timeout};
 
 const DEAF: u64 = 50;
-/// Each may have 4,096 requests under way, of 2.5 KiB at most.
+/// The memory limit: each client may have 4,096 requests in flight, of at most 2.5 KiB each.
 const BYTES_MAX: u64 = DEAF * 4_096 * 2_560;
 
 fn resident_bytes() -> u64 {
@@ -14,8 +14,8 @@ fn resident_bytes() -> u64 {
     statm.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok()).unwrap_or_default() * 4_096
 }
 
-/// A slow request at the head with many behind it, a million statuses and tries, and nobody who reads. What they
-/// can take is bounded, and a holder goes on as before.
+/// Clients send a slow request and then a million status requests and non-waiting acquires, and never read an answer. The node's
+/// memory stays bounded, and a holder is served as before.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_that_never_read_take_a_bounded_part_of_the_nodes_memory() {
     if !kunci_harness::is_in_own_process() {
@@ -38,7 +38,7 @@ async fn clients_that_never_read_take_a_bounded_part_of_the_nodes_memory() {
     let mut most = 0;
     while Instant::now() < end {
         for client in &mut deaf {
-            // One that takes no more is left as it is: the rest of the line comes with the next try.
+            // If the socket is full, the write times out, and the loop writes to this client again on its next pass.
             drop(timeout(Duration::from_millis(5), client.stream.write_all(lines.as_bytes())).await);
         }
         most = most.max(resident_bytes().saturating_sub(at_first));

@@ -14,19 +14,19 @@ use tokio_util::sync::CancellationToken;
 
 /// Leases that end together.
 const DEAD: usize = 20_000;
-/// Waiters, on the first of these.
+/// The number of waiters. They queue for the first of the leases that end together.
 const WAITING: usize = 2_000;
 /// Holders that are alive.
 const LIVE: usize = 1_000;
 /// Seconds that a lease lasts.
 const TTL: u64 = 8;
-/// Acquires of free resources, one every so often.
+/// The interval between two acquires of free resources.
 const ACQUIRE_EVERY: Duration = Duration::from_millis(2);
-/// No live holder and no new acquire waits longer, in a build that isn't optimised and whose three nodes share a machine.
+/// The longest that a renewal or a new acquire may take, in a debug build whose three nodes share a machine.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
-/// All leases that are due have ended so long after.
+/// All expired leases must have ended within this time after their deadline.
 const ENDED_WITHIN: Duration = Duration::from_secs(5);
-/// A connection takes so many requests at a time.
+/// The number of requests that are sent on one connection before their answers are read.
 const AT_A_TIME: usize = 2_000;
 
 /// Sends all lines, in batches as large as a connection accepts, and reads as many responses.
@@ -59,7 +59,7 @@ async fn renew(client: &mut Client, renewals: &[String]) {
     }
 }
 
-/// Renews in step, all at once every second, until it is stopped. Gives the longest that it took.
+/// Sends all renewals at once every second, until `stop`. Returns the longest time that a batch took.
 fn keep_alive(mut client: Client, renewals: Vec<String>, stop: CancellationToken) -> JoinHandle<Duration> {
     tokio::spawn(async move {
         let mut longest = Duration::ZERO;
@@ -73,7 +73,7 @@ fn keep_alive(mut client: Client, renewals: Vec<String>, stop: CancellationToken
     })
 }
 
-/// Acquires what is free, evenly, until it is stopped. Gives the longest that one took.
+/// Acquires free resources at a steady rate, until `stop`. Returns the longest time that an acquire took.
 fn keep_acquiring(mut client: Client, prefix: String, stop: CancellationToken) -> JoinHandle<Duration> {
     tokio::spawn(async move {
         let (mut longest, mut number) = (Duration::ZERO, 0_u64);
@@ -106,7 +106,7 @@ async fn leases_end_together(leader: &Node, round: &str) {
     let live = keep_alive(live, live_renewals, stop.clone());
     let new = keep_acquiring(leader.connect().await, format!("new-{round}"), stop.clone());
 
-    // In step, and for the last time: from here on they end together.
+    // Renew all these leases at once and for the last time, so that they expire together.
     renew(&mut holder, &renewals).await;
     let due = Instant::now() + Duration::from_secs(TTL);
     for _ in 0..WAITING {

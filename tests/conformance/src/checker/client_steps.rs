@@ -13,11 +13,11 @@ use std::time::Duration;
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 /// The time within which a library must finish a release.
 const RELEASED_WITHIN: Duration = Duration::from_secs(5);
-/// A question that needs no server gets only the tolerance.
+/// A command that needs no server gets no time beyond the tolerance that every command gets.
 const AT_ONCE: Duration = Duration::ZERO;
 
 impl<'a> ScenarioChecker<'a> {
-    /// Returns what was found; the empty text for a step without an answer.
+    /// Runs a client's step and returns its answer, or the empty text for a step that has none.
     pub(super) async fn client_step(
         &mut self,
         letter: &'a str,
@@ -54,12 +54,13 @@ impl<'a> ScenarioChecker<'a> {
         Ok(if is_receipt && !command.starts_with("loses") { String::new() } else { answer })
     }
 
-    /// A holder must notice its own deadline in time on any machine. How soon a server's message reaches it is a latency.
+    /// How late a client may notice that it lost a lock. A loss that its own clock decides must be on time on any machine; one
+    /// that a server reports may take longer on a busy machine.
     fn room_of_loss(&self, step: &ScriptStep) -> Duration {
         if step.expects("deadline") || step.expects("hold_limit") { self.room } else { latency(self.room) }
     }
 
-    /// A step that isn't one command of the driver.
+    /// Runs a step that doesn't map to exactly one command of the driver.
     async fn compound_step(&mut self, letter: &'a str, step: &ScriptStep<'a>) -> anyhow::Result<String> {
         match step.words[1..] {
             ["connects"] => {
@@ -136,7 +137,7 @@ impl<'a> ScenarioChecker<'a> {
     }
 }
 
-/// The field `wait`. Where the step expects the lock, it bounds how long the grant takes.
+/// Parses a step's field `wait`. If the step expects a grant, the wait is extended for busy machines.
 fn wait_of(step: &ScriptStep, time: &str) -> anyhow::Result<Duration> {
     let wait = seconds(time)?;
     Ok(if step.expects("held") { latency(wait) } else { wait })

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 const UNKNOWN_TOKEN: &str = "kunci_0000000000000000_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 impl ScenarioChecker<'_> {
-    /// Returns what was found; the empty text for a step without an answer.
+    /// Runs a step and returns its answer, or the empty text for a step that has none.
     pub(super) async fn cluster_step(&mut self, step: &ScriptStep<'_>) -> anyhow::Result<String> {
         let operator = &mut self.nodes.operator;
         match step.words[..] {

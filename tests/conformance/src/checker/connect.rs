@@ -21,14 +21,14 @@ pub(super) struct ConnectOptions<'a> {
 }
 
 impl<'a> ScenarioChecker<'a> {
-    /// Starts a new process for a letter, and returns its answer to `connect`.
+    /// Starts a new driver process for the client with this letter, and returns its answer to `connect`.
     pub(super) async fn connect(
         &mut self,
         letter: &'a str,
         options: ConnectOptions<'_>,
     ) -> anyhow::Result<String> {
         let is_secure = self.nodes.options.is_secure;
-        // The proxy can't read lines under TLS.
+        // The fault proxy can't read encrypted lines, so a TLS client connects to the nodes directly.
         let all = if is_secure { &self.nodes.addresses } else { self.proxy(letter)?.addresses() };
         let dead = SocketAddr::new(all[0].ip(), 1);
         let mut forwarding = JoinSet::new();

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// The table of all beliefs. One process, one monotonic clock.
+/// The table of all beliefs. All clients run in one process, so they share one monotonic clock.
 #[derive(Default)]
 pub(super) struct Beliefs {
     resources: Mutex<HashMap<String, Resource>>,
@@ -29,14 +29,14 @@ pub(super) struct Belief {
 }
 
 impl Beliefs {
-    /// A client has got a lock. `None` when it knows by now that the lock is lost: it never believed.
+    /// Records that a client got a lock. Returns `None` if the client already knows that the lock is lost.
     pub(super) fn begin(&self, lock: HeldLock) -> Option<Belief> {
         let lock = Arc::new(lock);
         let mut resources = self.resources.lock().unwrap();
         let known = lock.resources().iter().filter_map(|name| resources.get(name.as_str()));
         let open = known.flat_map(|resource| &resource.open);
         let others: Vec<_> = open.filter(|other| !other.remaining().is_zero()).collect();
-        // Read after theirs. A lock that is lost stays lost, so whoever has time left now had it a moment ago.
+        // Read this after the other holders' times. If both are above zero, both locks were valid when the others' were read.
         let remaining = lock.remaining();
         if remaining.is_zero() {
             return None;

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 /// Resources that everybody wants.
 const HOT: u64 = 60;
-/// An acquire that takes so much longer than its wait hangs.
+/// An acquire counts as hung once it has exceeded its wait by this much.
 const HANGS_AFTER: Duration = Duration::from_secs(25);
 
 /// What all clients share.
@@ -40,7 +40,7 @@ impl Shared {
         now_us() >= self.ends_us
     }
 
-    /// Connects under the name of a member; a node that is just dead makes it try again.
+    /// Connects the client with this number, and retries if a node has just been killed.
     async fn connect(&self, number: u64) -> Client {
         loop {
             let name = format!("member-{number}");
@@ -62,7 +62,7 @@ impl Shared {
     }
 }
 
-/// Lives until the soak ends, and leaves nothing behind.
+/// Runs one client until the soak test ends. It leaves no lease or waiter behind.
 pub(super) async fn live(shared: Shared, number: u64) {
     let mut random = Random::new(shared.seed, number);
     sleep(ms(random.between(0, 3_000))).await;

@@ -16,7 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 pub(super) struct Count {
     /// Renewals that were sent.
     pub(super) sent: u64,
-    /// The most in one second.
+    /// The most renewals sent in one second.
     pub(super) peak: u64,
     /// The renewals expected for the time that locks were held, at one per third of the TTL.
     pub(super) due: f64,
@@ -25,8 +25,11 @@ pub(super) struct Count {
 }
 
 impl Count {
-    /// Renewals keep to their schedule, also while nobody answers them: one at a third of the TTL; when that fails, one on
-    /// each connection, and then a pause of a twentieth of the TTL. With one more at each beginning, `had` locks in all.
+    /// Fails if the clients sent more renewals than their schedule explains. `had` counts all locks granted,
+    /// and `held_max` the most held at once.
+    ///
+    /// A client renews after a third of the TTL. If that fails, it tries each connection once and then pauses for a twentieth of
+    /// the TTL. It may also renew once when a lock begins.
     pub(super) fn expect_no_storm(&self, had: u64, held_max: usize) {
         #[expect(
             clippy::cast_possible_truncation,
@@ -91,7 +94,7 @@ impl SimulatedNetwork for Renewals {
 struct Counted {
     stream: Stream,
     renewals: Renewals,
-    /// The next byte begins a line.
+    /// Whether the next byte begins a line.
     is_at_start: bool,
 }
 

@@ -27,7 +27,7 @@ impl Numbers {
     }
 }
 
-/// One line for each.
+/// Prints one line for each count.
 impl fmt::Display for Numbers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.counts.iter().try_for_each(|(what, count)| writeln!(f, "{count:>9}  {what}"))
@@ -35,7 +35,7 @@ impl fmt::Display for Numbers {
 }
 
 impl Tally {
-    /// Counts one.
+    /// Counts one event with this name.
     pub(super) fn add(&self, what: &str) {
         let mut numbers = self.0.lock().unwrap();
         match numbers.counts.get_mut(what) {

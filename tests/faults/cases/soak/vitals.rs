@@ -1,9 +1,9 @@
-//! How much of the machine a process uses.
+//! Measures the memory, open files and CPU time of a process.
 
 use std::fmt;
 use std::path::Path;
 
-/// Of one process, at one time.
+/// The resource usage of one process at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Vitals {
     /// Memory that it has, in MiB.
@@ -23,7 +23,7 @@ impl fmt::Display for Vitals {
 }
 
 impl Vitals {
-    /// Of that process; `None` when it is gone.
+    /// Measures that process. Returns `None` if it is gone.
     pub(super) fn of(process: u32) -> Option<Self> {
         let folder = Path::new("/proc").join(process.to_string());
         let status = std::fs::read_to_string(folder.join("status")).ok()?;
@@ -39,7 +39,7 @@ impl Vitals {
         Some(Self { memory_mib: field("VmRSS")? / 1_024, files, threads: field("Threads")?, cpu_s })
     }
 
-    /// Of this process.
+    /// Measures this process.
     pub(super) fn own() -> Self {
         Self::of(std::process::id()).unwrap_or_default()
     }

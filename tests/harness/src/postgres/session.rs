@@ -108,7 +108,7 @@ impl Session {
                 (b'C', _) => {
                     self.done = text(body.strip_suffix(&[0]).unwrap_or(&body));
                 }
-                // As when an administrator ends the session: nothing follows.
+                // A FATAL error, as when an administrator ends the session, is the server's last message.
                 (b'E', _) if field(&body, b'S') == "FATAL" => return Ok(Err(refused(&body))),
                 (b'E', _) => result = Err(refused(&body)),
                 (b'Z', _) => return Ok(result),

@@ -81,8 +81,8 @@ async fn a_member_whose_disk_lost_the_end_of_its_log_gets_it_again() {
     assert_eq!(held(&leader).await, Ok(31));
 }
 
-/// Defends S4: of three nodes, one missed the last entries and one lost them. These two elect no leader, even after another
-/// restart. When the third node is back, everything is there.
+/// Guarantee S4 (nothing acknowledged is lost): of three nodes, one missed the last entries and one lost them. These two elect no
+/// leader, even after another restart. When the third node is back, everything is there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_whose_disk_lost_the_end_of_its_log_elects_nobody_without_it() {
     let (mut cluster, leader, loser) = one_missed_and_one_lost().await;
@@ -132,7 +132,7 @@ async fn members_that_all_lost_their_ends_elect_the_one_with_the_longest_log() {
     for node in &cluster.nodes {
         until_same_state(&leader, &node.replica).await;
     }
-    // So that none takes over when another stops.
+    // Isolate all nodes, so that none becomes leader when another stops.
     cluster.nodes.iter().for_each(|node| cut_off(&cluster, node));
     let mut stopped = Vec::new();
     for (node_id, bytes) in [(1, 4_000), (2, 4_000), (3, 1_000)] {

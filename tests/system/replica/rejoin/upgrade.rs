@@ -23,7 +23,7 @@ async fn restart(cluster: &mut Cluster, at: usize, version: NodeVersion) -> Resu
     Ok(())
 }
 
-/// Asks until a leader decides.
+/// Asks the leader to raise the cluster's feature level, and retries until the outcome is known.
 async fn raise(cluster: &Cluster) -> Result<Repeated, ChangeRefused> {
     loop {
         match cluster.led().await.replica.raise_feature_level(NEXT_LEVEL, Origin::UNKNOWN).await {
@@ -50,7 +50,7 @@ async fn raised() -> Cluster {
     cluster
 }
 
-/// Why a node of this release doesn't go on, whether it finds that out at its start or in its log.
+/// Downgrades a node to this release, and returns the error with which it stops, at its start or later when it reads its log.
 async fn way_back(cluster: &mut Cluster, at: usize) -> String {
     match restart(cluster, at, NodeVersion::default()).await {
         Ok(()) => timeout(Duration::from_secs(20), cluster.nodes[at].replica.failed()).await.unwrap(),

@@ -33,7 +33,7 @@ impl DriverCommand {
         Ok(Duration::from_millis(self.text(name)?.parse()?))
     }
 
-    /// Calls a builder's setter if the command has this time.
+    /// Calls the builder's setter `set` if the command has a duration in the field `name`.
     pub(crate) fn set_time<B>(&self, name: &str, builder: B, set: fn(B, Duration) -> B) -> anyhow::Result<B> {
         Ok(if self.fields.contains_key(name) { set(builder, self.time(name)?) } else { builder })
     }

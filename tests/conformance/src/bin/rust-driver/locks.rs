@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::task::{JoinHandle, JoinSet, spawn_local};
 use tokio::time::{sleep, timeout};
 
-/// How `begin`, `works` or `campaigns` has ended.
+/// The result of a background task that the command `begin`, `works` or `campaigns` started.
 enum TaskEnd {
     Held(HeldLock),
     Word(&'static str),
@@ -23,10 +23,10 @@ pub(crate) struct DriverLocks {
     client: Client,
     clock: MovableClock,
     held: BTreeMap<String, HeldLock>,
-    /// A transfer consumes its lock, and this is how other tasks go on seeing its state.
+    /// The states of transferred locks. A transfer consumes the `HeldLock`, so later commands read its state here.
     transferred: BTreeMap<String, States>,
     tasks: BTreeMap<String, JoinHandle<Result<TaskEnd, Error>>>,
-    /// An election has one strong reference, and its body a second one for as long as it runs.
+    /// The reference count shows whether an election leads: its task holds one strong reference, and its running body a second.
     elections: BTreeMap<String, Weak<()>>,
 }
 
@@ -203,7 +203,8 @@ impl DriverLocks {
     }
 }
 
-/// A body's own error is a value like any other in Rust, so both are its `result`.
+/// Holds the lock while a closure sleeps for `time` and returns `result`. In Rust a closure's error is an ordinary return value,
+/// so `result` stands for both success and failure.
 async fn work(request: LockRequest, time: Duration, result: &'static str) -> Result<TaskEnd, Error> {
     let mut was_entered = false;
     let body = async |_: &HeldLock| {

@@ -40,7 +40,7 @@ async fn compete(client: Client, keys: u64, end: Instant, mut random: StdRng) {
     client.close().await;
 }
 
-/// The first and the last reading of the clock after which the lock wasn't lost.
+/// Keeps the lock for `time`. Returns the first and the last clock reading, in ns, at which the library still reported it held.
 async fn believe(lock: &HeldLock, time: Duration) -> Option<(i64, i64)> {
     let (end, mut belief) = (Instant::now() + time, None);
     loop {
