@@ -62,14 +62,15 @@ pub struct AuditSettings {
     pub leaders: Leaders,
     /// A file is rotated once it has this many bytes.
     pub file_bytes_max: u64,
-    /// And once it is this old.
+    /// A file is also rotated once it is this old.
     pub file_age_max: Duration,
     /// All files together have at most this many bytes; the oldest are deleted.
     pub total_bytes_max: u64,
 }
 
 impl AuditSettings {
-    /// How much is kept of deleted files. The reduced file is rewritten at each deletion, so it has to be smaller than a file.
+    /// The most bytes kept of deleted files, in the reduced file (their selected lines). That file is rewritten at each deletion,
+    /// so it has to be smaller than a regular one.
     fn reduced_bytes_max(&self) -> u64 {
         self.file_bytes_max / 2
     }
@@ -78,18 +79,18 @@ impl AuditSettings {
 /// Whether renewals are recorded. They are most of the events, and seldom searched for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Renewals {
-    /// One record each.
+    /// Each renewal gets a record.
     Recorded,
-    /// Only those that were denied.
+    /// Only denied renewals get a record.
     LeftOut,
 }
 
 /// The leaders whose entries a node records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Leaders {
-    /// All, so each node has the records of the whole cluster.
+    /// Every leader, so each node has the records of the whole cluster.
     All,
-    /// Only itself. A gap stands for the entries of others.
+    /// Only this node. A gap record stands for the entries of other leaders.
     ThisNode,
 }
 
@@ -98,9 +99,9 @@ pub enum Leaders {
 pub struct AuditCounts {
     /// Records written since the start.
     pub written: u64,
-    /// Records that are missing since the start, at most.
+    /// An upper bound on the records that were lost since the start.
     pub missing: u64,
-    /// Bytes that wait to be written.
+    /// Commands and events that wait in the queue to be written.
     pub waiting: u64,
     /// Times that a write failed since the start.
     pub failures: u64,
@@ -142,7 +143,7 @@ impl Audit {
         });
     }
 
-    /// Records that this node denied something by itself, which the log knows nothing of.
+    /// Records a request that this node denied without an entry in the replicated log.
     pub(crate) fn denied(&self, denied: Denied) {
         self.queue_denied(Some(denied));
     }
@@ -152,7 +153,7 @@ impl Audit {
         self.queue.push_refused_try(denied);
     }
 
-    /// Records that a backup of this revision is given out.
+    /// Records that a client is being sent a backup of this revision.
     pub(crate) fn backup(&self, origin: Origin, revision: u64) {
         self.queue.push_backup(origin, revision);
     }

@@ -39,7 +39,7 @@ impl Certificates {
         self.0.clients.clone()
     }
 
-    /// The last second at which each certificate is valid, since 1970; `None` where there is no certificate.
+    /// When the certificates for clients and for members expire, in seconds since 1970; `None` where there is no certificate.
     pub(crate) fn ends(&self) -> [Option<u64>; 2] {
         [self.0.clients.as_ref().and_then(ClientTls::ends_at), self.0.members.ends_at()]
     }

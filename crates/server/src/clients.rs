@@ -31,7 +31,7 @@ pub use tls::{ClientTls, ClientTlsFiles};
 const LAST_BYTES_WITHIN: Duration = Duration::from_millis(100);
 /// How long a peer with an unsupported protocol has to read the error.
 const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
-/// Connections that a server hasn't taken yet. It takes them at once.
+/// The most connections that wait for their protocol's server to take them. The server normally takes them at once.
 const HANDED_MAX: usize = 64;
 
 /// Serves the enabled protocols at one address until `stop`, and a moment longer if nobody called [`HttpServer::drain`] before.

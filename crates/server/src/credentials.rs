@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 /// A node token has at least this many bytes, so that nobody guesses one.
 const NODE_TOKEN_BYTES_MIN: usize = 32;
-/// And at most this many: a longer file was named by mistake.
+/// A node token has at most this many bytes: a longer file was named by mistake.
 const NODE_TOKEN_BYTES_MAX: usize = 4_096;
 
 /// The node token in a file, if it is one that a node accepts.

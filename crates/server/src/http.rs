@@ -62,19 +62,20 @@ use tokio_util::sync::CancellationToken;
 /// The server's limits for a peer. They aren't policy: they protect one node.
 #[derive(Clone, Debug)]
 pub struct HttpLimits {
-    /// Names that lead to this node, beside `localhost` and its own address: a proxy's, for example.
+    /// Host names that requests may use, beside `localhost` and the node's own address: a proxy's, for example.
     pub hosts: Vec<String>,
     /// How the node authenticates its clients.
     pub proof: ProofSettings,
     /// How long an acquire is held open before it is answered 202. Proxies close what is silent for 30 s.
     pub hold: Duration,
-    /// For the whole head of a request, from its first byte, or from the connection's beginning.
+    /// The time limit for a request's head, counted from its first byte or from the start of the connection.
     pub head_within: Duration,
-    /// For the whole body.
+    /// The time limit for a request's body.
     pub body_within: Duration,
-    /// From one request to the next on a connection; longer than a third of the longest usual lease.
+    /// How long a connection may be idle between requests. It exceeds the renewal interval of the longest usual lease, a third of
+    /// its TTL.
     pub idle_within: Duration,
-    /// For a peer that reads nothing of what is sent to it.
+    /// How long a peer may read nothing of what is sent to it before it is disconnected.
     pub write_within: Duration,
     /// The interval between keep-alives in a stream of events.
     pub alive_every: Duration,
@@ -170,7 +171,7 @@ impl HttpServer {
         self.shared.connections.max()
     }
 
-    /// How long a connection may take to begin.
+    /// How long a new connection may take to send its first request's head.
     pub(crate) fn head_within(&self) -> Duration {
         self.shared.limits.head_within
     }

@@ -17,7 +17,7 @@ pub(crate) use sources::{HttpNumbers, Sources};
 
 use prometheus::{TEXT_FORMAT, TextEncoder};
 
-/// The type of [`text`].
+/// The content type of [`text`].
 pub(crate) const CONTENT_TYPE: &str = TEXT_FORMAT;
 
 /// All metrics, in Prometheus' text format.

@@ -38,13 +38,13 @@ pub struct NativeLimits {
     /// The most bytes of responses that a peer hasn't read; above that it is disconnected. A connection with the most requests in
     /// flight, and responses of usual length, needs a quarter of this.
     pub unread_bytes_max: usize,
-    /// Lines that break the grammar; with this many the connection is closed.
+    /// A connection is closed once it has sent this many malformed lines.
     pub bad_lines_max: u32,
-    /// For a whole line, from its first byte.
+    /// The time limit for receiving a whole line, from its first byte.
     pub line_within: Duration,
-    /// Without a request in progress, until the connection is closed. Dead peers are found much earlier, by TCP.
+    /// How long a connection may have no request in progress before it is closed. TCP keepalive finds dead peers much earlier.
     pub idle_within: Duration,
-    /// For a peer that reads nothing of what is sent to it.
+    /// How long a peer may read nothing of what is sent to it before it is disconnected.
     pub write_within: Duration,
     /// How long a stop waits for answers that are in progress.
     pub drain_within: Duration,
@@ -75,7 +75,7 @@ impl Default for NativeLimits {
 
 /// One node's server for the native protocol, for as long as its process lives. Clones share their state.
 ///
-/// It needs no cluster to open: until [`NativeServer::enter`] it answers every request about a lock that there is no leader.
+/// It needs no cluster to open: until [`NativeServer::enter`], every request about a lock gets the error that there is no leader.
 #[derive(Clone)]
 pub struct NativeServer {
     shared: NativeConnections,

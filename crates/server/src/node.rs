@@ -39,7 +39,7 @@ pub const EXIT_FATAL: i32 = 70;
 pub enum NodeEnd {
     /// It was asked to stop.
     Stopped,
-    /// It was asked twice, and ended at once, by this signal.
+    /// A second signal came during the stop, so it ended at once. The value is that signal's number.
     AtOnce(i32),
     /// It never started.
     NotStarted,
@@ -47,7 +47,7 @@ pub enum NodeEnd {
     Failed,
 }
 
-/// What is done with a node's replica as soon as there is one.
+/// A callback that gets the node's replica as soon as there is one.
 pub type OnEntered = Box<dyn FnOnce(&Replica) + Send>;
 
 /// Runs a node until it is stopped. `given` is what `settings` were made from, and `read` reads that again for a reload.
@@ -162,7 +162,7 @@ async fn serve(inputs: NodeInputs, mut signals: StopSignals, entered: OnEntered)
         running.serve(listener, certificates.clients(), doors);
         signals.or_else(beginning.wait(listen)).await
     } else {
-        // Clients are answered only after that, so that nobody takes this node for one without a cluster.
+        // Serve clients only once the replica is open, so that nobody takes this node for one without a cluster.
         let begun = signals.or_else(beginning.at_once()).await;
         if let Ok(Ok(_)) = &begun {
             running.serve(listener, certificates.clients(), doors);

@@ -26,7 +26,7 @@ use tracing_subscriber::registry::LookupSpan;
 
 /// The time limit for a collector's answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// An answer has a few bytes.
+/// The size limit for a collector's answer, which normally has only a few bytes.
 const ANSWER_BYTES_MAX: usize = 64 << 10;
 /// How long a stopping node waits until its last spans are sent.
 const LAST_WITHIN: Duration = Duration::from_secs(2);
@@ -35,7 +35,7 @@ const LAST_WITHIN: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(crate) struct Exporting(SdkTracerProvider);
 
-/// What collects them. `collector` is the host and port of its OTLP over HTTP.
+/// Creates the layer that collects spans, and their exporter. `collector` is the host and port of an OTLP/HTTP endpoint.
 pub(crate) fn layer<S>(
     collector: &str,
     node: &str,
@@ -62,7 +62,7 @@ where
 }
 
 impl Exporting {
-    /// Sends what is left.
+    /// Sends the spans that are still queued.
     pub(crate) async fn end(self) {
         let last = kunci_process::blocking(move || self.0.shutdown_with_timeout(LAST_WITHIN));
         if let Ok(Err(error)) = last.await {
@@ -76,7 +76,7 @@ pub(crate) fn adopt(span: &Span, context: Option<TraceContext>) -> Option<(u128,
     if let Some(context) = context {
         let (id, parent) = (TraceId::from(context.id), SpanId::from(context.span_id));
         let remote = SpanContext::new(id, parent, TraceFlags::SAMPLED, true, TraceState::NONE);
-        // It fails where no layer collects.
+        // This fails only when no layer collects spans.
         let _ = span.set_parent(Context::new().with_remote_span_context(remote));
     }
     let context = span.context();
@@ -86,7 +86,7 @@ pub(crate) fn adopt(span: &Span, context: Option<TraceContext>) -> Option<(u128,
     })
 }
 
-/// HTTP on this process's runtime, for the exporter, whose thread has none.
+/// An HTTP client that runs on this process's Tokio runtime, because the exporter's thread has none.
 #[derive(Debug)]
 struct OnRuntime {
     runtime: Handle,
@@ -100,7 +100,7 @@ impl OnRuntime {
     }
 }
 
-/// What the exporter's trait wants, written out.
+/// The return type of `HttpClient::send_bytes`, written out without `async_trait`.
 type Sent<'a> = Pin<Box<dyn Future<Output = Result<Response<Bytes>, HttpError>> + Send + 'a>>;
 
 #[expect(
@@ -125,7 +125,7 @@ impl HttpClient for OnRuntime {
                 Ok(done) => done,
                 Err(_) => Err(HttpError::from("the collector didn't answer in time")),
             };
-            // Nobody waits any more when the node stops.
+            // The exporter no longer waits for the answer if the node is stopping.
             let _ = answered.send(done);
         });
         Box::pin(async move { answer.await? })
@@ -145,7 +145,7 @@ mod tests {
     use tokio::sync::mpsc;
     use tracing_subscriber::layer::SubscriberExt as _;
 
-    /// The smallest collector: path and body of whatever comes.
+    /// A minimal collector, which reports the path and body of each request.
     async fn collector() -> (String, mpsc::UnboundedReceiver<(String, Vec<u8>)>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();

@@ -1,6 +1,9 @@
 //! The service, through which every protocol's server reaches the replica.
 //!
 //! It fills in ids and defaults that a caller left out, turns requests into commands, and turns replies into responses.
+//!
+//! In the errors below, "the node can't decide" means that the command couldn't be committed, or that its outcome is unknown: for
+//! example, this node doesn't lead or has no quorum.
 
 mod access;
 mod acquire;
@@ -65,7 +68,7 @@ pub struct Service {
     refusals: Arc<Semaphore>,
 }
 
-/// An answer, and its place in the order that histories are checked against.
+/// An answer, and its position in the order of all effects, by which a recorded history of calls can be checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stamped<T> {
     /// What is sent to the caller.
@@ -74,7 +77,7 @@ pub struct Stamped<T> {
     pub position: Position,
 }
 
-/// How a call ends.
+/// The result of a call.
 pub type Outcome<T> = Result<Stamped<T>, Box<Refused>>;
 
 impl Service {
@@ -83,7 +86,7 @@ impl Service {
         Self::audited(replica, None)
     }
 
-    /// The same, with the audit log that receives the replica's applied entries.
+    /// Creates the service of a replica, with the audit log that receives the replica's applied entries.
     pub fn audited(replica: Replica, audit: Option<Audit>) -> Self {
         let backups = Arc::new(Semaphore::new(backup::BACKUPS_AT_ONCE));
         let refusals = Arc::new(Semaphore::new(admission::REFUSALS_AT_ONCE));
@@ -95,7 +98,7 @@ impl Service {
         self.audit.as_ref()
     }
 
-    /// The cluster.
+    /// The id of this node's cluster.
     pub fn cluster_id(&self) -> ClusterId {
         self.replica.cluster_id()
     }
@@ -120,7 +123,7 @@ impl Service {
         self.replica.waiting_calls()
     }
 
-    /// The figures of this node.
+    /// The replica's current figures, for the metrics.
     pub(crate) fn readings(&self) -> Readings {
         self.replica.readings()
     }
@@ -130,7 +133,7 @@ impl Service {
         self.replica.measures()
     }
 
-    /// How long the disk took for parts of the log, in µs.
+    /// How long syncs to disk took, in µs.
     pub(crate) fn syncs_took(&self) -> &Histogram {
         self.replica.syncs_took()
     }
@@ -157,7 +160,7 @@ impl Service {
         refused
     }
 
-    /// Proposes a command of a call that the rules allow.
+    /// Proposes the command of a call that has passed the access check.
     async fn propose(
         &self,
         command: Command,
@@ -231,7 +234,7 @@ impl Service {
     /// answer is that grant.
     ///
     /// # Errors
-    /// When the request was granted and is over, or the node can't decide.
+    /// When the request was granted and its lease has ended, or the node can't decide.
     pub async fn cancel(
         &self,
         resource: ResourceName,
@@ -300,10 +303,10 @@ impl Service {
         }
     }
 
-    /// Changes the limits, where those that the change replaces are still in force.
+    /// Changes the policy, provided that the limits which the change expects to replace are still in force.
     ///
     /// # Errors
-    /// When others are in force, the new ones can't work, or the node can't decide.
+    /// When other limits are in force, the new ones are invalid, or the node can't decide.
     pub async fn change_policy(
         &self,
         change: &PolicyChangeRequest,
@@ -343,7 +346,7 @@ impl Service {
     /// Counts and logs that a protected resource refused a stale token.
     ///
     /// # Errors
-    /// When the rules, as this node knows them, don't allow it.
+    /// When the access rules, as this node knows them, don't allow the report.
     pub fn report_fencing_rejection(
         &self,
         rejection: &FencingRejection,

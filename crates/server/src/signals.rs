@@ -49,7 +49,7 @@ impl Signals {
     /// Catches all of them from now on.
     ///
     /// # Errors
-    /// As the system's.
+    /// When the system refuses to install a signal handler.
     pub fn catch() -> io::Result<Self> {
         // `nohup` ignores HUP, so that the process outlives its terminal.
         let has_terminal = !ignores_hangup() && is_terminal_there();
@@ -57,7 +57,7 @@ impl Signals {
         Ok(Self { caught: caught.collect::<io::Result<_>>()?, has_terminal })
     }
 
-    /// The next one. May be dropped and called again without losing one.
+    /// The action for the next signal. Cancel-safe.
     pub async fn next(&mut self) -> SignalAction {
         let kind = poll_fn(|context| {
             for (kind, caught) in &mut self.caught {
@@ -78,7 +78,8 @@ impl Signals {
         }
     }
 
-    /// Whether the terminal was closed since this was last asked: the shell and the system may both say so.
+    /// Whether the terminal was closed since the last call. It is true only once, because the shell and the system may both send
+    /// HUP.
     fn has_lost_terminal(&mut self) -> bool {
         let is_lost = self.has_terminal && !is_terminal_there();
         self.has_terminal &= !is_lost;
@@ -90,7 +91,7 @@ fn is_terminal_there() -> bool {
     std::fs::File::open("/dev/tty").is_ok()
 }
 
-/// Whether the parent process had HUP ignored. If the system doesn't tell, it hadn't.
+/// Whether this process was started with HUP ignored; false if the system doesn't tell.
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

@@ -25,12 +25,12 @@ static UNWRITTEN: AtomicU64 = AtomicU64::new(0);
 #[derive(Clone, Copy, Debug)]
 pub struct Stderr;
 
-/// Starts the thread that writes. Once a process.
+/// Starts the thread that writes. Call it once in a process.
 ///
 /// # Errors
 /// When the system has no file descriptor left.
 pub fn start() -> io::Result<()> {
-    // Not by the standard library's handle: its lock would be held for as long as nobody reads.
+    // Write through a duplicated descriptor: the lock of the standard library's handle would be held for as long as nobody reads.
     let file = File::from(io::stderr().as_fd().try_clone_to_owned()?);
     let builder = NonBlockingBuilder::default().buffered_lines_limit(WAITING_LINES_MAX).thread_name("stderr");
     let (queue, worker) = builder.finish(StderrFile { file, reported: 0 });
@@ -50,7 +50,7 @@ pub fn finish(within: Duration) {
     }
 }
 
-/// Lines that were dropped since the start, because nobody took them in time.
+/// Lines that were dropped since the start, because standard error didn't accept them in time.
 pub fn dropped() -> u64 {
     let left_out = QUEUE.get().map_or(0, |queue| queue.error_counter().dropped_lines());
     left_out as u64 + UNWRITTEN.load(Ordering::Relaxed)

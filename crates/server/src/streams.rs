@@ -5,8 +5,8 @@ use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::task::{Context, Poll};
 
-/// A stream that a client made. Only one task waits for it; reading and writing themselves never wait, and fail with
-/// [`io::ErrorKind::WouldBlock`] where they would have to.
+/// A client's connection. Only one task waits for it. Reads and writes never block: they fail with [`io::ErrorKind::WouldBlock`]
+/// instead.
 pub(crate) trait ClientStream: Send + Sync + 'static {
     /// Sets the keepalive that detects a peer that has vanished.
     ///
@@ -46,7 +46,7 @@ pub(crate) trait ClientStream: Send + Sync + 'static {
     /// When there is no room, or the stream is broken.
     fn try_write(&self, bytes: &[u8]) -> io::Result<usize>;
 
-    /// The same from several places.
+    /// Like `try_write`, from several buffers.
     ///
     /// # Errors
     /// As [`ClientStream::try_write`].

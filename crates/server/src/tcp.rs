@@ -61,7 +61,7 @@ impl ClientStream for Stream {
 /// A listener that retries after a failed accept.
 pub(crate) struct Accepting {
     listener: Listener,
-    /// What is accepted, for the log.
+    /// The name of the listener in log lines.
     what: &'static str,
     said: Option<Instant>,
     unsaid: u64,
@@ -107,7 +107,7 @@ impl Accepting {
     }
 }
 
-/// Whether only the connection that was about to be taken is lost.
+/// Whether an error of `accept` concerns only one connection, and not the listener.
 fn is_of_one_peer(error: &io::Error) -> bool {
     matches!(
         error.kind(),

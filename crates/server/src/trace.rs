@@ -54,7 +54,7 @@ pub(crate) struct Trace {
 }
 
 impl Traces {
-    /// Ids that no other process has; none of them is a secret.
+    /// A generator whose trace ids differ from those of other processes. The ids aren't secret.
     pub(crate) fn new(one_in: u64) -> Self {
         // Without randomness, ids may collide with those of another node's traces, which is only a nuisance.
         let seed = || kunci_process::random_u64().unwrap_or_default();
@@ -68,7 +68,7 @@ impl Traces {
         })
     }
 
-    /// The trace of a request that brings none, when it is to be traced.
+    /// A new trace for a request that brings none, if the request is sampled.
     pub(crate) fn picked(&self, op: &str, resource: &dyn fmt::Display) -> Option<Trace> {
         (self.one_in > 0).then(|| {
             self.begin(
@@ -86,7 +86,7 @@ impl Traces {
             });
         let [high, low] = self.seeds.map(|seed| mixed(seed, number));
         let id = context.map_or(u128::from(high) << 64 | u128::from(low), |context| context.id);
-        // Never 0, which would be no id.
+        // The standard treats an id of 0 as invalid.
         let own = TraceContext { id: id.max(1), span_id: (high ^ low).max(1), is_sampled: is_followed };
         if !is_followed {
             return Trace { context: own, span: Span::none() };
@@ -126,7 +126,7 @@ impl Trace {
     }
 }
 
-/// Forwards a traced request to another node.
+/// Runs `work`, which forwards a request to another node, and traces that step.
 pub(crate) async fn pass_on<T>(node_id: NodeId, work: impl Future<Output = T>) -> T {
     if Span::current().is_none() {
         return work.await;
@@ -135,7 +135,7 @@ pub(crate) async fn pass_on<T>(node_id: NodeId, work: impl Future<Output = T>) -
     work.instrument(info_span!(target: requests!(), "pass_on", node_id = node_id.get())).await
 }
 
-/// Puts a traced request into the log, and waits until a quorum has it and it is applied.
+/// Runs `work`, which commits and applies a request's log entry, and traces that step.
 pub(crate) async fn commit<T>(
     work: impl Future<Output = T>,
     position: impl FnOnce(&T) -> Option<String>,
@@ -151,7 +151,7 @@ pub(crate) async fn commit<T>(
     done
 }
 
-/// Waits in the queue with a traced request.
+/// Runs `work`, which waits in a lock's queue, and traces that step.
 pub(crate) async fn wait<T>(work: impl Future<Output = T>) -> T {
     if Span::current().is_none() {
         return work.await;

@@ -27,7 +27,7 @@ async fn answer(node: &Node, pieces: &[&[u8]]) -> Vec<u8> {
         stream.write_all(piece).await.unwrap();
         sleep(Duration::from_millis(20)).await;
     }
-    // Over HTTP a client that closes its side before the answer has gone; there the request asks for the end.
+    // Over HTTP a half-close means that the client is gone, so an HTTP request asks the server to close instead.
     if !pieces.concat().starts_with(b"GET ") {
         stream.shutdown().await.unwrap();
     }
@@ -84,7 +84,7 @@ async fn who_says_nothing_is_gone_in_time_and_holds_nobody_up() {
     node.stop().await;
 }
 
-/// The same for TLS: a peer that begins a handshake and then says nothing.
+/// A peer that begins a TLS handshake and then says nothing delays no other client.
 #[tokio::test]
 async fn silent_handshakes_hold_up_no_other() {
     let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).unwrap();

@@ -93,7 +93,7 @@ async fn a_lock_goes_from_hand_to_hand() {
     node.stop().await;
 }
 
-/// Defends S3: the proof is the lease id, or owner and token where the policy allows it.
+/// Defends S3 (only the holder can renew or release): the proof is the lease id, or owner and token where the policy allows it.
 #[tokio::test]
 async fn a_wrong_proof_is_refused_and_owner_and_token_serve_where_allowed() {
     let node = Node::start().await;

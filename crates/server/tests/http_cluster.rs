@@ -147,7 +147,7 @@ async fn init_forms_a_cluster_once_and_open_connections_are_served_by_it() {
     replica.stop().await;
 }
 
-/// Somebody else was faster: an invitation came while a call to form a cluster waited.
+/// A member invites the node into its cluster while a call to form a new cluster is waiting there.
 #[tokio::test]
 async fn a_node_that_was_taken_in_meanwhile_refuses_to_form_a_cluster() {
     let member = Node::start().await;
@@ -209,7 +209,7 @@ async fn members_are_added_replaced_removed_and_moved_by_any_node() {
     assert_eq!((raised.status, &raised.body["already"]), (200, &json!(true)), "{}", raised.text);
     check_body(&raised, "post", "/cluster/raise-level");
 
-    // The third goes, and a new node comes in its place.
+    // The third node is replaced by a new one.
     let fourth = http_node::cluster::replace(&second, &third).await;
     assert_eq!(fourth.replica.node_id(), NodeId::new(4));
     until("the new node has taken the place", async || {

@@ -25,7 +25,7 @@ async fn without_descriptors_the_server_waits_and_open_connections_go_on() {
     let mut holder = node.connect().await;
     let grant = holder.call("POST", "/locks/r/acquire", json!({"clientId": "a"})).await;
 
-    // The clients have their descriptors before; the server finds five for thirty of them.
+    // The thirty clients get their descriptors before the limit is lowered. That leaves the server only five to accept them.
     let sockets: Vec<TcpSocket> = (0..30).map(|_| TcpSocket::new_v4().unwrap()).collect();
     let before = getrlimit(Resource::Nofile);
     let open = u64::try_from(std::fs::read_dir("/proc/self/fd").unwrap().count()).unwrap();

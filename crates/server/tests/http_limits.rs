@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Times that a test can wait for.
+/// Limits with timeouts that are short enough for a test.
 fn short() -> HttpLimits {
     HttpLimits {
         head_within: Duration::from_millis(400),
@@ -33,7 +33,7 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
     half.closed().await;
     assert_latency!(began.elapsed() < Duration::from_millis(1_100), "{:?}", began.elapsed());
 
-    // A byte now and then doesn't prolong it, also not for the second request of a connection.
+    // A byte now and then doesn't extend the time limit for a head, not even in a connection's second request.
     let mut slow = node.connect().await;
     assert_eq!(slow.call("GET", "/livez", Value::Null).await.status, 200);
     let began = Instant::now();
@@ -49,7 +49,7 @@ async fn half_a_head_is_closed_after_its_time_however_slowly_it_goes_on() {
     node.stop().await;
 }
 
-/// A body that comes a byte at a time holds nothing.
+/// An acquire whose body doesn't arrive in time is refused, and takes no lock.
 #[tokio::test]
 async fn a_slow_body_is_refused_in_its_time() {
     let node = Node::start_with(short()).await;
@@ -77,7 +77,7 @@ async fn an_idle_connection_is_kept_longer_than_half_a_head_and_then_closed() {
     node.stop().await;
 }
 
-/// An active wait is never taken for idle.
+/// A connection whose acquire waits in a queue isn't closed as idle.
 #[tokio::test]
 async fn a_call_that_waits_isnt_idle() {
     let node = Node::start_with(short()).await;
@@ -109,7 +109,7 @@ async fn what_is_too_large_is_refused() {
         .await;
     assert!(chunked.reply().await.is(413, "too_large"));
 
-    // Many leases have a larger limit of their own.
+    // A renewal of many leases has its own, larger limit.
     let lease = json!({"resource": "r".repeat(200), "leaseId": "A".repeat(22)});
     let many = node.post("/leases/renew", json!({"leases": vec![lease.clone(); 3_000]})).await;
     assert_eq!(many.status, 200, "{}", many.text);
@@ -155,7 +155,7 @@ async fn a_client_that_never_reads_is_cut_off() {
     let mut deaf = node.connect().await;
     let requests = request("GET", "/openapi.json", &Value::Null).repeat(100);
     let cut = timeout(Duration::from_secs(20), async {
-        // Its own writes fail once the server has given it up.
+        // The client's writes fail once the server has closed the connection.
         while tokio::io::AsyncWriteExt::write_all(&mut deaf.stream, requests.as_bytes()).await.is_ok() {}
     });
     cut.await.unwrap();

@@ -1,4 +1,6 @@
 //! Calls to a node that doesn't lead: they are forwarded to the leader, and their clients notice no difference.
+//!
+//! A "link" is the connection between two nodes that carries forwarded calls.
 
 #![expect(clippy::disallowed_methods, reason = "a test is the real process, with the real clock")]
 #![expect(clippy::unwrap_used, reason = "a test helper fails by panicking")]
@@ -17,7 +19,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Nothing that happens at once takes this long.
+/// A generous timeout for things that should happen immediately.
 const AT_ONCE: Duration = Duration::from_secs(3);
 
 fn wait(owner: &str, request_id: &str) -> Value {
@@ -30,7 +32,7 @@ async fn waiting(node: &Node, body: &Value) -> Connection {
     connection
 }
 
-/// What every answer of a cluster has, and what belongs on the way between its nodes only.
+/// Checks that a response has the cluster's headers, and none of those that are used only between nodes.
 fn check_headers(reply: &Reply, leader: &Node) {
     assert_eq!(reply.headers["kunci-leader"], leader.address.to_string());
     assert_eq!(reply.headers["kunci-cluster"].len(), 32);
@@ -75,7 +77,7 @@ async fn every_call_is_answered_by_every_node() {
         assert!(unknown.is(400, "invalid") && unknown.text.contains("leaseTTL"), "{}", unknown.text);
         assert!(node.get("/nowhere").await.is(404, "not_found"));
         assert_eq!(node.call("PUT", "/locks/r", Value::Null).await.headers["allow"], "GET,HEAD,DELETE");
-        // And what it is about is answered by the node itself.
+        // A node answers requests about itself without forwarding them.
         assert_eq!(node.get("/cluster").await.body["nodeId"], node.replica.node_id().get());
         assert_eq!(node.get("/readyz").await.status, 200);
         assert!(node.get("/metrics").await.text.contains("kunci_http_passed_on_total "));
@@ -152,7 +154,7 @@ async fn a_wait_through_another_node_is_sent_away_in_time_too() {
     first.attached("r", 0).await;
 }
 
-/// L3 through another node: a call ends with its client's connection, however many nodes are in between.
+/// L3 (a waiter whose client is gone leaves the queue) through a follower: a forwarded call ends with its client's connection.
 #[tokio::test]
 async fn a_client_that_goes_away_from_one_node_keeps_its_place_at_another() {
     let [first, second, third] = three().await;
@@ -178,7 +180,7 @@ async fn a_client_that_goes_away_from_one_node_keeps_its_place_at_another() {
     assert_eq!(timeout(AT_ONCE, c.reply()).await.unwrap().body["requestId"], "c-1");
 }
 
-/// Nobody could come back with a request id that a server made, whichever server it was.
+/// The client never learned the request id that a node generated, so it can't resume its wait, whichever node that was.
 #[tokio::test]
 async fn a_client_without_a_request_id_leaves_the_queue_with_its_connection() {
     let [first, second, _third] = three().await;
@@ -245,7 +247,7 @@ async fn a_call_is_never_passed_on_twice() {
     }
 }
 
-/// What marks a call between nodes is the connection that it came on: nothing that a client sends.
+/// A call counts as forwarded only by the connection that it came on, never by a header that a client sends.
 #[tokio::test]
 async fn headers_of_the_way_between_nodes_mean_nothing_from_a_client() {
     let [_first, second, _third] = three().await;
@@ -266,7 +268,8 @@ async fn headers_of_the_way_between_nodes_mean_nothing_from_a_client() {
     assert_eq!(client.call("GET", "/locks/r", Value::Null).await.body["held"], true);
 }
 
-/// Defends S10. On a link `Kunci-Credentials` says what the client showed to the other node; a client can't say that itself.
+/// Defends S10 (the access rules decide every call). On a link `Kunci-Credentials` says what the client presented to the other
+/// node; a client can't set that header itself.
 #[tokio::test]
 async fn a_client_that_sends_the_credentials_of_a_link_proves_nothing() {
     let [first, second, _third] = three().await;
@@ -332,7 +335,7 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
     assert_eq!(ended.body["requestId"].as_str().map(str::len), Some(22));
     first.attached("r", 1).await;
     assert_latency!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
-    // Others' calls go on.
+    // A call that doesn't use the dead link keeps waiting.
     assert!(timeout(Duration::from_millis(200), c.reply()).await.is_err());
 
     // A node that is cut off says so at once instead of keeping its clients waiting.
@@ -353,7 +356,8 @@ async fn a_silent_link_ends_its_calls_at_both_ends() {
     assert_eq!(third.acquire("q", "a").await.status, 200);
 }
 
-/// L4 as a client sees it: no answer takes longer than a second, and soon they are good ones again.
+/// L4 (a new leader serves within a second) as a client sees it: no response takes longer than a second, and soon requests
+/// succeed again.
 #[tokio::test]
 async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     let [first, second, third] = three().await;
@@ -363,7 +367,7 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
 
     first.wire.cut();
     let began = Instant::now();
-    // What only reads is asked again at the new leader: its client notices a pause, or that the election takes long.
+    // A read is retried at the new leader. Its client sees a delay, or an error if the election takes long.
     let read = async {
         let read = second.get("/locks/r").await;
         assert!(read.body["holder"] == "a" || read.body["applied"] == "no", "{}", read.text);
@@ -393,7 +397,7 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     third.release("r", &grant).await;
     assert_eq!(timeout(AT_ONCE, back.reply()).await.unwrap().status, 200);
 
-    // S4: the old leader acknowledges nothing, and says so at once.
+    // S4 (nothing is acknowledged without a quorum): the old leader refuses requests at once.
     until("the old leader knows", async || first.replica.lead() != Lead::Here).await;
     let asked = Instant::now();
     let refused = first.acquire("x", "a").await;
@@ -401,7 +405,7 @@ async fn a_leader_that_is_cut_off_is_replaced_and_nobody_hangs() {
     assert_latency!(asked.elapsed() < Duration::from_secs(1), "{:?}", asked.elapsed());
 }
 
-/// A leader that stops in good order hands over first, and no request fails meanwhile.
+/// A leader that stops gracefully transfers leadership first, and no request fails meanwhile.
 #[tokio::test]
 async fn a_graceful_stop_of_the_leader_fails_no_request() {
     let [first, second, third] = three().await;
@@ -422,7 +426,7 @@ async fn a_graceful_stop_of_the_leader_fails_no_request() {
             slowest = slowest.max(asked.elapsed());
             let proof = json!({"leaseId": grant.body["leaseId"]});
             if grant.headers.contains_key("connection") {
-                // A node that is about to stop sends its clients to others, one by one.
+                // A node that is about to stop answers with `Connection: close`, so the client reconnects.
                 connection = node.connect().await;
             }
             let released = connection.call("POST", &format!("/locks/{name}/release"), proof).await;

@@ -95,7 +95,7 @@ async fn a_page_of_another_site_is_refused_and_the_nodes_own_goes_on() {
         "{response:?}"
     );
 
-    // The dashboard asks like this, and a link to it may stand on any page.
+    // The dashboard's own requests have these headers, and any page may link to the dashboard.
     let own = "host: localhost:7400\r\norigin: http://localhost:7400\r\nsec-fetch-site: same-origin\r\n";
     assert_eq!(ask(&node, "1.1", own).await.status, 200);
     let mut link = node.connect().await;

@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Nothing that happens at once takes this long.
+/// A generous timeout for things that should happen immediately.
 const AT_ONCE: Duration = Duration::from_secs(3);
 
 fn wait(owner: &str, request_id: &str) -> Value {
     json!({"clientId": owner, "requestId": request_id, "waitTimeoutMs": 600_000})
 }
 
-/// A grace that a test can wait for.
+/// Shortens the waiter grace: how long a disconnected waiter keeps its place in the queue.
 async fn short_grace(node: &Node, ms: u64) {
     let replaces = node.get("/policy").await.body["policyRevision"].clone();
     let change = json!({"replaces": replaces, "policy": {"waiterGraceMs": ms}});
@@ -58,7 +58,7 @@ async fn a_call_is_held_open_for_its_time_and_the_next_one_takes_up_the_same_pla
     assert_eq!((&queued.body["position"], &queued.body["requestId"]), (&json!(1), &json!("b-1")));
     assert!(queued.body["revision"].is_u64());
     node.attached("r", 0).await;
-    // A second one comes in behind; the place is kept.
+    // A second waiter queues behind the first, which keeps its place between calls.
     let behind = node.post("/locks/r/acquire", wait("c", "c-1")).await;
     assert_eq!(behind.body["position"], 2);
     let mut back = node.connect().await;
@@ -73,7 +73,7 @@ async fn a_call_is_held_open_for_its_time_and_the_next_one_takes_up_the_same_pla
     node.stop().await;
 }
 
-/// L3: a waiter whose client closed its connection is skipped at once, and dropped after the grace period.
+/// L3 (gone waiters leave): a waiter whose client closed its connection is skipped at once, and dropped after the grace period.
 #[tokio::test]
 async fn a_client_that_goes_away_is_passed_over_and_then_dropped() {
     let node = Node::start().await;
@@ -120,7 +120,7 @@ async fn pipelined_requests_dont_hide_that_their_client_is_gone() {
     node.stop().await;
 }
 
-/// A waiter whose request id the server made leaves at once, since nobody could come back with it.
+/// A waiter whose request id the server generated leaves the queue at once, since its client can't resume without that id.
 #[tokio::test]
 async fn a_client_without_a_request_id_leaves_the_queue_with_its_connection() {
     let node = Node::start().await;
@@ -172,7 +172,7 @@ async fn a_cancel_ends_the_call_that_waits() {
     node.release("r", &held).await;
     assert_eq!(node.get("/locks/r").await.body["held"], false);
 
-    // The grant came first: the cancel hands it over.
+    // The request was granted before the cancel arrived, so the cancel returns the grant.
     let body = json!({"clientId": "c", "requestId": "c-1"});
     let granted = node.post("/locks/r/acquire", body.clone()).await;
     let cancelled = node.post("/locks/r/cancel", body).await;
@@ -195,13 +195,13 @@ async fn a_wait_that_is_over_is_refused_and_stays_refused() {
     node.stop().await;
 }
 
-/// A grant that no connection was given is abandoned after the waiter grace.
+/// A grant that was never sent to a client is ended after the waiter grace, and the next waiter gets the lock.
 #[tokio::test]
 async fn a_grant_that_reached_nobody_is_given_to_the_next() {
     let node = Node::start().await;
     short_grace(&node, 300).await;
-    // The answer to the first request can't be written: its connection is closed right after it was sent, so either
-    // it was served in time and then the lease is known to nobody, or it wasn't proposed at all.
+    // Each client closes its connection right after sending its acquire. So either the acquire is granted and nobody knows the
+    // lease, or it isn't proposed at all.
     for number in 0..20 {
         let mut gone = node.connect().await;
         let body = json!({"clientId": "g", "requestId": format!("g-{number}"), "leaseDurationMs": 2_000});
@@ -261,7 +261,7 @@ async fn events_go_on_where_a_reader_stopped() {
     );
     let lease_id = p.body["leaseId"].as_str().unwrap();
     assert!(!seen.contains(lease_id), "a lease id shows: {seen}");
-    // What the reader doesn't want only moves its place on.
+    // An event that the reader's filter excludes is sent only as an id, which advances the reader's position.
     node.acquire("q", "a").await;
     let seen = stream.read_until("id: 2\n\n").await;
     assert!(!seen.contains("event:"), "{seen}");
@@ -288,10 +288,10 @@ async fn a_place_of_another_history_is_refused_and_nothing_done() {
     let grant = node.acquire("r", "a").await;
     let cluster = node.get("/locks").await.headers["kunci-cluster"].clone();
     let other = "0".repeat(32);
-    // One that can't have been given out yet.
+    // A revision that this cluster hasn't reached yet.
     let future = node.get("/events?after=2").await;
     assert!(future.is(410, "other_history") && future.body["revision"] == 1, "{}", future.text);
-    // One that can, of another cluster.
+    // A revision that this cluster has reached, but the call names another cluster.
     assert!(node.get(&format!("/events?after=1&cluster={other}")).await.is(410, "other_history"));
     for (cluster, status) in [(&other, "410"), (&cluster, "200")] {
         let mut named = node.connect().await;
@@ -312,7 +312,7 @@ async fn a_place_of_another_history_is_refused_and_nothing_done() {
     node.stop().await;
 }
 
-/// An operator ends a lease of an hour: a call that is held open for that is answered at once.
+/// An operator ends a lease of an hour, and the holder's waiting call to `/ended` is answered at once.
 #[tokio::test]
 async fn a_held_call_tells_the_holder_that_his_lease_has_ended() {
     let node = Node::start_with(HttpLimits { hold: Duration::from_secs(1), ..HttpLimits::default() }).await;
@@ -333,7 +333,7 @@ async fn a_held_call_tells_the_holder_that_his_lease_has_ended() {
     let ((ended, notified_at), forced_at) = tokio::join!(ended, forced);
     assert!(ended.is(409, "lease_ended") && ended.body["reason"] == "forced", "{}", ended.text);
     assert_latency!(notified_at.saturating_duration_since(forced_at) < Duration::from_millis(400));
-    // Who hasn't the lease learns nothing.
+    // A client with a wrong lease id learns nothing.
     let unknown = node.post("/locks/r/ended", json!({ "leaseId": "A".repeat(22) })).await;
     assert!(unknown.is(409, "not_holder"), "{}", unknown.text);
     node.stop().await;

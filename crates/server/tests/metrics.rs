@@ -1,4 +1,4 @@
-//! The page of metrics, and what one node shows. A cluster's numbers under load: `tests/system/cluster/metrics.rs`.
+//! Tests `docs/metrics.md` and one node's metrics. Those of a cluster under load are in `tests/system/cluster/metrics.rs`.
 
 use kunci_harness::http_node::{Node, until};
 use kunci_server::metrics::page;
@@ -70,7 +70,7 @@ async fn a_node_shows_every_metric_of_the_page_with_its_labels() {
     node.stop().await;
 }
 
-/// What a node has in its log when it starts was counted by the process before.
+/// A restarted node doesn't count the entries that it replays: the previous process has counted them.
 #[tokio::test]
 async fn a_restart_counts_nothing_twice() {
     let node = Node::start().await;

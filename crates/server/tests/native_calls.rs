@@ -96,7 +96,7 @@ async fn hello_and_ping_are_answered_by_any_node() {
     let refused = client.ask("A k 30 try req=r").await;
     assert!(refused.starts_with("E A k code=no_leader applied=no retry_ms=500"), "{refused}");
 
-    // The same connection, once there is a cluster.
+    // The same connection is served once the node has a cluster.
     let node = opening.form().await;
     let cluster = node.service.cluster_id();
     let welcome = client.ask("H 7").await;
@@ -174,7 +174,7 @@ async fn a_wait_can_be_cancelled_from_another_connection() {
     let late = other.ask("C k h owner=h").await;
     assert!(late.starts_with("A C k token="), "{late}");
     assert_eq!(field(&late, "lease"), field(&granted, "lease"));
-    // One that nobody has heard of is cancelled before it comes.
+    // A request id that the cluster doesn't know yet can be cancelled, and a later acquire with it is refused.
     other.ask("C k later owner=a").await;
     assert_eq!(gist(&client.ask("A k 30 600 req=later owner=a").await), "C A k req=later repeated=true");
     node.stop().await;
@@ -210,7 +210,7 @@ async fn a_node_that_doesnt_lead_names_the_leader() {
     }
 }
 
-/// No quorum: refused at once after the time of a quick election, for each request anew.
+/// A node that has had no quorum for longer than a quick election takes refuses each request at once.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_leader_a_request_is_held_for_a_moment_and_then_refused() {
     let [leader, follower, third] = three().await;

@@ -19,9 +19,9 @@ use tokio::time::sleep;
 
 const PAGE: &str = include_str!("../../../docs/protocol.md");
 
-/// What differs from run to run, and stays the same within one.
+/// Fields whose values differ from run to run, and stay the same within one.
 const DRAWN: [&str; 6] = ["lease", "token", "epoch", "req", "cluster", "leader"];
-/// What differs from answer to answer.
+/// Fields whose values differ from answer to answer.
 const MEASURED: [&str; 4] = ["at", "ttl_ms", "delay_ms", "held_ms"];
 
 /// The lines of the page's examples, in order.
@@ -39,7 +39,7 @@ fn examples() -> Vec<&'static str> {
     lines
 }
 
-/// Values of the page and what they are in this run.
+/// Maps the values in the page's examples to their values in this run.
 #[derive(Default)]
 struct PageValues(HashMap<String, String>);
 
@@ -125,7 +125,8 @@ async fn client<'a>(
     }
 }
 
-/// Each example, in the page's order. A request that the page answers later only is queued before the next one is sent.
+/// Runs each example in the page's order. If the page shows a request's answer only later, the test waits until the request is
+/// queued before it sends the next.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_examples_are_what_a_node_answers() {
     let nodes = three().await;

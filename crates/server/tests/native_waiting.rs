@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 const AT_ONCE: Duration = Duration::from_secs(3);
 
-/// A connection on which so many wait for `k`, held by another.
+/// Lets another client hold `k`, and sends `lines`, which wait for it. Returns their connection, and the line that releases `k`.
 async fn waits(node: &Node, lines: &str) -> (Client, String) {
     let mut holder = node.connect().await;
     let granted = holder.ask("A k 30 try req=h owner=h").await;
@@ -90,7 +90,7 @@ async fn of_two_calls_of_one_request_the_newer_gets_the_answer() {
     node.stop().await;
 }
 
-/// L3: a waiter whose connection ends is skipped at once, and dropped after its grace period.
+/// L3 (gone waiters leave): a waiter whose connection ends is skipped at once, and dropped after its grace period.
 #[tokio::test]
 async fn a_client_that_goes_away_is_passed_over_and_its_place_is_kept_for_a_while() {
     let node = Node::start().await;
@@ -149,7 +149,7 @@ async fn unread_requests_dont_hide_that_their_client_is_gone() {
     node.stop().await;
 }
 
-/// A half-close detaches waits, lets decided answers out, then closes.
+/// After a half-close, the node treats the client's waiters as disconnected, sends the answers that are decided, and closes.
 #[tokio::test]
 async fn after_a_half_close_what_is_decided_is_answered_and_what_waits_is_detached() {
     let node = Node::start().await;
@@ -163,7 +163,8 @@ async fn after_a_half_close_what_is_decided_is_answered_and_what_waits_is_detach
     assert!(answers[0].starts_with("A A free token=") && answers[0].ends_with(" #2"), "{answers:?}");
     assert!(answers[1].ends_with(" #6") && answers[2].starts_with("Q Q k held=true"), "{answers:?}");
     node.attached("k", 0).await;
-    // Those with request ids of their own keep their places for the grace; nobody could come back with another's.
+    // Waiters with a request id from the client keep their places for the waiter grace. One with a generated id leaves at once,
+    // since its client can't resume it.
     let mut other = node.connect().await;
     until("two places are kept", async || other.ask("Q k").await.contains(" queue=2 ")).await;
     assert!(node.is_held("free").await);
@@ -199,7 +200,7 @@ async fn a_stop_ends_waits_with_a_word_that_they_may_ask_again() {
     node.stop().await;
 }
 
-/// Many renewals in one write are one entry of the log, and many statuses one look at the locks; each has its answer.
+/// Many renewals in one write become one log entry, and many statuses one read of the lock table. Each gets its own answer.
 #[tokio::test]
 async fn what_comes_together_goes_together() {
     let node = Node::start().await;
@@ -237,7 +238,7 @@ async fn what_comes_together_goes_together() {
     node.stop().await;
 }
 
-/// Calls begin in the order of their lines, also where some of them could go together.
+/// Calls begin in the order of their lines, even where some of them could be batched.
 #[tokio::test]
 async fn a_renewal_before_a_release_isnt_overtaken_by_it() {
     let node = Node::start().await;
@@ -253,8 +254,7 @@ async fn a_renewal_before_a_release_isnt_overtaken_by_it() {
     node.stop().await;
 }
 
-/// An operator ends a lease: the connection that has it hears so at once, and no other; after a renewal on another connection
-/// that one has it.
+/// When an operator ends a lease, only the connection that last acquired or renewed it is notified, at once.
 #[tokio::test]
 async fn a_forced_release_is_told_to_the_connection_that_has_the_lease() {
     let node = Node::start().await;
@@ -289,7 +289,7 @@ async fn a_forced_release_is_told_to_the_connection_that_has_the_lease() {
     let news = timeout(AT_ONCE, again.hear()).await.unwrap();
     assert!(news.contains("reason=forced") && !news.contains(field(&second, "lease")), "{news}");
     other.hears_nothing().await;
-    // A client that hasn't said that it knows such a line would take it for an answer.
+    // A client that hasn't announced support for these notifications gets none, because it would take one for an answer.
     let mut old = node.connect().await;
     let third = old.ask("A k 30 try owner=a").await;
     force(field(&third, "token")).await;

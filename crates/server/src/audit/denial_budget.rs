@@ -10,7 +10,7 @@ use tokio::time::Instant;
 const WINDOW: Duration = Duration::from_secs(1);
 /// The most records in a [`WINDOW`].
 const TOTAL_MAX: u32 = 200;
-/// The most of them for one client: a caller, or else a network.
+/// The most records in a window for one client: an authenticated caller, or else the network of its address.
 pub(super) const PER_CLIENT_MAX: u32 = TOTAL_MAX / 4;
 
 /// The records of the current window.

@@ -21,11 +21,11 @@ pub(crate) struct Denied {
     pub(crate) origin: Origin,
     /// The access token that was shown.
     pub(crate) access_token: Option<AccessTokenId>,
-    /// More about why.
+    /// Details of why the request was denied.
     pub(crate) reason: Option<&'static str>,
 }
 
-/// The record of a try that was refused by a read.
+/// The record of a non-waiting acquire that found its resource blocked, and was refused without a log entry.
 pub(super) fn answered(command: &Command, origin: &Origin, reply: &Reply) -> Option<Denied> {
     let (Command::Acquire(acquire), Reply::Acquire(reply)) = (command, reply) else { return None };
     let AcquireReply::Refused(AcquireRefusal::Blocked { resource, .. }) = reply else { return None };
@@ -48,7 +48,7 @@ pub(super) fn answered(command: &Command, origin: &Origin, reply: &Reply) -> Opt
 pub(super) fn refused(command: &Command, origin: &Origin, why: Option<Refusal>) -> Option<Denied> {
     let outcome = match why {
         None => Code::TimedOut,
-        // The server retries, and records the command if that fails.
+        // The server retries the command, and records it only if the retries fail.
         Some(Refusal::NoLeader) => return None,
         Some(Refusal::NoQuorum) => Code::NoQuorum,
         Some(Refusal::Overloaded) => Code::Overloaded,

@@ -1,4 +1,6 @@
 //! Names, rotates and deletes the files of the audit log.
+//!
+//! When old files are deleted, selected lines of them are kept in one file, called the reduced file.
 
 use super::ordinary::{OrdinaryRuns, RunsByFile};
 use super::reduce;
@@ -8,7 +10,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// The file that is written.
+/// The name of the file that records are appended to.
 pub const CURRENT: &str = "audit.jsonl";
 const PREFIX: &str = "audit-";
 /// The most bytes written between two syncs. Syncing tens of megabytes at once can stall the replicated log on the same disk for
@@ -80,7 +82,7 @@ fn replaced_and_others(folder: &Path) -> io::Result<(Vec<AuditFile>, Vec<AuditFi
     Ok((places, others))
 }
 
-/// The file that is written, open.
+/// The open file that records are appended to.
 #[derive(Debug)]
 pub(super) struct Current {
     folder: PathBuf,
@@ -144,7 +146,8 @@ impl Current {
         if self.unsynced < UNSYNCED_BYTES_MAX { Ok(()) } else { self.sync() }
     }
 
-    /// Rotates the file and starts a new one. `runs` gets the runs of this file, and loses those of deleted files.
+    /// Rotates the file and starts a new one. `runs` says where each file has only grants, releases and renewals; this file is
+    /// added to it, and deleted files are removed.
     pub(super) fn put_aside(self, when: &str, runs: &mut RunsByFile) -> io::Result<Self> {
         // Records that count as written must outlive a power cut.
         self.file.sync_data()?;
@@ -166,7 +169,7 @@ pub(super) fn set_apart(folder: &Path, cluster_id: &str) -> io::Result<PathBuf> 
         fs::remove_dir_all(older)?;
     }
     DirBuilder::new().recursive(true).mode(0o750).create(&apart)?;
-    // The current file moves last, because it names their cluster if a crash comes in between.
+    // The current file moves last: after a crash during the move, it still tells which cluster the files belong to.
     for place in files_of(folder)? {
         fs::rename(&place.path, apart.join(place.path.file_name().unwrap_or_default()))?;
     }
@@ -200,7 +203,7 @@ pub(super) fn keep(
     bytes_max: u64,
     reduced_bytes_max: u64,
 ) -> io::Result<()> {
-    // A crash may have left some.
+    // A crash may have left files that the reduced file has already replaced.
     remove_replaced(folder)?;
     let mut places = put_aside(folder)?;
     let size = |place: &AuditFile| match place.is_reduced {

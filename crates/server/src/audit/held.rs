@@ -15,7 +15,7 @@ use std::io;
 pub struct HeldAt {
     /// The grant of the lease that was current then; of several, the oldest.
     pub grant: Option<AuditRecord>,
-    /// The end of that lease; and when nobody held the resource, of the one before.
+    /// The end of that lease. If nobody held the resource then, the end of the previous lease.
     pub end: Option<AuditRecord>,
     /// The other leases that were current then, shared or with permits, oldest first.
     pub others: Vec<AuditedLease>,
@@ -30,7 +30,7 @@ pub struct HeldAt {
 pub enum Doubt {
     /// There is no record from before that time.
     BeginsLater,
-    /// The older files were deleted or reduced, and the resource isn't in the complete ones.
+    /// Older files were deleted or cut down to selected lines, and the complete files don't show who held the resource.
     OlderAreGone,
     /// This gap may hide a grant or an end.
     Gap(Box<AuditRecord>),
@@ -63,7 +63,7 @@ impl HeldAt {
         let (mut first, mut newest): (Option<String>, Option<String>) = (None, None);
         let mut known_before = None;
         let mut count = 0;
-        // A reduced file lacks records by design, so its gaps are no cause for doubt.
+        // The reduced file (selected lines of deleted files) lacks records by design, so its gap records cause no doubt.
         let (reduced, whole) = places.split_at(places.partition_point(|place| place.is_reduced));
         let whole = Forward::open(whole).map(|line| (line, true));
         let reduced = Forward::open(reduced).map(|line| (line, false));
@@ -102,7 +102,7 @@ impl HeldAt {
 
     fn among(mut leases: Vec<AuditedLease>, at_ms: u64) -> Self {
         leases.retain(|lease| is_by(&lease.grant, at_ms));
-        // What was granted before the last run of holders began has ended, even if a gap hides its end.
+        // A grant made while no other lease was current shows that all earlier leases have ended, even if a gap hides that.
         let run = leases.split_off(leases.iter().rposition(|lease| is_alone(&lease.grant)).unwrap_or(0));
         let (ended, mut current): (Vec<_>, Vec<_>) =
             run.into_iter().partition(|lease| lease.end.as_ref().is_some_and(|end| is_by(end, at_ms)));
@@ -116,7 +116,7 @@ impl HeldAt {
     }
 }
 
-/// Whether the record shows that no other lease was current: it is of an exclusive one, or begins a run of holders.
+/// Whether the record shows that no other lease was current: its lease is exclusive, or the first of overlapping leases.
 fn is_alone(record: &AuditRecord) -> bool {
     record.mode.is_none() || record.fence_epoch == record.fencing_token
 }
@@ -131,7 +131,7 @@ fn take(leases: &mut Vec<AuditedLease>, record: &AuditRecord) -> bool {
             let of = |lease: &&mut AuditedLease| lease.grant.fencing_token == record.fencing_token;
             match leases.iter_mut().rev().find(of) {
                 Some(lease) => lease.end = Some(record.clone()),
-                // Its grant is in a file that is gone.
+                // The lease's grant was in a file that has been deleted.
                 None => leases.push(AuditedLease {
                     grant: AuditRecord { wall_time: "1970-01-01T00:00:00Z".to_owned(), ..record.clone() },
                     end: Some(record.clone()),

@@ -16,7 +16,7 @@ pub fn fingerprint(lease_id: &LeaseId) -> String {
     text
 }
 
-/// The text of the second that was written last: most lines are of the same one.
+/// Caches the formatted time of the last line, because most lines fall in the same second.
 #[derive(Debug)]
 pub(super) struct TimeText {
     seconds: u64,
@@ -44,7 +44,7 @@ pub(super) struct AuditLine<'a> {
 }
 
 impl<'a> AuditLine<'a> {
-    /// Begins one.
+    /// Begins a line with its kind and its wall time.
     pub(super) fn begin(into: &'a mut Vec<u8>, times: &mut TimeText, kind: AuditKind, wall_ms: u64) -> Self {
         Self::of_kind(into, times, kind.as_str(), wall_ms)
     }
@@ -92,7 +92,7 @@ impl<'a> AuditLine<'a> {
         }
     }
 
-    /// A place in the log's order.
+    /// Writes the record's position: the index of its log entry, and its number within that entry.
     pub(super) fn at(&mut self, index: LogIndex, number: u32) {
         self.name("at");
         self.into.push(b'"');
@@ -158,7 +158,7 @@ fn push_number(into: &mut Vec<u8>, mut number: u64) {
     into.extend_from_slice(digits.get(first..).unwrap_or_default());
 }
 
-/// A text in quotes.
+/// Appends a text as a JSON string.
 pub(super) fn push_text(into: &mut Vec<u8>, text: &str) {
     into.push(b'"');
     if text.bytes().all(|byte| byte >= b' ' && byte != b'"' && byte != b'\\') {

@@ -1,7 +1,9 @@
-//! Tracks the runs of ordinary lines in an audit file: grants, releases and renewals.
+//! Tracks the runs of ordinary lines in an audit file. An ordinary line is a grant, a release or a renewal, and a run is a
+//! sequence of such lines.
 //!
-//! These are nearly all lines of a busy node, and a reduced file keeps only the newest of them. So the writer notes where they
-//! are, and the reduction skips them. The notes are only in memory: a file from before a restart is read whole.
+//! They are nearly all lines of a busy node. When old files are reduced to selected lines, only the newest ordinary line is kept.
+//! So the writer notes where the runs are, and the reduction skips them. The notes are only in memory: a file from before a
+//! restart is read whole.
 
 use super::line::is_of_kind;
 use kunci_types::AuditKind;
@@ -23,7 +25,7 @@ pub(super) fn is_ordinary(line: &[u8]) -> bool {
 /// The runs of ordinary lines in one file.
 #[derive(Debug, Default)]
 pub(super) struct OrdinaryRuns {
-    /// In bytes, each without its last line, which may be the newest.
+    /// The byte range of each run. It leaves out the run's last line, which may be the newest one and then has to be kept.
     runs: Vec<Range<u64>>,
     /// Where the last ordinary line ends.
     ordinary_end: u64,
@@ -56,8 +58,8 @@ impl OrdinaryRuns {
         self.ordinary_end = line.end;
     }
 
-    /// The parts between the runs, in order. They have all other lines, and the newest ordinary one. A file of another length
-    /// than its writer left was changed by somebody else, and is one part.
+    /// The byte ranges between the runs, in order. They contain all other lines, and the newest ordinary one. If the file's
+    /// length isn't what its writer left, somebody else has changed it, and the whole file is returned as one range.
     pub(super) fn parts_to_read(&self, file_bytes: u64) -> impl Iterator<Item = Range<u64>> {
         let runs = if file_bytes == self.file_bytes { self.runs.as_slice() } else { &[] };
         let begins = [0].into_iter().chain(runs.iter().map(|run| run.end));
@@ -76,7 +78,7 @@ mod tests {
             .collect()
     }
 
-    /// Notes the text as if the disk took so many bytes at a time.
+    /// The runs that are noted when the text is written in pieces of `write_bytes`.
     fn noted(text: &str, write_bytes: usize) -> OrdinaryRuns {
         let mut runs = OrdinaryRuns::default();
         for (offset, bytes) in (0..).step_by(write_bytes).zip(text.as_bytes().chunks(write_bytes)) {

@@ -21,7 +21,7 @@ pub(crate) enum Action {
     Open,
     Policy,
     Members,
-    /// Who may do what.
+    /// Reading or changing access control.
     Access,
     /// Anything that changes nothing.
     Read,
@@ -76,7 +76,7 @@ impl DenialReason {
     }
 }
 
-/// The reason why an acquire was denied. A repeated answer was recorded the first time.
+/// The reason why an acquire was denied. `None` for a retry's repeated answer, which was recorded the first time.
 pub(super) fn acquire(reply: &AcquireReply) -> Option<DenialReason> {
     let AcquireReply::Refused(refusal) = reply else { return None };
     not_granted(refusal)
@@ -165,7 +165,7 @@ pub(super) fn set_policy(reply: &SetPolicyReply) -> Option<DenialReason> {
     }
 }
 
-/// A list that is too long in itself stays so, and a retry can't help.
+/// The error code for a limit of access control. A request whose own list is too long gets `TooLarge`: a retry can't help.
 pub(crate) fn code_of_limit(limit: AccessLimit) -> Code {
     match limit {
         AccessLimit::RulesOfRole | AccessLimit::PerCaller => Code::TooLarge,

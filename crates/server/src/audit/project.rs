@@ -26,7 +26,7 @@ use std::sync::Arc;
 /// The place of a record: index of its log entry, number in that.
 pub(super) type At = (LogIndex, u32);
 
-/// Makes lines.
+/// Converts log entries and denials to lines of the audit log.
 #[derive(Debug)]
 pub(super) struct Projector {
     renewals: Renewals,
@@ -66,7 +66,7 @@ impl Projector {
         AuditLine::begin(into, &mut self.times, kind, now_ms())
     }
 
-    /// The line of what this node denied by itself.
+    /// Writes the line for a request that this node denied without a log entry.
     pub(super) fn denied(&mut self, into: &mut Vec<u8>, node_id: NodeId, denied: &Denied) {
         let mut line = self.own(into, AuditKind::Denied);
         line.text("action", denied.action.as_str());
@@ -93,7 +93,7 @@ impl Projector {
         line.end();
     }
 
-    /// The lines of an applied entry; says how many there are.
+    /// Writes the lines of an applied entry, and returns their number.
     pub(super) fn seen(&mut self, into: &mut Vec<u8>, seen: &ObservedEntry) -> u64 {
         if self.after.is_some_and(|(index, number)| (seen.index, u32::MAX) <= (index, number)) {
             return 0;
@@ -148,7 +148,7 @@ impl EntryContext<'_> {
         line.end();
     }
 
-    /// In the order of the steps: what happened in a step, then what its command was denied.
+    /// Writes the records of an entry's commands in the order of execution: for each command its events, then its denial.
     fn commands(&mut self, entry: &Entry, replies: &[Placed<Reply>], events: &[Arc<Event>]) {
         let mut order: Vec<(u32, usize)> =
             replies.iter().enumerate().map(|(at, reply)| (reply.place, at)).collect();

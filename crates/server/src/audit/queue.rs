@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Commands and events that may wait: some two seconds at full speed, at about 500 bytes each.
+/// The most commands and events in the queue: about two seconds' worth at full speed, at about 500 bytes each.
 const WEIGHT_MAX: usize = 131_072;
-/// A starting node applies its log faster than it was written, and no call waits for it. So it may wait for the writer
-/// then, up to this time in all.
+/// The total time that a starting node may wait for space in the queue. It replays its log faster than the log was written, and
+/// no call is delayed by the wait.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The interval between checks for free space in the queue.
 const ROOM_EVERY: Duration = Duration::from_millis(1);
@@ -35,9 +35,9 @@ pub(super) enum AuditInput {
 /// The records that are missing at one place.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct MissingRecords {
-    /// Commands and events, at most.
+    /// An upper bound on their number: the commands and events that were dropped.
     pub(super) count: u64,
-    /// The first and the last log entry of them.
+    /// The first and the last log entry whose records are missing.
     pub(super) entries: Option<(LogIndex, LogIndex)>,
 }
 
@@ -82,7 +82,7 @@ struct WaitingRecords {
     weight_max: usize,
     missing: MissingRecords,
     denied: DenialBudget,
-    /// Tries on held locks have a budget of their own, so that polling displaces no error of access.
+    /// Refused non-waiting acquires have their own budget, so that polling clients don't displace records of denied access.
     tries: DenialBudget,
     /// While the node starts: the last entry that may wait for space, and the total waiting time that is left.
     starting: Option<(LogIndex, Duration)>,
@@ -128,7 +128,7 @@ impl Queue {
         self.push(said, 0);
     }
 
-    /// The entries up to `log_end` are applied again.
+    /// Notes that the starting node replays its log up to `log_end`. Those entries may wait for space in the queue.
     pub(super) fn starts_with(&self, log_end: LogIndex) {
         self.waiting().starting = Some((log_end, PATIENCE));
     }
@@ -141,7 +141,7 @@ impl Queue {
         }
     }
 
-    /// Only while the node applies its old log, and not for long.
+    /// Waits for space in the queue, but only while a starting node replays its log, and for at most `PATIENCE` in all.
     fn wait_for_room(&self, index: LogIndex, weight: usize) {
         loop {
             let mut waiting = self.waiting();
@@ -171,7 +171,8 @@ impl Queue {
         self.push(AuditInput::Denied(Box::new(denied)), 1);
     }
 
-    /// Polling is ordinary use, so the tries beyond the budget are left out without a gap: a gap puts holders in doubt.
+    /// Queues the record of a refused non-waiting acquire. Polling is ordinary use, so those beyond the budget are dropped
+    /// without a gap record, which would make it uncertain who held a lock.
     pub(super) fn push_refused_try(&self, denied: Denied) {
         let has_room = self.waiting().tries.take(&denied.origin, kunci_process::now());
         if has_room {
@@ -199,7 +200,7 @@ impl Queue {
         waiting.weight += weight;
         let missing = std::mem::take(&mut waiting.missing);
         waiting.said.push_back((missing, said));
-        // The writer takes all that waits before it sleeps again.
+        // The writer empties the queue before it sleeps again, so only the first item needs to wake it.
         if waiting.said.len() == 1 {
             self.changed.notify_one();
         }
@@ -309,7 +310,7 @@ mod tests {
         assert!(matches!(next(&queue), QueueItem::Nothing));
     }
 
-    /// A queue that is full, with a log up to entry 2 that is applied again.
+    /// The queue is full, and the starting node replays its log up to entry 2.
     #[test]
     fn only_what_was_in_the_log_at_the_start_waits_for_room() {
         let queue = Queue::holding(1);

@@ -9,9 +9,10 @@ use std::os::unix::fs::FileExt as _;
 
 /// How much is read at a time.
 pub(super) const BLOCK_BYTES: usize = 64 << 10;
-/// A line has at most 256 bytes of name, 128 of owner, each six times as long at worst, a policy, and so on.
+/// The longest line that is read. It is ample for a resource name (256 bytes) and an owner (128), each six times as long when
+/// escaped, or for a policy.
 const LINE_BYTES_MAX: usize = 64 << 10;
-/// Kind, times, place, revision, action and outcome fit in so much.
+/// The first fields of a line (kind, times, log position, revision, action and outcome) fit in this many bytes.
 const HEAD_BYTES: usize = 256;
 
 /// Reads files from the first line to the last.
@@ -62,7 +63,7 @@ pub struct Backward {
     files: Vec<(File, u64)>,
     /// Bytes that were read and not returned yet; the last line is returned next.
     block: Vec<u8>,
-    /// The line that was given.
+    /// The line that was returned last.
     line: Vec<u8>,
     scanned: u64,
 }
@@ -80,7 +81,7 @@ impl Backward {
     /// Opens files, oldest first. One that is gone by now is left out.
     ///
     /// # Errors
-    /// When the size of one can't be seen.
+    /// When the size of a file can't be read.
     pub fn open(places: &[AuditFile]) -> io::Result<Self> {
         let mut files = Vec::new();
         for place in places.iter().rev() {
@@ -104,13 +105,13 @@ impl Backward {
     /// The next line towards the beginning, without its end.
     ///
     /// # Errors
-    /// As the system's.
+    /// When reading a file fails.
     #[expect(clippy::should_implement_trait, reason = "an iterator can't lend its lines")]
     pub fn next(&mut self) -> io::Result<Option<&[u8]>> {
         Ok(self.next_with_begin()?.map(|placed| placed.line))
     }
 
-    /// The same, with where the line begins in its file.
+    /// Like `next`, but also returns where the line begins in its file.
     pub(super) fn next_with_begin(&mut self) -> io::Result<Option<PlacedRecord<'_>>> {
         loop {
             let Some((file, left)) = self.files.last_mut() else { return Ok(None) };

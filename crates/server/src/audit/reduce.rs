@@ -1,5 +1,5 @@
-//! Reduces old files before they are removed: a flood of grants must not displace the records of forced releases and policy
-//! changes.
+//! Reduces old audit files before they are removed: selected lines are copied to one "reduced" file. So a flood of grants doesn't
+//! displace the records of forced releases and policy changes.
 //!
 //! Records are grouped by kind, and denials by action and outcome. Each group gets the same share of the reduced file, and what
 //! one doesn't need goes to the others. Grants, releases and renewals are one group, of which only the newest line is kept.
@@ -21,7 +21,7 @@ const UNFINISHED: &str = "audit.unfinished";
 /// written, the old ones are still removed, since the space is needed.
 ///
 /// # Errors
-/// When they can't be removed.
+/// When the old files can't be removed.
 pub(super) fn let_go(
     folder: &Path,
     oldest: &[AuditFile],
@@ -98,8 +98,9 @@ fn write(file: &mut File, lines: &mut Vec<u8>) -> io::Result<()> {
 /// A count of bytes for each group.
 #[derive(Default)]
 struct GroupBytes {
-    /// Ordinary lines have no share: it would only add half a file of history, and would be rewritten at each deletion. They are
-    /// one group, so that no grant is kept without its release.
+    /// The bytes of ordinary lines: grants, releases and renewals. They get no share of the reduced file, which would add only
+    /// half a file of history and be rewritten at each deletion. They are one group, so that no grant is kept without its
+    /// release.
     ordinary: u64,
     others: HashMap<Vec<u8>, u64>,
 }
@@ -114,7 +115,7 @@ impl GroupBytes {
     }
 }
 
-/// `None` if the line isn't a record.
+/// The group of a line; `None` if the line isn't a record.
 fn group_of(line: &[u8]) -> Option<Vec<u8>> {
     let kind = text_in_head(line, b"\"kind\":\"")?;
     if kind != AuditKind::Denied.as_str().as_bytes() {
@@ -163,7 +164,7 @@ mod tests {
         for (path, text) in old.iter().zip(&texts) {
             fs::write(path, text).unwrap();
         }
-        // Two go, and then one more.
+        // The first call deletes two files, and the second one more.
         for (gone, left) in [(2, 2), (3, 1)] {
             keep(folder.path(), &RunsByFile::new(), (texts[3].len() * left) as u64, 3_000).unwrap();
             let kept = lines(folder.path());
@@ -172,7 +173,7 @@ mod tests {
             assert!(kept.is_sorted_by_key(|line| text_in_head(line, b"\"at\":\"").unwrap().to_vec()));
             let bytes: usize = kept.iter().map(|line| line.len() + 1).sum();
             assert!((2_900..3_100).contains(&(bytes - texts[3].len() * left)), "{bytes}");
-            // As if they hadn't been removed.
+            // Put the deleted files back, as if a crash had prevented their removal.
             for (path, text) in old.iter().zip(&texts).take(gone) {
                 assert!(!path.exists());
                 fs::write(path, text).unwrap();
@@ -203,7 +204,7 @@ mod tests {
         let mut current = Current::open(folder.path()).unwrap();
         assert_eq!(current.write_some(text.as_bytes()).unwrap(), text.len());
         current.put_aside("x", &mut runs).unwrap();
-        // Whoever reads this line keeps it.
+        // The reduction would keep this line if it read it, so its absence proves that it was skipped.
         let injected = text.replace(&line("granted", 5_000), &line("expired", 5_000));
         fs::write(&files_of(folder.path()).unwrap()[0].path, injected).unwrap();
 

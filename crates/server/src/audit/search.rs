@@ -1,4 +1,6 @@
 //! Searches the audit log with a filter, reading a limited number of bytes.
+//!
+//! A record's "place" is `<index of its log entry>.<number in that entry>`. It is also the cursor for continuing a search.
 
 use super::files::{AuditFile, files_of};
 use super::line::is_of_kind;
@@ -64,7 +66,8 @@ impl SearchFilter {
             && (self.token.is_none() || self.token == record.fencing_token)
     }
 
-    /// Whether the record is about a resource that is sought, or about the closure of a prefix that has one.
+    /// Whether the record is about a resource that the filter selects, or about the closure (maintenance block) of a prefix that
+    /// covers such a resource.
     fn is_about(&self, record: &AuditRecord) -> bool {
         let closes = |sought: &str| record.prefix.as_ref().is_some_and(|closed| sought.starts_with(closed));
         let named = record.resource.as_ref().or(record.prefix.as_ref());
@@ -122,14 +125,14 @@ impl Search {
         let mut found = FoundRecords::default();
         let before = self.before.as_deref().and_then(parse_at);
         let mut places = files_of(folder)?;
-        // Files that lie entirely after that place needn't be read.
+        // Files that lie entirely after the cursor needn't be read.
         while let (Some(before), Some(newest)) = (before, places.last())
             && first_place(newest).is_some_and(|first| first >= before)
         {
             places.pop();
         }
         let mut lines = Backward::open(&places)?;
-        // Files before that place are skipped.
+        // The bytes scanned before the cursor was reached. They don't count against `bytes_max`.
         let mut skipped = None;
         // The last place that was passed. A record without a place of its own sorts before it.
         let mut passed = None;

@@ -8,21 +8,21 @@ use kunci_types::LogIndex;
 use std::io;
 use std::path::Path;
 
-/// How much of the files is looked through for the last record that has a place in the log.
+/// The most bytes that are searched for the last record with a position in the replicated log.
 const LOOK_BYTES_MAX: u64 = 64 << 20;
 
 /// The end of an audit log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct AuditLogEnd {
-    /// Up to where the log is recorded, or known not to be.
+    /// The position in the replicated log up to which each entry has its records, or is covered by a gap record.
     pub(super) after: Option<At>,
     /// The cluster that it belongs to; `None` for a new audit log.
     pub(super) cluster_id: Option<String>,
-    /// When the file that is written began.
+    /// When the current file was started, in ms since 1970.
     pub(super) began_ms: Option<u64>,
 }
 
-/// Cuts off a last line of the current file that isn't whole, and says how far the files go.
+/// Cuts off an incomplete last line of the current file, and returns where the audit log ends.
 pub(super) fn look(folder: &Path, current: &mut Current) -> io::Result<AuditLogEnd> {
     cut_unfinished(current)?;
     let mut left = AuditLogEnd::default();
@@ -72,7 +72,7 @@ fn cut_unfinished(current: &mut Current) -> io::Result<()> {
     Ok(())
 }
 
-/// Up to where a record says that the log is recorded, or isn't.
+/// The position in the replicated log that a record accounts for: its own, or the end of the range of entries that it covers.
 fn place_of(record: &AuditRecord) -> Option<At> {
     if let Some(at) = &record.at {
         return parse_at(at);

@@ -46,7 +46,7 @@ impl Fixture {
         ObservedEntry { index: LogIndex::new(self.index), cluster_time: self.table.now(), what }
     }
 
-    /// An entry that grants, denies, renews and releases, and hands on.
+    /// An entry with a renewal, a grant, a denial, and a release that passes the lock to a waiter.
     fn some(&mut self) -> ObservedEntry {
         let [a, b, c] = [0, 1, 2].map(|number| self.index * 10 + number);
         let resource = name(&format!("r{}", self.index));
@@ -145,7 +145,7 @@ async fn an_entry_has_its_records_in_order_and_no_secret() {
     assert!(!bytes.contains("secret") && !bytes.contains(&kunci_api::lease_id_text(&lease(0))));
 }
 
-/// A node that starts again applies again what is behind its snapshot; half an entry may be recorded by then.
+/// A restarted node applies the entries after its snapshot again. Some of them, or half of one, may be recorded already.
 #[tokio::test]
 async fn what_is_shown_again_after_a_restart_is_recorded_once() {
     let folder = tempfile::tempdir().unwrap();
@@ -159,7 +159,7 @@ async fn what_is_shown_again_after_a_restart_is_recorded_once() {
             audit.applied(seen.clone());
         }
         stop(audit).await;
-        // Each death takes something of the end away.
+        // Simulate a crash that loses the end of the file.
         let bytes = std::fs::metadata(&file).unwrap().len();
         let cut = std::fs::File::options().write(true).open(&file).unwrap();
         cut.set_len(bytes - (lives as u64 * 161) % 700).unwrap();
@@ -185,17 +185,17 @@ async fn what_a_snapshot_skips_leaves_a_gap_unless_it_is_covered() {
     audit.will_be_skipped(LogIndex::new(9));
     audit.applied(fixture.some());
     stop(audit).await;
-    // From the snapshot that it made.
+    // The node restarts from a snapshot that it made itself.
     let audit = Audit::start(settings(folder.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(9), LogIndex::new(9));
     fixture.index = 10;
     audit.applied(fixture.some());
-    // From another member's.
+    // The node installs another member's snapshot.
     fixture.index = 20;
     audit.skipped(LogIndex::new(20));
     audit.applied(fixture.some());
     stop(audit).await;
-    // From one that was made while nothing was recorded.
+    // The node restarts from a snapshot that was made while nothing was recorded.
     let audit = Audit::start(settings(folder.path())).unwrap();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(30), LogIndex::new(30));
     stop(audit).await;
@@ -215,7 +215,7 @@ async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
     let audit = Audit::with_queue(queue, settings(&folder)).unwrap();
     let mut fixture = Fixture::new();
     audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
-    // Six commands each: two entries fit.
+    // Each entry has six commands, so two entries fit in the queue.
     for _ in 0..5 {
         audit.applied(fixture.some());
     }
@@ -237,12 +237,12 @@ async fn what_could_not_be_written_leaves_a_gap_with_its_count() {
     assert_eq!(found[gap + 1].at.as_deref(), Some("6.0"));
 }
 
-/// A hundred entries.
+/// Applies a hundred entries, and waits until each is written.
 async fn flood(audit: &Audit, fixture: &mut Fixture) {
     for _ in 0..100 {
         let written = audit.counts().written;
         audit.applied(fixture.some());
-        // One block at a time, since a file is looked at between blocks.
+        // Write each entry separately, because the writer checks for rotation only between writes.
         while audit.counts().written < written + 5 {
             kunci_process::sleep(Duration::from_millis(1)).await;
         }
@@ -281,7 +281,7 @@ async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
     let token = events[0].revision.token();
     let reason = Reason::parse("stuck").unwrap();
     let forced = fixture.apply(vec![Command::ForceRelease(ForceRelease { resource, token, reason })]);
-    // The second life begins with a reduced file.
+    // In the second pass the audit log restarts with a reduced file (selected lines of deleted files).
     for shown in [vec![granted, forced], Vec::new()] {
         let audit = Audit::start(few.clone()).unwrap();
         audit.begins(NodeId::new(1), cluster(), LogIndex::new(0), LogIndex::new(0));
@@ -296,12 +296,12 @@ async fn a_flood_of_grants_does_not_wash_out_a_forced_release() {
     assert_eq!((found[0].at.as_deref(), found[0].reason.as_deref()), (Some("2.0"), Some("stuck")));
     let places = files_of(folder.path()).unwrap();
     assert_eq!(places.iter().filter(|place| place.is_reduced).count(), 1, "{places:?}");
-    // Later grants may be among what is gone.
+    // The deleted files may have contained later grants, so the answer is in doubt.
     let held = HeldAt::find(&places, "forced", now_ms()).unwrap();
     assert_eq!(held.doubts, [Doubt::OlderAreGone]);
 }
 
-/// Their places can't be compared: a search would skip or repeat records.
+/// The log positions of two clusters can't be compared, so a search of mixed files would skip or repeat records.
 #[tokio::test]
 async fn the_audit_log_of_another_cluster_goes_into_a_folder_of_its_own() {
     let folder = tempfile::tempdir().unwrap();

@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// So much is gathered before it is written, while more waits.
+/// While the queue has more, lines are collected up to this many bytes before they are written.
 const BLOCK_BYTES: usize = 128 << 10;
 /// How long the writer lets records gather after it has emptied the queue. Each write costs two context switches, which matters
 /// at a thousand entries a second.
@@ -26,7 +26,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 const AGAIN_AFTER: Duration = Duration::from_millis(250);
 /// One of this many failures is logged.
 const SAY_EVERY: u64 = 240;
-/// The space that the audit log leaves free on the disk of the data directory. Below half of it, new acquires are refused.
+/// The space that the audit log leaves free on the disk of the data directory. With less than half of this free, the node refuses
+/// new acquires.
 const ROOM_BYTES: u64 = 128 << 20;
 /// The bytes written between two checks of the free space.
 const LOOK_AT_ROOM_BYTES: u64 = 4 << 20;
@@ -61,9 +62,9 @@ struct AuditWriter {
     settings: AuditSettings,
     changes: watch::Receiver<AuditSettings>,
     projector: Projector,
-    /// Complete lines, except the first, of which a part may be written already.
+    /// The lines that are still to be written. The first may be only the rest of a line that was written in part.
     lines: Vec<u8>,
-    /// How many records they are.
+    /// The number of records in `lines`.
     count: u64,
     current: Option<Current>,
     runs: RunsByFile,
@@ -139,7 +140,7 @@ impl AuditWriter {
                 }
                 self.projector.skip_to((index, u32::MAX));
             }
-            // The gap is written before its end is known, so that no search mistakes missing records for certainty.
+            // The gap record is written at once, before the gap's end is known, so that a search knows that records are missing.
             AuditInput::Follows { index } => {
                 let mut line = self.projector.own(&mut self.lines, AuditKind::Gap);
                 line.text(
@@ -300,7 +301,7 @@ impl AuditWriter {
         Ok(())
     }
 
-    /// Between blocks, and so between lines.
+    /// Rotates the current file if it is too large or too old. It is called between writes, so no line is split.
     fn put_aside_if_due(&mut self) -> io::Result<()> {
         let Some(current) = &self.current else { return Ok(()) };
         // After a failed write the file may end in a partial line, and the rest of the line must go into the same file.
@@ -323,8 +324,8 @@ impl AuditWriter {
         }
         let folder = &self.settings.folder;
         if on_one_disk(folder, &self.settings.data) {
-            // The reduced file is written before the old ones are removed, and takes little of the space that the locks
-            // need.
+            // The reduced file (selected lines of deleted files) is written before the old files are removed. So it may take only
+            // a little of the space that is reserved for the locks.
             let reduced = self.settings.reduced_bytes_max().min(ROOM_BYTES / 4);
             while free_bytes(folder)? < ROOM_BYTES {
                 let Some(gone) = let_one_go(folder, &self.runs, reduced)? else {

@@ -15,7 +15,7 @@ pub(crate) struct Recognized<S> {
     stream: Secured<S>,
     first: [u8; FIRST_BYTES_MAX],
     read: usize,
-    /// How many of them its reader has. Only one task reads.
+    /// How many of those bytes the protocol's server has read again. Only one task reads.
     taken: AtomicUsize,
 }
 
@@ -53,7 +53,7 @@ impl<S: ClientStream> Recognized<S> {
         Ok(protocol.map(|protocol| (protocol, stream)))
     }
 
-    /// What its reader doesn't have yet.
+    /// The first bytes that the protocol's server hasn't read yet.
     fn unread(&self) -> &[u8] {
         self.first.get(self.taken.load(Ordering::Relaxed)..self.read).unwrap_or_default()
     }

@@ -70,7 +70,7 @@ impl<S: ClientStream> Secured<S> {
         Ok((Self { stream: self.stream, tls: Some(Mutex::new(state)), identities }, protocol))
     }
 
-    /// Fails once the client's certificate has ended.
+    /// Fails once the client's certificate has expired or is no longer trusted.
     fn poll_certificate(&self, cx: &mut Context<'_>) -> io::Result<()> {
         let mut tls = self.tls();
         let Some(ends) = tls.as_mut().and_then(|tls| tls.ends.as_mut()) else { return Ok(()) };
@@ -269,7 +269,7 @@ mod tests {
     use tokio::net::TcpStream;
     use tokio_rustls::{TlsConnector, client::TlsStream};
 
-    /// A node's side of a connection from a client with this certificate, and the client's.
+    /// Both ends of a TLS connection whose client has this certificate: the node's, then the client's.
     async fn connected(client: CertificateParams) -> (Secured<kunci_process::Stream>, TlsStream<TcpStream>) {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// The names that a client may ask for in the handshake (RFC 7301): HTTP, the native protocol, and gRPC.
+/// The protocol names that a client may offer in the handshake (ALPN, RFC 7301): HTTP, the native protocol, and gRPC.
 const HTTP: &[u8] = b"http/1.1";
 const NATIVE: &[u8] = b"kunci/1";
 const HTTP2: &[u8] = b"h2";
@@ -105,7 +105,7 @@ impl ClientTls {
 pub(super) struct TlsChanges(watch::Receiver<Arc<Loaded>>);
 
 impl TlsChanges {
-    /// Ends when a change leaves no authority that vouches for a client's certificates.
+    /// Waits until the files change so that no trusted authority vouches for the client's certificate chain.
     pub(super) async fn distrust(mut self, chain: &[CertificateDer<'static>]) {
         while self.0.changed().await.is_ok() {
             if !self.0.borrow_and_update().trusts(chain) {
@@ -186,7 +186,7 @@ fn config(
     // Sessions are never resumed, so each connection presents current certificates, and there is no cache to fill.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
-    // The first of these that a client offers is taken. Browsers and curl offer both kinds of HTTP, gRPC only the second.
+    // The first of these that a client offers is chosen. Browsers and curl offer HTTP/1.1 and HTTP/2, gRPC clients only HTTP/2.
     config.alpn_protocols = vec![HTTP.to_vec(), NATIVE.to_vec(), HTTP2.to_vec()];
     Ok(config)
 }

@@ -8,7 +8,8 @@ const HOST_BYTES_MAX: usize = 253;
 
 /// Where to listen: an IP address and a port.
 pub(super) fn listened(text: &str) -> Option<SocketAddr> {
-    // Only this name, because it means the same on every machine; any other would be looked up once and go stale.
+    // `localhost` is the only name accepted, because it means the same on every machine. Any other would be looked up once and go
+    // stale.
     match text.strip_prefix("localhost:") {
         Some(port) => port.parse().ok().map(|port| SocketAddr::from(([127, 0, 0, 1], port))),
         None => text.parse().ok(),
@@ -51,7 +52,8 @@ pub(super) fn by_default(listening: SocketAddr) -> String {
     }
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let named = advertised(&format!("{name}:{}", listening.port()));
-    // A machine without a usable name can be given one with --advertise-…; alone, it reaches itself.
+    // A machine without a usable name falls back to `localhost`, which is enough for a single node. The --advertise flags
+    // override it.
     named.unwrap_or_else(|| format!("localhost:{}", listening.port()))
 }
 

@@ -63,11 +63,11 @@ pub enum ConfigError {
     BadValue {
         /// The setting.
         setting: Setting,
-        /// Where the value stands.
+        /// Where the value was given.
         origin: Origin,
         /// The value.
         found: String,
-        /// What would do.
+        /// A description of valid values.
         expected: String,
     },
 
@@ -76,7 +76,7 @@ pub enum ConfigError {
     NotLoopback {
         /// The setting.
         setting: Setting,
-        /// Where the address stands.
+        /// Where the address was given.
         origin: Origin,
         /// The address.
         address: String,
@@ -85,9 +85,9 @@ pub enum ConfigError {
     /// A setting that means nothing without another one.
     #[error("{} is given without {}: give both, or neither", given.flag(), missing.flag())]
     Missing {
-        /// The one that is given.
+        /// The setting that was given.
         given: Setting,
-        /// The other.
+        /// The setting that it needs.
         missing: Setting,
     },
 
@@ -100,7 +100,7 @@ pub enum ConfigError {
     OfOtherAgreement {
         /// The setting.
         setting: Setting,
-        /// Where it stands.
+        /// Where the setting was given.
         origin: Origin,
         /// The replication mode that it belongs to.
         needs: AgreementName,
@@ -117,7 +117,7 @@ pub enum ConfigError {
         SettingPlace(Setting::Peers, origin)
     )]
     NotAmongPeers {
-        /// Where the list stands.
+        /// Where the list was given.
         origin: Origin,
         /// The list.
         peers: Peers,
@@ -125,7 +125,7 @@ pub enum ConfigError {
         own: String,
     },
 
-    /// Some of the three files of TLS between members.
+    /// Only some of the three files for TLS between members were given.
     #[error(
         "{} given without {}: TLS between members needs all three of --peer-ca, --peer-cert and --peer-key; give \
          what is missing, or none of them",
@@ -133,9 +133,9 @@ pub enum ConfigError {
         flags(missing)
     )]
     HalfOfTls {
-        /// Those that are given, wherever.
+        /// The settings that were given.
         given: Vec<Setting>,
-        /// Those that aren't.
+        /// The settings that are missing.
         missing: Vec<Setting>,
     },
 }
@@ -176,7 +176,7 @@ struct SettingPlace<'a>(Setting, &'a Origin);
 impl fmt::Display for SettingPlace<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.1 {
-            // The name is said already.
+            // A flag or a variable already contains the setting's name.
             Origin::Flag(_) | Origin::Environment(_) => write!(f, "{}", self.1),
             Origin::File { .. } | Origin::Default => write!(f, "{}: {}", self.1, self.0.name()),
         }

@@ -1,11 +1,11 @@
-//! The name that was probably meant.
+//! Suggests the known name that is closest to a mistyped one.
 
-/// More differences than this, and it isn't the same word mistyped.
+/// The largest edit distance that still counts as a typo.
 const DIFFERENCES_MAX: usize = 3;
 
 /// The name in `known` that `found` is most like, if any is like it.
 pub fn nearest<'a>(found: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    // People write a flag's hyphens into the file.
+    // People often spell a key in the file like its flag, with hyphens.
     let found = found.replace('-', "_").to_lowercase();
     let near = known.map(|name| (differences(&found, name), name));
     let near = near.filter(|(differences, name)| *differences <= DIFFERENCES_MAX.min(name.len() / 2));

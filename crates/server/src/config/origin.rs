@@ -1,4 +1,4 @@
-//! Where a value comes from.
+//! Where a setting's value comes from: a flag, the environment, the file or the default.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ pub enum Origin {
 }
 
 impl Origin {
-    /// The kind, as `--json` says it.
+    /// The name of this kind of origin in `--json` output.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Flag(_) => "flag",

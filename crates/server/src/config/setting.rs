@@ -27,7 +27,7 @@ pub enum Setting {
     TlsKey,
     /// The authorities of clients' certificates.
     ClientCa,
-    /// Whether every client has to show one.
+    /// Whether every client has to present a certificate.
     ClientCertRequired,
     /// Whether clients that offer only TLS 1.2 are refused.
     Tls13Required,
@@ -35,7 +35,7 @@ pub enum Setting {
     Agreement,
     /// The nodes of a priority cluster, in their order.
     Peers,
-    /// Time in sync after which an earlier node of a priority cluster gets the lead.
+    /// In a priority cluster, how long a node that is earlier in the list must be in sync before it takes over as leader.
     PreemptMs,
     /// Time between two writes to disk in a priority cluster.
     FlushMs,
@@ -49,13 +49,13 @@ pub enum Setting {
     PeerCert,
     /// The key of that certificate.
     PeerKey,
-    /// An empty data directory waits for a cluster.
+    /// Whether a node with an empty data directory waits for a cluster instead of forming one.
     WaitForCluster,
-    /// An empty data directory is refused.
+    /// Whether the node refuses to start with an empty data directory.
     ExpectData,
-    /// Other machines may be talked to in plain text.
+    /// Whether connections with other machines may be unencrypted.
     WithoutTls,
-    /// Clients on other machines needn't prove who they are.
+    /// Whether clients on other machines are served without authentication.
     WithoutAccess,
     /// The file with the node token.
     NodeTokenFile,
@@ -63,27 +63,27 @@ pub enum Setting {
     LogFormat,
     /// Which log lines are written.
     LogLevel,
-    /// Which requests without a client's trace are traced.
+    /// The sampling rate for requests that bring no trace of their own.
     TraceOneIn,
-    /// The exporter of spans.
+    /// The OTLP collector that spans are sent to.
     Otlp,
     /// Whether an audit log is kept.
     Audit,
     /// The directory of the audit log.
     AuditFolder,
-    /// Whether renewals are recorded.
+    /// Whether the audit log records renewals.
     AuditRenewals,
-    /// Whether a follower records the entries too.
+    /// Whether a follower writes the log's entries to its audit log too.
     AuditAsFollower,
-    /// Size of one file of it.
+    /// The size at which an audit file is rotated.
     AuditFileBytesMax,
-    /// Age of the file that is written.
+    /// The age at which an audit file is rotated.
     AuditFileHoursMax,
-    /// Size of all files together.
+    /// The most bytes of all audit files together.
     AuditTotalBytesMax,
-    /// Names that lead to this node.
+    /// Further host names under which this node accepts HTTP requests.
     HttpHosts,
-    /// Connections at once.
+    /// Concurrent HTTP connections.
     HttpConnectionsMax,
     /// Size of a request's line and headers.
     HttpHeadBytesMax,
@@ -99,7 +99,7 @@ pub enum Setting {
     HttpWriteMsMax,
     /// Concurrent native connections.
     NativeConnectionsMax,
-    /// Time with nothing under way on a native connection.
+    /// How long a native connection may be idle.
     NativeIdleMsMax,
     /// Time without progress in writing native answers.
     NativeWriteMsMax,
@@ -109,7 +109,7 @@ pub enum Setting {
     RedisFlush,
     /// Concurrent gRPC connections of etcd clients.
     EtcdConnectionsMax,
-    /// Commands that wait for a log entry.
+    /// The most commands that may wait to be put into a log entry.
     QueuedCommandsMax,
 }
 

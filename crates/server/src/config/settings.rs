@@ -37,7 +37,7 @@ pub struct Settings {
     pub peer: SocketAddr,
     /// `host:port` by which clients reach this node, when that isn't where it listens.
     pub advertise: Option<String>,
-    /// The same for the other members.
+    /// `host:port` by which the other members reach this node, when that isn't where it listens for them.
     pub advertise_peer: Option<String>,
     /// The replication mode.
     pub agreement: AgreementSettings,
@@ -47,9 +47,9 @@ pub struct Settings {
     pub priority: u8,
     /// The certificates by which the members identify each other; without these their connections aren't encrypted.
     pub peer_tls: Option<PeerFiles>,
-    /// What the node proves itself to its clients with, and takes as their proof; without it they talk in plain text.
+    /// The node's certificate for clients, and the authorities of theirs. Without these, client connections aren't encrypted.
     pub client_tls: Option<ClientTlsFiles>,
-    /// An empty data directory waits for a cluster, on loopback too.
+    /// Whether a node with an empty data directory waits for a cluster even if it listens only on loopback.
     pub wait_for_cluster: bool,
     /// Whether an empty data directory is refused.
     pub expect_data: bool,
@@ -57,7 +57,7 @@ pub struct Settings {
     pub log_format: LogFormat,
     /// Which log lines are written, as directives.
     pub log_levels: String,
-    /// The exporter of spans.
+    /// The OTLP collector that spans are sent to.
     pub otlp: Option<String>,
     /// How the audit log is kept, if it is.
     pub audit: Option<AuditSettings>,
@@ -147,7 +147,8 @@ impl Settings {
     }
 }
 
-/// A path that exists is accepted, since a node may have its data there.
+/// Refuses a path that begins with `~`, which only a shell expands. If such a path exists it is accepted, since a node may have
+/// its data there.
 fn refuse_tildes(layers: &Layers) -> Result<(), ConfigError> {
     for (setting, given) in layers.iter() {
         if let (ValueKind::Folder | ValueKind::File, Some(given)) = (setting.kind(), given)
@@ -165,7 +166,8 @@ fn refuse_tildes(layers: &Layers) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// `EnvFilter` takes a misspelt level for the name of a crate, and then shows only the lines of that crate.
+/// Checks log directives more strictly than `EnvFilter`, which takes a misspelt level for the name of a crate, and then shows
+/// only the lines of that crate.
 fn log_levels(text: &str) -> Option<String> {
     const CRATES: [&str; 9] =
         ["axum", "h2", "hyper", "kunci", "openraft", "rustls", "tokio", "tonic", "tower"];
@@ -191,7 +193,7 @@ fn bad(setting: Setting, given: &GivenValue) -> ConfigError {
     }
 }
 
-/// A setting that has a default.
+/// The unparsed value of a setting that has a default, and so always has a value.
 fn given(layers: &Layers, setting: Setting) -> Result<&GivenValue, ConfigError> {
     layers.of(setting).ok_or_else(|| ConfigError::BadValue {
         setting,
@@ -210,7 +212,7 @@ fn parse<T>(
     given.text.to_str().and_then(parse).ok_or_else(|| bad(setting, given))
 }
 
-/// A setting that may be left out.
+/// Parses a setting that may be left out.
 fn optional<T>(
     layers: &Layers,
     setting: Setting,

@@ -37,7 +37,7 @@ pub enum ValueKind {
         /// The largest.
         most: u64,
     },
-    /// The same, or [`ValueKind::OFF`].
+    /// A whole number from `least` to `most`, or [`ValueKind::OFF`].
     NumberOrOff {
         /// The smallest.
         least: u64,

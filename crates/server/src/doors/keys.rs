@@ -13,7 +13,7 @@ use kunci_core::key::{KeyOperation, KeyRange, KeyReply, KeyRequest, KeySelection
 use kunci_types::{Owner, ResourceName, Revision};
 use std::sync::Arc;
 
-/// The node, as one protocol uses it.
+/// The node's side of the Redis or the etcd protocol.
 #[derive(Clone)]
 pub(super) struct NodeBehindDoor {
     route: KeyRoute,
@@ -21,7 +21,7 @@ pub(super) struct NodeBehindDoor {
     measures: Arc<ProtocolMeasures>,
 }
 
-/// The keys, for one client.
+/// One client's access to the keys.
 struct ClientKeys {
     node: NodeBehindDoor,
     source: CallSource,
@@ -96,9 +96,11 @@ impl Keys for ClientKeys {
 }
 
 impl ClientKeys {
-    /// Asks the leader to admit the client, for these keys if any. Returns the cluster's revision at that time.
+    /// Asks the leader whether the client has access, to these keys if any are given. Returns the cluster's revision at that
+    /// time.
     async fn admitted(&self, keys: Option<KeySelection>) -> DoorResult<Revision> {
-        // Both branches of a transaction need their rights, and without compares the second one is never taken.
+        // The read goes into the `otherwise` branch: the leader checks the rights of both branches, but without compares it never
+        // executes that one.
         let otherwise = keys.map(|keys| KeyOperation::Range(KeyRange::of(keys))).into_iter().collect();
         let nothing =
             Transaction { owner: Owner::from_log("door"), compares: Vec::new(), then: Vec::new(), otherwise };

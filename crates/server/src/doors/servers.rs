@@ -67,7 +67,7 @@ impl ForeignDoors {
         self.etcd.as_ref().map(|server| Arc::clone(&server.door))
     }
 
-    /// What `/metrics` shows of them.
+    /// The measurements of both servers, for `/metrics`.
     pub(crate) fn measures(&self) -> DoorMeasures {
         DoorMeasures {
             redis: self.redis.as_ref().map(|server| Arc::clone(&server.measures)),
@@ -76,7 +76,7 @@ impl ForeignDoors {
         }
     }
 
-    /// How many connections they may have together.
+    /// How many connections both servers may have together.
     pub(crate) fn connections_max(&self) -> usize {
         let redis = self.redis.as_ref().map_or(0, |server| server.connections.max());
         redis.saturating_add(self.etcd.as_ref().map_or(0, |server| server.connections.max()))

@@ -165,7 +165,7 @@ async fn an_event_wakes_no_watch_of_another_name() {
     for number in 0..1_000 {
         let mut watch = node.keys.watch(one(&format!("job{number}")), None).await.unwrap();
         let waker = waker(Arc::clone(&wakes));
-        // Without a budget the task would be woken for that.
+        // Tokio wakes a task that has used up its cooperative budget, which would be counted as a wake-up by the watch.
         let mut waiting = tokio::task::unconstrained(watch.events.next());
         assert!(waiting.poll_unpin(&mut Context::from_waker(&waker)).is_pending());
         others.push(watch);

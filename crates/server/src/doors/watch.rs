@@ -16,12 +16,12 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// A watch that the leader has admitted.
+/// A watch whose access rights the leader has checked.
 pub(super) struct WantedWatch {
     pub(super) keys: KeySelection,
     /// Its client has the changes up to this revision, or doesn't want them.
     pub(super) after: Revision,
-    /// The leader's revision then. An older state of this node may not know the client's right yet.
+    /// The leader's revision at that check. Until this node has reached it, the node may not know of the client's right.
     pub(super) admitted_at: Revision,
 }
 

@@ -76,7 +76,7 @@ impl KeyWatchers {
     /// Waits for the next event of `keys`, for a watch that has read up to `seen`.
     ///
     /// # Errors
-    /// When it has to read on first, up to this revision: later events have been dispatched without it.
+    /// When events after `seen` have already been dispatched. The watch must first read them, up to the returned revision.
     pub(super) fn wait(
         self: &Arc<Self>,
         keys: &KeySelection,
@@ -105,7 +105,8 @@ impl KeyWatchers {
         let dispatching = async {
             let service = route.entered().await;
             loop {
-                // At first, and after events were missed: a snapshot has replaced the state, or this task was too slow.
+                // This runs at the start, and after events were missed: a snapshot has replaced the state, or this task was too
+                // slow.
                 let revision = service.local_revision();
                 let Ok(mut events) = service.watch_here(revision) else { continue };
                 self.waiting().begin_at(revision);
@@ -128,7 +129,7 @@ impl KeyWatchers {
 }
 
 impl WaitingWatches {
-    /// Wakes all: each has to find out from the ring whether it has missed something.
+    /// Restarts dispatching at `revision`, and wakes all watches: each checks in the ring buffer whether it has missed events.
     fn begin_at(&mut self, revision: Revision) {
         let prefixes = std::mem::take(&mut self.prefixes).into_values().flatten();
         for (_, wakers) in std::mem::take(&mut self.names).into_iter().chain(prefixes) {
@@ -180,8 +181,7 @@ fn wake_all(wakers: Option<Wakers>, missed_nothing_until: Revision) {
 }
 
 impl WaitingWatch {
-    /// Waits until there may be an event for it, and says up to which revision there is none. Safe to drop while it
-    /// waits.
+    /// Waits until there may be an event for this watch. Returns the revision up to which there is none. Cancel-safe.
     pub(super) async fn woken(&mut self) -> Revision {
         (&mut self.woken).await.unwrap_or(Revision::ZERO)
     }

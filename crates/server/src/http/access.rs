@@ -16,7 +16,7 @@ use kunci_api::{
 };
 use kunci_core::command::AccessChange;
 
-/// How long a browser keeps the cookie, in s: as long as the session is good.
+/// How long a browser keeps the cookie, in seconds: as long as the session is valid.
 const COOKIE_SECONDS: u32 = 12 * 60 * 60;
 
 /// Read the access mode, callers, roles and access tokens.
@@ -56,7 +56,7 @@ pub(super) async fn put_mode(context: HandlerContext, from: CallSource, request:
     )
 )]
 pub(super) async fn put_caller(context: HandlerContext, from: CallSource, request: Request) -> Answer {
-    // The other method of this path has a parameter, so the router doesn't check this.
+    // DELETE on this path takes a query parameter, so the router doesn't refuse parameters here.
     parameters(request.uri().query(), []).map_err(|invalid| context.refuse(invalid))?;
     let caller = named(request.uri()).and_then(|name| caller_name(&name));
     let caller = caller.map_err(|invalid| context.refuse(invalid))?;
@@ -226,7 +226,7 @@ pub(super) async fn logout(context: HandlerContext, from: CallSource) -> Answer 
 fn cookie(value: &str, seconds: u32) -> HeaderValue {
     let text =
         format!("{SESSION_COOKIE}={value}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Strict");
-    // An access token is letters, digits, - and _.
+    // An access token has only letters, digits, `-` and `_`, so the text is a valid header value.
     let mut value = HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static(""));
     value.set_sensitive(true);
     value

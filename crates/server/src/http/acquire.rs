@@ -80,7 +80,7 @@ pub(super) async fn serve(
     let mut call = context.service.acquire(asked, drawn, from).await?;
     let answered = tokio::select! {
         biased;
-        // Nobody waits for the answer any more: the call is dropped, which detaches its waiter.
+        // The client has closed its connection. Dropping the call marks its waiter as disconnected, so the queue skips it.
         () = gone.0.cancelled() => return Err(call.ended_early().into()),
         answered = call.answer(context.limits.hold) => answered?,
         () = context.waits_end() => return Err(call.ended_early().into()),

@@ -16,7 +16,7 @@ use std::task::{Context, Poll};
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
 
-/// How a handler ends.
+/// The result of a handler.
 pub(super) type Answer = Result<Response, HttpRefusal>;
 
 /// An error as a response.
@@ -129,7 +129,7 @@ mod tests {
         grant(Stamped { body, position }, call)
     }
 
-    /// A grant is never taken back once its answer was handed out, and abandoned after the waiter grace when it was not.
+    /// A grant is never taken back once its response was taken for sending. Otherwise the cluster ends it after the waiter grace.
     #[tokio::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_bytes_are_taken() {
         let data = tempfile::tempdir().unwrap();

@@ -72,7 +72,7 @@ pub(super) async fn audit(context: HandlerContext, from: CallSource, RawQuery(qu
             let detail = format!("this node can't read its audit log: {error}");
             Err(context.service.refuse(Problem::new(Code::Overloaded, detail)).into())
         }
-        // The node stops.
+        // The node is stopping.
         Err(_) => Err(context.service.refuse(Problem::new(Code::Overloaded, "this node is stopping")).into()),
     }
 }

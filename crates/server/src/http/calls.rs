@@ -27,20 +27,20 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-/// Every member keeps one link. There are a few more while one is being replaced.
+/// The most links at a time. Each other member keeps one, and there are a few more while links are being replaced.
 const LINKS_MAX: usize = 64;
 /// HTTP/2 counts 32 bytes for each header on top of its text, and carries the request line as headers too.
 const HEAD_BYTES_MORE: usize = 4 << 10;
 
-/// This call was forwarded by another member: it is answered here, whatever the answer is.
+/// Marks a call that another member has forwarded. This node answers it, even with an error, and never forwards it again.
 #[derive(Clone, Debug)]
 pub(super) struct PassedOn {
-    /// The request id that the other member drew, for an acquire or a transfer without one.
+    /// The request id that the other member generated, for an acquire or a transfer without one.
     drawn: Option<RequestId>,
 }
 
 impl PassedOn {
-    /// The request id that the other member drew, for an acquire or a transfer without one.
+    /// The request id that the other member generated, for an acquire or a transfer without one.
     pub(super) fn request_id(&self) -> Option<RequestId> {
         self.drawn.clone()
     }
@@ -62,7 +62,7 @@ pub(super) async fn run(shared: HttpConnections, routes: Router, cut: Cancellati
         tokio::select! {
             biased;
             () = shared.stop.cancelled() => break,
-            // First what makes room.
+            // Remove ended links first, so that they don't count against the limit.
             Some(_) = links.join_next() => {}
             arrived = arrivals.recv() => match arrived {
                 Some(CallsFrom { node_id, .. }) if links.len() >= LINKS_MAX => {

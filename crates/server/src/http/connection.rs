@@ -25,7 +25,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tower::ServiceExt as _;
 
-/// `Kunci-Position`: where an answer stands in the order that histories are checked against.
+/// `Kunci-Position`: the response's place in the order of all effects, by which a recorded history of calls can be checked.
 pub(super) const POSITION: HeaderName = HeaderName::from_static("kunci-position");
 /// `Kunci-Cluster`: the cluster that answered.
 pub(super) const CLUSTER: HeaderName = HeaderName::from_static("kunci-cluster");
@@ -112,7 +112,7 @@ async fn answer(
     complete(&shared, &mut response);
     response.headers_mut().extend(trace.traceparent().map(|trace| (TRACEPARENT, trace)));
     if shared.is_ending() {
-        // So that clients are elsewhere by the time the server stops.
+        // Make clients reconnect, so that they have moved to other nodes by the time this server stops.
         response.headers_mut().insert(http::header::CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response.map(|body| Served { body, _guard: guard }))

@@ -23,13 +23,13 @@ use tokio_util::sync::CancellationToken;
 
 /// The most requests to form a cluster that may wait at a time.
 const FORMING_MAX: usize = 16;
-/// How many look through the audit log at a time: each keeps a thread and a disk busy.
+/// The most concurrent searches of the audit log: each keeps a thread and a disk busy.
 const SEARCHES_MAX: usize = 4;
 
-/// A persistent connection may be closed while its next request is in transit. A client that sends requests more often than this
-/// gets `Connection: close` before that happens.
+/// How long a stopping node answers with `Connection: close` before it closes connections. So a busy client's connection isn't
+/// closed while its next request is in transit.
 const HEARD_WITHIN: Duration = Duration::from_millis(200);
-/// How long after a stop a call may still get its answer before it counts as one that waits.
+/// How long after a stop an open call may still get its answer, before it is ended with an error.
 const LAST_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
 
 /// What all connections of this protocol share. Clones share their state.
@@ -50,7 +50,7 @@ pub(super) struct HttpParts {
     pub(super) link: LeaderLink,
     /// Since when the node is about to stop.
     draining: SetOnce<Instant>,
-    /// The node stops: waiting calls end.
+    /// Cancelled when the node stops, which ends waiting calls.
     pub(super) stop: CancellationToken,
     /// One for each open connection.
     pub(super) connections: Arc<SharedSlots>,
@@ -117,15 +117,15 @@ impl HttpConnections {
         self.draining.set(kunci_process::now()).ok();
     }
 
-    /// Waits until busy clients have heard that the node is about to stop, and then ends what waits.
+    /// Gives busy clients time to learn that the node is about to stop, and then cancels `stop`.
     pub(super) async fn end(&self) {
         self.drain();
         sleep_until(*self.draining.wait().await + HEARD_WITHIN).await;
         self.stop.cancel();
     }
 
-    /// Waits until waiting calls must end because the node stops. That is a moment after the stop, so that quick calls, such as a
-    /// try, still get their answer.
+    /// Waits until waiting calls must end because the node stops. That is a moment after the stop, so that quick calls, such as
+    /// an acquire that doesn't wait, still get their answer.
     pub(super) async fn waits_end(&self) {
         self.stop.cancelled().await;
         sleep(LAST_ANSWERS_WITHIN).await;
@@ -136,12 +136,12 @@ impl HttpConnections {
         self.draining.initialized()
     }
 
-    /// The position of this node's state.
+    /// The position in the replicated log that this node's state has reached.
     pub(super) fn position(&self) -> Position {
         self.service.get().map(Service::position).unwrap_or_default()
     }
 
-    /// An error that no log entry decided.
+    /// The response for an error that this node found without a log entry.
     pub(super) fn refuse(&self, problem: impl Into<Problem>) -> HttpRefusal {
         let problem = problem.into();
         match self.service.get() {
@@ -178,7 +178,7 @@ impl HttpConnections {
         self.streams_too_many.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// All numbers that this node shows.
+    /// This node's metrics, in Prometheus' text format.
     pub(super) fn metrics(&self) -> String {
         let answers = (1..).zip(&self.answers);
         let more = HttpNumbers {

@@ -2,6 +2,8 @@
 //!
 //! A cookie can only authorize a change in the dashboard's own requests. A secret never leaves the node that the client connected
 //! to.
+//!
+//! A "link" is the connection on which another member forwards calls to the leader.
 
 use super::connections::HttpConnections;
 use super::link::CLIENT;
@@ -51,8 +53,8 @@ fn bearer(header: &HeaderValue) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
-/// The password of basic authentication, which is all that Terraform can send. It counts on Terraform's path alone, because a
-/// browser that was given one adds it to whatever request a page makes.
+/// The password of basic authentication, which is all that Terraform can send. It is accepted only on Terraform's path, because a
+/// browser that was given a password adds it to whatever request a page makes.
 fn password(parts: &Parts) -> Option<String> {
     let header = parts.headers.get(AUTHORIZATION).filter(|_| parts.uri.path().starts_with("/terraform/"))?;
     let (_, encoded) =

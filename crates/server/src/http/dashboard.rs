@@ -59,7 +59,7 @@ const ASSETS: [Asset; 5] = [
     asset!("/ui/licenses.txt", "ui/licenses.txt", "text/plain; charset=utf-8"),
 ];
 
-/// The page's paths. This node answers them by itself, without a cluster too.
+/// The routes of the dashboard's files. This node serves them itself, even while it has no cluster.
 pub(super) fn routes() -> Router<HttpConnections> {
     ASSETS.into_iter().fold(Router::new(), |routes, asset| {
         let tag = asset.tag();
@@ -90,7 +90,7 @@ impl Asset {
     }
 }
 
-/// Whether the browser says that it has this very content.
+/// Whether the request's `If-None-Match` says that the browser has this content already.
 fn is_known(tag: &HeaderValue, asked: &HeaderMap) -> bool {
     let tags = asked.get_all(IF_NONE_MATCH).iter().filter_map(|tags| tags.to_str().ok());
     let mut tags = tags.flat_map(|tags| tags.split(',')).map(|tag| tag.trim().trim_start_matches("W/"));

@@ -10,7 +10,7 @@ use kunci_api::{TerraformUnlock, parse};
 use kunci_types::{Origin, Owner, ResourceName};
 use serde::Deserialize;
 
-/// None for a call that only reads.
+/// The audit record of a denied call; `None` for a call that only reads.
 pub(super) fn of_call(method: &Method, path: &str, body: &[u8]) -> Option<Denied> {
     #[derive(Default, Deserialize)]
     #[serde(default, rename_all = "camelCase")]

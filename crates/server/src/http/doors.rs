@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// The first segments of the paths that are served even when the protocol `http` is off, because operators need them.
 const OPERATING: [&str; 8] = ["livez", "readyz", "metrics", "cluster", "policy", "access", "whoami", "audit"];
 
-/// The answer of etcd's gateway to a call that a stop has ended.
+/// The response of etcd's gateway to a call that is ended because the node stops.
 const STOPPED: &str =
     r#"{"error":"etcdserver: server stopped","code":14,"message":"etcdserver: server stopped"}"#;
 

@@ -119,7 +119,7 @@ struct EventStream {
     prefix: String,
     gone: PeerClosed,
     admitted: AdmittedCall,
-    /// Everything up to here was sent, or isn't wanted.
+    /// The events up to this revision were sent, or the reader doesn't want them.
     seen: Revision,
     /// The last id that was sent.
     last_sent: Option<Revision>,
@@ -149,7 +149,7 @@ impl EventStream {
     /// The next chunk, and the stream unless that is its last.
     async fn next(mut self) -> Option<(String, Option<Self>)> {
         if self.last_sent.is_none() {
-            // At once, so that a reader knows that it is connected, and where a new connection has to go on.
+            // Sent at once, so that the reader knows that it is connected, and from which revision to resume if it reconnects.
             let chunk = format!("retry: 1000\n: after revision {}\n", self.seen) + &self.place();
             return Some((chunk, Some(self)));
         }

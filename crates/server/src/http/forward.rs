@@ -55,20 +55,21 @@ const OF_CONNECTION: [HeaderName; 8] = [
 pub(super) struct LeaderRoute {
     pub(super) shared: HttpConnections,
     pub(super) answer: AnswerTime,
-    /// Bytes of a body.
+    /// The most bytes of a request's body.
     pub(super) bytes_max: usize,
 }
 
 /// When a call gets its answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AnswerTime {
-    /// As soon as the log has it.
+    /// The response comes as soon as the call is decided.
     AtOnce,
-    /// The response comes after a wait, or as a stream. The call ends when the client closes its connection.
+    /// The response may take long: the call waits for a lock or a lease's end, or gets a stream. It ends when the client closes
+    /// its connection.
     WhileClientWaits,
 }
 
-/// Lets the leader answer.
+/// Middleware that runs a call here if this node leads, and otherwise forwards it to the leader.
 pub(super) async fn to_leader(
     State(way): State<LeaderRoute>,
     gone: PeerClosed,
@@ -99,14 +100,14 @@ async fn led(way: LeaderRoute, gone: PeerClosed, request: Request, next: Next) -
     until_answered(asked, changes).await
 }
 
-/// A call with its body.
+/// A call whose body has been read, so that it can be tried more than once.
 struct BufferedCall {
     context: HandlerContext,
     answered: AnswerTime,
     gone: PeerClosed,
     parts: Parts,
     body: Bytes,
-    /// Of an acquire or a transfer, once it was needed.
+    /// The request id of an acquire or a transfer. It is looked up or generated only when it is needed.
     request_id: Option<RequestId>,
     /// Its handler at this node.
     next: Next,
@@ -115,7 +116,7 @@ struct BufferedCall {
 impl LeaderCall for BufferedCall {
     type Answer = Response;
 
-    /// A hand-over or a quick election takes less than this, so clients get no error for it.
+    /// A transfer of leadership or a quick election takes less than this, so clients get no error for it.
     const LEADERLESS_MAX: Duration = Duration::from_millis(400);
     const TRIES_WITHIN: Duration = Duration::from_secs(1);
 
@@ -145,7 +146,7 @@ impl LeaderCall for BufferedCall {
                 return ForwardOutcome::Over(self.unknown("the client closed the connection before its answer came"));
             }
             answered = pass_on(node_id, self.context.link.call(node_id, self.call(), connect, end)) => answered,
-            // An unresponsive leader may still have a link. A read needn't wait for the link to break.
+            // The connection to an unresponsive leader may still be open. A read is retried as soon as that node no longer leads.
             () = deposed(changes, node_id), if is_read => return ForwardOutcome::InVain(self.unreached()),
             () = self.context.waits_end(), if waits => {
                 return ForwardOutcome::Over(self.unknown(
@@ -249,7 +250,7 @@ impl BufferedCall {
         self.refusal(Problem::new(Code::OutcomeUnknown, detail))
     }
 
-    /// No leader decided the call, so no other audit log knows that it was denied.
+    /// Records the denial in this node's audit log. The call reached no leader, so no other node can record it.
     fn record_denied(&self, code: Code) {
         let Some(audit) = self.context.service.audit() else { return };
         let from = self.parts.extensions.get::<CallSource>().and_then(|from| from.address);
@@ -299,7 +300,7 @@ impl<B: HttpBody<Data = Bytes> + Unpin> HttpBody for PassedBody<B> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
-        // Spans that were received are sent first.
+        // Data that was already received from the leader is sent before the stream ends.
         if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
             return Poll::Ready(frame);
         }

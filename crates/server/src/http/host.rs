@@ -62,7 +62,7 @@ impl HttpConnections {
     }
 }
 
-/// The host that a request names. None for what is older than HTTP/1.1 and names none.
+/// The host that a request names. `None` for a request older than HTTP/1.1 that names none.
 fn asked_host(parts: &Parts) -> Result<Option<&str>, Invalid> {
     let bad = |text: &str| Invalid::Value { field: "Host".to_owned(), text: text.to_owned() };
     let mut hosts = parts.headers.get_all(HOST).iter();
@@ -74,7 +74,7 @@ fn asked_host(parts: &Parts) -> Result<Option<&str>, Invalid> {
         let is_needed = parts.version >= Version::HTTP_11;
         return if is_needed { Err(bad("the header is missing: HTTP/1.1 needs it")) } else { Ok(None) };
     };
-    // A target with an authority counts more than the header.
+    // A host in the request line overrides the `Host` header.
     let authority = parts.uri.authority().map(http::uri::Authority::as_str);
     let host = host.to_str().ok().and_then(host_of).map(|host| authority.map_or(Some(host), host_of));
     host.flatten().map(Some).ok_or_else(|| bad("expected a host, and a port where there is one"))

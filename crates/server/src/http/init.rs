@@ -24,12 +24,13 @@ pub struct FormRequest {
 }
 
 impl FormRequest {
-    /// The cluster is formed. The server needs its service for the answer, by [`super::HttpServer::enter`].
+    /// Reports that the cluster is formed. The client is answered once the server has its service from
+    /// [`super::HttpServer::enter`].
     pub fn formed(self) {
         drop(self.outcome.send(Ok(())));
     }
 
-    /// It can't be formed. `why` is shown to the client.
+    /// Reports that the cluster can't be formed. `why` is shown to the client.
     pub fn failed(self, why: String) {
         drop(self.outcome.send(Err(why)));
     }
@@ -79,8 +80,8 @@ pub(super) async fn init(
     }
 }
 
-/// The client that forms the cluster owns it. If other machines can reach the node, that must be a client on this
-/// machine, or with its node token.
+/// Checks that the client may form the cluster, which it will then control. If other machines can reach the node, the client must
+/// be on this machine or present the node token, and must send the first access token.
 fn check_founder(
     shared: &HttpConnections,
     from: &CallSource,

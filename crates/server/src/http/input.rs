@@ -37,7 +37,7 @@ impl<S: Sync> FromRequestParts<S> for PeerClosed {
     }
 }
 
-/// The source of this request. For a forwarded request, the other member supplies it.
+/// The address and credentials of the request's client. For a forwarded request, the other member supplies them.
 impl<S: Sync> FromRequestParts<S> for CallSource {
     type Rejection = Infallible;
 
@@ -66,7 +66,7 @@ impl HttpConnections {
         parse(&bytes).map_err(|invalid: Invalid| self.refuse(invalid))
     }
 
-    /// Reads a body of at most `bytes_max`, within its time.
+    /// Reads a body of at most `bytes_max`, within the time limit for bodies.
     pub(super) async fn read(
         &self,
         parts: &Parts,

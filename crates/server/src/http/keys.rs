@@ -1,4 +1,5 @@
-//! Forwards requests about keys to the leader, over the same link as HTTP calls, and serves them there.
+//! Forwards requests about keys (the locks of Redis and etcd clients) to the leader, and serves them there. They use the link,
+//! the connection between members that also carries forwarded HTTP calls.
 //!
 //! The path exists only on links between members, so no client can reach it.
 
@@ -32,15 +33,15 @@ use tokio_util::sync::CancellationToken;
 /// problem.
 const PATH: &str = "/link/keys";
 const URI: &str = "http://leader/link/keys";
-/// Three times the largest transaction.
+/// The size limit of a request: three times the largest transaction.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
-/// Twice what the ranges of a transaction can read.
+/// The size limit of a response: twice what the range reads of a transaction can return.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 /// How long a request waits for a leader. Clients of Redis and etcd try no other node after an error, so this is longer than for
 /// HTTP. It is shorter than 2 s, the shortest timeout among those clients.
 const LEADER_WITHIN: Duration = Duration::from_millis(1_500);
 
-/// The way of requests about keys to the leader. Clones share their state.
+/// Routes requests about keys to the leader. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct KeyRoute(pub(super) HttpConnections);
 
@@ -88,7 +89,7 @@ impl KeyRoute {
     }
 }
 
-/// One request on its way.
+/// One request that is being sent to the leader.
 struct KeyCall<'a> {
     shared: &'a HttpConnections,
     service: &'a Service,
@@ -124,7 +125,7 @@ impl LeaderCall for KeyCall<'_> {
         let answered = tokio::select! {
             biased;
             answered = asked => answered,
-            // An unresponsive leader may still have a link. A read needn't wait for the link to break.
+            // The link to an unresponsive leader may still be open. A read is retried as soon as that node no longer leads.
             () = deposed(changes, node_id), if is_read => Ok(None),
         };
         let problem = match answered {
@@ -160,7 +161,7 @@ impl KeyCall<'_> {
     }
 }
 
-/// Only `no_leader` says that nothing was proposed and that another member may do it.
+/// Decides whether a request may be retried. Only the error `no_leader` says that nothing was proposed, so that this is safe.
 fn tried(answer: DoorResult<KeyAnswer>) -> ForwardOutcome<DoorResult<KeyAnswer>> {
     match &answer {
         Err(problem) if problem.code == Code::NoLeader => ForwardOutcome::InVain(answer),
@@ -168,7 +169,7 @@ fn tried(answer: DoorResult<KeyAnswer>) -> ForwardOutcome<DoorResult<KeyAnswer>>
     }
 }
 
-/// None when it broke off, or can't be read.
+/// Reads the leader's response. `None` when it broke off, or can't be parsed.
 async fn read_answer(answer: http::Response<Incoming>) -> Option<DoorResult<KeyAnswer>> {
     let is_reply = answer.status().is_success();
     let bytes = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await.ok()?.to_bytes();

@@ -19,12 +19,13 @@ use tokio::time::Instant;
 
 /// A link that is silent for this long is pinged, from both ends and also while it is idle.
 pub(super) const ASK_AFTER: Duration = Duration::from_millis(250);
-/// The link is dead without an answer in this time. That is 950 ms of silence in all, so a dead link is found within a second.
+/// The link is dead if a ping isn't answered in this time. That is 950 ms of silence in all, so a dead link is found within a
+/// second.
 pub(super) const ALIVE_WITHIN: Duration = Duration::from_millis(700);
 /// The most bytes in flight in one answer, unread by its client. Each call has its own window, so that a client that
 /// doesn't read holds up its own answer only.
 const ANSWER_WINDOW_BYTES: u32 = 16 << 10;
-/// The same for a request. The leader reads requests at once.
+/// The most bytes in flight in one request. The leader reads requests at once.
 pub(super) const REQUEST_WINDOW_BYTES: u32 = 64 << 10;
 /// The largest window that HTTP/2 has.
 const WINDOW_BYTES_MAX: u32 = (1 << 31) - 1;
@@ -36,7 +37,7 @@ const FORGET_AFTER: Duration = Duration::from_secs(2);
 pub(super) const DRAWN_REQUEST_ID: HeaderName = HeaderName::from_static("kunci-request-id");
 /// `Kunci-Client`, on a link only: address and port of the client, for the audit log.
 pub(super) const CLIENT: HeaderName = HeaderName::from_static("kunci-client");
-/// `Kunci-Refusal`, on a link only: the code of an error that is worth another try elsewhere.
+/// `Kunci-Refusal`, on a link only: the code of an error after which the call may be retried at another member.
 pub(super) const REFUSAL: HeaderName = HeaderName::from_static("kunci-refusal");
 
 /// A call that is forwarded.
@@ -70,7 +71,7 @@ struct LeaderLinkState {
 /// The last failed connection attempt.
 struct FailedConnect {
     node_id: NodeId,
-    /// Which try it was, from 1.
+    /// The number of the attempt, from 1.
     number: u64,
     why: String,
 }
@@ -81,7 +82,7 @@ impl LeaderLink {
         Self { state: Mutex::default(), failures: AtomicU64::new(0), calls_max }
     }
 
-    /// Forwards a call to a member; `connect` makes a connection to it when there is none that lives, until `end` at most.
+    /// Forwards a call to a member. If there is no live connection to it, `connect` makes one, which may take until `end`.
     ///
     /// Dropping the answer, or this while it waits, ends the call at the other end.
     pub(super) async fn call(
@@ -120,7 +121,7 @@ impl LeaderLink {
         {
             return Err(failed.why.clone());
         }
-        // The old one ends once its last call has its answer.
+        // The old connection closes once its last call has its answer.
         state.open = None;
         let begun = match connect.await {
             Ok(stream) => self.begin(stream).await.map_err(|error| error.to_string()),
@@ -149,9 +150,9 @@ impl LeaderLink {
             .keep_alive_timeout(ALIVE_WITHIN)
             .keep_alive_while_idle(true)
             .initial_stream_window_size(ANSWER_WINDOW_BYTES)
-            // No call waits because others aren't read.
+            // Room for the windows of all calls, so that no call waits because the answers of others aren't read.
             .initial_connection_window_size(all_answers)
-            // Clients may leave many at once, and the resulting resets must not be treated as an attack.
+            // Many clients may disconnect at once, and the resulting stream resets must not be treated as an attack.
             .max_concurrent_reset_streams(calls_max)
             .reset_stream_duration(FORGET_AFTER)
             .max_local_error_reset_streams(None)

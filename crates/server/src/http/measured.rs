@@ -23,7 +23,7 @@ impl Measured {
         Self { op, began: kunci_process::now() }
     }
 
-    /// `is_gone`: nobody waits for the response any more.
+    /// Records the request's duration and outcome. `is_gone` says that the client no longer waits for the response.
     pub(super) fn end(self, measures: &ProtocolMeasures, response: &Response, is_gone: bool) {
         let Some(op) = self.op else { return };
         let outcome = match outcome(op, response) {
@@ -48,7 +48,7 @@ fn op(method: &Method, path: &str) -> Option<RequestOperation> {
             TerraformCall::Lock => RequestOperation::Acquire,
             TerraformCall::Unlock => RequestOperation::Release,
         }),
-        // It lasts for as long as its reader wants.
+        // A stream of events isn't measured, because it lasts for as long as its reader wants.
         "/events" => None,
         _ => method.is_safe().then_some(RequestOperation::Read),
     }

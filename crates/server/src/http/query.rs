@@ -9,7 +9,7 @@ fn invalid(field: &str, text: impl Into<String>) -> Invalid {
 /// Decodes a percent-encoded text.
 ///
 /// # Errors
-/// When a `%` isn't traced by two hexadecimal digits, or the bytes aren't UTF-8.
+/// When a `%` isn't followed by two hexadecimal digits, or the bytes aren't UTF-8.
 pub(super) fn decode(field: &str, encoded: &str) -> Result<String, Invalid> {
     let has_digits = |after: &str| after.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     if !encoded.split('%').skip(1).all(has_digits) {

@@ -73,7 +73,7 @@ pub(super) fn router(shared: HttpConnections) -> Router {
         .route("/access/check", asked(get(access::check)))
         .route("/events", get(events::events).route_layer(waiting))
         .route("/audit", get(audit::audit))
-        // The router knows neither LOCK nor UNLOCK, and `route_layer` leaves out what it doesn't know.
+        // axum has no routing for the methods LOCK and UNLOCK, and `route_layer` would skip them. So this uses `any` and `layer`.
         .route(terraform::ROUTE, any(terraform::terraform).layer(leader.clone()))
         .merge(dashboard::routes())
         .fallback(no_such_path)

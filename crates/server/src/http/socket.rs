@@ -37,12 +37,12 @@ impl ConnectionPhase {
         Arc::new(Self { now: AtomicU8::new(HEAD), connection: AtomicWaker::new() })
     }
 
-    /// A whole head has come.
+    /// Notes that a request's head has arrived completely.
     pub(super) fn begin_request(&self) {
         self.now.store(BUSY, Ordering::Relaxed);
     }
 
-    /// The answer was handed over.
+    /// Notes that the response was handed to the connection, whose idle time begins now.
     pub(super) fn end_request(&self) {
         self.now.store(IDLE, Ordering::Relaxed);
         self.connection.wake();
@@ -56,9 +56,9 @@ pub(super) struct Socket<S> {
     head_within: Duration,
     idle_within: Duration,
     write_within: Duration,
-    /// How long the peer may still keep us waiting until it reads.
+    /// How much longer a write may wait for the peer to read.
     write_left: Duration,
-    /// The phase that is timed, and its end.
+    /// The phase whose read timeout is running, and the timer.
     read_end: Option<(u8, Pin<Box<Sleep>>)>,
     /// When the peer stopped reading, and its deadline.
     unread: Option<(Instant, Pin<Box<Sleep>>)>,
@@ -82,7 +82,7 @@ impl<S: ClientStream> Socket<S> {
     }
 
     fn bytes_came(&mut self) {
-        // Only the first byte of a head begins its time: a byte now and then must not prolong it.
+        // The head's time limit starts at its first byte only, so that a peer can't extend it by sending a byte now and then.
         let began = self.phase.now.compare_exchange(IDLE, HEAD, Ordering::Relaxed, Ordering::Relaxed).is_ok();
         if began {
             self.read_end = None;
@@ -200,7 +200,7 @@ mod tests {
     use std::sync::Mutex;
     use tokio::io::AsyncWriteExt as _;
 
-    /// A peer that takes `bytes`, then nothing for `rest`, and so on.
+    /// A peer that reads `bytes`, then pauses for `rest`, and so on.
     struct Slow {
         bytes: usize,
         rest: Duration,
@@ -246,7 +246,7 @@ mod tests {
         }
     }
 
-    /// How long it takes until an answer of 1 MiB is read or given up, and which of both.
+    /// Sends 1 MiB to a slow peer. Returns how long that took, and whether it succeeded or timed out.
     async fn answer(bytes: usize, rest: Duration) -> (Duration, io::Result<()>) {
         let shared = HttpConnections::new(HttpLimits::default(), Member::default(), AgreementName::Quorum).0;
         let slow = Slow { bytes, rest, resting: Mutex::new(Box::pin(sleep(rest))) };

@@ -36,14 +36,14 @@ pub(super) enum TerraformCall {
     Unlock,
 }
 
-/// The parameters of the address. An unlock takes them too, so that one address serves for both.
+/// The query parameters of the lock's URL. An unlock accepts them too, so that one URL serves for both.
 struct LockParameters {
     ttl: Ttl,
     accepts_best_effort: bool,
 }
 
 impl TerraformCall {
-    /// The clients' default methods, and common ones for proxies that pass no others.
+    /// The call for a method: Terraform's default methods, or common ones for proxies that forward no others.
     pub(super) fn of(method: &Method) -> Option<Self> {
         match method.as_str() {
             "LOCK" | "POST" => Some(Self::Lock),
@@ -70,7 +70,7 @@ pub(super) async fn terraform(
     };
     let asked = LockParameters::read(parts.uri.query()).map_err(|invalid| context.refuse(invalid))?;
     let body = context.read(&parts, body, context.limits.body_bytes_max).await?;
-    // Also without a body, since that ends a lease here.
+    // The content type is required even without a body, since an unlock without a body ends a lease.
     if let Some(problem) = undeclared(&parts) {
         return Err(context.refuse(problem));
     }
@@ -84,7 +84,8 @@ pub(super) async fn terraform(
     }
     let lock = parse(&body).and_then(|lock: TerraformLock| lock.read(resource.clone(), asked.ttl));
     let lock = lock.map_err(|invalid| context.refuse(invalid))?;
-    // These clients don't look at the header by which a node says that it is best effort.
+    // Terraform ignores the header by which a node says that it is best effort (may give a lock two holders). So the user has to
+    // accept that in the URL.
     let refusal = if context.best_effort_agreement().is_some() && !asked.accepts_best_effort {
         let detail = format!("{BEST_EFFORT}; {BEST_EFFORT_FIX} bestEffort=true in the lock's address");
         context.refuse(Problem::new(Code::BestEffort, detail))

@@ -37,7 +37,7 @@ This page is made from the code: `KUNCI_BLESS=1 cargo test -p kunci-server --tes
 it differs.
 ";
 
-/// The page, as it is committed.
+/// The text of `docs/metrics.md`.
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
     for Section { title, rows, below } in tables::ALL {

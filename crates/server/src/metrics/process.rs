@@ -6,9 +6,9 @@ use std::fs;
 
 /// Figures of this process from the system.
 pub(super) struct ProcessReadings {
-    /// In ms since 1970.
+    /// When the process started, in ms since 1970.
     pub(super) started_ms: u64,
-    /// In ms.
+    /// The processor time used, in ms.
     pub(super) cpu_ms: u64,
     pub(super) resident_bytes: u64,
     pub(super) virtual_bytes: u64,

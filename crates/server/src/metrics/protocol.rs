@@ -9,7 +9,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(crate) struct ProtocolMeasures {
     pub(crate) requests: Requests,
-    /// Connections that were taken.
+    /// Connections that were accepted.
     pub(crate) opened: Counter,
     /// Connections that were refused because of the limit.
     pub(crate) too_many: Counter,
@@ -19,7 +19,7 @@ pub(crate) struct ProtocolMeasures {
     pub(crate) sent: Counter,
     /// Connections that were cut since their peer didn't read its answers.
     pub(crate) unread: Counter,
-    /// Connections that were closed since too many lines couldn't be read.
+    /// Connections that were closed because they sent too many malformed lines.
     pub(crate) bad_lines: Counter,
     connections: Arc<SharedSlots>,
 }
@@ -53,7 +53,7 @@ impl ProtocolMeasures {
         self.connections.taken()
     }
 
-    /// How many there may be.
+    /// How many connections may be open.
     pub(crate) fn connections_max(&self) -> usize {
         self.connections.max()
     }

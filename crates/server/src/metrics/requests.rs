@@ -31,13 +31,13 @@ pub(crate) enum RequestOperation {
 pub(crate) enum RequestOutcome {
     /// The caller holds the resource.
     Granted,
-    /// It waits, and the client calls again.
+    /// The acquire is still queued, and the client will call again.
     Queued,
     /// It took effect, or was read.
     Done,
-    /// It didn't want to wait.
+    /// The resource wasn't available, and the client didn't want to wait.
     Refused,
-    /// Its wait was over.
+    /// The acquire reached its wait timeout.
     TimedOut,
     /// It was cancelled, or a newer call gets the answer.
     Cancelled,

@@ -28,11 +28,11 @@ pub(super) enum MetricKind {
 /// A label, which distinguishes numbers with the same name.
 pub(super) struct Label {
     pub(super) name: &'static str,
-    /// What it can be, in Markdown; empty where the page says it in its text.
+    /// The label's possible values, in Markdown; empty where `docs/metrics.md` explains them in its text.
     pub(super) values: &'static str,
 }
 
-/// The metrics under one heading of the page.
+/// The metrics under one heading of `docs/metrics.md`.
 pub(super) struct Section {
     pub(super) title: &'static str,
     pub(super) rows: &'static [Row],
@@ -99,7 +99,7 @@ pub(super) struct Samples {
     of: Vec<proto::Metric>,
 }
 
-/// The unit of a histogram's values: how many make a second, or whatever is shown.
+/// The unit in which a value is recorded, which decides how it is converted for display.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Unit {
     /// Microseconds, shown as seconds.
@@ -191,7 +191,7 @@ fn metric(labels: &[(&str, &str)]) -> proto::Metric {
     proto::Metric::from_label(pairs.collect())
 }
 
-/// Exact up to 2^53, as the format has it.
+/// Converts to the floating-point numbers of Prometheus' format, which are exact up to 2^53.
 #[expect(clippy::as_conversions, reason = "Prometheus knows floating point only")]
 fn number(value: u64) -> f64 {
     value as f64

@@ -19,7 +19,7 @@ pub(crate) struct Sources<'a> {
     pub(super) agreement: AgreementName,
     /// None while the node belongs to no cluster.
     pub(super) member: Option<MemberSources<'a>>,
-    /// None where the system doesn't say.
+    /// `None` where the system doesn't provide the figures.
     pub(super) process: Option<ProcessReadings>,
     pub(super) wall_ms: u64,
 }
@@ -36,7 +36,7 @@ pub(crate) struct HttpNumbers {
     pub(crate) streams_too_many: u64,
 }
 
-/// What a member of a cluster reads from.
+/// The sources that exist only while the node belongs to a cluster.
 pub(super) struct MemberSources<'a> {
     pub(super) service: &'a Service,
     pub(super) status: NodeStatus,
@@ -44,7 +44,7 @@ pub(super) struct MemberSources<'a> {
 }
 
 impl<'a> Sources<'a> {
-    /// Everything as it is now.
+    /// Collects the current values of all sources.
     pub(crate) fn new(
         http: &'a ProtocolMeasures,
         more: HttpNumbers,

@@ -1,4 +1,4 @@
-//! Every metric there is, under the headings of the page.
+//! All metrics, grouped by the headings of `docs/metrics.md`.
 
 mod connections;
 mod disk;

@@ -14,7 +14,7 @@ use kunci_types::ResourceName;
 /// The largest batch. The lock table can't change while a batch reads it.
 const AT_ONCE_MAX: usize = 256;
 
-/// How each of them ended.
+/// The future result of each request in a batch.
 pub(super) type Ends = BoxFuture<'static, Vec<(AnswerSlot, CallEnd)>>;
 
 /// Requests of one kind, in the order in which they came.
@@ -22,7 +22,7 @@ pub(super) struct RequestBatch {
     service: Service,
     places: Vec<AnswerSlot>,
     what: BatchedRequests,
-    /// Where they come from: all from one connection.
+    /// The client that sent the requests, all on one connection.
     from: CallSource,
 }
 
@@ -32,7 +32,7 @@ enum BatchedRequests {
 }
 
 impl RequestBatch {
-    /// The first of them.
+    /// A batch with its first request.
     pub(super) fn new(service: Service, from: CallSource, place: AnswerSlot, first: BatchKind) -> Self {
         let what = match first {
             BatchKind::Status(key) => BatchedRequests::Statuses(vec![key]),
@@ -55,7 +55,7 @@ impl RequestBatch {
         Ok(())
     }
 
-    /// Begins them all.
+    /// Starts all requests of the batch.
     pub(super) fn begin(self) -> Ends {
         let Self { service, places, what, from } = self;
         match what {

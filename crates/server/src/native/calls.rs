@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) struct CallEnd {
     pub(super) outcome: Outcome,
     pub(super) position: Position,
-    /// The call of a grant, to be delivered with its answer.
+    /// For a grant, its open call. The grant is marked as delivered through it once the response is sent.
     pub(super) grant: Option<OpenCall>,
 }
 
@@ -43,12 +43,12 @@ pub(super) struct WaitEnds {
 
 /// The default owner for this connection's requests. It is random, so that no connection on any node is mistaken for another.
 pub(super) fn own_name() -> std::io::Result<Owner> {
-    // 48 bits: 15 digits, and no two alike among all that are open at a time.
+    // 48 bits print as at most 15 digits, and make a collision between open connections very unlikely.
     let number = kunci_process::random_u64()? >> 16;
     Ok(Owner::from_log(&format!("conn-{number}")))
 }
 
-/// A request that was taken.
+/// A request that has been started, or is ready to join a batch.
 pub(super) enum StartedRequest {
     /// It runs alone. Its result is `None` when nobody waits for it any more.
     Alone(BoxFuture<'static, Option<CallEnd>>),
@@ -179,7 +179,7 @@ async fn cancel(service: &Service, key: ResourceName, cancelled: Cancelled, from
         Ok(Stamped { body: Ok(body), position }) => {
             CallEnd::at((Outcome::Cancelled { request_id, body }, position))
         }
-        // The grant came first: the client releases it.
+        // The request was granted before the cancel arrived. The client gets the grant, and has to release it.
         Ok(Stamped { body: Err(grant), position }) => CallEnd::at((Outcome::Granted(grant), position)),
         Err(why) => CallEnd::refused(service, *why).await,
     }
@@ -210,8 +210,8 @@ pub(super) fn unreadable(shared: &NativeConnections, why: &LineFault) -> CallEnd
     CallEnd::at((problem.into(), position))
 }
 
-/// Welcomes a client, unless it presents an invalid access token. A node that doesn't lead may not know a new token yet, so it
-/// refuses none. The leader checks every request itself.
+/// Answers a hello, the greeting of a connection, and refuses it if its access token is invalid. A node that doesn't lead may not
+/// know a new token yet, so it refuses none. The leader checks every request itself.
 async fn hello_from(
     shared: &NativeConnections,
     service: &Service,

@@ -34,7 +34,7 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a connection may still send requests when the node stops.
 const LINGER: Duration = Duration::from_millis(100);
-/// For when nothing else is due.
+/// The timer's interval when no deadline is pending.
 const NOT_SOON: Duration = Duration::from_secs(60 * 60);
 
 /// Serves a connection to its end.
@@ -80,10 +80,10 @@ struct Connection<'a, S> {
     peer: Peer,
     reading: Reading,
     lines: LineBuffer,
-    /// Every whole line that has come is taken.
+    /// Whether all complete lines that were received have been processed.
     is_drained: bool,
     bad_lines: u32,
-    /// A request that waits for a leader, and until when.
+    /// A request that is held back until there is a leader, and its deadline.
     held: Option<(Line, Instant)>,
     changes: Option<watch::Receiver<Lead>>,
     calls: FuturesUnordered<Call>,
@@ -91,18 +91,18 @@ struct Connection<'a, S> {
     batch: Option<RequestBatch>,
     order: AnswerOrder<Option<CallEnd>>,
     output: NativeOutput,
-    /// Ends of this connection's leases that it didn't ask for.
+    /// Notifications about this connection's leases that ended without a release.
     ends: Ends,
     /// Watches whether the peer's credentials are still valid.
     proof: ProofWatch,
-    /// Nobody waits here any more: the peer has closed its side, or the connection is being closed.
+    /// Cancelled when the peer has closed its side, or the connection is being closed. That ends the waiting calls.
     left: CancellationToken,
     /// When the node stops: until when requests are still read.
     stopping: Option<Instant>,
-    /// When a line began that hasn't ended.
+    /// When the first byte of the current, incomplete line arrived.
     line_began: Option<Instant>,
     last_active: Instant,
-    /// When the bytes whose requests are being taken were read.
+    /// When the socket was last read, which counts as the arrival time of the requests in the buffer.
     read_at: Instant,
 }
 
@@ -177,7 +177,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
                 // Polled last, so that a peer that floods the connection can't starve the other branches.
                 ready = poll_fn(|cx| stream.poll_readable(cx)), if self.is_to_be_read() => {
                     ready?;
-                    // Long lines make a backlog without being many.
+                    // A few long lines are a backlog too, so a large read also lets other connections go first.
                     if self.read()? >= READ_BYTES / 2 {
                         self.shared.next_turn().await;
                     }
@@ -219,7 +219,7 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         self.output.push(&Answer { subject, outcome, at: at(position), tag }, grant);
     }
 
-    /// Answers whatever has ended.
+    /// Queues the responses of all calls that have finished.
     fn take_ends(&mut self) -> io::Result<()> {
         // What isn't ready yet is polled again later by this connection's task.
         while let Some(Some(ended)) = self.calls.next().now_or_never() {
@@ -258,7 +258,8 @@ impl<'a, S: ClientStream> Connection<'a, S> {
         Ok(count)
     }
 
-    /// The peer has closed its side: its waiters are detached. Its other requests are still carried out and answered.
+    /// Handles a peer that has closed its side: its waiters count as disconnected. Its other requests are still carried out and
+    /// answered.
     fn peer_left(&mut self) {
         self.left.cancel();
     }

@@ -27,7 +27,7 @@ pub(super) struct NativeParts {
     pub(super) agreement: AgreementName,
     /// Set once this node belongs to a cluster.
     pub(super) service: SetOnce<Service>,
-    /// The node stops: waiting calls end.
+    /// Cancelled when the node stops, which ends waiting calls.
     pub(super) stop: CancellationToken,
     /// One for each open connection.
     pub(super) connections: Arc<SharedSlots>,
@@ -68,12 +68,12 @@ impl NativeConnections {
         yield_now().await;
     }
 
-    /// The position of this node's state.
+    /// The position in the replicated log that this node's state has reached.
     pub(super) fn position(&self) -> Position {
         self.service.get().map(Service::position).unwrap_or_default()
     }
 
-    /// An error that no log entry decided.
+    /// An error that this node found without a log entry.
     pub(super) fn refuse(&self, problem: Problem) -> Box<Refused> {
         match self.service.get() {
             Some(service) => service.refuse(problem),
@@ -96,7 +96,7 @@ impl Deref for NativeConnections {
     }
 }
 
-/// A position as a line has it.
+/// Converts a position to the form that response lines have.
 pub(super) fn at(position: Position) -> At {
     At { index: position.index.get(), place: position.place }
 }

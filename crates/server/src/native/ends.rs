@@ -9,7 +9,7 @@ use kunci_types::{LeaseId, ResourceName};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// The ends of a connection's leases.
+/// A connection's subscription to the ends of its leases.
 #[derive(Default)]
 pub(super) enum Ends {
     /// The client hasn't announced that it knows such notifications, and would mistake one for a response.
@@ -19,14 +19,15 @@ pub(super) enum Ends {
 }
 
 impl Ends {
-    /// Listens for the end of a lease that is renewed here, since its holder renews it.
+    /// Listens for the end of a lease that this connection renews, since a renewal comes from the holder.
     pub(super) fn of_request(&mut self, shared: &NativeConnections, request: &Request) {
         if let Request::Renew { key, lease_id, .. } = request {
             self.listen(shared, key, *lease_id);
         }
     }
 
-    /// Listens to the end of a lease that was granted here, once the peer was welcomed in a version that has a line for it.
+    /// Listens for the end of a lease that this connection was granted. The answer to the hello turns notifications on, if its
+    /// protocol version has them.
     pub(super) fn of_answer(
         &mut self,
         shared: &NativeConnections,
@@ -40,7 +41,7 @@ impl Ends {
                     *self = Self::Subscribed(to, ends);
                 }
             }
-            // The grant that answers a transfer is for another process.
+            // A transfer's grant is for the new owner, so this connection doesn't listen for its end.
             (Outcome::Granted(grant), Some(Subject { op, key: Some(key) })) if *op != Op::Transfer => {
                 if let Ok(lease_id) = parse_lease_id(&grant.lease_id) {
                     self.listen(shared, key, lease_id);

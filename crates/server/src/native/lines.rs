@@ -59,7 +59,7 @@ impl LineBuffer {
                     let line = Line::parse(rest.get(..end).unwrap_or_default());
                     return Some(line.map_or_else(ReceivedLine::Bad, ReceivedLine::Line));
                 }
-                // A `\r` may come before the end.
+                // One more byte is allowed, for a `\r` before the line feed.
                 None if rest.len() > LINE_BYTES_MAX + 1 => {
                     self.taken = self.bytes.len();
                     if std::mem::replace(&mut self.is_too_long, true) {
@@ -84,7 +84,7 @@ impl LineBuffer {
         self.taken < self.bytes.len() || self.is_too_long
     }
 
-    /// Forgets what wasn't taken.
+    /// Discards the bytes that weren't processed.
     pub(super) fn clear(&mut self) {
         *self = Self::default();
     }

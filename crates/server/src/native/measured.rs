@@ -6,7 +6,7 @@ use crate::metrics::{ProtocolMeasures, RequestOperation, RequestOutcome};
 use kunci_api::native;
 use tokio::time::Instant;
 
-/// Records that a request has ended at `now`. Without an end, its client is gone.
+/// Records the duration and outcome of a request that ended at `now`. `end` is `None` if its client has disconnected.
 pub(super) fn measured(measures: &ProtocolMeasures, place: &AnswerSlot, end: Option<&CallEnd>, now: Instant) {
     let op = match place.op() {
         native::Op::Acquire => RequestOperation::Acquire,

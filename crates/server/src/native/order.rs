@@ -7,7 +7,7 @@ use kunci_api::native::{Op, Subject, Tag};
 use std::collections::{HashMap, VecDeque};
 use tokio::time::Instant;
 
-/// Requests of one connection that have no answer yet, each with what it will be answered.
+/// The unanswered requests of one connection, with the results of those that must wait for an earlier one.
 #[derive(Debug)]
 pub(super) struct AnswerOrder<T> {
     lanes: HashMap<Subject, Lane<T>>,
@@ -45,10 +45,10 @@ enum Turn {
     InLane(u64),
 }
 
-/// Untagged requests with the same operation and key, first one first.
+/// Untagged requests with the same operation and key, oldest first.
 #[derive(Debug)]
 struct Lane<T> {
-    /// The number of the first.
+    /// The sequence number of the oldest request.
     first: u64,
     ends: VecDeque<Option<T>>,
 }
@@ -86,7 +86,7 @@ impl<T> AnswerOrder<T> {
         AnswerSlot { subject, turn: Turn::InLane(number), began: None }
     }
 
-    /// A request has ended; gives all that may be answered now, in order.
+    /// Stores the result of a request, and returns all requests that may be answered now, in order.
     pub(super) fn end(&mut self, place: AnswerSlot, end: T) -> Vec<DueAnswer<T>> {
         let AnswerSlot { subject, turn, .. } = place;
         let due = match turn {

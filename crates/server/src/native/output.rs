@@ -17,15 +17,15 @@ pub(super) struct NativeOutput {
     sent: usize,
     /// Each grant with the offset at which its line ends, counted over the connection's whole life.
     grants: VecDeque<(u64, OpenCall)>,
-    /// Bytes that went out and were dropped.
+    /// How many sent bytes have been removed from the buffer so far.
     before: u64,
     /// When the peer stopped reading.
     blocked: Option<Instant>,
 }
 
 impl NativeOutput {
-    /// Appends an answer. A grant comes with its call, which is delivered once the whole line is in the socket; if the
-    /// connection ends before, the call is dropped and so the grant abandoned.
+    /// Appends an answer. A grant comes with its call, and counts as delivered once the whole line is in the socket. If the
+    /// connection ends before that, the call is dropped, and the cluster ends the undelivered lease.
     pub(super) fn push(&mut self, answer: &Answer, grant: Option<OpenCall>) {
         answer.write(&mut self.bytes);
         if let Some(call) = grant {
@@ -59,7 +59,8 @@ impl NativeOutput {
                 Err(error) => return Err(error),
             }
         }
-        // S7: a call that is dropped after its line went out would have a known grant abandoned.
+        // S7 (a delivered lease lasts its full TTL): if a sent grant weren't marked as delivered, the cluster would end its lease
+        // early.
         debug_assert!(
             self.len() > 0 || self.grants.is_empty(),
             "a grant went out, and isn't noted as delivered"
@@ -115,7 +116,7 @@ mod tests {
         (Answer { subject, outcome: Outcome::Granted(body), at: At::default(), tag: None }, Some(call))
     }
 
-    /// A grant is never taken back once its answer was handed out, and abandoned after the waiter grace when it was not.
+    /// A grant is never taken back once its line is in the socket. Otherwise the cluster ends it after the waiter grace.
     #[tokio::test]
     async fn a_grant_counts_as_handed_out_from_the_moment_its_line_is_in_the_socket() {
         let data = tempfile::tempdir().unwrap();

@@ -10,20 +10,20 @@ use kunci_api::native::{Op, Outcome, Subject};
 use kunci_replica::AccessInForce;
 use tokio::sync::watch;
 
-/// Waits for the end of a client's proof.
+/// Watches whether a client's credentials are still valid.
 #[derive(Default)]
 pub(super) enum ProofWatch {
     /// The client hasn't authenticated, so there is nothing to watch.
     #[default]
     Nothing,
-    /// The hello was refused by a node that is best effort. The access token may still come into force.
+    /// A node of a best-effort cluster refused the client's hello. The access token may still become valid.
     Unwelcomed,
     /// The client has authenticated.
     Proven(watch::Receiver<AccessInForce>),
 }
 
 impl ProofWatch {
-    /// Begins once the client has authenticated.
+    /// Starts watching, if the client has authenticated.
     pub(super) fn begin(&mut self, shared: &NativeConnections, source: &CallSource) {
         let has_shown = source.credentials.token.is_some() || !source.credentials.identities.is_empty();
         if let (Self::Nothing, true, Some(service)) = (&self, has_shown, shared.service.get()) {

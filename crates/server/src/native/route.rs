@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// A hand-over or a quick election takes less than this, so clients get no error for it.
+/// A transfer of leadership or a quick election takes less than this, so clients get no error for it.
 const LEADERLESS_MAX: Duration = Duration::from_millis(400);
 
 /// Which node answers a request about a lock.
@@ -21,7 +21,7 @@ pub(super) enum RequestRoute {
     Here,
     /// No node leads right now. Until the given time it is worth waiting for a leader.
     Later(Instant),
-    /// This is its answer.
+    /// This node can't serve it, and responds with this: the leader's address, or the error that there is no leader.
     Elsewhere(Box<(Outcome, Position)>),
 }
 
@@ -51,7 +51,7 @@ pub(super) fn route_of(
     }
 }
 
-/// No leader decided the request, so no other audit log knows that it was denied.
+/// Records the denial in this node's audit log. The request reached no leader, so no other node can record it.
 fn record_denied(service: &Service, request: &Request, peer: &Peer, code: Code) {
     let Some(audit) = service.audit() else { return };
     let (action, key, given) = match request {
@@ -90,8 +90,9 @@ pub(super) async fn refused(service: &Service, refused: Refused) -> (Outcome, Po
 
 /// The address of the node that leads instead of this one.
 ///
-/// A request that was taken just before a hand-over is refused before the successor is known, and its client would pause for
-/// far longer than the hand-over takes. So a node of a priority cluster, which always gets a next leader, waits for that.
+/// A request that arrived just before a transfer of leadership is refused before the new leader is known, and its client would
+/// pause for far longer than the transfer takes. So a node of a priority cluster, which always gets a next leader, waits until it
+/// knows that leader.
 async fn other_leader(service: &Service) -> Option<String> {
     if service.agreement() == AgreementName::Priority {
         let mut changes = service.lead_changes();
@@ -107,7 +108,7 @@ fn moved(service: &Service, request_id: Option<String>, address: String) -> (Out
     (Outcome::Moved { leader: address, request_id }, service.position())
 }
 
-/// An acquire or a transfer has a request id from here on, so that its client can ask elsewhere with it.
+/// The request id of an acquire or a transfer, generated if there is none, so that the client can retry at another node.
 fn request_id(request: &Request) -> Option<String> {
     let given = match request {
         Request::Acquire(acquire) => &acquire.request_id,

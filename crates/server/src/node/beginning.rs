@@ -16,7 +16,7 @@ use std::path::Path;
 use std::time::Duration;
 use tracing::info;
 
-/// A node that accepts connections.
+/// A starting node that has bound its addresses and has no replica yet.
 pub(super) struct Beginning<'a> {
     pub(super) config: ReplicaConfig,
     pub(super) founding: Founding,
@@ -57,7 +57,7 @@ impl Beginning<'_> {
                     Ok(replica) => {
                         let floor = asked.token_floor.unwrap_or(Revision::ZERO);
                         info!("{}, and its fencing tokens are larger than {floor}", formed(&data, &replica));
-                        // Before anybody is served, so that the cluster was never open.
+                        // Require authentication before any client is served, so that the cluster is never open to everybody.
                         if let Some(admin) = asked.admin_token
                             && let Err(why) = require_access(&replica, admin).await
                         {
@@ -112,7 +112,7 @@ impl Beginning<'_> {
 /// How long a new cluster of one may take until it serves.
 const SERVES_WITHIN: Duration = Duration::from_secs(10);
 
-/// Makes the caller `admin` with this access token, and lets in nobody else.
+/// Creates the caller `admin` with this access token, and turns access control on.
 async fn require_access(
     replica: &Replica,
     (id, hash): (AccessTokenId, AccessTokenHash),

@@ -8,7 +8,8 @@ use crate::config::Settings;
 /// Checks what [`Settings::check`] can't: the files.
 ///
 /// # Errors
-/// What a node would say before it ends; or that its node token can't be read, which it would notice only when that is needed.
+/// The error with which a node would refuse to start. Also an unreadable node token, which a running node would notice only when
+/// the token is needed.
 pub fn check_files(settings: &Settings) -> Result<(), String> {
     listening::client_tls(settings).map_err(|error| error.to_string())?;
     listening::security(settings).map_err(|error| error.to_string())?;

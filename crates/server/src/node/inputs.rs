@@ -41,11 +41,11 @@ impl NodeInputs {
 /// What a node without a cluster does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Founding {
-    /// It forms one of its own.
+    /// It forms a cluster of its own.
     AtOnce,
-    /// It waits, as its settings say.
+    /// It waits to be given a cluster, because its settings say so.
     WhenAsked,
-    /// It waits, since other machines can reach it.
+    /// It waits to be given a cluster, because other machines can reach it.
     WhenAskedSinceReachable,
 }
 
@@ -66,7 +66,7 @@ impl StopSignals {
         }
     }
 
-    /// Does `work`, unless a signal comes first; its number then.
+    /// Runs `work` until a signal comes. The error is that signal's number.
     pub(super) async fn or_else<T>(&mut self, work: impl Future<Output = T>) -> Result<T, i32> {
         tokio::select! {
             biased;

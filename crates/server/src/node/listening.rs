@@ -53,7 +53,8 @@ pub(super) fn open(
     let refused = |source| ListenError::Clients { address: settings.listen, source };
     let listener = kunci_process::listen(settings.listen).map_err(refused)?;
     let listen = listener.address();
-    // A secured cluster that is rehearsed on loopback addresses must begin as it does on real ones.
+    // A node with TLS between members and a node token waits to be given a cluster even on loopback, so that a local rehearsal
+    // starts as production does.
     let awaits_operator = !security.can_be_first_node()
         || (settings.peer_tls.is_some() && settings.http_limits.proof.node_token_file.is_some());
     let peers = kunci_process::listen(settings.peer)
@@ -83,7 +84,7 @@ pub(super) fn open(
         http_limits: settings.http_limits.clone(),
         native_limits: settings.native_limits.clone(),
         founding: match (settings.wait_for_cluster || awaits_operator, settings.is_on_loopback()) {
-            // Such a node has peers, which may already have issued the tokens that it would start with.
+            // A node of a priority cluster always waits: its peers may already have issued the tokens that it would start with.
             _ if settings.agreement.peers().is_some() => Founding::WhenAsked,
             (true, _) => Founding::WhenAsked,
             (false, true) => Founding::AtOnce,

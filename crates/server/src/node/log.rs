@@ -20,7 +20,7 @@ const QUIET: &str = "openraft=error";
 /// How long a process that ends waits for its last lines to be read.
 const READ_WITHIN: Duration = Duration::from_millis(500);
 
-/// A layer, whichever form it has.
+/// A boxed layer of the subscriber, so that different kinds of layers have one type.
 type AnyLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
 /// Which lines are written. Clones share their state.
@@ -67,7 +67,7 @@ pub(super) fn begin(
     node: &str,
 ) -> Result<Logs, LogError> {
     let (filter, handle) = reload::Layer::new(filter(levels));
-    // Why a node ends is written at every level.
+    // The error that says why a node ends is logged whatever the log level is.
     let filter = filter.or(Targets::new().with_target("kunci_server::node", LevelFilter::ERROR));
     let filter = filter.and(ConsensusThrottle::default());
     let lines = tracing_subscriber::fmt::layer().with_writer(Stderr).log_internal_errors(false);
@@ -112,7 +112,7 @@ impl<S> Filter<S> for ConsensusThrottle {
 
     fn event_enabled(&self, event: &Event<'_>, _: &Context<'_, S>) -> bool {
         let about = event.metadata();
-        // An event's name is its file and line.
+        // Events are throttled by name, which `tracing` makes of the source file and line.
         *about.level() > Level::WARN
             || !about.target().starts_with("openraft")
             || self.0.times(about.name()).is_some()

@@ -8,8 +8,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tracing::warn;
 
-/// A core dump would contain every lease id. A limit of 1 also keeps the kernel from piping a dump to a program, which it does
-/// with 0. The hard limit stays, so that an operator can allow a dump while the node runs (`prlimit --core`). Debuggers and
+/// The limit on core dumps, which would contain every lease id. It is 1, because with 0 the kernel still pipes a dump to a
+/// program. The hard limit stays, so that an operator can allow a dump while the node runs (`prlimit --core`). Debuggers and
 /// `/proc` still work.
 const CORE_BYTES_MAX: u64 = 1;
 

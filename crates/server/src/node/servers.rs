@@ -24,21 +24,21 @@ const STOP_WITHIN: Duration = Duration::from_secs(5);
 /// How long a stop waits for the last lines of the audit log.
 const AUDITED_WITHIN: Duration = Duration::from_secs(2);
 
-/// How long a node keeps serving after a hand-over. The other members learn of the new leader from its heartbeats, and until then
-/// they forward calls to this node, which sends them back.
+/// How long a node keeps serving after it has transferred leadership. The other members learn of the new leader from its
+/// heartbeats, and until then they forward calls to this node, which sends them back.
 const HEARD_WITHIN: Duration = Duration::from_millis(250);
 
-/// The servers for both protocols. Clones share their state.
+/// The servers for HTTP and the native protocol. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Servers {
     pub(super) http: HttpServer,
     pub(super) native: NativeServer,
-    /// The observer of the replica, if there is one.
+    /// The audit log, if one is kept.
     pub(super) audit: Option<Audit>,
 }
 
 impl Servers {
-    /// From now on they serve the cluster that the replica is a member of.
+    /// Makes the servers serve the replica's cluster from now on.
     pub(super) fn enter(&self, replica: &Replica) {
         let service = Service::audited(replica.clone(), self.audit.clone());
         self.http.enter(service.clone());

@@ -14,7 +14,7 @@ pub(super) struct NodeSignals {
 }
 
 impl NodeSignals {
-    /// Those that stop the node. The others are acted on while it waits for these.
+    /// The signals that stop the node. The other signals are handled while this stream is polled.
     pub(super) fn stops(self) -> StopSignals {
         StopSignals::new(unfold(self, |mut signals| async { Some((signals.next().await, signals)) }))
     }

@@ -15,7 +15,7 @@ use kunci_types::{
 
 /// How long a browser's session lasts.
 const SESSION_MS: u64 = 12 * 60 * 60 * 1_000;
-/// Leases of a removed caller that are ended at a time.
+/// How many leases of a removed caller are ended in one batch.
 const ENDED_AT_ONCE: usize = 256;
 
 /// What becomes of the leases of a caller that is removed.
@@ -42,7 +42,7 @@ impl Service {
     /// Changes who may do what: all of these changes, or none.
     ///
     /// # Errors
-    /// When the state of access is of another revision than `replaces`, or a change can't be made.
+    /// When access control has changed since the revision `replaces`, or a change can't be made.
     pub(crate) async fn change_access(
         &self,
         replaces: Option<Revision>,
@@ -76,7 +76,7 @@ impl Service {
     /// Removes a caller, and its leases if that is wanted.
     ///
     /// # Errors
-    /// See [`Self::change_access`]. When only ending the leases fails, asking again goes on with it.
+    /// See [`Self::change_access`]. If the caller was removed but ending its leases failed, repeating the call ends the rest.
     pub(crate) async fn remove_caller(
         &self,
         caller: CallerName,
@@ -102,7 +102,7 @@ impl Service {
         Ok(removed)
     }
 
-    /// Checks that the client is authenticated, where that is required. A node that doesn't lead accepts it for now.
+    /// Checks that the client is authenticated, where that is required. A node that doesn't lead accepts the client for now.
     ///
     /// # Errors
     /// When its credentials are invalid.

@@ -9,8 +9,8 @@ use kunci_replica::{AcquireCall, CallOutcome};
 use kunci_types::RequestId;
 use std::time::Duration;
 
-/// An acquire whose answer is still to be handed out. Dropping it says that the client has gone away: its waiter
-/// is detached, and a grant that nobody saw is abandoned after the waiter grace.
+/// An acquire whose answer hasn't been sent yet. Dropping it says that the client has disconnected: the queue skips its waiter,
+/// and the cluster ends an undelivered grant after the waiter grace.
 pub struct OpenCall {
     service: Service,
     call: AcquireCall,
@@ -77,7 +77,7 @@ impl OpenCall {
     /// # Errors
     /// As [`Self::answer`].
     pub async fn decided(&mut self) -> Result<Option<Stamped<AcquireAnswer>>, Box<Refused>> {
-        // The answer tells where the acquire took effect; a queued one has no answer yet.
+        // The trace gets no log position here: only the answer has one, and a queued acquire has no answer yet.
         match trace::commit(self.call.decided(), |_| None).await {
             Ok(None) => Ok(None),
             Ok(Some(outcome)) => self.answer_of(outcome).map(Some),
@@ -88,7 +88,7 @@ impl OpenCall {
     /// Waits for the answer, in the queue for at most `hold`. May be dropped while it waits.
     ///
     /// # Errors
-    /// When the log refuses the acquire, or the node can't tell the outcome.
+    /// When the acquire is refused, or the node can't tell its outcome.
     pub async fn answer(&mut self, hold: Duration) -> Outcome<AcquireAnswer> {
         if let Some(answered) = self.decided().await? {
             return Ok(answered);
@@ -97,7 +97,7 @@ impl OpenCall {
         let answered = tokio::select! {
             biased;
             answered = trace::wait(self.call.answer(hold)) => answered,
-            // The call is dropped with its answer, which detaches the waiter.
+            // The caller has lost its right. The call is dropped with this error, and its waiter then counts as disconnected.
             refused = lost => {
                 let Refused { problem, position } = *refused;
                 return Err(Box::new(Refused { problem: not_acquired(problem, &self.request_id), position }));

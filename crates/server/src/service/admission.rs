@@ -28,13 +28,13 @@ pub struct CallSource {
     pub credentials: Credentials,
 }
 
-/// A call that the rules allow. Only [`Service::admit`] and its like make one.
+/// A call that the rules allow. Only [`Service::admit`] and the other `admit` methods make one.
 #[derive(Clone, Debug)]
 pub(crate) struct AdmittedCall {
     source: CallSource,
     caller: Option<ProvenCaller>,
     need: AccessNeed,
-    /// What it needs besides, such as the right on each further resource.
+    /// Further rights that the call needs, such as the right on each further resource.
     also: Vec<AccessNeed>,
 }
 
@@ -52,7 +52,7 @@ impl CallSource {
         Self { address, credentials: Credentials::default() }
     }
 
-    /// Whether the client is on this machine, or came through something that is.
+    /// Whether the client's address is a loopback address: it is on this machine, or came through a proxy that is.
     pub(crate) fn is_this_machine(&self) -> bool {
         self.address.is_some_and(|address| address.ip().is_loopback())
     }
@@ -90,7 +90,7 @@ impl AdmittedCall {
         })
     }
 
-    /// Where its commands come from.
+    /// The caller and address to record with the call's commands.
     pub(super) fn origin(&self) -> Origin {
         let caller = self.caller.as_ref().map(|proven| proven.name.clone());
         Origin { caller, address: self.source.address }
@@ -115,7 +115,7 @@ impl AccessDecision {
 }
 
 impl Service {
-    /// Admits a call that the leader decides, by rules that are as new as any that was ever acknowledged.
+    /// Admits a call that the leader decides. The rules that are checked include every acknowledged change.
     ///
     /// # Errors
     /// When the rules don't allow it, or this node doesn't lead.
@@ -139,7 +139,7 @@ impl Service {
         self.admitted(source, kind, need, decision)
     }
 
-    /// The same for a resource.
+    /// Admits a call about one resource.
     pub(super) async fn admit_for(
         &self,
         source: &CallSource,
@@ -149,7 +149,7 @@ impl Service {
         self.admit(source, kind, ResourceScope::Resource(resource.clone())).await
     }
 
-    /// The same for all resources of a request. It counts once against the caller's requests a second.
+    /// Admits a call about all resources of a request. It counts once against the caller's rate limit.
     pub(super) async fn admit_for_all(
         &self,
         source: &CallSource,
@@ -179,8 +179,8 @@ impl Service {
         Ok(())
     }
 
-    /// Decides once this node has confirmed that it leads. A deposed leader that doesn't know it may have old rules. It can't
-    /// carry out what they allow, but it could refuse what newer ones allow.
+    /// Checks the rules after this node has confirmed that it still leads. A leader that was replaced without knowing it may have
+    /// old rules. It can't carry out what they allow, but it could wrongly refuse what newer rules allow.
     async fn decide_as_leader(
         &self,
         source: &CallSource,
@@ -277,7 +277,7 @@ impl Service {
                 return self.refuse(Problem { applied: Applied::Unknown, ..*problem });
             }
             if changes.changed().await.is_err() {
-                // The node stops, and ends what waits by itself.
+                // The node is stopping, which ends the waiting call anyway.
                 std::future::pending::<()>().await;
             }
         }
@@ -305,7 +305,7 @@ impl Service {
             let problem =
                 refusal::not_admitted(refusal, &source.credentials, &need, caller.as_ref(), &elsewhere);
             return Err(match refusal {
-                // A client that isn't authenticated learns nothing, not even how much happens here.
+                // A client that isn't authenticated learns nothing about the state, not even its revision or position.
                 AccessRefusal::Unauthenticated => self.counted(Refused::without_state(problem)),
                 AccessRefusal::Forbidden => self.refuse(problem),
             });

@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// A backup keeps a frozen copy of the state in memory, which grows up to the size of the table as the table changes.
+/// The most concurrent backups. Each keeps a frozen copy of the state in memory, which grows up to the size of the lock table as
+/// the table changes.
 pub(super) const BACKUPS_AT_ONCE: usize = 2;
 /// A reader that takes longer is disconnected, so that the memory and the slot are freed.
 const BACKUP_WITHIN: Duration = Duration::from_secs(15 * 60);
@@ -57,7 +58,8 @@ impl Service {
                 }
                 Err(error) => tracing::warn!(caller, client, %error, "a backup was sent only in part"),
             }
-            // Freeing all parts that have changed since would hold up this thread for tens of milliseconds.
+            // Dropping the frozen copy frees every part that has changed since it was made, which can take tens of milliseconds.
+            // So it happens on another thread.
             drop(kunci_process::blocking(move || drop((frozen, place))).await);
             sent
         });

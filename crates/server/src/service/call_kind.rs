@@ -7,11 +7,11 @@ use kunci_types::{AccessRight, ResourceScope};
 /// What a client can ask for, by whichever protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallKind {
-    /// Also: create a key, or begin a session.
+    /// Acquire a lock, create a key, or begin a session.
     Acquire,
-    /// Also: put a key that is there, or keep a session alive.
+    /// Renew a lease, overwrite an existing key, or keep a session alive.
     Renew,
-    /// Also: delete keys, or end a session.
+    /// Release a lease, delete keys, or end a session.
     Release,
     Cancel,
     /// Pass a lease on to another owner.
@@ -20,7 +20,8 @@ pub(crate) enum CallKind {
     AwaitEnd,
     /// Report that a protected resource refused a stale fencing token.
     ReportRejection,
-    /// Read or watch keys, or read sessions. A value proves its key, so the right to read locks is not enough.
+    /// Read or watch keys, or read sessions. A key's value is its holder's proof of ownership, so the right to read locks is not
+    /// enough.
     ReadKeys,
     /// Read keys that one holds oneself, as a script does before it extends or deletes them.
     ReadOwnKeys,
@@ -28,9 +29,9 @@ pub(crate) enum CallKind {
     Queue,
     History,
     List,
-    /// The longest queues of all.
+    /// List the resources with the longest queues.
     Hot,
-    /// The leases that end next, of all.
+    /// List the leases that end next.
     Expiring,
     Events,
     ForceRelease,
@@ -100,7 +101,7 @@ impl CallKind {
         }
     }
 
-    /// What it needs, when it is about `scope`.
+    /// The right that this kind of call needs when it is about `scope`.
     pub(super) fn need(self, scope: ResourceScope) -> AccessNeed {
         match self.needed() {
             Needed::AnyCaller => AccessNeed::AnyCaller,
@@ -108,8 +109,8 @@ impl CallKind {
         }
     }
 
-    /// Whether the caller's limit of requests a second counts it. What keeps or ends a lease never counts: a flood must not
-    /// cost its own caller the lease.
+    /// Whether this kind of call counts against the caller's rate limit. Calls that renew or end a lease never do, so that a
+    /// caller's own flood of requests can't make it lose a lease.
     pub(super) const fn is_rate_limited(self) -> bool {
         match self {
             Self::Acquire

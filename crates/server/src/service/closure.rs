@@ -16,7 +16,7 @@ impl Service {
     /// Makes a closure, or replaces its reason and end.
     ///
     /// # Errors
-    /// When the id names another closure, there are too many, or the node can't decide.
+    /// When the id names another closure, there are too many, or the node can't commit the command.
     pub(crate) async fn close(
         &self,
         id: ClosureId,
@@ -44,7 +44,7 @@ impl Service {
     /// Ends a closure. One that isn't in force is no error, so that the call can be repeated.
     ///
     /// # Errors
-    /// When the caller lacks the right for a part of what is closed, or the node can't decide.
+    /// When the caller lacks the right for a part of what is closed, or the node can't commit the command.
     pub(crate) async fn open_closure(&self, id: ClosureId, from: &CallSource) -> Outcome<OpenedBody> {
         // The right is needed for the closure's scope, which takes a read to find. A caller that has the right nowhere is refused
         // before that.
@@ -69,10 +69,10 @@ impl Service {
         self.open(OpenResources::Closure { id, scope: closure.scope }, &admitted).await
     }
 
-    /// Opens a resource that releases have kept closed.
+    /// Opens a resource that its last holders asked to keep closed when they released it.
     ///
     /// # Errors
-    /// When the rules don't allow it, or the node can't decide.
+    /// When the access rules don't allow it, or the node can't commit the command.
     pub(crate) async fn open_resource(
         &self,
         resource: ResourceName,
@@ -109,7 +109,7 @@ impl Service {
     }
 }
 
-/// Where the rules give this right to the caller that `shown` proves.
+/// The scopes in which the caller with the credentials `shown` has this right.
 fn own_scopes(access: &AccessState, shown: &Credentials, right: AccessRight) -> Vec<ResourceScope> {
     access.prove(shown).map(|caller| access.scopes_of(&caller.name, right)).unwrap_or_default()
 }

@@ -27,7 +27,7 @@ impl Service {
         self.replica.lead()
     }
 
-    /// The same, with a notification at every change.
+    /// A receiver that is notified at every change of who leads.
     pub fn lead_changes(&self) -> watch::Receiver<Lead> {
         self.replica.lead_changes()
     }
@@ -50,7 +50,7 @@ impl Service {
         self.replica.note_call_from(node_id);
     }
 
-    /// Why a call is refused while nobody leads.
+    /// The error for a call while there is no leader.
     pub fn without_leader(why: NoLead) -> Problem {
         let (code, detail) = match why {
             NoLead::NoQuorum => {

@@ -17,7 +17,7 @@ pub struct Counters {
     /// Backups that were sent whole.
     pub(crate) backups: Counter,
     last_backup_ms: AtomicU64,
-    /// Calls that were let through and will be refused once access is required: unauthenticated ones, and forbidden ones.
+    /// Calls that the access mode `trial` let through, and `required` would refuse: unauthenticated ones, and forbidden ones.
     in_trial: [AtomicU64; 2],
 }
 

@@ -10,7 +10,7 @@ use kunci_types::{Attempt, LeaseId, RequestId};
 pub(super) struct RandomIds {
     /// The lease's id, should it be granted.
     pub(super) lease_id: LeaseId,
-    /// The call.
+    /// Distinguishes this call from other calls with the same request id.
     pub(super) attempt: Attempt,
     /// Bytes of a request id.
     request_id: [u8; 16],
@@ -34,11 +34,11 @@ pub(crate) fn draw_request_id() -> std::io::Result<RequestId> {
 }
 
 fn request_id_of(bytes: &[u8; 16]) -> RequestId {
-    // 22 characters of ASCII break no rule of request ids.
+    // 22 ASCII characters are always a valid request id.
     RequestId::from_log(&URL_SAFE_NO_PAD.encode(bytes))
 }
 
-/// Draws what one acquire needs, in one call of the system.
+/// Generates the random values of one acquire, with one system call.
 ///
 /// # Errors
 /// When the system gives no randomness.

@@ -16,12 +16,12 @@ pub(crate) enum KeyIntent {
     End,
     /// To read.
     Read,
-    /// It names no key, so it only checks that its client is authenticated.
+    /// The request names no key, and only checks that its client is authenticated.
     Nothing,
 }
 
 impl KeyIntent {
-    /// `is_there` says whether a name is held.
+    /// Classifies a request. `is_there` says whether a key of that name exists.
     pub(crate) fn of(request: &KeyRequest, is_there: impl Fn(&ResourceName) -> bool) -> Self {
         match request {
             KeyRequest::Transact(transaction) => Self::of_transaction(transaction, is_there),
@@ -37,7 +37,7 @@ impl KeyIntent {
         Self::of(request, |_| false) >= Self::Read
     }
 
-    /// The row of the table of calls.
+    /// The kind of call, which decides the access right that the request needs.
     pub(super) const fn kind(self) -> CallKind {
         match self {
             Self::Create => CallKind::Acquire,
@@ -50,7 +50,7 @@ impl KeyIntent {
 
     fn of_transaction(transaction: &Transaction, is_there: impl Fn(&ResourceName) -> bool) -> Self {
         let Transaction { compares, then, otherwise, .. } = transaction;
-        // A poll of a held lock has a put of an existing key, but only on the condition that the key doesn't exist.
+        // A client that polls a held lock puts a key that exists, on the condition that it doesn't. That counts as a creation.
         let is_polled =
             |name: &ResourceName| compares.iter().any(|compare| compare.name == *name && wants_none(compare));
         let intents = then.iter().chain(otherwise).map(|operation| match operation {

@@ -15,9 +15,9 @@ impl Service {
     /// Carries out a request about keys or sessions.
     ///
     /// # Errors
-    /// When the rules or the state don't allow it, or the node can't decide.
+    /// When the access rules or the state don't allow it, or the node can't commit the request.
     pub async fn ask_keys(&self, request: KeyRequest, from: &CallSource) -> Outcome<KeyAnswer> {
-        // Before admission, whose work grows with the names.
+        // The size is checked before the access rights, because checking those takes longer with each name.
         if let KeyRequest::Transact(asked) = &request
             && asked.size() > TRANSACTION_SIZE_MAX
         {
@@ -46,7 +46,7 @@ impl Service {
         Err(self.refused_at(problem, &answered))
     }
 
-    /// What this node's state has under a name.
+    /// The key of this name in this node's state, which may be behind the leader's.
     pub(crate) fn guess_key(&self, name: &ResourceName) -> Option<KeyView> {
         self.replica.local_view(|table| table.view().key(name)).value
     }
@@ -90,7 +90,7 @@ impl Service {
         })
     }
 
-    /// Records a request that no leader got to decide, unless it only reads.
+    /// Records in the audit log a request that reached no leader, unless it only reads.
     pub(crate) fn record_undecided_keys(&self, request: &KeyRequest, from: &CallSource, code: Code) {
         let intent = KeyIntent::of(request, |name| self.guess_key(name).is_some());
         if let Some(audit) = self.audit.as_ref().filter(|_| intent < KeyIntent::Read) {

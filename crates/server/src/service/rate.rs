@@ -1,4 +1,4 @@
-//! How many requests a second a caller may send.
+//! Limits the requests per second of each caller.
 
 use kunci_types::CallerName;
 use std::collections::HashMap;
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 const BURST: Duration = Duration::from_secs(1);
 /// With more callers than this, the idle ones are forgotten.
 const REMEMBERED_MAX: usize = 20_000;
-/// The longest time for which an error is held back.
+/// The longest delay of the error for a request over the limit.
 const PAUSE_MS_MAX: u64 = 100;
 
 /// The requests of all callers that have a limit.
@@ -42,8 +42,9 @@ impl RequestRates {
         is_in_time
     }
 
-    /// Holds an error back. Clients that ask again as soon as they are refused would otherwise take more processor time than
-    /// those that are served. The pauses differ, so that these clients don't all come back at the same moment.
+    /// Delays the error for a request over the limit. Clients that retry as soon as they are refused would otherwise take more
+    /// processor time than those that are served. The delays differ, so that these clients don't all come back at the same
+    /// moment.
     pub(super) async fn pause(&self) {
         let ms = 1 + self.pauses.fetch_add(1, Ordering::Relaxed) % PAUSE_MS_MAX;
         kunci_process::sleep(Duration::from_millis(ms)).await;

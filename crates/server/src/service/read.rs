@@ -25,7 +25,7 @@ impl Service {
     /// The status of a resource.
     ///
     /// # Errors
-    /// When this node can't prove that it leads; so for every read here.
+    /// When this node can't confirm that it leads. The same holds for every read in this file.
     pub async fn status(&self, resource: ResourceName, from: &CallSource) -> Outcome<StatusBody> {
         let admitted = self.admit_for(from, CallKind::Status, &resource).await?;
         let with_holders = |table: &View<'_>| {
@@ -43,8 +43,8 @@ impl Service {
         Ok(Stamped { body, position })
     }
 
-    /// How several resources stand, all at one moment, in the order given and without the lists of holders; or
-    /// why the caller may not know.
+    /// The status of several resources at one moment, in the order given and without the lists of holders. A resource that the
+    /// caller may not read gets an error instead.
     ///
     /// # Errors
     /// See [`Self::status`].
@@ -141,7 +141,7 @@ impl Service {
         self.last_events(resource, usize::MAX, from).await
     }
 
-    /// The same, but only the last `limit` events.
+    /// The last `limit` events of a resource.
     ///
     /// # Errors
     /// See [`Self::status`].
@@ -225,8 +225,8 @@ impl Service {
         self.replica.local_view(|table| table.policy().wait_ms_max).value
     }
 
-    /// Watches events after a revision, or from now on; and says after which one. Its reader may see only those of resources
-    /// whose names begin with `prefix`, and only while it is admitted.
+    /// Watches events after a revision, or from now on, and returns the revision after which the watch starts. The reader may see
+    /// only events of resources whose names begin with `prefix`, and only while it has the right to.
     ///
     /// # Errors
     /// When events after that revision are no longer kept, this cluster can't have given it out yet, or this node can't
@@ -254,7 +254,7 @@ impl Service {
         }
     }
 
-    /// The error for a watcher that fell behind what is kept.
+    /// The error for a watcher whose next event is no longer kept.
     pub fn compacted(&self, compacted: kunci_replica::Compacted) -> Problem {
         Problem {
             oldest: Some(compacted.oldest.get()),

@@ -13,7 +13,7 @@ use kunci_types::{
     Quoted, ResourceName, ResourceScope, Revision,
 };
 
-/// An error, and its place in the order that histories are checked against.
+/// An error, and its position in the order of all effects, by which a recorded history of calls can be checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
     /// What is sent to the caller.
@@ -53,7 +53,7 @@ pub(super) fn undecided(refusal: Refusal) -> Problem {
     Problem::new(code, refusal.to_string())
 }
 
-/// `only` is the resource of a call that names just one, which its error needn't repeat.
+/// The error for a refused acquire. `only` is the resource of a call that names just one, which the error needn't repeat.
 pub(super) fn acquire(refusal: &AcquireRefusal, only: Option<&ResourceName>) -> Problem {
     match refusal {
         AcquireRefusal::Blocked { resource, by } => {
@@ -65,7 +65,7 @@ pub(super) fn acquire(refusal: &AcquireRefusal, only: Option<&ResourceName>) -> 
         AcquireRefusal::Superseded => {
             Problem::new(Code::Superseded, "a newer call with the same request id gets the answer")
         }
-        // There is a record only of what ended before.
+        // This refusal comes from the remembered outcome of an earlier call, so it is always a repeat.
         AcquireRefusal::LeaseEnded { how, token } => repeated(lease_ended(*how, Some(*token)), Repeated::Yes),
         AcquireRefusal::RequestIdReused => request_id_reused(),
         AcquireRefusal::OutOfPolicy(out) => out_of_policy(*out),
@@ -275,7 +275,7 @@ pub(super) fn policy_changed(replaces: Revision, current: Revision) -> Problem {
     Problem { policy_revision: Some(current.get()), ..Problem::new(Code::PolicyChanged, detail) }
 }
 
-/// The code of a call that isn't admitted.
+/// The error code for a call that access control refuses.
 pub(super) fn code_of(refusal: AccessRefusal) -> Code {
     match refusal {
         AccessRefusal::Unauthenticated => Code::Unauthenticated,
@@ -293,7 +293,8 @@ pub(super) fn unauthenticated() -> Problem {
     Problem::new(Code::Unauthenticated, detail)
 }
 
-/// Says whether an access token was shown. It doesn't say what is wrong with one: that would help to guess.
+/// The error for a client that isn't authenticated. It says whether an access token was presented, but not what is wrong with it,
+/// which would help an attacker to guess.
 pub(super) fn not_proven(shown: &Credentials) -> Problem {
     if shown.token.is_none() {
         return unauthenticated();
@@ -305,7 +306,7 @@ pub(super) fn not_proven(shown: &Credentials) -> Problem {
     Problem::new(Code::Unauthenticated, detail)
 }
 
-/// A call that isn't admitted; `elsewhere` is where its caller has the right.
+/// The error for a call that access control refuses. `elsewhere` lists the scopes in which the caller does have the right.
 pub(super) fn not_admitted(
     refusal: AccessRefusal,
     shown: &Credentials,
@@ -339,7 +340,7 @@ pub(super) fn rate_limited(max: u64) -> Problem {
     Problem { limit: Some(limit), max: Some(max), ..Problem::new(Code::RateLimited, detail) }
 }
 
-/// A change of access that wasn't made.
+/// The error for a refused change of access control.
 pub(super) fn access_unchanged(refusal: &ChangeAccessRefusal) -> Problem {
     let invalid = |field: &str, detail: String| Problem {
         field: Some(field.to_owned()),

@@ -11,14 +11,15 @@ use tokio::time::Instant;
 /// The most log lines in a [`WINDOW`]. A stale writer in a loop mustn't fill the disk. All reports are still counted.
 const LINES_MAX: usize = 50;
 const WINDOW: Duration = Duration::from_secs(1);
-/// A node that doesn't lead may hear of a token before it has applied its grant. It is behind by less than this.
+/// How many revisions this node is assumed to lag at most. A follower may get a report of a token before it has applied that
+/// token's grant.
 const BEHIND_MAX: u64 = 10_000;
 
-/// The reports that this node has taken.
+/// The reports that this node has received.
 #[derive(Debug)]
 pub(super) struct Rejections {
     taken: AtomicU64,
-    /// One for each line of a window.
+    /// One slot for each log line of the current window.
     places: Arc<SharedSlots>,
     window: Mutex<ReportWindow>,
 }
@@ -53,12 +54,12 @@ impl Rejections {
         }
     }
 
-    /// How many were taken.
+    /// How many reports were received.
     pub(super) fn taken(&self) -> u64 {
         self.taken.load(Ordering::Relaxed)
     }
 
-    /// Whether there may be a line now, and how many were left out since the one before.
+    /// `None` if no log line may be written now. Otherwise, how many reports weren't logged since the last line.
     fn next_line(&self, from: Option<ClientAddress>, now: Instant) -> Option<u64> {
         let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
         if window.began.is_none_or(|began| now.duration_since(began) >= WINDOW) {
@@ -78,7 +79,8 @@ impl Rejections {
     }
 }
 
-/// A cluster gives out no token above its revision.
+/// Whether the token is so far above this node's revision that another cluster must have issued it. A cluster issues no token
+/// above its revision.
 fn is_of_another_cluster(kept: FencingToken, revision: Revision) -> bool {
     kept.get() > revision.get().saturating_add(BEHIND_MAX)
 }

@@ -11,7 +11,7 @@ impl Service {
     /// Renews one lease for its full duration.
     ///
     /// # Errors
-    /// When the lease isn't the caller's, has ended, or the node can't decide.
+    /// When the lease isn't the caller's, has ended, or the node can't commit the renewal.
     pub async fn renew(&self, renewed: Renewed, from: &CallSource) -> Outcome<RenewBody> {
         let admitted = self.admit_for(from, CallKind::Renew, &renewed.resource).await?;
         let answered = self.renew_all(vec![renewed], &admitted).await?;
@@ -25,7 +25,7 @@ impl Service {
     /// Renews many leases in one log entry, each with its own result.
     ///
     /// # Errors
-    /// When the node can't decide; a lease that isn't the caller's has its own result.
+    /// When the node can't commit the renewals. A lease that isn't the caller's has its own result.
     pub async fn renew_many(&self, leases: Vec<Renewed>, from: &CallSource) -> Outcome<RenewManyBody> {
         let names: Vec<ResourceName> = leases.iter().map(|lease| lease.resource.clone()).collect();
         let (admitted, refused) = self.admit_each(from, CallKind::Renew, &names).await?;

@@ -10,8 +10,8 @@ impl Service {
     /// Ends a lease, and answers with the grant of the next one.
     ///
     /// # Errors
-    /// When the lease isn't the caller's, the recipient can't have it, or the node can't decide. The error has the request id,
-    /// since only a retry with it can learn the new lease's id.
+    /// When the lease isn't the caller's, the recipient can't have it, or the node can't commit the transfer. The error has the
+    /// request id, since only a retry with it can learn the new lease's id.
     pub async fn transfer(&self, asked: TransferArguments, from: &CallSource) -> Outcome<GrantBody> {
         let TransferArguments { resource, lease_id, to_owner, to_caller, ttl, request_id } = asked;
         let drawn = self.draw()?;

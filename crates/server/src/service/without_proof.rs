@@ -10,11 +10,11 @@ use kunci_core::view::ListedResource;
 use kunci_types::{ResourceName, ResourceScope};
 
 impl Service {
-    /// Ends the lease that one's own request was granted. A cancel finds that grant, and keeps a late copy of the request from
-    /// being granted afterwards.
+    /// Releases a lease that the caller knows only by its request id. It first cancels the request, which returns the grant, and
+    /// keeps a late copy of the request from being granted afterwards.
     ///
     /// # Errors
-    /// When the request holds nothing and hasn't released it either, or the node can't decide.
+    /// When the request has no lease and hasn't released one either, or the node can't commit the commands.
     pub(crate) async fn release_request(
         &self,
         resource: ResourceName,

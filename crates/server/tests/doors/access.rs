@@ -5,7 +5,7 @@ use kunci_harness::http_node::until;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 
-/// Delete if mine, as every tutorial has it, without a space.
+/// The usual Redis script that deletes a key only if it has the caller's value. It has no spaces, at which commands are split.
 const RELEASE: &str =
     "if(redis.call('get',KEYS[1])==ARGV[1])then\treturn\tredis.call('del',KEYS[1])else\treturn(0)end";
 
@@ -27,7 +27,7 @@ async fn make(node: &WholeNode, caller: &str, rules: Value, limits: Value) {
         .await;
 }
 
-/// From now on nobody is served without proof. `a` and `b` may lock `jobs/`, and `reader` may read all.
+/// Requires authentication from now on. `a` and `b` may lock `jobs/`, and `reader` may read everything.
 async fn close(node: &WholeNode) {
     make(node, "root", json!([{"rights": ["access", "audit", "monitor"], "prefix": ""}]), json!({})).await;
     make(node, "reader", json!([{"rights": ["read"], "prefix": ""}]), json!({})).await;

@@ -1,4 +1,4 @@
-//! A key is seen, waited for, forced and audited as a lease is.
+//! A key of a Redis or etcd client can be read, waited for, force-released and audited like a lease.
 
 use crate::doors::support::WholeNode;
 use kunci_harness::http_node::{connect, until};
@@ -14,7 +14,7 @@ async fn a_native_waiter_gets_the_lock_of_a_redis_client_by_hand_off_with_a_larg
     native.send("A job 30 60 owner=native #1\n").await;
     until("it waits", async || node.get("/locks/job").await.body["queueLength"] == 1).await;
 
-    // The next try of a poller comes right behind the delete, and is too late all the same.
+    // A polling client's `SET NX` comes right after the delete, and still loses to the native waiter.
     redis.send("DEL job").await;
     redis.send("SET job w NX PX 600000").await;
 

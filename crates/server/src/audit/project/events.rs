@@ -1,4 +1,4 @@
-//! From an event to its line.
+//! Converts an event of the lock table to its line in the audit log.
 
 use super::{EntryContext, from};
 use crate::audit::line::AuditLine;
@@ -7,7 +7,7 @@ use kunci_core::event::{Event, EventKind, Requester, ResourceChange};
 use kunci_types::{AuditKind, ClosureId, FencingToken, LockMode, Origin, Permits, ResourceScope, WaitEnd};
 
 impl EntryContext<'_> {
-    /// `asked_by` is the origin of the command in whose step it happened.
+    /// Writes the line of an event. `asked_by` is the client whose command caused it.
     pub(super) fn event(&mut self, event: &Event, asked_by: &Origin) {
         match &event.kind {
             EventKind::Resource { resource, owner, mode, change, requester, .. } => {
@@ -23,7 +23,8 @@ impl EntryContext<'_> {
                     if let Requester::Key(_) = requester {
                         line.json("key", "true");
                     }
-                    // For an end that was asked for, the line names who asked; for everything else the client of the request.
+                    // A release, forced release or transfer names the client that asked for it. Other lines name the client that
+                    // sent the acquire.
                     if matches!(kind, AuditKind::Released | AuditKind::Forced | AuditKind::Transferred) {
                         from(line, asked_by);
                     } else {
@@ -47,14 +48,14 @@ impl EntryContext<'_> {
                 about_closure(line, event, scope, id.as_ref());
                 from(line, asked_by);
             }),
-            // Their lines are made from their commands, which say what changed.
+            // The lines for these events are made from their commands, which say what changed.
             EventKind::PolicyChanged | EventKind::AccessChanged | EventKind::RevisionRaised => {}
         }
     }
 }
 
-/// The kind and the outcome of its record, and the lease that it is about. Joining a queue has no record, nor has a
-/// put over a key, which keeps its holder and its token.
+/// The kind, the outcome and the fencing token for the record of a change. Joining a queue has no record, nor has overwriting a
+/// key, which keeps its holder and its token.
 fn recorded_as(change: &ResourceChange) -> Option<(AuditKind, &'static str, Option<FencingToken>)> {
     Some(match change {
         ResourceChange::Queued | ResourceChange::Changed { .. } => return None,

@@ -70,7 +70,7 @@ mod tests {
         Settings::check(&flags(given)).map(|all| all.agreement).map_err(|error| error.to_string())
     }
 
-    /// A later value of a setting replaces the one here.
+    /// Reads the settings of a priority cluster. Those in `more` override the two that are given here.
     fn priority(more: &[(Setting, &str)]) -> Result<AgreementSettings, String> {
         read(&[&[(Setting::Agreement, "priority"), (Setting::Peers, PEERS)], more].concat())
     }

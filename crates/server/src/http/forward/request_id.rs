@@ -13,7 +13,7 @@ pub(super) enum RequestId {
 }
 
 impl RequestId {
-    /// None for a body that can't be read; the leader says what is wrong with it.
+    /// The request id in a body, or a new one. `None` if the body can't be parsed; the leader then says what is wrong with it.
     pub(super) fn of(body: &[u8]) -> Option<Self> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]

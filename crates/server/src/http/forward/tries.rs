@@ -1,4 +1,4 @@
-//! Retries a call until a leader has answered it, or a time limit has passed.
+//! Retries a call until a leader has answered it, or a time limit has passed. A "try" is one attempt to have the call answered.
 
 use crate::service::Service;
 use kunci_api::{Code, Problem};
@@ -9,14 +9,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// From one try to the next while the leader seems to be the same.
+/// The pause between two tries while the leader seems to be the same.
 const AGAIN_AFTER: Duration = Duration::from_millis(20);
 
 /// The outcome of one try.
 pub(in crate::http) enum ForwardOutcome<T> {
     /// The call has its final answer.
     Over(T),
-    /// The try had no effect, so another try is safe. This is the answer if there is no other try.
+    /// The try had no effect, so another try is safe. The client gets this answer if no time is left for another.
     InVain(T),
 }
 
@@ -27,13 +27,13 @@ pub(in crate::http) trait LeaderCall: Send {
 
     /// How long a cluster may be without a leader before the client gets an error.
     const LEADERLESS_MAX: Duration;
-    /// How long it is tried again while it takes no effect.
+    /// How long the call is retried while its tries have no effect.
     const TRIES_WITHIN: Duration;
 
-    /// One try at this node.
+    /// Tries the call at this node.
     fn here(&mut self) -> impl Future<Output = ForwardOutcome<Self::Answer>> + Send;
 
-    /// One try at another member, which has to be reached by `end`.
+    /// Tries the call at another member, which has to be reached by `end`.
     fn there(
         &mut self,
         node_id: NodeId,
@@ -48,7 +48,7 @@ pub(in crate::http) trait LeaderCall: Send {
     fn give_up(&self);
 }
 
-/// Lets the leader answer a call, whichever member that is or will be in a moment.
+/// Tries a call at the current leader, and follows changes of the leader, until the call is answered or the time is up.
 pub(in crate::http) async fn until_answered<C: LeaderCall>(
     mut call: C,
     mut changes: watch::Receiver<Lead>,
@@ -85,7 +85,7 @@ pub(in crate::http) async fn until_answered<C: LeaderCall>(
 
 /// Waits until this member is no longer known to lead.
 pub(in crate::http) async fn deposed(changes: &mut watch::Receiver<Lead>, node_id: NodeId) {
-    // A replica that is gone knows no leader either.
+    // The channel closes when the replica has stopped, which also counts as knowing no leader.
     drop(changes.wait_for(|lead| !matches!(lead, Lead::At { node_id: at, .. } if *at == node_id)).await);
 }
 

@@ -1,4 +1,4 @@
-//! Both ends of a link over streams in memory, before routes of the test's own.
+//! Tests of the link, the connection that carries forwarded calls to the leader. They use streams in memory and their own routes.
 
 use super::*;
 use crate::http::calls::serve;
@@ -89,7 +89,7 @@ impl Leader {
     }
 }
 
-/// While it is cut, nothing passes, and neither end gets an error.
+/// A stream that can be cut. While it is, nothing passes, and neither end gets an error.
 struct Wire {
     stream: DuplexStream,
     is_cut: Arc<AtomicBool>,
@@ -168,7 +168,8 @@ async fn answers_that_nobody_reads_hold_up_no_other() {
     assert_eq!(leader.made.load(Ordering::Relaxed), 1);
 }
 
-/// L3: a client that goes away ends its call at the leader, and thousands at once are no attack.
+/// L3 (a waiter whose client is gone leaves the queue): a dropped call ends at the leader too, and thousands of them at once
+/// don't break the link.
 #[tokio::test(start_paused = true)]
 async fn calls_that_are_dropped_end_at_the_leader_and_the_link_lives() {
     let leader = Leader::new(HttpLimits::default());
@@ -182,7 +183,7 @@ async fn calls_that_are_dropped_end_at_the_leader_and_the_link_lives() {
         assert!(dropped.is_err());
         timeout(Duration::from_secs(1), leader.open_calls(0)).await.unwrap();
     }
-    // Also when the leader hears of calls and of their end at the same time, after a short silence.
+    // The link also survives when, after a short silence, the leader receives calls and their cancellations together.
     leader.is_cut.store(true, Ordering::Relaxed);
     drop(timeout(Duration::from_millis(50), join_all((0..200).map(|_| leader.call("/wait")))).await);
     sleep(Duration::from_millis(50)).await;
@@ -200,7 +201,7 @@ async fn a_leader_that_stops_answers_what_it_has_and_is_sent_nothing_more() {
         sleep(Duration::from_millis(100)).await;
         leader.shared.stop.cancel();
         sleep(Duration::from_millis(100)).await;
-        // The call that finds this out knows that nothing was sent, and the next call connects again.
+        // The first call after the stop fails with `NotSent`, and the next call connects again.
         let unsent = leader.call("/quick").await.unwrap_err();
         assert!(matches!(unsent, ForwardFailure::NotSent(_)), "{unsent}");
         drop(leader.call("/quick").await);
@@ -210,7 +211,7 @@ async fn a_leader_that_stops_answers_what_it_has_and_is_sent_nothing_more() {
     assert_eq!(slow.unwrap().status(), 200);
 }
 
-/// A dead leader is connected to once for all calls that find it dead, and they know that nothing was sent.
+/// All calls that wait for a dead leader share one connection attempt, and each learns that nothing was sent.
 #[tokio::test(start_paused = true)]
 async fn a_connection_that_cant_be_made_is_tried_once_for_all_that_wait_for_it() {
     let link = LeaderLink::new(&HttpLimits::default());

@@ -120,7 +120,7 @@ fn complete_kinds(document: &mut Value) {
     }
     schemas["CloseRequest"]["oneOf"] = prefix_or_resource();
     schemas["CloseRequest"]["properties"]["prefix"]["pattern"] = PREFIX.into();
-    // Elsewhere `id` is the number of an access token, and `to` a time.
+    // These fields are names. Elsewhere `id` is the number of an access token, and `to` a time.
     for (body, field) in [("ClosureBody", "id"), ("EventBody", "to"), ("AuditRecord", "to")] {
         extend(&mut schemas[body]["properties"][field], name(128));
     }

@@ -6,7 +6,7 @@ use kunci_types::AgreementName;
 
 pub(super) const SECTION: Section = Section { title: "Leadership", rows: ROWS, below: "" };
 
-/// A node that is being added isn't a member yet.
+/// The cluster's members, without nodes that are still being added.
 fn members(status: &NodeStatus) -> impl Iterator<Item = &MemberStatus> {
     status.members.iter().filter(|member| member.pending != Some(PendingChange::Joins))
 }

@@ -35,7 +35,7 @@ impl<S: ClientStream> Connection<'_, S> {
                 self.is_drained = true;
                 break;
             };
-            // The bytes after it belong to the next line.
+            // Any further bytes belong to the next line, whose time limit starts anew.
             self.line_began = None;
             match came {
                 ReceivedLine::Line(line) => self.take(line, None),
@@ -69,7 +69,7 @@ impl<S: ClientStream> Connection<'_, S> {
                     self.held = Some((Line { request, tag }, until));
                     self.changes.get_or_insert_with(|| {
                         let mut changes = service.lead_changes();
-                        // A change that was just missed counts too.
+                        // The leader may have changed just before this subscription, so check once more.
                         changes.mark_changed();
                         changes
                     });
@@ -80,7 +80,7 @@ impl<S: ClientStream> Connection<'_, S> {
         }
         self.changes = None;
         if let Request::Hello(Hello { token: Some(token), .. }) = &request {
-            // Earlier requests run with the credentials that the client had then.
+            // Start the pending batch first, so that earlier requests run with the credentials that the client had then.
             self.go();
             self.peer.source.credentials =
                 self.shared.limits.proof.credentials(Some(token.reveal()), self.stream.identities());
@@ -92,7 +92,7 @@ impl<S: ClientStream> Connection<'_, S> {
         let ends = WaitEnds { left: self.left.clone(), stop: self.shared.stop.clone() };
         match begin(self.shared, request, &self.peer, &ends) {
             StartedRequest::Alone(end) => {
-                // Calls begin in the order of their lines.
+                // Start the pending batch first, so that calls begin in the order of their lines.
                 self.go();
                 self.calls.push(Call::Alone(Some(place), end));
             }
@@ -143,8 +143,8 @@ impl<S: ClientStream> Connection<'_, S> {
         }
     }
 
-    /// A client that wasn't informed that the cluster is best effort gets no lock. Once its access token is valid, a new
-    /// connection informs it.
+    /// Refuses an acquire of a client whose hello was refused, and which so wasn't told that the cluster is best effort (may give
+    /// a lock two holders). Once its access token is valid, the connection is closed, so that the client reconnects and is told.
     fn refuse_unwelcomed(&mut self, subject: Subject, tag: Option<Tag>) {
         let proven =
             self.shared.service.get().and_then(|service| service.proven_here(&self.peer.source.credentials));

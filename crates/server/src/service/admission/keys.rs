@@ -10,7 +10,7 @@ use kunci_replica::{AccessInForce, LogAnswer};
 use kunci_types::{AccessRight, ResourceName, ResourceScope};
 
 impl Service {
-    /// Admits a request for all that it names. It counts once against the caller's requests a second, if at all.
+    /// Admits a request for all keys that it names. It counts at most once against the caller's rate limit.
     pub(in crate::service) async fn admit_keys(
         &self,
         source: &CallSource,
@@ -22,7 +22,7 @@ impl Service {
         let kind = if is_own_read { CallKind::ReadOwnKeys } else { intent.kind() };
         let mut scopes = match request {
             KeyRequest::Transact(transaction) => scopes_of(transaction),
-            // A session has no name, so any right to lock will do.
+            // A session has no name, so the right `lock` on any scope is enough.
             KeyRequest::BeginSession { .. }
             | KeyRequest::KeepAlive(_)
             | KeyRequest::EndSession(_)

@@ -1,4 +1,4 @@
-//! What can't be asked for is refused with the field at fault, and changes nothing.
+//! An impossible request is refused with an error that names the wrong field, and changes nothing.
 
 use super::{ask, has};
 use kunci_harness::http_node::Node;
@@ -36,7 +36,7 @@ async fn impossible_modes_and_lists_are_refused_over_http() {
     assert_eq!(ask(&node, "/acquire", "a", json!({"resources": names(16)})).await.body["revision"], 16);
 }
 
-/// There are more of them than lines may break the grammar.
+/// The test sends more such requests than the limit of malformed lines, at which a connection is closed.
 #[tokio::test]
 async fn impossible_modes_and_lists_do_not_cost_a_native_client_its_connection() {
     let node = Node::start().await;
