@@ -1,5 +1,5 @@
-//! The headers by which an HTTP request names its lock, `X-Kunci-Resource` and `X-Kunci-Token`, and the error
-//! responses of a fence.
+//! The headers by which an HTTP request names its lock, `X-Kunci-Resource` and `X-Kunci-Token`, and the error responses
+//! of a fence, which refuses writes with an outdated fencing token.
 
 use crate::gate::{AdmitError, Rejected};
 use crate::passage::PassError;
@@ -13,7 +13,7 @@ use std::borrow::Cow;
 
 /// The resource that a write belongs to: percent-encoding is decoded, so `orders/42` and `orders%2F42` are the same.
 pub const RESOURCE: HeaderName = HeaderName::from_static("x-kunci-resource");
-/// The fencing token of the lease under which it is made, in decimal digits.
+/// The fencing token of the writer's lease, in decimal digits.
 pub const TOKEN: HeaderName = HeaderName::from_static("x-kunci-token");
 
 /// Whether a request by this method changes nothing, and so needs no token.
@@ -88,7 +88,7 @@ pub(crate) fn decoded(text: &[u8]) -> Option<Cow<'_, [u8]>> {
         .then(|| percent_encoding::percent_decode(text).into())
 }
 
-/// Accepts plain digits only: other spellings of a number could mean something else to the next program.
+/// Parses a token of plain digits only: the service behind the fence could read another spelling as a different number.
 fn token_of(value: &[u8]) -> Result<FencingToken, Problem> {
     let is_plain =
         !value.is_empty() && value.len() <= 16 && value.iter().all(u8::is_ascii_digit) && value[0] != b'0';
@@ -182,7 +182,7 @@ impl Problem {
 
     /// The response.
     pub fn response(&self) -> Response<Full<Bytes>> {
-        // Texts and whole numbers can always be written.
+        // Serializing strings and integers can't fail.
         let body = serde_json::to_string(&self.body).unwrap_or_default();
         let mut response = Response::new(Full::new(Bytes::from(body)));
         *response.status_mut() = self.status;

@@ -1,4 +1,5 @@
-//! The gate keeps the largest admitted token of each resource and compares new ones with it.
+//! The gate keeps the largest admitted fencing token of each resource, and rejects smaller ones. It may also have a
+//! floor: a token below which it rejects tokens for every resource.
 //!
 //! Comparing and keeping are one step, in memory here and on disk in [`FileGate`]. A gate uses no clock, and a kept
 //! token is never lowered.
@@ -55,7 +56,7 @@ pub enum AdmitError {
         /// How many resources the gate keeps at most.
         resources_max: usize,
     },
-    /// Too many wait for the disk.
+    /// Too many tokens are waiting to be written to disk.
     #[error("{waiting} tokens wait for the gate's disk: try again")]
     Busy {
         /// How many tokens wait.
@@ -75,7 +76,7 @@ pub enum AdmitError {
     },
 }
 
-/// A gate in memory, for resources that end with the process.
+/// A gate in memory, for protected data that doesn't outlive the process.
 ///
 /// The gate keeps a limited number of resources and refuses further ones, because forgetting a kept token would let
 /// late writers in. [`Gate::raise_floor`] makes room without that.
@@ -166,7 +167,7 @@ pub(crate) mod tests {
         FencingToken::presented(number).unwrap()
     }
 
-    /// S9.
+    /// Guarantee S9: once a token was admitted, no smaller one is.
     #[test]
     fn equal_passes_larger_moves_it_up_and_smaller_is_rejected_with_both_numbers() {
         let gate = Gate::default();
@@ -180,7 +181,7 @@ pub(crate) mod tests {
         assert_eq!(gate.admit(&name("R"), token(1)), Ok(Admitted::Newer), "another resource");
     }
 
-    /// S9: compare and keep are one step, also with concurrent callers.
+    /// Comparing and keeping a token are one step, so S9 (no smaller token after a larger one) holds with concurrent callers too.
     #[test]
     fn after_a_token_was_admitted_no_smaller_one_is_however_many_come_at_once() {
         let gate = Gate::default();

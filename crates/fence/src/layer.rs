@@ -1,6 +1,7 @@
-//! The fence inside a Rust service: a layer for axum and other tower services.
+//! The fence inside a Rust service: a layer for axum and other tower services that refuses requests with outdated fencing tokens.
 //!
-//! `passage` decides which requests may run, for both this layer and the proxy.
+//! The module `passage` decides which requests may run, for both this layer and the proxy. A running request holds a
+//! pass, and requests with a newer token wait until it is given up.
 
 use crate::claim::{Claim, Problem, is_safe, log};
 use crate::gate::{AdmitError, Rejected};
@@ -66,7 +67,7 @@ impl FenceLayer {
 
     /// As [`FenceLayer::new`]; a newer request waits at most this long for older ones, then it is refused with 503.
     pub fn draining_within(gate: impl Into<AnyGate>, drain: Duration) -> Self {
-        // A dropped handler has no further effect, so there is no settle time.
+        // A dropped handler has no further effect, so newer requests needn't wait any longer after the drop.
         let times = PassageTimes { drain, settle: Duration::ZERO };
         Self { passages: Passages::new(gate, times), on_rejected: None }
     }
@@ -115,7 +116,7 @@ where
     }
 
     fn call(&mut self, mut request: Request<Q>) -> Self::Future {
-        // The clone isn't known to be ready; this one is.
+        // Call the service that `poll_ready` was called on, and keep the clone, which may not be ready.
         let next = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, next);
         let fence = self.fence.clone();
@@ -159,8 +160,8 @@ impl FenceLayer {
 #[error("cut off: a newer request waits, and the client doesn't read the response")]
 struct Superseded;
 
-/// The pass of a request whose response is being sent. A task takes it away when that takes too long, because nothing
-/// polls the body then.
+/// The pass of a request whose response is being sent. If a newer request has waited for `SENT_WITHIN`, a separate task
+/// drops the pass, since nothing polls the body while the client doesn't read.
 #[derive(Debug)]
 struct Sending {
     pass: Arc<Mutex<Option<Pass>>>,
@@ -228,8 +229,8 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>>> Body for FencedBody<B> {
         match self.project().of.project() {
             BodySourceProjected::Service { inner, sending } => {
                 let frame = {
-                    // Locked meanwhile, so that the service does nothing for this request after the pass was taken
-                    // away.
+                    // The pass stays locked during the poll, so that the service does nothing for this request once the
+                    // timeout task has dropped the pass.
                     let pass = sending.as_ref().map(|sending| sending.pass.lock());
                     let pass = pass.map(|pass| pass.unwrap_or_else(PoisonError::into_inner));
                     if pass.as_ref().is_some_and(|pass| pass.is_none()) {

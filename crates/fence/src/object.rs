@@ -76,7 +76,8 @@ pub enum ReadError {
     Store(#[from] Error),
 }
 
-/// An object that wasn't written through a fence. It is never overwritten, because its writer would overwrite it again.
+/// An object that wasn't written through a fence. The fence never overwrites it: a program that ignores tokens writes to
+/// this path, and could overwrite it again.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the object {path} {why}: expected one that was written through the fence; write to another path, or move it away"
@@ -126,7 +127,7 @@ pub struct FencedObject {
     resource: ResourceName,
 }
 
-/// The object as a write found it.
+/// The state of the object when a write read it.
 enum Before {
     Nothing,
     Object { header: Header, value: Bytes, version: UpdateVersion, history: History },
@@ -174,7 +175,7 @@ impl FencedObject {
         self.write(token, |_| Some(value.clone()), Repeat::IsHarmless).await
     }
 
-    /// Deletes the value under a token. The token stays, or a late writer would take the object for a new one.
+    /// Deletes the value under a token. The object stays with its token, since otherwise a late writer could create it again.
     ///
     /// # Errors
     /// As [`FencedObject::put`].
@@ -202,7 +203,8 @@ impl FencedObject {
         repeat: Repeat,
     ) -> Result<Admitted, WriteError> {
         let name = kunci_process::random_u64().map_err(WriteError::Random)?;
-        // What the last try was based on, and how it would have been admitted.
+        // After a failed conditional write: the history that it was based on, and the result to return if it was stored
+        // after all.
         let mut tried: Option<(History, Admitted)> = None;
         for _ in 0..TRIES_MAX {
             let (before, mode, kept, history) = match self.find().await.map_err(WriteError::from)? {
@@ -238,7 +240,7 @@ impl FencedObject {
                 Err(error) => return Err(error.into()),
             }
         }
-        // The last try may have landed like any other.
+        // The last write may have been stored although it reported a failed condition.
         match (self.find().await.map_err(WriteError::from)?, tried) {
             (Before::Object { history, .. }, Some((base, admitted))) => match history.has(name, &base) {
                 Landed::Yes => Ok(admitted),
@@ -249,7 +251,7 @@ impl FencedObject {
         }
     }
 
-    /// Writes with metadata, or without in a store that has none.
+    /// Writes the content with its metadata, or without if the store doesn't support metadata.
     async fn put_with(
         &self,
         content: PutPayload,
@@ -311,7 +313,7 @@ impl From<ReadError> for WriteError {
     }
 }
 
-/// Runs the code of the documentation page.
+/// Runs the examples in the manual's page on object stores as doc tests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/fence-object-stores.md")]
 struct ObjectStoresPage;

@@ -1,8 +1,8 @@
 //! Ordered admission: lets the requests for a resource run in the order of their tokens.
 //!
-//! Comparing tokens isn't enough where requests take time: an older request that was admitted may still be running
-//! when a newer one is admitted, and write last. So a newer request waits until every older one has certainly ended.
-//! When the end of an older one can't be observed, the newer one waits for the settle time.
+//! Comparing tokens isn't enough where requests take time: an older request that was admitted may still be running when a
+//! newer one is admitted, and write last. So a newer request waits until every older one has certainly ended. When the
+//! end of an older one can't be observed, the newer one waits for a configured time, the settle time.
 
 mod any_gate;
 mod requests;
@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-/// When to try again while an older request is still running.
+/// How long a client should wait before a retry, if it was refused because an older request is still running.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// How many requests may wait for one resource. Further ones are refused at once, so that one stuck resource doesn't
@@ -118,7 +118,7 @@ impl Passages {
             };
             let wake_at = obstacle.until.map_or(deadline, |until| until.min(deadline));
             tokio::select! {
-                // The sender lives as long as a request waits.
+                // This can't fail: the channel's sender lives as long as a request waits.
                 _ = ended.changed() => {}
                 () = sleep_until(wake_at) => {}
             }
@@ -134,7 +134,8 @@ impl Passages {
     fn step(&self, resource: &ResourceName, token: FencingToken) -> Result<NextStep, PassError> {
         let mut requests = self.requests();
         let requests = &mut *requests;
-        // Read under the lock: a request with a larger token gets the lock after this one, and finds it running.
+        // The kept token is read under the lock. So a larger token is either seen here, or its request gets the lock
+        // later and finds this one running.
         if let Some(kept) = self.0.gate.kept_of(resource).filter(|kept| *kept > token) {
             let rejected = Rejected { resource: resource.clone(), found: token, kept };
             return Err(self.refused(rejected.into()));
@@ -146,7 +147,7 @@ impl Passages {
             }
             of_resource.waiting += 1;
             if of_resource.newest.send_if_modified(|newest| raise(newest, token)) {
-                // Requests that wait with an older token are rejected now.
+                // Wakes the requests that wait with an older token, so that they are rejected now.
                 of_resource.ended.send_replace(());
             }
             let ended = of_resource.ended.subscribe();
@@ -356,7 +357,7 @@ mod tests {
         tokio::time::timeout(Duration::from_millis(1), pass).await.is_ok()
     }
 
-    /// S9 where writes take time.
+    /// Guarantee S9 (no write with a smaller token after a larger one was admitted), for writes that take time.
     #[tokio::test(start_paused = true)]
     async fn a_newer_one_waits_until_every_older_one_has_ended() {
         let passages = passages();
@@ -480,7 +481,7 @@ mod tests {
         assert!(begun.elapsed() < TIMES.settle + Duration::from_secs(1));
     }
 
-    /// The gate keeps a token before that has waited for older requests.
+    /// The gate stores a token before its request waits for older ones, so those may still be running after a crash.
     #[tokio::test(start_paused = true)]
     async fn after_a_crash_the_kept_token_waits_too() {
         let gate = Gate::default();

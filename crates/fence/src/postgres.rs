@@ -5,14 +5,14 @@
 use crate::gate::Rejected;
 use kunci_types::{FencingToken, ResourceName};
 
-/// Schema `kunci`: `kunci.admit`, the guard of tables, and what belongs to them. Any client can run it, also
-/// repeatedly: it is one transaction, and keeps all tokens and guards that exist.
+/// The SQL that installs the schema `kunci`, with `kunci.admit` and the guard that checks writes to tables. Any client
+/// can run it, also repeatedly: it is one transaction, and keeps all tokens and guards that exist.
 pub const SQL: &str = include_str!("postgres/fence.sql");
 
 /// The version of [`SQL`], which `kunci.fence_version()` answers once it is installed.
 pub const VERSION: u32 = 3;
 
-/// SQLSTATE: a newer token was admitted before. Final for the token that was found.
+/// SQLSTATE: a newer token was admitted before. A retry with the same token can't succeed.
 pub const REJECTED: &str = "KF001";
 
 /// SQLSTATE: a guarded table was written, or `kunci.admit` called, without a token.
@@ -45,7 +45,7 @@ pub fn rejected(sqlstate: &str, detail: &str) -> Option<Rejected> {
     if sqlstate != REJECTED {
         return None;
     }
-    // A name may contain anything, even the text that follows it here.
+    // Parses from the end, because a resource's name may contain the separators.
     let (facts, kept) = detail.strip_suffix('}')?.rsplit_once(", \"current\" : ")?;
     let (facts, found) = facts.rsplit_once(", \"token\" : ")?;
     let resource = unescaped(facts.strip_prefix("{\"resource\" : \"")?.strip_suffix('"')?);
@@ -57,7 +57,7 @@ pub fn rejected(sqlstate: &str, detail: &str) -> Option<Rejected> {
     })
 }
 
-/// A text without JSON's escapes; a name has no control characters, so there are two of them.
+/// Removes JSON's escapes. A name has no control characters, so only `\"` and `\\` occur.
 fn unescaped(text: &str) -> String {
     let mut characters = text.chars();
     let next = || match characters.next() {
@@ -67,7 +67,7 @@ fn unescaped(text: &str) -> String {
     std::iter::from_fn(next).collect()
 }
 
-/// Runs the code of the documentation page.
+/// Runs the examples in the manual's page on fencing as doc tests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/fencing.md")]
 struct FencingPage;

@@ -1,7 +1,7 @@
 //! A reverse proxy that compares fencing tokens in front of any HTTP service.
 //!
-//! This module starts and stops the gate, the listeners and the connections. `passage` decides which requests may
-//! run.
+//! This module starts and stops the listeners, the connections and the gate, which keeps the largest token of each
+//! resource. The module `passage` decides which requests may run.
 
 mod admin;
 mod body;
@@ -37,7 +37,7 @@ use traffic::Traffic;
 
 /// The pause after the system refused to accept a connection.
 const ACCEPT_REST: Duration = Duration::from_millis(50);
-/// The most surplus connections that get an error response at the same time; others are closed without one.
+/// The most connections over the connection limit that get an error response at a time; others are closed without one.
 const REFUSALS_AT_A_TIME: usize = 64;
 
 /// Why a proxy didn't start.
@@ -46,7 +46,7 @@ pub enum StartError {
     /// The gate can't be opened.
     #[error(transparent)]
     Gate(#[from] OpenError),
-    /// The floor can't be put on disk.
+    /// The floor, the configured lower bound for all tokens, can't be written to disk.
     #[error("raise the gate's floor: {0}")]
     Floor(AdmitError),
     /// An address can't be listened at.
@@ -70,7 +70,7 @@ pub enum StartError {
 pub enum ProxyEnd {
     /// Every request has ended.
     Clean,
-    /// A request may still have an effect on the service. The next start takes that into account.
+    /// A request may still have an effect on the service. After the next start, requests wait until it no longer can.
     Unfinished,
 }
 

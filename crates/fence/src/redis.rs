@@ -13,14 +13,14 @@ pub const LIBRARY: &str = concat!(
     include_str!("redis/register.lua")
 );
 
-/// The same as a script for `EVAL` and `EVALSHA`, for servers where functions aren't to be loaded.
+/// The functions of `LIBRARY` as one script for `EVAL` and `EVALSHA`, for servers that don't allow loading functions.
 pub const SCRIPT: &str = concat!(include_str!("redis/core.lua"), include_str!("redis/dispatch.lua"));
 
 /// The code of a rejection, the first word of its error.
 pub const REJECTED: &str = "KUNCI_REJECTED";
 
-/// The fence key of a resource, `kunci:fence:{orders/42}`: in a cluster it is in the slot of the key `orders/42`, and of all
-/// keys with the hash tag `{orders/42}`.
+/// The key that stores a resource's largest token, such as `kunci:fence:{orders/42}`. In a Redis cluster it is in the
+/// hash slot of the key `orders/42`, and of all keys with the hash tag `{orders/42}`.
 ///
 /// None for a name with a `}`, which would end the hash tag early: choose a key yourself then. Any key will do that begins
 /// with `kunci:fence:` and is in the slot of the data.
@@ -47,7 +47,7 @@ pub fn fence_key(resource: &str) -> Option<String> {
 /// ```
 pub fn rejected(error: &str) -> Option<Rejected> {
     let facts = error.strip_prefix(REJECTED)?.strip_prefix(" resource=")?;
-    // A name may contain anything, even the text that follows it here.
+    // Parses from the end, because a resource's name may contain the separators.
     let (facts, kept) = facts.rsplit_once(" kept=")?;
     let (resource, found) = facts.rsplit_once(" found=")?;
     let token = |text: &str| FencingToken::presented(text.trim_end().parse().ok()?).ok();

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 /// The most reports that wait to be sent; further ones are dropped.
 pub const WAITING_MAX: usize = 1_024;
 
-/// For how long a report is offered to nodes that answer and can't take it.
+/// How long a report is retried while nodes answer but can't accept it.
 const TAKEN_WITHIN: Duration = Duration::from_secs(2);
 
 /// The sending end of the queue of reports. A clone is another handle to the same queue.

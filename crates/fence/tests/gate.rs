@@ -1,4 +1,4 @@
-//! The durable gate with real files and real processes.
+//! Tests `FileGate`, which keeps the largest fencing tokens on disk, with real files and real processes.
 #![expect(clippy::unwrap_used, reason = "a test fails by a panic, in its helpers too")]
 
 use kunci_fence::{AdmitError, Admitted, FileGate, OpenError};
@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// Where a process of these tests finds its directory and what it is to do.
+/// The environment variable that tells a child process its directory and its job.
 const WORK: &str = "GATE_WORK";
 
 fn name(text: &str) -> ResourceName {
@@ -20,7 +20,7 @@ fn token(number: u64) -> FencingToken {
     FencingToken::presented(number).unwrap()
 }
 
-/// This very test program as another process that does `work` in `folder`.
+/// Starts this test program as a child process that does `work` in `folder`.
 fn process(work: &str, folder: &Path) -> Child {
     Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "gate::the_other_process", "--nocapture"])
@@ -59,7 +59,8 @@ fn the_other_process() {
     }
 }
 
-/// S9 across crashes: the next process compares with every token that a killed one had reported as admitted.
+/// Guarantee S9 (no smaller token after a larger one) across crashes: the next process knows every token that a killed
+/// one had reported as admitted.
 #[test]
 fn whatever_was_admitted_is_kept_when_the_process_is_killed_under_load() {
     let folder = tempfile::tempdir().unwrap();
@@ -81,7 +82,7 @@ fn whatever_was_admitted_is_kept_when_the_process_is_killed_under_load() {
         }
         process.kill().unwrap();
         process.wait().unwrap();
-        // A last line may be cut short: a shorter number is a smaller one, which was admitted as well.
+        // The kill may cut the last line short. The shorter number is smaller, so it is a valid lower bound too.
         lines.for_each(|line| _ = note(&line));
         let gate = FileGate::open(folder.path()).unwrap();
         for (resource, number) in &admitted {
@@ -117,7 +118,7 @@ fn a_gate_of_this_process_is_in_use_until_it_is_dropped() {
     FileGate::open(folder.path()).unwrap();
 }
 
-/// A file as a process leaves it that is killed, so that its end isn't written anew; and its last tokens.
+/// The bytes of a gate's file after it has admitted the tokens 1 to 5, each in a write of its own.
 fn left_behind(folder: &Path) -> Vec<u8> {
     let gate = FileGate::open(folder).unwrap();
     for number in 1..=5 {
@@ -140,7 +141,7 @@ fn a_file_cut_anywhere_opens_with_what_is_whole_or_is_refused_and_left_alone() {
                 let kept = gate.kept_of(&name("r"));
                 assert!(kept >= last, "cut at {cut}: {kept:?} after {last:?}");
                 last = kept;
-                // It goes on, and what was cut doesn't come back.
+                // The gate still admits tokens, and those that the truncation removed don't come back when it is reopened.
                 gate.admit_blocking(&name("q"), token(9)).unwrap();
                 drop(gate);
                 assert_eq!(FileGate::open(folder.path()).unwrap().kept_of(&name("r")), kept);
@@ -180,7 +181,7 @@ async fn a_long_file_is_written_anew_and_keeps_everything() {
     let folder = tempfile::tempdir().unwrap();
     let gate = std::sync::Arc::new(FileGate::open(folder.path()).unwrap());
     let names: Vec<_> = (0..2_000).map(|number| name(&format!("{:0>200}", format!("r/{number}")))).collect();
-    // Each round is about 420 KiB.
+    // Each round appends about 420 KiB to the file.
     for round in 1..=20 {
         let mut admits = tokio::task::JoinSet::new();
         for name in names.clone() {
@@ -192,7 +193,7 @@ async fn a_long_file_is_written_anew_and_keeps_everything() {
     let length = std::fs::metadata(folder.path().join("tokens")).unwrap().len();
     assert!(length < 6 << 20, "{length} bytes for {} resources", names.len());
     drop(gate);
-    // The last admission ran on another thread, which lets the gate go a moment after it answered.
+    // The last admission ran on another thread, which drops its handle to the gate a moment after it answered.
     let mut opened = FileGate::open(folder.path());
     while matches!(opened, Err(OpenError::InUse { .. })) {
         tokio::time::sleep(Duration::from_millis(10)).await;

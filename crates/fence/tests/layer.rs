@@ -1,4 +1,4 @@
-//! The layer inside an axum service.
+//! Tests `FenceLayer` inside an axum service.
 #![expect(clippy::unwrap_used, reason = "a test fails by a panic, in its helpers too")]
 
 use axum::Router;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tower::ServiceExt as _;
 
-/// What handlers wrote, by token, and a gate that slow ones wait at.
+/// The tokens of the writes that handlers made, and the signals by which a test holds up a slow handler.
 #[derive(Clone, Default)]
 struct Store {
     written: Arc<Mutex<Vec<u64>>>,
@@ -68,7 +68,7 @@ async fn text<B: http_body::Body<Data = bytes::Bytes, Error: std::fmt::Debug>>(
     String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap()
 }
 
-/// S9.
+/// Guarantee S9: once a token was admitted, no request with a smaller one reaches the handler.
 #[tokio::test]
 async fn a_handler_sees_only_claims_that_were_admitted() {
     let folder = tempfile::tempdir().unwrap();

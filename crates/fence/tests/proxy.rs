@@ -1,4 +1,4 @@
-//! The proxy in this process: how long an old holder can keep its successor out.
+//! Tests the fence proxy in this process, mainly how long a request with an old fencing token can delay one with a newer token.
 #![expect(clippy::unwrap_used, reason = "a test that can't go on should fail on the spot")]
 
 use kunci_fence::proxy::{Proxy, ProxySettings};
@@ -9,10 +9,10 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout};
 
-/// Long before the newer request would be refused.
+/// The time limit of the tests' waits; much shorter than the time after which the proxy refuses a waiting request.
 const SOON: Duration = Duration::from_secs(10);
 
-/// A service that answers a request once it has all of it; below `/endless` with a response that never ends.
+/// A fake upstream that answers once it has read the whole request. For paths under `/endless` the response never ends.
 async fn serve(mut stream: TcpStream) {
     let (reading, mut writing) = stream.split();
     let mut lines = BufReader::new(reading);
@@ -42,7 +42,7 @@ async fn serve(mut stream: TcpStream) {
     }
 }
 
-/// A proxy with its admin port, in front of such a service.
+/// Starts a proxy in front of the fake upstream, and returns its address and its admin address.
 async fn start(folder: &tempfile::TempDir) -> (SocketAddr, SocketAddr) {
     start_with(folder, "").await
 }
@@ -78,7 +78,7 @@ async fn put(to: SocketAddr, path: &str, token: u64, length: usize) -> TcpStream
     stream
 }
 
-/// The first line of the answer to a newer write.
+/// Sends a write with a newer token, and returns the status line of the response.
 async fn successor(to: SocketAddr) -> String {
     let stream = put(to, "/x", 2, 0).await;
     let mut line = String::new();
@@ -86,7 +86,7 @@ async fn successor(to: SocketAddr) -> String {
     line
 }
 
-/// Each byte comes in time, and the last one never.
+/// The old holder sends each byte of its body before the stall timeout, but never finishes the body.
 #[tokio::test]
 async fn an_old_holder_that_sends_a_byte_now_and_then_does_not_keep_its_successor_out() {
     let folder = tempfile::tempdir().unwrap();
@@ -113,7 +113,7 @@ async fn an_old_holder_that_reads_an_answer_without_end_does_not_keep_its_succes
 
     assert!(successor(proxy).await.starts_with("HTTP/1.1 200"));
 
-    // Its response is cut off, and doesn't look whole.
+    // The old holder's response is cut off, and doesn't look complete.
     assert!(timeout(SOON, reading).await.is_ok());
 }
 
@@ -126,7 +126,7 @@ async fn a_connection_too_many_is_told_so_and_the_others_go_on() {
     let mut answer = String::new();
     timeout(SOON, second.read_line(&mut answer)).await.unwrap().unwrap();
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
-    // Its place is free only when the proxy has closed it too.
+    // The connection's slot is free only once the proxy has closed its side too.
     second.get_mut().shutdown().await.unwrap();
     timeout(SOON, second.read_to_string(&mut answer)).await.unwrap().unwrap();
     let held = put(proxy, "/slow", 3, 1).await;

@@ -1,4 +1,4 @@
-//! The boot clock of a process: it goes on during suspend, and a time daemon can make it faster, never slower.
+//! The boot clock of a process. It keeps running during suspend, and a time daemon (NTP) can make it faster, never slower.
 //!
 //! It is the machine's clock or that of a simulated process, and it never goes back.
 
@@ -15,7 +15,8 @@ pub fn boot_now() -> Moment {
     current::look(Process::boot_now).unwrap_or_else(system::now)
 }
 
-/// The boot clock of one process, whoever reads it. A client counts its leases by it, because they go on during suspend too.
+/// A handle to the boot clock of one process, which any task may read. A client times its leases by it, because a lease
+/// also runs out while the client's machine is suspended.
 #[derive(Clone, Debug)]
 pub struct BootClock {
     /// `None` is the real process.
@@ -41,7 +42,7 @@ impl BootClock {
     }
 }
 
-/// A timer of a boot clock. In a program it holds a descriptor, so it is made once and set many times.
+/// A timer of a boot clock. Outside a simulation it holds a file descriptor, so it is made once and set many times.
 #[derive(Debug)]
 pub struct Alarm(AlarmKind);
 

@@ -22,11 +22,11 @@ pub(crate) enum ClockKind {
     Wall,
 }
 
-/// Whether the machine runs.
+/// Whether the simulated machine runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClockState {
     Runs,
-    /// It sleeps, and learns afterwards for how long.
+    /// It is suspended. The boot clock and the wall clock count that time.
     Suspended,
     /// Its hypervisor doesn't run it, and no clock counts that time.
     Frozen,
@@ -40,14 +40,14 @@ pub(crate) struct Clocks {
     raw: Instant,
     boot: Instant,
     wall: Instant,
-    /// An instant of `wall`, and the date that it stands for.
+    /// A reading of `wall`, and the calendar time that it stands for.
     date: (Instant, SystemTime),
     /// How much faster than the simulation the machine's quartz goes, in millionths.
     rate_ppm: i32,
-    /// How much faster than that a time daemon lets the clocks go that it can reach.
+    /// How much a time daemon speeds up all clocks but the raw one, in millionths.
     slew_ppm: i32,
     state: ClockState,
-    /// The time that the wall clock has missed, up to `fixture`.
+    /// How long the machine has been frozen, up to the simulation's time `fixture`. The wall clock will jump ahead by this much.
     frozen_for: Duration,
 }
 
@@ -96,7 +96,7 @@ impl Clocks {
         self.slew_ppm = slew_ppm;
     }
 
-    /// The wall clock catches up with the time for which the machine was frozen, in one step.
+    /// Changes the state. If the machine was frozen, the wall clock jumps ahead by the time of the freeze.
     pub(crate) fn set_state(&mut self, fixture: Instant, state: ClockState) {
         self.mark(fixture);
         self.wall += std::mem::take(&mut self.frozen_for);
@@ -109,7 +109,7 @@ impl Clocks {
         date.checked_add(self.at(fixture, ClockKind::Wall).saturating_duration_since(since)).unwrap_or(date)
     }
 
-    /// A step to a date that can't be represented is left out.
+    /// Steps the wall clock by `by_ms`, unless the resulting date can't be represented.
     pub(crate) fn step_wall(&mut self, by_ms: i64) {
         let (date, step) = (self.date.1, Duration::from_millis(by_ms.unsigned_abs()));
         self.date.1 = if by_ms < 0 { date.checked_sub(step) } else { date.checked_add(step) }.unwrap_or(date);
@@ -142,7 +142,7 @@ impl Clocks {
         }
     }
 
-    /// How far the clock moves while the simulation's moves a million: at least one, since no rate stops a clock.
+    /// The clock's rate, in millionths of the simulation's rate. At least 1, so that no clock stops.
     fn rate(&self, which: ClockKind) -> i128 {
         let slew_ppm = match which {
             ClockKind::Monotonic | ClockKind::Wall => self.slew_ppm,
@@ -190,7 +190,7 @@ mod tests {
         assert_eq!(clocks.at(fixture + HOUR * 4, ClockKind::Boot) - fixture, HOUR * 4);
     }
 
-    /// Chrony catches up by 83,000 ppm in either direction.
+    /// The time daemon chrony corrects a clock at up to 83,000 ppm in either direction.
     #[tokio::test(start_paused = true)]
     async fn a_time_daemon_reaches_all_but_the_raw_clock() {
         let fixture = Instant::now();

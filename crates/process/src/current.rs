@@ -15,12 +15,12 @@ thread_local! {
     static CURRENT: RefCell<Option<Process>> = const { RefCell::new(None) };
 }
 
-/// From now on there may be simulated processes.
+/// Turns on the look-up of the current process, which is skipped until the first simulated process exists.
 pub(crate) fn simulate() {
     IS_SIMULATING.store(true, Ordering::Relaxed);
 }
 
-/// The simulated process that runs, unless the real one does.
+/// The simulated process that runs on this thread; `None` outside a simulated process.
 pub(crate) fn current() -> Option<Process> {
     look(Clone::clone)
 }
@@ -34,7 +34,7 @@ pub(crate) fn look<R>(read: impl FnOnce(&Process) -> R) -> Option<R> {
     CURRENT.try_with(|current| current.borrow().as_ref().map(read)).ok().flatten()
 }
 
-/// While this lives, `process` is the current process of the thread; `process` holds the previous one meanwhile.
+/// Makes a process the current one of this thread until dropped. Meanwhile the field `process` holds the previous one.
 pub(crate) struct Scope<'a> {
     process: &'a mut Option<Process>,
 }

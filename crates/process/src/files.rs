@@ -20,7 +20,7 @@ use system::SystemFiles;
 use tokio::sync::oneshot;
 
 tokio::task_local! {
-    /// The files that [`using`] has put in place of the process's.
+    /// The files that this task uses instead of its process's; set by [`using`].
     static IN_PLACE: Arc<dyn Files>;
 }
 
@@ -31,8 +31,8 @@ pub fn current() -> Arc<dyn Files> {
     in_place.or_else(of_host).unwrap_or_else(|| Arc::new(SystemFiles))
 }
 
-/// Runs `open` with `files` in place of the process's, for a process that has real clocks and must not touch a disk. Tasks
-/// that `open` starts have them only through a handle.
+/// Runs `open` with `files` in place of the process's, for a process that has real clocks and must not touch a disk.
+/// Tasks that `open` spawns don't inherit `files`, and have to be given a handle.
 pub async fn using<T>(files: impl Files + 'static, open: impl Future<Output = T>) -> T {
     IN_PLACE.scope(Arc::new(files), open).await
 }
@@ -172,7 +172,7 @@ pub trait OpenFile: fmt::Debug + Send + Sync {
 pub enum FileLock {
     /// This process has it until this is dropped.
     Held(FileLockGuard),
-    /// Another process has it, and left its id there.
+    /// Another process holds the lock. The text is the process id that it wrote to the file.
     Taken(Option<String>),
 }
 
@@ -194,7 +194,7 @@ impl fmt::Debug for FileLockGuard {
     }
 }
 
-/// Does work with files without holding up other tasks.
+/// Runs file operations without blocking other tasks: on another thread, if the syncs of `files` block.
 ///
 /// # Errors
 /// The errors of `work`, and an I/O error if it panicked.
@@ -229,7 +229,7 @@ pub async fn background_work<T: Send + 'static>(
         if let Err(error) = rustix::process::setpriority_process(None, BACKGROUND_NICE) {
             tracing::debug!(%error, "could not let other threads go first");
         }
-        // Nobody may be there any more.
+        // The caller may have stopped waiting.
         drop(done.send(at_once(work)));
     };
     std::thread::Builder::new().name("background".to_owned()).spawn(run)?;

@@ -7,7 +7,7 @@ use crate::random::Randomness;
 use std::fmt;
 use std::sync::Arc;
 
-/// What a simulated process has in place of the system. A part that isn't given is the system's.
+/// The simulated files, network and randomness of a process. For a part that isn't given, the process uses the real one.
 #[derive(Clone, Default)]
 #[must_use = "nothing happens before `start`"]
 pub struct Host {

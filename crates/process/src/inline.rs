@@ -1,4 +1,4 @@
-//! Two functions that remain for programs that call them. Tokio alone decides which thread polls a task.
+//! Two functions without an effect of their own, kept so that programs that call them still compile.
 
 use tokio::runtime::Handle;
 

@@ -1,4 +1,5 @@
-//! Instants of a boot clock, with arithmetic that doesn't overflow. An instant never leaves its process.
+//! Instants of a boot clock, which keeps running during suspend. Their arithmetic doesn't overflow, and they never leave
+//! their process.
 
 use std::fmt;
 use std::time::Duration;

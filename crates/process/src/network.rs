@@ -26,13 +26,13 @@ pub fn listen(address: SocketAddr) -> io::Result<Listener> {
     Network::current().listen(address)
 }
 
-/// The network of one process, whoever uses it. A clone is another handle to the same.
+/// A handle to the network of one process, which any task may use. Clones share the network.
 #[derive(Clone)]
 pub struct Network(NetworkKind);
 
 #[derive(Clone)]
 enum NetworkKind {
-    /// With the addresses that names had, if it remembers them.
+    /// TCP, with the last known addresses of host names after `remembering_names`.
     System(Option<HostNames>),
     Simulated(Arc<dyn SimulatedNetwork>),
 }
@@ -62,7 +62,7 @@ impl Network {
         current::look(|process| process.host().network.clone()).flatten().unwrap_or(Self::system())
     }
 
-    /// TCP, also in a simulated process: for a simulated network that carries its streams over real ones.
+    /// Real TCP, even in a simulated process. A simulated network that wraps real connections uses this.
     pub const fn system() -> Self {
         Self(NetworkKind::System(None))
     }
@@ -72,8 +72,8 @@ impl Network {
         Self(NetworkKind::Simulated(Arc::new(network)))
     }
 
-    /// The same network, but when the name server fails or is late, a name has the addresses that it had last. Only for
-    /// callers that check who answers.
+    /// The same network, but when the name server fails or is slow, a name resolves to its last known addresses. Only for
+    /// callers that verify the peer, since an old address may belong to another host by now.
     #[must_use]
     pub fn remembering_names(self) -> Self {
         match self.0 {

@@ -36,7 +36,7 @@ impl std::error::Error for Killed {}
 
 /// A simulated process: its tasks, and the tasks that they start, run only while it runs.
 ///
-/// All processes of a simulation run live on one thread, in one runtime with a paused clock.
+/// All processes of a simulation are on one thread, in one tokio runtime with a paused clock.
 #[derive(Clone)]
 pub struct Process {
     inner: Arc<ProcessState>,
@@ -191,12 +191,12 @@ impl Process {
         self.inner.life.load(Ordering::Relaxed) == KILLED
     }
 
-    /// Whether a pause, suspend or freeze lasts.
+    /// Whether it is paused, suspended or frozen now.
     pub fn is_paused(&self) -> bool {
         self.inner.life.load(Ordering::Relaxed) == STANDS_STILL
     }
 
-    /// Whether one of its tasks panicked: that kills a process here as it does in the product.
+    /// Whether one of its tasks panicked. A panic kills a simulated process, as it kills a real node.
     pub fn has_panicked(&self) -> bool {
         self.tasks().has_panicked
     }
@@ -283,7 +283,7 @@ impl Process {
         key
     }
 
-    /// The task has been started.
+    /// Stores the abort handle of a task that was just spawned.
     pub(crate) fn started(&self, key: u64, abort: AbortHandle) {
         if self.is_killed() {
             abort.abort();
@@ -293,7 +293,7 @@ impl Process {
         }
     }
 
-    /// The task's future is gone.
+    /// Unregisters a task whose future was dropped.
     pub(crate) fn ended(&self, key: u64) {
         // The handle may hold the last reference to the task's output, so it isn't dropped under the lock.
         let (task, is_last) = {

@@ -1,6 +1,6 @@
 //! Draws random bits from the system's secure source, or from a simulated host.
 //!
-//! A real program has no generator with a state, because a fork or a cloned machine would repeat it.
+//! Outside a simulation no generator state is kept, because a fork or a cloned machine would repeat its numbers.
 
 use crate::current;
 use std::io;
@@ -11,7 +11,7 @@ pub trait Randomness: Send + Sync + 'static {
     fn fill(&self, bytes: &mut [u8]);
 }
 
-/// Fills `bytes` with random bits, which in a program are fit for secrets.
+/// Fills `bytes` with random bits. Outside a simulation they are fit for secrets.
 ///
 /// # Errors
 /// An I/O error if the system's random source fails.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// A fixed number of slots. One client address may use as many as it leaves free for all others, which is at most half.
 /// So a client that takes all it can still leaves slots for new ones.
 ///
-/// Clients on this machine, and those that come through a proxy on it, may have all.
+/// Clients on this machine, and those that come through a proxy on it, may take all slots.
 #[derive(Debug)]
 pub struct SharedSlots {
     max: usize,
@@ -18,7 +18,7 @@ pub struct SharedSlots {
 #[derive(Debug, Default)]
 struct TakenSlots {
     total: usize,
-    /// Those with none are left out.
+    /// How many slots each client network has taken. Networks without a slot have no entry.
     of_sources: HashMap<ClientNetwork, usize>,
 }
 
@@ -34,12 +34,12 @@ pub struct Slot {
 pub enum NoSlot {
     /// All are taken.
     Full {
-        /// How many there are.
+        /// The total number of slots.
         max: usize,
     },
-    /// The client's address has as many as are left for all others.
+    /// The client's address already has as many slots as are still free.
     Share {
-        /// How many there are.
+        /// The total number of slots.
         max: usize,
     },
 }
@@ -148,7 +148,7 @@ mod tests {
         assert_eq!(fill(&places, "2001:db8:0:1::1").len(), 10);
     }
 
-    /// A node whose only clients are beside it, or behind a proxy there, loses nothing.
+    /// A node whose clients all connect over loopback, directly or through a proxy, can use all its slots.
     #[test]
     fn clients_on_this_machine_may_have_all_places() {
         for from in ["127.0.0.1", "::1", "::ffff:127.0.0.1"] {

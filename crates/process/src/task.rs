@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::task::{AbortHandle, JoinError, JoinHandle, JoinSet};
 
-/// Starts a task that belongs to the caller's process. In a program this is `tokio::spawn`.
+/// Starts a task that belongs to the caller's process. Outside a simulation this is `tokio::spawn`.
 #[track_caller]
 pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
 where
@@ -44,8 +44,8 @@ pub(crate) fn spawn_as<T: Send + 'static>(
     handle
 }
 
-/// Does work that would block other tasks: in a program on a thread of its own; in a simulated process at once, since
-/// work takes no simulated time.
+/// Runs blocking work on another thread. In a simulated process it runs at once on this thread, since work takes no
+/// simulated time.
 ///
 /// # Errors
 /// [`JoinError`] if the work panicked, or the runtime shut down before it began.

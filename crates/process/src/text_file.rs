@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
-/// Room for a bundle of all public certificate authorities.
+/// The largest file that is read: enough for a bundle of all public certificate authorities.
 const BYTES_MAX: u64 = 4 << 20;
 
 /// Reads a file of UTF-8, without its byte order mark.
@@ -28,8 +28,8 @@ pub fn read_from(source: impl Read) -> io::Result<String> {
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
-/// Reads a PEM file. Its comments may be in any encoding, and each of the files that it was joined from may have brought a
-/// byte order mark.
+/// Reads a PEM file. Its comments may be in any encoding. Byte order marks may be anywhere, since a bundle is several
+/// files concatenated.
 ///
 /// # Errors
 /// The I/O error of reading the file, `FileTooLarge` above 4 MiB, and `InvalidData` if it is UTF-16.
@@ -46,7 +46,7 @@ fn bytes_of(source: impl Read) -> io::Result<Vec<u8>> {
         );
         return Err(io::Error::new(ErrorKind::FileTooLarge, text));
     }
-    // A byte order mark, or else two characters of ASCII.
+    // Detects UTF-16 by its byte order mark, or by two ASCII characters with their zero bytes.
     if matches!(
         bytes[..],
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..=127, 0, 1..=127, 0, ..] | [0, 1..=127, 0, 1..=127, ..]

@@ -21,7 +21,7 @@ const FAR: Duration = Duration::from_secs(86_400 * 365 * 30);
 /// A tick that is late by more than this shifts the following ticks.
 const LATE: Duration = Duration::from_millis(5);
 
-/// The process's time, by the clock that stands still during suspend. In a program this is `Instant::now`.
+/// The process's time, by the clock that stands still during suspend. Outside a simulation this is `Instant::now`.
 pub fn now() -> Instant {
     current::look(Process::now).unwrap_or_else(Instant::now)
 }
@@ -52,33 +52,33 @@ pub(crate) fn system_wall_now() -> SystemTime {
     SystemTime::now()
 }
 
-/// The time since `earlier`; zero when that is in the future. In a program this is `Instant::elapsed`.
+/// The time since `earlier`; zero when that is in the future. Outside a simulation this is `Instant::elapsed`.
 pub fn since(earlier: Instant) -> Duration {
     now().saturating_duration_since(earlier)
 }
 
-/// Waits for `duration`. In a program this is tokio's `sleep`.
+/// Waits for `duration`. Outside a simulation this is tokio's `sleep`.
 pub fn sleep(duration: Duration) -> Sleep {
     sleep_until(after(duration))
 }
 
-/// Waits until the process's clock shows `deadline`. In a program this is tokio's `sleep_until`.
+/// Waits until the process's clock shows `deadline`. Outside a simulation this is tokio's `sleep_until`.
 pub fn sleep_until(deadline: Instant) -> Sleep {
     Sleep::new(deadline, current::current().map(|process| (process, ClockKind::Monotonic)))
 }
 
-/// Bounds the time of a future. In a program this is tokio's `timeout`.
+/// Bounds the time of a future. Outside a simulation this is tokio's `timeout`.
 pub fn timeout<F: IntoFuture>(duration: Duration, future: F) -> Timeout<F::IntoFuture> {
     timeout_at(after(duration), future)
 }
 
-/// Bounds a future by a deadline of the process's clock. In a program this is tokio's `timeout_at`.
+/// Bounds a future by a deadline of the process's clock. Outside a simulation this is tokio's `timeout_at`.
 pub fn timeout_at<F: IntoFuture>(deadline: Instant, future: F) -> Timeout<F::IntoFuture> {
     Timeout { future: future.into_future(), sleep: sleep_until(deadline) }
 }
 
-/// Ticks at once, then every `period`; after a late tick the next one is a whole period later. In a program this is
-/// tokio's `interval` with `MissedTickBehavior::Delay`.
+/// Ticks at once, then every `period`; after a late tick the next one is a whole period later. Outside a simulation this
+/// is tokio's `interval` with `MissedTickBehavior::Delay`.
 pub fn interval(period: Duration) -> Interval {
     Interval { sleep: Box::pin(sleep_until(now())), period }
 }
@@ -187,7 +187,8 @@ impl<F: Future> Future for Timeout<F> {
         if let Poll::Ready(output) = this.future.poll(context) {
             return Poll::Ready(Ok(output));
         }
-        // A future that always uses up its budget must not prevent its own timeout.
+        // A future that always uses up tokio's cooperative budget would keep the timer from firing, so poll the timer
+        // without one.
         let rang = if had_budget && !coop::has_budget_remaining() {
             Pin::new(&mut coop::unconstrained(this.sleep.as_mut())).poll(context)
         } else {

@@ -1,4 +1,4 @@
-//! A process reaches the outside through its host, and the system where its host has no part of its own.
+//! Tests that a simulated process uses what its host simulates, and the real system for the rest.
 
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
@@ -30,7 +30,7 @@ async fn a_process_and_its_tasks_draw_from_their_host() {
     assert_ne!(plain.enter(random_u64).unwrap(), plain.enter(random_u64).unwrap());
 }
 
-/// Two connections wait at every address, and no other host answers.
+/// A simulated network on which every listener gets two connections, and every connect fails.
 struct Knocking;
 
 impl SimulatedNetwork for Knocking {

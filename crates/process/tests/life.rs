@@ -1,4 +1,4 @@
-//! What a simulated process promises about its tasks: when they are polled, when no more, and in which order.
+//! Tests when the tasks of a simulated process are polled, and in which order, around pauses and kills.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -85,7 +85,7 @@ async fn each_of_many_processes_stays_itself_across_waits() {
     }
 }
 
-/// A stopped process does nothing, and time goes on for everybody.
+/// A paused process runs no task, while its clocks and the simulation go on.
 #[tokio::test(start_paused = true)]
 async fn a_paused_process_does_nothing_and_sees_at_the_resume_what_became_of_time() {
     let (process, book) = (Process::new("one"), EventLog::default());
@@ -178,7 +178,7 @@ async fn a_task_that_starts_during_a_pause_begins_at_the_resume() {
     assert_eq!(task.await.unwrap(), 7);
 }
 
-/// Whoever was killed does nothing any more, not even in its destructors.
+/// The tasks of a killed process never run again, and their destructors run as a part of that process.
 #[tokio::test(start_paused = true)]
 async fn a_killed_process_is_never_polled_again_and_what_it_held_is_dropped_in_its_name() {
     let (process, book) = (Process::new("one"), EventLog::default());
@@ -261,7 +261,7 @@ async fn a_kill_frees_what_its_tasks_held_of_others() {
         pending::<()>().await;
     });
     settle().await;
-    // One of its own waits too: it must not be the next to have the lock.
+    // A second task of the same process waits for the mutex. It must not get the mutex after the kill.
     let mutex_there = Arc::clone(&mutex);
     process.spawn(async move { *mutex_there.lock().await += 1 });
     settle().await;
@@ -422,7 +422,7 @@ fn the_same_world_twice_goes_the_same_way() {
     assert_eq!(first, fixture());
 }
 
-/// A future that never gives way must not keep its own time from ending, as in tokio.
+/// As in tokio, a timeout fires even if its future uses up the cooperative budget at every poll.
 #[tokio::test(start_paused = true)]
 async fn a_timeout_ends_a_future_that_always_uses_up_its_turn() {
     struct Greedy(mpsc::UnboundedSender<()>, mpsc::UnboundedReceiver<()>);

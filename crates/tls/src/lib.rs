@@ -105,7 +105,8 @@ impl PemFile<'_> {
         })
     }
 
-    /// The parser's own messages quote the file, which may hold a key.
+    /// The error for a file that isn't valid PEM. It doesn't use the parser's messages, since they quote the file, which
+    /// may hold a key.
     fn not_pem(self, error: &pem::Error) -> TlsError {
         let found = match error {
             pem::Error::IllegalSectionStart { .. } | pem::Error::MissingSectionEnd { .. } => {

@@ -73,7 +73,7 @@ impl Borrow<str> for CallerName {
 }
 
 impl Identity {
-    /// The kinds of names that count. The common name of a certificate never does: any authority signs any text there.
+    /// The kinds of certificate names that can authenticate a caller. The common name can't: authorities sign any text there.
     const KINDS: [&str; 3] = ["dns:", "uri:", "email:"];
 
     /// Checks and wraps an identity.
@@ -147,7 +147,7 @@ impl AccessTokenHash {
     /// Its 64 hexadecimal digits.
     pub fn hex(&self) -> String {
         self.0.iter().fold(String::with_capacity(64), |mut text, byte| {
-            // Writing to a text can't fail.
+            // Writing to a `String` can't fail.
             let _ = write!(text, "{byte:02x}");
             text
         })
@@ -219,7 +219,8 @@ macro_rules! rights {
                 match self { $(Self::$name => $text,)* }
             }
 
-            /// Whether it is about resources. One that isn't concerns the whole cluster, and needs a rule for everything.
+            /// Whether the right applies to single resources. Any other right is for the whole cluster, and only a rule
+            /// that covers all resources can give it.
             pub const fn is_about_resources(self) -> bool {
                 match self { $(Self::$name => rights!(@ $about),)* }
             }
@@ -242,7 +243,7 @@ rights! {
     Policy = "policy", cluster;
     /// Read and change callers, roles and access tokens.
     Access = "access", cluster;
-    /// Change the members, and who leads.
+    /// Change the cluster's members and its leader.
     Cluster = "cluster", cluster;
     /// Read metrics, and the state of the cluster.
     Monitor = "monitor", cluster;
@@ -266,7 +267,7 @@ impl AccessRight {
 pub struct AccessRights(u16);
 
 impl AccessRights {
-    /// The bits, for the log.
+    /// The set as bits, as the replicated log stores it.
     pub const fn bits(self) -> u16 {
         self.0
     }
@@ -320,7 +321,7 @@ impl AccessRule {
 pub struct Credentials {
     /// The access token.
     pub token: Option<ShownToken>,
-    /// The names in its certificate, whose authority and key were checked in the handshake.
+    /// The names in the client's certificate. The TLS handshake has checked the certificate's authority and key.
     pub identities: Vec<Identity>,
     /// Whether the client must authenticate even while the access mode is `open`, because it came to a node that
     /// other machines can reach.
@@ -337,8 +338,8 @@ pub enum ShownToken {
         /// The hash of its text.
         hash: AccessTokenHash,
     },
-    /// The node token of the node that the client came to. A user who can read that file may do everything with the
-    /// node, so this token allows managing access, and nothing else.
+    /// The node token: a secret in a file of the node that the client connected to. A user who can read that file
+    /// controls the node anyway. The token allows managing access, and nothing else.
     Node {
         /// The caller that the audit log names.
         caller: CallerName,

@@ -17,7 +17,7 @@ pub struct CallerRecord {
     pub note: Option<AccessNote>,
 }
 
-/// The limits of one caller. For a limit that is `None`, the policy's applies.
+/// The limits of one caller. Where a limit is `None`, the one in the cluster's policy applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CallerLimits {
     /// The most leases that it may hold.
@@ -35,7 +35,7 @@ pub struct AccessTokenRecord {
     pub caller: CallerName,
     /// The hash of its text.
     pub hash: AccessTokenHash,
-    /// Where it is from.
+    /// How the token was made.
     pub kind: AccessTokenKind,
     /// When it expires; `None` if it doesn't.
     pub ends_at: Option<ClusterTime>,
@@ -43,14 +43,14 @@ pub struct AccessTokenRecord {
     pub note: Option<AccessNote>,
 }
 
-/// Where an access token is from.
+/// How an access token was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessTokenKind {
     /// Made for a program or a person.
     Issued,
-    /// The session of a browser. It ends with the access token that the browser showed, at the latest.
+    /// Made by a login to the dashboard. It ends at the latest with the access token that was used to log in.
     Session {
-        /// That access token.
+        /// The access token that was used to log in.
         of: AccessTokenId,
     },
 }

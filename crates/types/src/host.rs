@@ -33,9 +33,9 @@ pub fn host_of(text: &str) -> Option<&str> {
     (is_port && is_host).then_some(host)
 }
 
-/// Whether a host names this machine everywhere: `localhost`, names below it, and the loopback addresses. The owner of
-/// any other name can point it here, and a web page of that name would then reach services that listen on loopback
-/// only.
+/// Whether `host` always means the local machine: `localhost`, its subdomains, and the loopback addresses. No other name
+/// counts, because its owner can point it at 127.0.0.1, and a web page of that name would then reach services that listen
+/// on loopback only (DNS rebinding).
 pub fn is_this_machine(host: &str) -> bool {
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
     if let Some(ipv6) = bare {

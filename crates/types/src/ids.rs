@@ -69,7 +69,7 @@ pub enum Caller {
 }
 
 impl Caller {
-    /// The name in either case.
+    /// The name of the owner or of the authenticated caller.
     pub fn name(&self) -> &str {
         match self {
             Self::Unproven(owner) => owner.as_str(),
@@ -118,7 +118,7 @@ impl fmt::Debug for LeaseId {
     }
 }
 
-/// One open call of a request. A request that is retried has a new attempt each time; 64 random bits.
+/// Identifies one network call of a request, by 64 random bits. Each retry of the request is a new attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Attempt(u64);
 

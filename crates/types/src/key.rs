@@ -1,4 +1,4 @@
-//! The value of a key and the id of a session, for the Redis and etcd protocols.
+//! The value of a key and the id of a session, for the Redis and etcd protocols. A key is a lock as those clients hold it.
 //!
 //! `Debug` never shows the bytes of a value.
 
@@ -7,7 +7,8 @@ use alloc::sync::Arc;
 use core::fmt;
 use core::num::NonZeroU64;
 
-/// What a client stored under a key: up to 1 KiB of any bytes. Whoever knows it can end the key, so it is a secret.
+/// What a client stored under a key: up to 1 KiB of any bytes. It is a secret, since clients prove by it that a key is
+/// theirs to delete.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeyValue {
     bytes: Arc<[u8]>,
@@ -19,11 +20,11 @@ pub struct KeyValue {
 pub enum ValueForm {
     /// The bytes that the client sent.
     Plain,
-    /// Fields with their values, such as a holder and its count.
+    /// A Redis hash: fields with their values, such as a holder and its count.
     Hash,
-    /// A list of signals that wake waiting clients.
+    /// A Redis list, whose items wake waiting clients.
     List,
-    /// The last message on a channel.
+    /// The last message on a Redis publish/subscribe channel.
     Message,
 }
 

@@ -6,7 +6,7 @@ use crate::visible::Quoted;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-/// The resources of one request or lease, and their mode. Only exclusive locks can be several.
+/// The resources of one request or lease, and their mode. Several resources can only be locked exclusively.
 ///
 /// # Example
 /// ```
@@ -27,7 +27,7 @@ enum LockSetShape {
 /// Why resources can't be locked in one request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidLockSet {
-    /// None, or too many.
+    /// No resource was given, or too many.
     #[error("the request names {count} resources: expected 1 to {}", LockSet::RESOURCES_MAX)]
     Count {
         /// How many were given.

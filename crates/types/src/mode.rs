@@ -11,7 +11,7 @@ pub enum LockMode {
     Exclusive,
     /// Others who hold it shared.
     Shared,
-    /// Others who hold permits of the same total, as far as that total goes.
+    /// Others who hold permits, as of a semaphore. All name the same total, and their counts add up to at most that total.
     Permits(Permits),
 }
 
@@ -109,7 +109,7 @@ impl LockMode {
         matches!(self, Self::Exclusive)
     }
 
-    /// Its permits, in that mode.
+    /// The permits, if the mode is `Permits`.
     pub const fn permits(self) -> Option<Permits> {
         match self {
             Self::Exclusive | Self::Shared => None,
@@ -117,7 +117,7 @@ impl LockMode {
         }
     }
 
-    /// Whether both are shared, or both are permits of the same total.
+    /// Whether two holders' modes are compatible: both are shared, or both are permits of the same total.
     pub const fn goes_with(self, other: Self) -> bool {
         match (self, other) {
             (Self::Shared, Self::Shared) => true,

@@ -65,7 +65,7 @@ pub enum InvalidText {
     NotHex {
         /// The kind of text, such as `resource name`.
         what: &'static str,
-        /// How many digits it has.
+        /// How many digits were expected.
         digits: usize,
     },
 }
@@ -160,7 +160,7 @@ impl ResourceName {
 
     /// The text of its namespace, as a key for maps by namespace.
     pub fn namespace_str(&self) -> &str {
-        // A search for a `char` costs more to begin than this loop takes for a short name.
+        // For a short name, this loop is faster than `str::find`, which has a setup cost.
         self.0.bytes().position(|byte| byte == b'/').map_or(&self.0, |slash| &self.0[..slash])
     }
 }

@@ -63,7 +63,7 @@ impl ClientNetwork {
         Self::from_bits(bits)
     }
 
-    /// Its bits, for the log; never 0.
+    /// Its bits, as the replicated log stores them; never 0.
     pub const fn bits(self) -> u32 {
         self.0.get()
     }
@@ -98,7 +98,7 @@ impl Origin {
     }
 }
 
-/// The time of a leader's wall clock, in ms since 1970: for people. It may jump and may be wrong.
+/// The time of a leader's wall clock, in ms since 1970. It is only for display, since it may jump and may be wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WallTime(u64);
 

@@ -19,11 +19,11 @@ pub struct Policy {
     pub lock_delay_ms_max: u64,
     /// Longest time for which a release may keep a resource closed, counted from the grant, in ms.
     pub close_ms_max: u64,
-    /// How long the outcome of an ended request is remembered, in ms.
+    /// How long the cluster remembers how a request ended, so that a retry gets the same response, in ms.
     pub retry_window_ms: u64,
-    /// The bytes of all leases, delays, waiters, keys and outcomes, counted from the lengths of their texts.
+    /// The most bytes of all leases, lock-delays, waiters, keys and remembered outcomes, counted from the lengths of their texts.
     pub state_bytes_max: u64,
-    /// Holders of one resource, shared or with permits; the delays that ended leases left count too.
+    /// The most holders of one resource, shared or with permits. An ended lease still counts while its lock-delay lasts.
     pub holders_per_resource_max: u64,
     /// Waiters of one resource.
     pub waiters_per_resource_max: u64,
@@ -35,25 +35,26 @@ pub struct Policy {
     pub leases_per_namespace_max: u64,
     /// Held leases in the whole cluster.
     pub leases_max: u64,
-    /// Held leases of one caller that authentication proved, unless its own limit says otherwise.
+    /// The most leases that one authenticated caller may hold, unless the caller has a limit of its own.
     pub leases_per_caller_max: u64,
-    /// Waiters of such a caller.
+    /// The most waiters of one authenticated caller.
     pub waiters_per_caller_max: u64,
-    /// Acquires and reads of such a caller in a second; 0 is no limit.
+    /// The most acquires and reads per second of one authenticated caller; 0 is no limit.
     pub requests_per_second_per_caller_max: u64,
-    /// How long a waiter without an open call keeps its place, and an undelivered grant its lease, in ms.
+    /// How long a waiter whose client is disconnected keeps its place in the queue, and how long a lease lasts whose
+    /// grant reached no client, in ms.
     pub waiter_grace_ms: u64,
-    /// The least time that a new leader gives a lease, in ms (or the lease's TTL, when that is smaller).
+    /// How long each lease lasts at least after a leader change, in ms (or the lease's TTL, when that is smaller).
     pub failover_grace_ms: u64,
-    /// Longest life of a key from its last put, and longest TTL of a session, in ms.
+    /// Longest TTL of a Redis or etcd key, counted from its last write, and of a session (an etcd lease), in ms.
     pub key_life_ms_max: u64,
     /// How long one key or session may be extended, counted from its beginning, in ms; 0 is no limit.
     pub key_hold_ms_max: u64,
-    /// Sessions in the whole cluster.
+    /// The most sessions (etcd leases) in the whole cluster.
     pub sessions_max: u64,
-    /// Whether a key may have no expiry. Otherwise a Redis key without one gets the longest life.
+    /// Whether a key may have no expiry. Otherwise a Redis key without one gets `key_life_ms_max`.
     pub keys_without_end: bool,
-    /// Whether owner and token prove ownership too; for trusted networks only.
+    /// Whether owner and fencing token may renew and release a lease in place of the lease id; for trusted networks only.
     pub owner_token_proof: bool,
 }
 
@@ -64,9 +65,9 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 const INTERVAL_MS_MAX: u64 = 366 * 24 * HOUR_MS;
 /// The largest count that any policy may set.
 const COUNT_MAX: u64 = 1 << 32;
-/// The largest state that any policy may allow, 256 GiB: outcomes have numbers of 32 bits.
+/// The largest `state_bytes_max`, 256 GiB. It is limited because the remembered outcomes of requests are numbered with 32 bits.
 const STATE_BYTES_MAX: u64 = 1 << 38;
-/// The most holders of one resource that any policy may allow: one release may grant them all in one entry.
+/// The largest `holders_per_resource_max`. It is limited because one release may grant that many leases in one log entry.
 const HOLDERS_MAX: u64 = 16_384;
 
 impl Default for Policy {
@@ -169,7 +170,8 @@ impl Policy {
         within("closing time", close.as_ms(), 0, self.close_ms_max)
     }
 
-    /// Checks how long a closure would last. Every policy allows the same, since a closure may also have no end.
+    /// Checks how long a closure (a maintenance block) would last. The bound doesn't depend on the policy, since a
+    /// closure may also have no end.
     ///
     /// # Errors
     ///
@@ -178,7 +180,7 @@ impl Policy {
         within("closure", close.as_ms(), 1, INTERVAL_MS_MAX)
     }
 
-    /// Checks the life of a key.
+    /// Checks the life of a key: how long it lasts after its last write.
     ///
     /// # Errors
     ///
@@ -201,7 +203,7 @@ impl Policy {
         self.key_life_ms_max.min(self.key_hold_limit_ms().saturating_sub(held_ms))
     }
 
-    /// Whether a key may have no end; a limit of the total hold rules that out.
+    /// Whether a key may have no expiry. It never may while `key_hold_ms_max` is set.
     pub fn allows_endless_keys(&self) -> bool {
         self.keys_without_end && self.key_hold_ms_max == 0
     }
@@ -224,7 +226,8 @@ impl Policy {
             ("wait_ms_max", self.wait_ms_max, 1, INTERVAL_MS_MAX),
             ("lock_delay_ms_max", self.lock_delay_ms_max, 0, INTERVAL_MS_MAX),
             ("close_ms_max", self.close_ms_max, 0, INTERVAL_MS_MAX),
-            // A retry that comes after the window acts anew, so a window of nothing would break S5.
+            // A retry after the window counts as a new request. So a tiny window would break guarantee S5: a request id
+            // is granted at most once.
             ("retry_window_ms", self.retry_window_ms, 10 * SECOND_MS, INTERVAL_MS_MAX),
             ("waiter_grace_ms", self.waiter_grace_ms, 1, INTERVAL_MS_MAX),
             ("failover_grace_ms", self.failover_grace_ms, 0, INTERVAL_MS_MAX),

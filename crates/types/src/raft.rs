@@ -65,12 +65,12 @@ raft_number!(
     NodeId,
     /// The place of an entry in the log.
     LogIndex,
-    /// A term of the consensus. At most one node leads in it.
+    /// A Raft term. At most one node leads in it.
     RaftTerm,
 );
 
 impl LogIndex {
-    /// How many entries this is behind `other`; 0 when it is as far or farther.
+    /// How many entries this index is behind `other`; 0 if it is equal or ahead.
     pub const fn lag_behind(self, other: Self) -> u64 {
         other.0.saturating_sub(self.0)
     }

@@ -1,10 +1,10 @@
-//! One resource, or all with a prefix.
+//! A scope: one resource, or all resources whose names have a prefix.
 
 use crate::name::{InvalidText, ResourceName};
 use alloc::sync::Arc;
 use core::fmt;
 
-/// The resources that a rule, a call or a closure is about.
+/// The resources that an access rule, a call or a closure (a maintenance block) applies to.
 #[derive(Clone, PartialEq, Eq)]
 pub enum ResourceScope {
     /// All whose names begin with this text; with an empty one, everything.
@@ -66,7 +66,7 @@ impl ResourceScope {
         }
     }
 
-    /// The prefix, or the resource's name. No name in the scope comes before this text.
+    /// The prefix, or the resource's name. No name in the scope sorts before this text.
     pub fn as_str(&self) -> &str {
         match self {
             Self::Prefix(prefix) => prefix,

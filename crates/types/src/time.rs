@@ -4,7 +4,8 @@
 
 use core::fmt;
 
-/// Milliseconds since the cluster's first log entry, as carried in the log: the only time the locks know.
+/// Milliseconds since the cluster's first log entry, as the leader writes them to the log. Leases and waits end by this
+/// time alone.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ClusterTime(u64);
 
@@ -22,7 +23,7 @@ impl ClusterTime {
         self.0
     }
 
-    /// The instant `ms` later; the last one there is when that would pass it.
+    /// The instant `ms` later, saturating at the largest instant.
     #[must_use]
     pub const fn plus_ms(self, ms: u64) -> Self {
         Self(self.0.saturating_add(ms))
@@ -62,9 +63,10 @@ macro_rules! milliseconds {
 milliseconds!(
     /// How long a lease lasts from its grant or last renewal.
     Ttl,
-    /// How long a resource stays closed after a lease on it expired or was forced.
+    /// How long a resource gets no new lease after a lease on it expired or an operator ended it.
     LockDelay,
-    /// How long a resource is closed: by a closure from now, by a release from the grant of the lease.
+    /// How long a resource gets no new lease. A closure (a maintenance block) counts this from now, a release from the
+    /// grant of its lease.
     CloseFor
 );
 

@@ -11,7 +11,8 @@ impl Revision {
     pub const ZERO: Self = Self(0);
     /// The largest: 2^53 − 1, so that JSON and JavaScript carry it exactly.
     pub const MAX: Self = Self((1 << 53) - 1);
-    /// The highest floor for a cluster's tokens: 2^52. The revisions above it last for 140 years at a million a second.
+    /// The largest number that an operator may make a cluster's tokens begin above: 2^52. The revisions above it last for
+    /// 140 years at a million a second.
     pub const FLOOR_MAX: Self = Self(1 << 52);
 
     /// Wraps a revision; `None` above [`Revision::MAX`].

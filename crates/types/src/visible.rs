@@ -61,7 +61,7 @@ impl Display for Quoted<'_> {
     }
 }
 
-/// Shows finished lines, JSON or text, with hidden characters as JSON's escapes, such as `\u202e`: JSON says the same.
+/// Shows finished lines of JSON or text, with hidden characters as JSON escapes, such as `\u202e`. JSON keeps its meaning.
 ///
 /// Line breaks and the escape character stay: the writer of the lines uses them to end or colour a line, and has
 /// escaped those in other text already.
@@ -103,8 +103,8 @@ pub fn is_hidden(character: char) -> bool {
             | '\u{e0000}'..='\u{e0fff}')
 }
 
-/// Whether a joiner or the emoji selector belongs to the character before it, as Persian and emoji need it. Behind a letter
-/// of the Latin, Greek or Cyrillic script it would only hide.
+/// Whether `character` is a joiner or the emoji selector that the character `before` needs, as in Persian and in emoji.
+/// After a Latin, Greek or Cyrillic letter it has no use, and would only be an invisible difference.
 fn joins(before: char, character: char) -> bool {
     const BEYOND_CYRILLIC: char = '\u{530}';
     matches!(character, '\u{200c}' | '\u{200d}' | '\u{fe0f}')
@@ -125,7 +125,7 @@ mod tests {
         assert_eq!(Visible("a\u{9b}2Jb\r\n\u{7f}").to_string(), "a⟨U+009B⟩2Jb⟨U+000D⟩⟨U+000A⟩⟨U+007F⟩");
     }
 
-    /// Two names that look the same are the same.
+    /// Invisible characters and those that change the text direction are shown, so two different names don't look the same.
     #[test]
     fn what_hides_or_turns_letters_is_shown() {
         assert_eq!(Visible("nightly\u{202e}gpj.exe\u{200b}").to_string(), "nightly⟨U+202E⟩gpj.exe⟨U+200B⟩");
@@ -145,7 +145,7 @@ mod tests {
         }
     }
 
-    /// A name can't forge the columns behind it.
+    /// A name with spaces can't pass for further columns of a list.
     #[test]
     fn a_name_with_spaces_stands_in_quotes() {
         assert_eq!(Quoted("a  worker-9  99").to_string(), "\"a  worker-9  99\"");

@@ -34,11 +34,11 @@ words! {
         Queued = "queued",
         /// A lease began.
         Granted = "granted",
-        /// A key was put again.
+        /// A Redis or etcd client wrote an existing key again.
         Changed = "changed",
         /// The holder ended a lease.
         Released = "released",
-        /// Time ended a lease.
+        /// A lease expired.
         Expired = "expired",
         /// An operator ended a lease.
         Forced = "forced",
@@ -46,19 +46,19 @@ words! {
         Abandoned = "abandoned",
         /// The holder transferred a lease; the grant of the new one follows.
         Transferred = "transferred",
-        /// A wait was over.
+        /// A waiter's time limit passed without a grant.
         TimedOut = "timed_out",
         /// A waiter was cancelled.
         Cancelled = "cancelled",
-        /// A waiter's client stayed away for longer than the waiter grace.
+        /// A waiter left the queue because its client was disconnected for longer than the policy's waiter grace.
         Dropped = "dropped",
-        /// An operator closed resources.
+        /// An operator stopped new grants of resources, for maintenance.
         Closed = "closed",
         /// Closed resources were opened, by an operator or by time.
         Opened = "opened",
         /// The limits changed.
         PolicyChanged = "policy_changed",
-        /// Revisions were raised to a floor.
+        /// The revision was raised to a given minimum, so that later fencing tokens are above it.
         RevisionRaised = "revision_raised",
         /// Callers, roles, access tokens or the access mode changed.
         AccessChanged = "access_changed",
@@ -70,13 +70,13 @@ words! {
     LeaseEnd {
         /// By its holder.
         Released = EventName::Released.as_str(),
-        /// By time.
+        /// Its TTL passed without a renewal.
         Expired = EventName::Expired.as_str(),
         /// By an operator.
         Forced = EventName::Forced.as_str(),
         /// By the leader, since the grant was never delivered.
         Abandoned = EventName::Abandoned.as_str(),
-        /// By its holder, for a new lease of another owner.
+        /// By its holder, who passed the lock on to another owner.
         Transferred = EventName::Transferred.as_str(),
     }
 }
@@ -98,21 +98,21 @@ words! {
     WaitEnd {
         /// With a grant.
         Granted = EventName::Granted.as_str(),
-        /// By time.
+        /// The waiter's time limit passed.
         TimedOut = EventName::TimedOut.as_str(),
         /// By its client.
         Cancelled = EventName::Cancelled.as_str(),
-        /// Its client stayed away for longer than the waiter grace.
+        /// Its client was disconnected for longer than the policy's waiter grace.
         Dropped = EventName::Dropped.as_str(),
     }
 }
 
 words! {
-    /// Why a proof names no lease.
+    /// Why a client's proof that it holds a lease (a lease id, or owner and fencing token) was refused.
     ProofFault {
         /// No lease of the resource has this proof.
         UnknownLease = "unknown_lease",
-        /// The policy takes no owner and token as proof.
+        /// The policy doesn't accept owner and token as proof.
         ProofNotAllowed = "proof_not_allowed",
     }
 }
@@ -126,7 +126,7 @@ words! {
         Renewed = "renewed",
         /// The holder ended a lease.
         Released = EventName::Released.as_str(),
-        /// Time ended a lease.
+        /// A lease expired.
         Expired = EventName::Expired.as_str(),
         /// An operator ended a lease.
         Forced = EventName::Forced.as_str(),
@@ -134,7 +134,7 @@ words! {
         Abandoned = EventName::Abandoned.as_str(),
         /// The holder transferred a lease.
         Transferred = EventName::Transferred.as_str(),
-        /// An operator closed resources.
+        /// An operator stopped new grants of resources, for maintenance.
         Closed = EventName::Closed.as_str(),
         /// Closed resources were opened.
         Opened = EventName::Opened.as_str(),
@@ -144,17 +144,17 @@ words! {
         PolicyChanged = EventName::PolicyChanged.as_str(),
         /// Callers, roles, access tokens or the access mode changed.
         AccessChanged = EventName::AccessChanged.as_str(),
-        /// Revisions were raised to a floor.
+        /// The revision was raised to a given minimum, so that later fencing tokens are above it.
         RevisionRaised = EventName::RevisionRaised.as_str(),
         /// The members changed.
         MembersChanged = "members_changed",
         /// The feature level was raised.
         LevelRaised = "level_raised",
-        /// Records are missing.
+        /// Records are missing from the audit log here.
         Gap = "gap",
-        /// A file begins.
+        /// The first record of an audit log file.
         Log = "log",
-        /// All entries up to an index are recorded.
+        /// The audit log has the records of all Raft log entries up to an index.
         Covered = "covered",
     }
 }
@@ -174,7 +174,7 @@ words! {
 }
 
 words! {
-    /// A limit that can refuse a request: those of the policy by their names there, closures, and the room on the disk.
+    /// A limit that can refuse a request. The limits of the policy have the names that they have in its JSON.
     LimitName {
         /// Waiters of one resource.
         WaitersPerResource = "waitersPerResourceMax",
@@ -196,11 +196,11 @@ words! {
         Sessions = "sessionsMax",
         /// Keys of one session.
         KeysPerSession = "keysPerSession",
-        /// The bytes of the state.
+        /// The size of the cluster's replicated state, in bytes.
         StateBytes = "stateBytesMax",
-        /// Closures in force.
+        /// The number of closures (maintenance blocks) in force.
         Closures = "closures",
-        /// The room on the disk.
+        /// The free space on the disk.
         Storage = "storage",
     }
 }

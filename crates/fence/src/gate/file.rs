@@ -1,4 +1,5 @@
-//! A gate that keeps its tokens on disk. A larger token is admitted only after it was synced.
+//! A gate that keeps the largest fencing token of each resource on disk, and rejects smaller ones. A larger token is
+//! admitted only after it was synced.
 
 mod folder;
 mod frame;
@@ -163,7 +164,7 @@ impl FileGate {
         }
     }
 
-    /// The kept token of a resource; without one, the floor, if there is a floor.
+    /// The largest admitted token of a resource. Without one, the floor (the lower bound for all resources), if there is a floor.
     pub fn kept_of(&self, resource: &ResourceName) -> Option<FencingToken> {
         self.shared.state().kept.of(resource)
     }
@@ -212,7 +213,7 @@ impl FileGate {
         }
     }
 
-    /// No answer means that the writer thread has ended; it has logged the reason.
+    /// The writer thread's answer, or an error if there is none: the thread has then ended, and has logged the reason.
     fn answered<T>(
         &self,
         answer: Result<Result<T, AdmitError>, oneshot::error::RecvError>,
@@ -234,13 +235,13 @@ impl Drop for FileGate {
     }
 }
 
-/// An admission on its way.
+/// The result of an admission: known at once, or sent later by the writer thread.
 enum Begun {
     Now(Result<Admitted, AdmitError>),
     OnDisk(oneshot::Receiver<Result<Admitted, AdmitError>>),
 }
 
-/// Waits for an answer, in whatever thread: tokio's own waiting panics in the threads of a runtime.
+/// Blocks until the answer arrives. It works on any thread, unlike tokio's `blocking_recv`, which panics inside a runtime.
 fn wait<T>(answer: oneshot::Receiver<T>) -> Result<T, oneshot::error::RecvError> {
     struct Unpark(Thread);
     impl Wake for Unpark {

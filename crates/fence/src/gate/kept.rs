@@ -1,4 +1,5 @@
-//! The table of a gate's kept tokens, with its floor and its size limit.
+//! The table of the largest admitted fencing token of each resource, with a size limit. Its floor is a lower bound for
+//! the tokens of all resources.
 
 use super::{AdmitError, Rejected};
 use kunci_types::{FencingToken, ResourceName};
@@ -17,7 +18,7 @@ pub(super) struct KeptTokens {
 pub(super) enum Verdict {
     /// Smaller than the kept one.
     Older(Rejected),
-    /// The kept one.
+    /// Equal to the kept one.
     Equal,
     /// Larger than the kept one, or the first.
     Newer,
@@ -48,7 +49,8 @@ impl KeptTokens {
         self.tokens.contains_key(resource)
     }
 
-    /// Whether there is room for this resource besides the new ones that are being stored.
+    /// Fails if the table has no room for `resource`, counting the `on_their_way` new resources that are still being
+    /// written to disk.
     pub(super) fn has_room(&self, resource: &ResourceName, on_their_way: usize) -> Result<(), AdmitError> {
         if self.holds(resource) || self.tokens.len().saturating_add(on_their_way) < self.resources_max {
             return Ok(());
@@ -77,7 +79,7 @@ impl KeptTokens {
         self.floor = Some(floor);
         let before = self.tokens.len();
         self.tokens.retain(|_, kept| *kept > floor);
-        // Only after many were forgotten, because rebuilding a large table takes time.
+        // Shrink only after many were forgotten, because rebuilding a large table takes time.
         if self.tokens.len() < before / 2 {
             self.tokens.shrink_to_fit();
         }

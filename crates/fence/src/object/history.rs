@@ -1,13 +1,13 @@
-//! The names of an object's last writes, kept in its metadata.
+//! The names of an object's last writes, kept in its metadata. A write's name is a random number.
 //!
-//! `object_store` repeats a write after a 5xx. If the first try had landed, the second fails its condition, just as if
-//! another writer had come first. The history tells the two apart, also after further writes.
+//! `object_store` repeats a write after a 5xx. If the first attempt was stored, the second fails its condition, just as
+//! if another writer had come first. The history tells the two apart, also after further writes.
 
 use object_store::{Attribute, Attributes};
 
 /// Azure allows no hyphen in a key, and some proxies drop headers with an underscore.
 const KEY: Attribute = Attribute::Metadata(std::borrow::Cow::Borrowed("kunciwrites"));
-/// Half of the 2 KB of metadata that S3 allows.
+/// So many names take about half of the 2 KB of metadata that S3 allows.
 const WRITES_MAX: usize = 60;
 /// The name of the state before the first write.
 const NOTHING: u64 = 0;
@@ -15,7 +15,7 @@ const NOTHING: u64 = 0;
 /// Names of consecutive writes, newest first. Never empty.
 pub(super) struct History(Vec<u64>);
 
-/// Whether a write is part of an object.
+/// Whether a write was stored.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Landed {
     Yes,
@@ -25,12 +25,12 @@ pub(super) enum Landed {
 }
 
 impl History {
-    /// Of an object that doesn't exist.
+    /// The history of an object that doesn't exist.
     pub(super) fn of_nothing() -> Self {
         Self(vec![NOTHING])
     }
 
-    /// Of an object whose content names the write `newest`. Metadata of another write is ignored.
+    /// Reads the history of an object whose content names the write `newest`. Metadata of another write is ignored.
     pub(super) fn read(newest: u64, attributes: &Attributes) -> Self {
         let names = attributes.get(&KEY).and_then(|text| {
             text.split(',').map(|name| u64::from_str_radix(name, 16).ok()).collect::<Option<Vec<_>>>()
@@ -45,7 +45,7 @@ impl History {
         Attributes::from_iter([(KEY, names.join(","))])
     }
 
-    /// What became of the write `name`, which was to follow `before`.
+    /// Whether the write `name` was stored. `before` is the history that the write was based on.
     pub(super) fn has(&self, name: u64, before: &Self) -> Landed {
         if self.0.contains(&name) {
             Landed::Yes

@@ -1,4 +1,4 @@
-//! Tests whether a store honours the conditions that a fence relies on.
+//! Tests whether an object store honours conditional writes, which a fenced object relies on.
 //!
 //! The test touches only the object that it is given.
 

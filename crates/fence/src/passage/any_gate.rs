@@ -1,4 +1,4 @@
-//! A gate that is either in memory or on disk.
+//! A gate, which keeps the largest fencing token of each resource, either in memory or on disk.
 
 use crate::gate::{AdmitError, Admitted, FileGate, Gate};
 use kunci_types::{FencingToken, ResourceName};
@@ -6,7 +6,7 @@ use kunci_types::{FencingToken, ResourceName};
 /// Where tokens are kept.
 #[derive(Debug)]
 pub enum AnyGate {
-    /// In memory, for resources that end with the process.
+    /// In memory, for protected data that doesn't outlive the process.
     Memory(Gate),
     /// On disk.
     File(FileGate),

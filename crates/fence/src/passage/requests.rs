@@ -1,4 +1,5 @@
-//! The running requests of each resource, those with an unknown outcome, and those that wait.
+//! The running requests of each resource, those with an unknown outcome, and those that wait. A request with an unknown
+//! outcome may still have an effect for a configured time, its settle time.
 
 use kunci_types::{FencingToken, ResourceName};
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
@@ -7,14 +8,14 @@ use tokio::time::Instant;
 
 #[derive(Debug, Default)]
 pub(super) struct OpenRequests {
-    /// Has an entry only for resources with such requests.
+    /// Has an entry only for resources with a running, waiting or unknown request.
     pub(super) by_resource: HashMap<ResourceName, ResourceRequests>,
     /// Requests with an unknown outcome, in the order in which their settle times end.
     pub(super) lost: VecDeque<(Instant, ResourceName)>,
     pub(super) in_flight: usize,
     pub(super) waiting: usize,
-    /// While requests of the previous process may still have an effect: the resources for which this process has
-    /// had a request.
+    /// The resources that this process has had a request for. Kept only while requests of the previous process may still
+    /// have an effect.
     pub(super) seen: HashSet<ResourceName>,
 }
 
@@ -85,7 +86,7 @@ impl OpenRequests {
     }
 }
 
-/// Whether `token` is larger than the newest so far, and is the newest now.
+/// Sets `newest` to `token` if that is larger, and returns whether it did.
 pub(super) fn raise(newest: &mut Option<FencingToken>, token: FencingToken) -> bool {
     let is_newer = newest.is_none_or(|newest| newest < token);
     if is_newer {

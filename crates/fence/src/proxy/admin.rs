@@ -26,7 +26,7 @@ const HEAD_WITHIN: Duration = Duration::from_secs(5);
 /// The time limit for a connection, which has one request: a client that doesn't read must not keep others out.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 
-/// Answers until it is aborted.
+/// Serves requests until its task is aborted.
 pub(super) async fn serve(listener: TcpListener, front: Arc<ProxyParts>) {
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {

@@ -17,7 +17,7 @@ pub(super) struct Cut(&'static str);
 pub(super) struct Pieces(Option<Sender<Bytes, Cut>>);
 
 impl Pieces {
-    /// Both ends.
+    /// Makes the sending end, and the body that the receiver reads.
     pub(super) fn new() -> (Self, UnsyncBoxBody<Bytes, Cut>) {
         let (sender, channel) = Channel::new(1);
         (Self(Some(sender)), channel.boxed_unsync())
@@ -36,7 +36,7 @@ impl Pieces {
         self.0 = None;
     }
 
-    /// Breaks the body off.
+    /// Ends the body with an error for the receiver.
     pub(super) fn cut(mut self, why: &'static str) {
         if let Some(sender) = self.0.take() {
             sender.abort(Cut(why));
@@ -56,7 +56,7 @@ impl Drop for Pieces {
 mod tests {
     use super::*;
 
-    /// A chunked body that was cut off must not get its end mark: half an order must not look like a whole one.
+    /// A chunked body that was cut off must not get its last chunk, or the receiver would take a partial body for a whole one.
     #[tokio::test]
     async fn only_a_body_that_was_finished_is_whole() {
         let ends: [(fn(Pieces), bool); 3] =

@@ -1,4 +1,5 @@
-//! Serves one client connection, and checks each of its requests before it is forwarded.
+//! Serves one client connection of the fence proxy, and checks each request before it is forwarded to the upstream, the
+//! protected service.
 
 use super::exchange::{self, OutBody, Upstream};
 use super::head;
@@ -29,7 +30,7 @@ use tokio_util::task::TaskTracker;
 /// How long a connection that has no request may still send one when the proxy stops.
 const LINGER: Duration = Duration::from_millis(100);
 
-/// The time limit for a surplus connection to send a request and to read the error response.
+/// How long a connection over the connection limit has to send a request and to read the error response.
 const REFUSAL_WITHIN: Duration = Duration::from_secs(1);
 
 /// What all connections share.
@@ -39,11 +40,11 @@ pub(super) struct ProxyParts {
     pub(super) traffic: Traffic,
     pub(super) reporter: Option<Reporter>,
     pub(super) upstream: Upstream,
-    /// One for each open connection of a client.
+    /// A slot for each open connection of a client.
     pub(super) connections: Arc<SharedSlots>,
-    /// One for each request that the upstream has.
+    /// A slot for each request that the upstream is handling.
     pub(super) requests: Arc<SharedSlots>,
-    /// Requests that the upstream has; they outlive the connections that they came by.
+    /// The tasks that forward requests to the upstream. They may outlive their clients' connections.
     pub(super) exchanges: TaskTracker,
 }
 
@@ -77,7 +78,7 @@ pub(super) async fn serve(
 ) {
     // Sends small answers at once. A socket that refuses the option is about to fail anyway.
     let _ = stream.set_nodelay(true);
-    // Without this, a client that stops reading an answer would keep its connection for ever.
+    // A TCP user timeout: without it, a client that stops reading an answer would keep its connection for ever.
     let unread_ms = u32::try_from(front.settings.times.stall.as_millis()).unwrap_or(u32::MAX);
     let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, unread_ms);
     let limits = front.settings.limits;
@@ -114,7 +115,7 @@ pub(super) async fn serve(
     }
 }
 
-/// Refuses the first request of a surplus connection, and closes it.
+/// Refuses the first request of a connection over the connection limit, and closes it.
 pub(super) async fn refuse(stream: TcpStream, no_place: NoSlot) {
     let service = service_fn(|_: Request<Incoming>| async move {
         Ok::<_, Infallible>(refusal(&too_many(no_place, "connections", "limits.connections_max")))
@@ -130,7 +131,7 @@ async fn answer(request: Request<Incoming>, peer: SocketAddr, front: &Arc<ProxyP
             let place = match front.requests.take(Some(peer.into())) {
                 Ok(place) => place,
                 Err(no_place) => {
-                    // Nothing was sent.
+                    // The upstream never got the request, so newer requests needn't wait for it.
                     pass.into_iter().for_each(Pass::settle);
                     front.traffic.count(RequestOutcome::Refused);
                     return refusal(&too_many(no_place, "requests", "limits.requests_max"));
@@ -158,7 +159,7 @@ fn too_many(no_place: NoSlot, what: &str, setting: &str) -> Problem {
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, "overloaded", title, detail).retry_after(1_000)
 }
 
-/// Whether a request may go on, and with which pass.
+/// Decides whether a request may be forwarded. Returns its permission to run, or `None` if it needs no fencing token.
 async fn decide(
     request: &Request<Incoming>,
     front: &ProxyParts,

@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// The file, for as long as this proxy runs.
+/// The file `running`, and whether the previous process left it behind.
 #[derive(Debug)]
 pub(super) struct Doubt {
     path: PathBuf,
@@ -16,7 +16,7 @@ pub(super) struct Doubt {
 }
 
 impl Doubt {
-    /// Looks whether it is there, and makes it; returns once it is on disk.
+    /// Creates the file, and notes whether it already existed. Returns once its name is on disk.
     pub(super) fn begin(folder: &Path) -> io::Result<Self> {
         let path = folder.join("running");
         let was_there = match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path) {
@@ -32,8 +32,8 @@ impl Doubt {
         self.was_there
     }
 
-    /// No request is running any more. The removal isn't synced: if the file comes back after a crash, the next start
-    /// only waits longer.
+    /// Removes the file; call it when no request is running any more. The removal isn't synced: if the file comes back
+    /// after a crash, the next start only waits longer.
     pub(super) fn end(self) -> io::Result<()> {
         fs::remove_file(self.path)
     }

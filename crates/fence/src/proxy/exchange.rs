@@ -1,9 +1,10 @@
 //! Forwards one request to the upstream and its response to the client, and finds out whether the request has
 //! certainly ended.
 //!
-//! A fenced request runs in a task of its own: its client may go away, and it has an effect all the same. It has ended
-//! once the upstream's response was received whole. After any other end (a time limit, a broken connection on either
-//! side) the upstream may still be working on it, so its pass is dropped without being settled.
+//! A fenced request is one with a fencing token. It runs in a task of its own, since it has an effect even if its client
+//! goes away. It has ended once the upstream's response was received whole, and its pass (its permission to run) is then
+//! settled. After any other end (a time limit, a broken connection on either side) the upstream may still be working on
+//! it. So its pass is dropped unsettled, which makes newer requests wait for a configured time.
 
 use super::body::{Cut, Pieces};
 use super::connection::{ProxyParts, broken, refusal};
@@ -33,8 +34,8 @@ use tokio::time::{Instant, sleep_until};
 
 /// How long the next piece of a body may take once a newer request waits for this one to end.
 const STALL_WHEN_SUPERSEDED: Duration = Duration::from_secs(1);
-/// How long a connection to the upstream is kept without a request: less than servers do by default, so that a request
-/// doesn't meet one that is being closed.
+/// How long an idle connection to the upstream is kept. Servers keep theirs longer by default, so the proxy doesn't send
+/// a request on a connection that the upstream is closing.
 const IDLE: Duration = Duration::from_secs(4);
 
 /// The HTTP client for the upstream.
@@ -85,8 +86,8 @@ pub(super) async fn run(
     };
     let with_client = STALL_WHEN_SUPERSEDED.min(stall);
     let uploading = Patiences { client: patience(with_client, in_all), upstream: patience(stall, in_all) };
-    // The client's part is cut off first. The proxy reads on, because only the end of the response proves that the
-    // request has ended.
+    // The client gets half the upstream's time, so a slow client is cut off first. The proxy then reads on, because only
+    // the end of the response proves that the request has ended.
     let delivering =
         Patiences { client: patience(with_client, in_all / 2), upstream: patience(stall, in_all) };
     let limit = front.settings.limits.body_bytes_max;
@@ -112,7 +113,7 @@ pub(super) async fn run(
                 Some(upload) => upload.await,
                 None => Ok(()),
             };
-            // The receiver is gone when it has the response already.
+            // Nobody waits for the upload's result once the response has arrived.
             let _ = uploaded.send(result);
             std::future::pending::<()>().await;
         };
@@ -182,7 +183,7 @@ impl Exchange {
         }
     }
 
-    /// The response's head. `None` when nobody waits for it, and nothing depends on it.
+    /// Waits for the response's head. `None` if the client has gone and the request isn't fenced.
     async fn head<F>(&mut self, mut answering: Pin<&mut F>) -> Option<Result<Response<Incoming>, Problem>>
     where
         F: Future<Output = Result<Response<Incoming>, Error>>,
@@ -233,7 +234,7 @@ impl Exchange {
             tracing::warn!(%error, "the upstream gave no whole answer");
             return self.fault("upstream_failed", "the upstream closed the connection before it answered");
         }
-        // Nothing was sent.
+        // The connect failed, so the upstream never got the request.
         self.settle();
         self.front.traffic.count(RequestOutcome::Unreachable);
         tracing::warn!(%error, "the upstream can't be reached");

@@ -9,7 +9,7 @@ use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Uri, Version};
 use std::net::SocketAddr;
 
-/// Headers that end at each hop, besides those that `Connection` names. `Expect` is answered here.
+/// The hop-by-hop headers, besides those that `Connection` names. `Expect` is among them because the proxy answers it itself.
 const ONE_HOP: [HeaderName; 10] = [
     CONNECTION,
     EXPECT,
@@ -72,7 +72,7 @@ pub(super) fn to_upstream(
     pass: Option<&Pass>,
 ) -> Parts {
     let host = match parts.uri.authority() {
-        // A target with an authority counts more than the header.
+        // A host in the request target takes precedence over the `Host` header.
         Some(authority) => HeaderValue::try_from(authority.as_str()).ok(),
         None => parts.headers.remove(HOST),
     };
@@ -90,7 +90,8 @@ pub(super) fn to_upstream(
     }
     headers.entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("http"));
     if let Some(pass) = pass {
-        // The compared values, even if `Connection` named these headers: the upstream may compare them again.
+        // Sets the token and resource that the proxy checked, even if `Connection` named these headers: the upstream may
+        // check them too.
         headers.insert(TOKEN, HeaderValue::from(pass.token().get()));
         headers.remove(RESOURCE);
         headers.extend(
@@ -106,7 +107,7 @@ pub(super) fn to_upstream(
     let mut uri = http::uri::Parts::default();
     (uri.scheme, uri.authority, uri.path_and_query) =
         (Some(Scheme::HTTP), Some(upstream.clone()), Some(path));
-    // Its parts come from a URI, so they make one.
+    // This can't fail: all parts come from valid URIs.
     parts.uri = Uri::from_parts(uri).unwrap_or(parts.uri);
     parts.version = Version::HTTP_11;
     parts.extensions.clear();
@@ -125,7 +126,7 @@ fn remove_one_hop(headers: &mut HeaderMap) {
         .filter_map(|value| value.to_str().ok())
         .flat_map(|value| value.split(','))
         .filter_map(|name| name.trim().parse().ok())
-        // A client must not remove the header that says where the body ends.
+        // `Connection` must not remove `Host`, or `Content-Length`, which says where the body ends.
         .filter(|name| *name != http::header::CONTENT_LENGTH && *name != HOST)
         .collect();
     for name in named.iter().chain(&ONE_HOP) {

@@ -4,8 +4,9 @@ use std::pin::Pin;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How long one side may take for a body: for the next piece, and for all that is left once a newer request waits for
-/// this one to end. Without the second limit, a sender of occasional pieces could block the newer request for ever.
+/// How long the client or the upstream may take for a body. One limit is for the next piece. The other is for all the
+/// rest, once a request with a newer fencing token waits for this one: a sender of occasional pieces could otherwise
+/// block it for ever.
 pub(super) struct BodyPatience {
     pub(super) superseded: Pin<Box<dyn Future<Output = ()> + Send>>,
     pub(super) stall: Duration,

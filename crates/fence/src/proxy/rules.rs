@@ -1,4 +1,4 @@
-//! Matches requests against path patterns, to decide which need a token, and for which resource.
+//! Matches requests against path patterns, to decide which need a fencing token, and for which resource.
 
 use crate::claim::{Problem, decoded, is_safe};
 use http::{Method, StatusCode};
@@ -22,7 +22,7 @@ pub(super) enum RuleAction {
 pub(super) enum RuleDecision {
     /// Forward it without a token.
     Open,
-    /// Require a token, and for this resource if a rule names one.
+    /// Require a token. If the rule names a resource, the request must be for that one.
     Fence(Option<String>),
 }
 
@@ -30,7 +30,7 @@ pub(super) enum RuleDecision {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Rule {
     pattern: Pattern,
-    /// Empty: every method that isn't safe.
+    /// The methods that the rule applies to. Empty means all but GET, HEAD, OPTIONS and TRACE.
     methods: Vec<Method>,
     action: RuleAction,
     resource: Option<Template>,
@@ -41,7 +41,7 @@ pub(super) struct Rule {
 pub(super) struct Rules(pub(super) Vec<Rule>);
 
 impl Rule {
-    /// A rule from its parts as the settings have them; the error says what was found and expected.
+    /// Builds a rule from its fields in the settings file. The error says what was found and what was expected.
     pub(super) fn new(
         path: &str,
         methods: &[String],
@@ -222,7 +222,7 @@ impl Template {
         }
         pieces.push(Piece::Text(rest.to_owned()));
         let template = Self(pieces);
-        // With a sample value for each name.
+        // Checks that the template gives a valid resource name, with a sample value for each placeholder.
         match ResourceName::parse(&template.fill(&[])) {
             Ok(_) => Ok(template),
             Err(fault) => Err(format!("resource: found {text:?}, which can't be a name: {fault}")),

@@ -70,7 +70,7 @@ pub struct ProxySettings {
     log_format: LogFormat,
 }
 
-/// The cluster that rejections are reported to. The options and variables of `kunci` have the same names.
+/// The kunci cluster that rejected tokens are reported to. The fields are named like the options of the `kunci` command.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReportedTo {
@@ -113,21 +113,21 @@ pub(super) struct Limits {
 /// Bounds on time.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ProxyTimes {
-    /// For a request's head, and for a connection to stay without a request.
+    /// How long a request's head may take, and how long a connection may stay idle.
     pub(super) head: Duration,
     pub(super) connect: Duration,
-    /// For the response's head, once the request is sent.
+    /// How long the response's head may take, once the request is sent.
     pub(super) answer: Duration,
-    /// For the next piece of a body, either way.
+    /// How long the next piece of a body may take, in either direction.
     pub(super) stall: Duration,
-    /// For the rest of a body, in either direction, once a newer request waits.
+    /// How long the rest of a body may take, in either direction, once a request with a newer token waits for this one.
     pub(super) superseded: Duration,
     pub(super) drain: Duration,
     pub(super) settle: Duration,
     pub(super) stop: Duration,
 }
 
-/// The file as it is written.
+/// The settings file as it is parsed, before its values are checked.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {

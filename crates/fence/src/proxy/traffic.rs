@@ -13,11 +13,11 @@ pub(super) enum RequestOutcome {
     Open,
     /// Refused: a larger token was admitted before.
     Rejected,
-    /// Refused: an older request may still have an effect.
+    /// Refused: a request with an older fencing token may still have an effect.
     Undrained,
     /// Refused: the request is malformed, or a rule forbids it.
     Refused,
-    /// Refused: the gate couldn't keep the token.
+    /// Refused: the proxy couldn't store the token.
     GateFailed,
     /// The upstream couldn't be reached. Nothing was sent.
     Unreachable,
@@ -53,7 +53,7 @@ impl Traffic {
 /// The numbers, in Prometheus' text format.
 pub(super) fn text(front: &ProxyParts) -> String {
     let mut text = String::new();
-    // Writing to a text can't fail.
+    // Writing to a `String` can't fail.
     let _ = write_all(front, &mut text);
     text
 }

@@ -1,4 +1,4 @@
-//! A request's body on its way to the upstream.
+//! Forwards a request's body to the upstream, the service behind the fence proxy.
 
 use super::body::Pieces;
 use super::connection::{broken, too_large};
@@ -49,7 +49,8 @@ pub(super) async fn upload(
             () = patiences.upstream.over() => break UploadFault::UpstreamStalled,
         };
         if !is_taken {
-            // The upstream has answered before it read everything; or its connection broke, and the answer says so.
+            // The upstream answered before it read the whole body, or its connection broke. The wait for the response
+            // reports either.
             return Ok(());
         }
     };

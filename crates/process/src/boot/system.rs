@@ -1,4 +1,5 @@
-//! The machine's clock since boot. It includes suspended time, and no time daemon can slow it down.
+//! The machine's clock since boot. It includes suspended time, and no time daemon can slow it down. It reads two system
+//! clocks, `CLOCK_BOOTTIME` and `CLOCK_MONOTONIC_RAW`, and follows the one on which more time has passed.
 //!
 //! If the system gives no timer, an alarm reads the clock at intervals instead, so it never fails.
 
@@ -16,17 +17,17 @@ use tokio::io::unix::AsyncFd;
 /// Without a timer of the system, the clock is read this often, so a suspend is noticed this much later.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-/// How often both clocks are set equal. Not at every reading, because the time between reading the two clocks would add
-/// up.
+/// How often the base readings of both clocks are renewed. Not at every reading: the clocks are read one after the other,
+/// and each renewal adds that small gap to the time shown.
 const EQUAL_EVERY: Duration = Duration::from_secs(1);
-/// A time daemon slows a clock down by a tenth at most, so an alarm is first set earlier by this fraction.
+/// An alarm is first set an eighth of its time early, because a time daemon can slow the timer's clock down by up to a tenth.
 const SOONER_BY: u32 = 8;
-/// Below this, the clocks' different rates don't matter.
+/// An alarm this close isn't set early: the difference between the clocks' rates no longer matters.
 const SOON: Duration = Duration::from_millis(4);
 
 static CLOCKS: Mutex<Option<EqualReadings>> = Mutex::new(None);
 
-/// Both clocks at the instant when they were set equal, and the time that was shown then.
+/// The base readings: both system clocks at one instant, and the time that this clock showed then.
 struct EqualReadings {
     boot: Duration,
     raw: Duration,
@@ -96,7 +97,7 @@ impl SystemAlarm {
 
 async fn ring_by(timer: &AsyncFd<OwnedFd>, at: Moment) -> io::Result<()> {
     loop {
-        // Read first: then a suspend in between makes the timer ring too early, never too late.
+        // Read before `now()`, so that a suspend between the two readings makes the timer ring too early, never too late.
         let boot = read(ClockId::Boottime);
         let left = at.since(now());
         if left.is_zero() {
@@ -160,7 +161,7 @@ mod tests {
         shown - start
     }
 
-    /// A client doesn't believe in a lease of 30 s for 32.5 s because a time daemon slows the clock down.
+    /// When a time daemon slows a clock down, a client must not believe for 32.5 s that it holds a lease of 30 s.
     #[test]
     fn the_clock_that_says_that_more_has_passed_counts() {
         let near = |found: Duration, expected: f64| (found.as_secs_f64() - expected).abs() < 0.001;
@@ -174,7 +175,7 @@ mod tests {
         let mut clocks = EqualReadings { boot: Duration::ZERO, raw: Duration::ZERO, shown: Duration::ZERO };
         let mut shown = Duration::ZERO;
         for look in 1..=1_000_000_u64 {
-            // One clock is read a little after the other, in turns.
+            // The two clocks are read 1 µs apart, in alternating order.
             let (at, later) = (Duration::from_micros(look * 10), Duration::from_micros(look * 10 + 1));
             shown = if look % 2 == 0 { clocks.show(at, later) } else { clocks.show(later, at) };
         }

@@ -11,10 +11,10 @@ use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _, P
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The rights of files and directories with lease ids: a reader could release the locks of others with these.
+/// Only the owner has access: the files contain lease ids, with which a reader could release the locks of others.
 const FILE_MODE: u32 = 0o600;
 const FOLDER_MODE: u32 = 0o700;
-/// The rights of every other account.
+/// The permission bits of the group and of other users.
 const OF_OTHERS: u32 = 0o077;
 
 /// The files of the system.
@@ -72,7 +72,7 @@ impl Files for SystemFiles {
             Access::Over => options.write(true).create(true).truncate(false),
         };
         let mut file = options.open(path)?;
-        // `O_APPEND` would write behind the padding.
+        // `O_APPEND` would write after the zeros that `pad` added, instead of over them.
         if access == Access::Append {
             file.seek(SeekFrom::End(0))?;
         }
@@ -111,7 +111,7 @@ impl Files for SystemFiles {
             }
             Err(TryLockError::Error(error)) => return Err(error),
         }
-        // The id only helps the person who meets the lock; a full disk must not stop the node for it.
+        // The process id is only for the error message of a second process, so a full disk must not stop the node here.
         let note = file.set_len(0).and_then(|()| write!(file, "{}", std::process::id()));
         if let Err(error) = note {
             tracing::warn!(file = %path.display(), %error, "could not note the process id in the lock file");
@@ -139,14 +139,14 @@ fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-/// The directories above this one, by the names that it was called with, and where symbolic links lead.
+/// The ancestors of `folder`, both by the path as given and by the path with symbolic links resolved.
 fn folders_above(folder: &Path) -> io::Result<BTreeSet<PathBuf>> {
     let (named, real) = (std::path::absolute(folder)?, fs::canonicalize(folder)?);
     Ok(named.ancestors().skip(1).chain(real.ancestors().skip(1)).map(Path::to_owned).collect())
 }
 
-/// Syncs a directory above the data directory. This account may not have the right to, and some file systems can't
-/// sync directories; only a failing disk is an error.
+/// Syncs a directory above the data directory. This account may lack the permission, and some file systems can't sync
+/// directories; only a failing disk is an error.
 fn sync_shared(folder: &Path) -> io::Result<()> {
     use io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
     match sync_folder(folder) {
@@ -220,7 +220,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("lock");
         let Ok(FileLock::Held(hold)) = SystemFiles.lock(&path) else { panic!("it is free") };
-        // What a fork makes of it.
+        // A copy of the open file, as a forked child has it.
         let _of_a_child = hold._held.downcast_ref::<LockedFile>().unwrap().0.try_clone().unwrap();
         assert!(matches!(SystemFiles.lock(&path), Ok(FileLock::Taken(Some(_)))));
         drop(hold);

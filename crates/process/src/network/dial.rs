@@ -76,7 +76,7 @@ mod tests {
         assert_eq!(in_turn([address("1.1.1.1:1")]), [address("1.1.1.1:1")]);
     }
 
-    /// The last of the hosts answers, the others are black holes or refuse.
+    /// Only the last address accepts; the others never answer, or refuse.
     #[tokio::test(start_paused = true)]
     async fn dead_addresses_cost_a_moment_and_not_the_whole_time() {
         for (count, refuse, at_most) in [(2, false, 250), (4, false, 750), (16, false, 750), (16, true, 0)] {
@@ -96,7 +96,7 @@ mod tests {
         }
     }
 
-    /// One that is slow isn't given up when the next one is tried.
+    /// A slow connection attempt goes on while the next addresses are tried.
     #[tokio::test(start_paused = true)]
     async fn a_slow_address_wins_when_the_others_are_dead() {
         let addresses = VecDeque::from([address("10.0.0.1:1"), address("10.0.0.1:2")]);

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::net::lookup_host;
 
-/// After this time the remembered addresses are used. It is a part of the second that a whole connect may take.
+/// If a look-up takes longer, the remembered addresses are used. Well below the one second that callers allow for a connect.
 const ANSWER_WITHIN: Duration = Duration::from_millis(300);
 /// The most names that are remembered or looked up at a time; each look-up may hold a thread for many seconds.
 const NAMES_MAX: usize = 64;
@@ -22,7 +22,7 @@ const NAMES_MAX: usize = 64;
 type Found = Result<Vec<SocketAddr>, Arc<io::Error>>;
 type LookUp = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync>;
 
-/// The names. A clone is another handle to the same.
+/// A resolver that remembers addresses. Clones share what is remembered.
 #[derive(Clone)]
 pub(super) struct HostNames {
     look_up: LookUp,
@@ -31,9 +31,9 @@ pub(super) struct HostNames {
 
 #[derive(Default)]
 struct KnownHost {
-    /// Of the last good answer.
+    /// The addresses from the last successful look-up.
     addresses: Vec<SocketAddr>,
-    /// A look-up that goes on: a second one would only wait for the same.
+    /// The look-up in progress. Further callers wait for it instead of starting another.
     asked: Option<Shared<BoxFuture<'static, Found>>>,
 }
 
@@ -57,7 +57,7 @@ impl HostNames {
     /// The addresses of a `host:port`; at least one. The caller bounds the time.
     ///
     /// # Errors
-    /// When the name has none, now and before.
+    /// An I/O error if the look-up fails and no addresses are remembered.
     pub(super) async fn addresses(&self, name: &str) -> io::Result<Vec<SocketAddr>> {
         if let Ok(address) = name.parse() {
             return Ok(vec![address]);
@@ -93,7 +93,7 @@ impl HostNames {
             };
             known.remove(&forgettable);
         }
-        // A task of its own: the system's call goes on even if nobody waits for it any more.
+        // In its own task, because the system's look-up can't be cancelled: it goes on when the caller stops waiting.
         let task = crate::spawn(self.clone().find(name.to_owned()));
         let asked = async { task.await.map_err(|error| Arc::new(io::Error::other(error)))? }.boxed().shared();
         known.entry(name.to_owned()).or_default().asked = Some(asked.clone());
@@ -129,7 +129,7 @@ mod tests {
 
     const ADDRESS: &str = "10.0.0.7:7402";
 
-    /// What the name server does at each of its questions, in turn; the last for ever.
+    /// What the fake name server does with one query. The last behaviour of a list repeats for ever.
     #[derive(Clone, Copy)]
     enum Server {
         Answers,

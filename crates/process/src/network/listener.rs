@@ -8,16 +8,16 @@ use std::net::SocketAddr;
 use std::{fmt, io};
 use tokio::net::{TcpListener, TcpSocket};
 
-/// The most connections that wait to be taken.
+/// The most connections that wait to be accepted.
 const BACKLOG: u32 = 128;
-/// The most connections that are taken at the close; more may come meanwhile.
+/// The most connections that `left_over` accepts. Without a limit, new arrivals could keep it from returning.
 const LEFT_OVER_MAX: usize = 1_024;
 
 /// The connections that come to an address of a simulated network.
 pub struct Arrivals {
     /// The address, with its port.
     pub address: SocketAddr,
-    /// The connections, and the failures to take one. After the last, a listener waits for ever.
+    /// The incoming connections, and the errors of accepting one. After the last item, `accept` waits for ever.
     pub streams: BoxStream<'static, io::Result<Stream>>,
 }
 
@@ -44,7 +44,7 @@ enum ListenerKind {
 impl Listener {
     pub(super) fn bind(network: Network, address: SocketAddr) -> io::Result<Self> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        // A node that starts again doesn't wait until the connections of its last process are forgotten.
+        // Lets a restarted node bind its address while connections of its previous process are in `TIME_WAIT`.
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
         let listener = socket.listen(BACKLOG)?;
@@ -74,7 +74,7 @@ impl Listener {
         match &mut self.kind {
             ListenerKind::Tcp(listener) => {
                 let (stream, peer) = listener.accept().await?;
-                // It is gone already. That is no fault of the listener.
+                // This fails if the peer has already closed the connection, which is no fault of the listener.
                 Stream::tcp(stream, Some(peer))
                     .map_err(|error| io::Error::new(io::ErrorKind::ConnectionAborted, error))
             }
@@ -84,12 +84,12 @@ impl Listener {
         }
     }
 
-    /// Closes it, and returns the connections that were made and not taken yet: they would be reset with it.
+    /// Closes the listener, and returns the connections that were established and not accepted yet, which the close would reset.
     pub fn left_over(self) -> Vec<Stream> {
         match self.kind {
             ListenerKind::Tcp(listener) => {
                 let Ok(listener) = listener.into_std() else { return Vec::new() };
-                // It doesn't block: `into_std` leaves it so.
+                // `accept` doesn't block here: `into_std` leaves the socket non-blocking.
                 let streams = std::iter::from_fn(|| listener.accept().ok()).take(LEFT_OVER_MAX);
                 let usable = streams.filter_map(|(stream, peer)| {
                     stream.set_nonblocking(true).ok()?;

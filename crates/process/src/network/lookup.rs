@@ -1,7 +1,7 @@
 //! Looks up host names, with a time limit of their own.
 //!
-//! A lookup can take seconds, for instance through the search domains of a container. That says nothing about the host, so
-//! it mustn't count against the short limits that find a dead one.
+//! A lookup can take seconds, for instance through the search domains of a container. That says nothing about the host,
+//! so it mustn't count against the short timeouts that detect a dead host.
 
 use crate::{Elapsed, sleep, timeout};
 use std::cell::Cell;

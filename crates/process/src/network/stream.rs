@@ -16,12 +16,13 @@ pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for S {}
 
-/// Any such stream.
+/// A `ByteStream` of any type.
 pub type BoxedStream = Box<dyn ByteStream>;
 
 /// One end of a connection of a simulated network.
 pub trait SimulatedStream: ByteStream + Sync + 'static {
-    /// The calls that don't wait. Only a node's server for clients uses them; without them they fail as unsupported.
+    /// The stream's non-blocking calls. With `None`, `Stream::try_read` and the like fail as unsupported. Only the server
+    /// that a node runs for its clients uses them.
     fn readiness(&self) -> Option<&dyn Readiness> {
         None
     }
@@ -94,7 +95,7 @@ enum StreamKind {
 
 impl Stream {
     pub(super) fn tcp(stream: TcpStream, peer: Option<SocketAddr>) -> io::Result<Self> {
-        // Messages are written whole, so delaying one gains nothing.
+        // Messages are written whole, so Nagle's algorithm would only delay them.
         stream.set_nodelay(true)?;
         Ok(Self { peer, kind: StreamKind::Tcp(stream) })
     }
@@ -109,7 +110,8 @@ impl Stream {
         self.peer
     }
 
-    /// Lets the stream break when its peer has vanished. A simulated network has times of its own for that.
+    /// Turns on TCP keepalive, so that the stream fails when its peer has vanished. A simulated network uses its own
+    /// timeouts instead.
     ///
     /// # Errors
     /// The I/O error of setting a socket option, as when the stream is already closed.
@@ -195,8 +197,8 @@ impl Stream {
     /// Waits until the peer has closed its side or the stream has failed, also while bytes that came before are unread.
     pub async fn closed_by_peer(&self) {
         match &self.kind {
-            // Unread bytes hide the close from a task that waits to read, so this asks for urgent data, which nobody sends,
-            // and which the runtime also reports as ready when the reading side is closed.
+            // While bytes are unread, waiting for readability can't detect the close. So this waits for urgent data:
+            // nobody sends any, and tokio also reports it as ready when the peer has closed its side.
             StreamKind::Tcp(stream) => drop(stream.ready(Interest::PRIORITY).await),
             StreamKind::Simulated(stream) => {
                 if let Some(stream) = stream.readiness() {

@@ -1,4 +1,4 @@
-//! The directory of a durable gate, with its files `tokens` and `lock`.
+//! The directory of a `FileGate`, with its files `tokens` (the largest fencing token of each resource) and `lock`.
 //!
 //! Only one process uses it at a time, only its owner has access, and a file is replaced as a whole.
 
@@ -41,7 +41,7 @@ impl Folder {
         Ok(Self { path: path.to_owned(), lock })
     }
 
-    /// Where the tokens are.
+    /// The path of the file `tokens`.
     pub(super) fn tokens(&self) -> PathBuf {
         self.path.join("tokens")
     }
@@ -55,7 +55,7 @@ impl Folder {
         }
     }
 
-    /// The file in its place, to append to.
+    /// Opens the file `tokens` for appending.
     pub(super) fn open(&self) -> Result<File, OpenError> {
         let path = self.tokens();
         open(OpenOptions::new().read(true).write(true), &path).map_err(doing("open", &path))
@@ -73,7 +73,7 @@ impl Folder {
         match written {
             Ok(file) => Ok(Prepared { file, path }),
             Err(error) => {
-                // The disk may be full, and this file takes space.
+                // Remove the partial file, since the disk may be full.
                 let _ = fs::remove_file(&path);
                 Err(error)
             }

@@ -1,13 +1,13 @@
-//! The format of a gate's file. Reading it tells an unfinished end from damage.
+//! The format of the file in which a gate keeps its fencing tokens. The reader tells an unfinished last write from damage.
 //!
 //! ```text
 //! header  "kuncigat", version u32, length of the base u64, zeros u64, CRC-32 of these
 //! frame   marker u32, length of the body u32, CRC-32 of length, offset and body, body
 //! body    records: kind u8, token u64, length of the name u16, name
 //! ```
-//! Integers are little endian. Behind the header is the base, frames that were synced before the file got its name;
-//! then one frame for each sync. The offset is in the sum, so that leftover bytes of an earlier file aren't taken
-//! for a frame.
+//! Integers are little endian. After the header comes the base: frames that were synced before the file was renamed into
+//! place. Then there is one frame for each sync, and perhaps a mark: an empty frame that shows that all before it were
+//! synced. A frame's checksum covers its offset, so that leftover bytes of an earlier file aren't taken for a frame.
 
 use crate::gate::kept::KeptTokens;
 use kunci_types::{FencingToken, ResourceName};
@@ -17,7 +17,7 @@ const MAGIC: &[u8; 8] = b"kuncigat";
 const VERSION: u32 = 1;
 const MARKER: [u8; 4] = *b"kgf1";
 const FRAME_HEAD_BYTES: usize = 12;
-/// More than one sync ever writes. A larger length means damage, or no frame at all.
+/// The limit of a frame's body, more than one sync ever writes. A larger length means damage, or no frame at all.
 const BODY_BYTES_MAX: usize = 1 << 20;
 /// The most bytes that one frame of the base carries; one more record always fits.
 const BASE_BODY_BYTES: usize = BODY_BYTES_MAX / 2;
@@ -122,7 +122,8 @@ pub(super) fn read(bytes: &[u8], kept: &mut KeptTokens) -> Result<Contents, Faul
                 records(body, at, kept)?;
                 at += FRAME_HEAD_BYTES + body.len();
             }
-            // The base was whole before the file got its name.
+            // The base was synced before the file was renamed into place, so a bad frame in it is damage, not an
+            // unfinished write.
             None if at < base_end => {
                 return Err(Fault::Damage { at, what: "a record of the base doesn't match its checksum" });
             }
@@ -144,7 +145,7 @@ fn read_header(bytes: &[u8]) -> Result<u64, Fault> {
         wide.copy_from_slice(&header[from..from + 8]);
         u64::from_le_bytes(wide)
     };
-    // As u32: the lower halves.
+    // The version and the checksum are 32 bits each, cut out of 64-bit reads.
     let (version, sum) = (number(8) & u64::from(u32::MAX), number(24) >> 32);
     if &header[..8] != MAGIC || u64::from(crc32fast::hash(&header[..28])) != sum {
         return Err(Fault::Damage { at: 0, what });
@@ -193,7 +194,7 @@ fn record<'a>(body: &'a [u8], kept: &mut KeptTokens) -> Option<&'a [u8]> {
     match kind {
         KEPT => {
             let resource = ResourceName::parse(std::str::from_utf8(name).ok()?).ok()?;
-            // A token below the floor is forgotten.
+            // A token up to the floor, the lower bound for all resources, needs no entry.
             if kept.floor().is_none_or(|floor| token > floor) {
                 kept.restore(resource, token);
             }

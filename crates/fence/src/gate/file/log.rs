@@ -1,4 +1,4 @@
-//! Appends to the file of a durable gate, handles failed writes, and rewrites the file when it has grown long.
+//! Appends fencing tokens to the file of a `FileGate`, handles failed writes, and rewrites the file when it has grown long.
 
 use super::OpenError;
 use super::folder::{Folder, doing};
@@ -38,7 +38,7 @@ impl Medium for File {
 pub(super) enum AppendError {
     /// The disk is full: nothing has changed, and the next append may succeed.
     Full(io::Error),
-    /// The content of the disk is unknown. A later sync that succeeds proves nothing about earlier pages.
+    /// It is unknown what reached the disk. A later sync that succeeds proves nothing about earlier pages.
     Unknown(io::Error),
 }
 
@@ -105,8 +105,9 @@ impl Log {
         Ok(())
     }
 
-    /// Marks the last frame as synced, so that damage to it isn't taken for an unfinished end. The next frame
-    /// overwrites the mark. The mark isn't synced itself, and the gate is safe without it.
+    /// Appends a mark: an empty frame that shows that the last frame was synced, so that damage to it isn't taken for an
+    /// unfinished write. The next frame overwrites the mark. The mark isn't synced itself, and the gate is safe without
+    /// it.
     pub(super) fn mark(&mut self) {
         let mark = Body::default().frame(self.end);
         if self.medium.write_at(&mark, self.end).is_err() {
@@ -114,12 +115,12 @@ impl Log {
         }
     }
 
-    /// Whether most of the file is outdated.
+    /// Whether so much was appended that the file should be rewritten.
     pub(super) fn is_long(&self) -> bool {
         self.folder.is_some() && self.end >= self.anew_at
     }
 
-    /// Goes on in a new file with these bytes.
+    /// Replaces the file by a new one with these bytes, and appends to that one from now on.
     pub(super) fn begin_anew(&mut self, bytes: &[u8]) -> Result<(), AppendError> {
         let Some(folder) = &self.folder else { return Ok(()) };
         let prepared = match folder.prepare(bytes) {

@@ -1,4 +1,4 @@
-//! A durable gate over disks that fail.
+//! Tests `FileGate` on an in-memory disk that can fail.
 
 use super::frame::{self, HEADER_BYTES};
 use super::log::Medium;
@@ -18,7 +18,7 @@ struct Inner {
     synced: Mutex<Vec<u8>>,
     syncs: AtomicUsize,
     fails: Mutex<Option<(Step, io::ErrorKind)>>,
-    /// Locked by a test to make a sync last.
+    /// A test locks this to block a sync.
     gate: Mutex<()>,
 }
 
@@ -37,13 +37,13 @@ impl Disk {
     fn check(&self, step: Step) -> io::Result<()> {
         match *self.0.fails.lock().unwrap() {
             Some((fails, kind)) if fails == step => Err(kind.into()),
-            // After a cut has failed, writes fail too.
+            // Writes fail too, so that the gate tries to truncate the file.
             Some((Step::Cut, kind)) if step == Step::Write => Err(kind.into()),
             _ => Ok(()),
         }
     }
 
-    /// A gate over it, new.
+    /// A new gate on this disk.
     fn gate(&self, resources_max: usize) -> FileGate {
         let kept = KeptTokens::new(resources_max);
         let base = frame::file_of(&kept);
@@ -63,7 +63,7 @@ impl Disk {
 impl Medium for Disk {
     fn write_at(&mut self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let (mut written, at) = (self.0.written.lock().unwrap(), usize::try_from(offset).unwrap());
-        // A disk that fills up takes a part.
+        // A failing write still stores half of its bytes, as on a disk that fills up.
         let taken = if self.check(Step::Write).is_ok() { bytes } else { &bytes[..bytes.len() / 2] };
         written.resize((at + taken.len()).max(at), 0);
         written[at..at + taken.len()].copy_from_slice(taken);
@@ -96,7 +96,7 @@ fn at_once(disk: &Disk, gate: &FileGate, admits: &[(&str, u64)]) -> Vec<Result<A
             scope.spawn(move || gate.admit_blocking(&resource, token(number)))
         };
         let busy = begin(("busy", 1));
-        // Longer than a mark, which comes when the thread has nothing to do.
+        // Waits for the frame of `busy`. The idle writer thread may add an empty frame of 12 bytes, which must not count.
         while disk.0.written.lock().unwrap().len() <= before.max(HEADER_BYTES + 12) {
             std::thread::yield_now();
         }

@@ -1,4 +1,4 @@
-//! The thread that puts tokens on disk.
+//! The thread that writes the fencing tokens of a `FileGate` to disk.
 //!
 //! All tokens that arrive during one sync share the next one. No token is admitted before it is on disk.
 
@@ -34,7 +34,7 @@ pub(super) struct Shared {
 
 #[derive(Debug)]
 pub(super) struct WriterState {
-    /// Only tokens that are on disk.
+    /// The largest admitted token of each resource. A token enters only once it is on disk.
     pub(super) kept: KeptTokens,
     queue: VecDeque<Job>,
     is_closed: bool,
@@ -67,7 +67,7 @@ impl Shared {
         self.state().queue.len()
     }
 
-    /// The thread ends once the queue is empty.
+    /// Tells the thread to end once the queue is empty.
     pub(super) fn close(&self) {
         self.state().is_closed = true;
         self.wake.notify_one();
@@ -85,11 +85,11 @@ impl Shared {
         log.mark();
     }
 
-    /// The next jobs for one sync; waits for them. A floor goes alone.
+    /// Waits for the jobs of the next sync. A job that raises the floor, the lower bound for all tokens, gets a sync of its own.
     fn next(&self, log: &mut Log) -> Option<Vec<Job>> {
         let mut state = self.state();
         if state.queue.is_empty() && !state.is_closed {
-            // The queue is empty, so there is time for the mark.
+            // The queue is empty, so there is time to mark the last frame as synced.
             drop(state);
             log.mark();
             state = self.state();
@@ -144,12 +144,12 @@ impl Shared {
     fn stop(&self, why: &str) {
         let mut state = self.state();
         state.stopped.get_or_insert_with(|| why.to_owned());
-        // Callers notice this when their answers are dropped.
+        // Dropping the jobs closes their answer channels, which tells their callers that the gate has stopped.
         state.queue.clear();
     }
 }
 
-/// Ends all waits when the thread ends, also by a panic.
+/// Wakes all waiting callers with an error when the thread ends, also by a panic.
 struct StopAtEnd<'a>(&'a Shared);
 
 impl Drop for StopAtEnd<'_> {
@@ -159,7 +159,7 @@ impl Drop for StopAtEnd<'_> {
 }
 
 impl WriterState {
-    /// Whether anything newer can be admitted.
+    /// Fails if the gate has stopped after a disk failure.
     pub(super) fn check(&self) -> Result<(), AdmitError> {
         match &self.stopped {
             Some(why) => Err(AdmitError::Stopped { why: why.clone() }),
@@ -173,7 +173,7 @@ impl WriterState {
 struct Batch {
     /// The largest token of each resource.
     staged: HashMap<ResourceName, FencingToken>,
-    /// How many of them aren't kept yet.
+    /// How many resources in `staged` are new to the gate.
     new: usize,
     admits: Vec<(ResourceName, FencingToken, Answer<Admitted>)>,
     floor: Option<(FencingToken, Answer<usize>)>,
@@ -235,7 +235,7 @@ impl Batch {
         body
     }
 
-    /// It is on disk: keeps it and answers.
+    /// Called once the batch is on disk: puts its tokens into `kept`, and answers the callers.
     fn finish(self, kept: &mut KeptTokens) {
         if let Some((floor, answer)) = self.floor {
             let _ = answer.send(Ok(kept.raise_floor(floor)));
@@ -244,7 +244,7 @@ impl Batch {
             kept.restore(resource.clone(), *token);
         }
         for (resource, found, answer) in self.admits {
-            // A smaller token in the same sync counts as admitted before the larger one.
+            // A token is rejected if the same sync has a larger one for its resource.
             let _ = answer.send(match self.staged.get(&resource) {
                 Some(kept) if found < *kept => Err(Rejected { resource, found, kept: *kept }.into()),
                 _ => Ok(Admitted::Newer),
