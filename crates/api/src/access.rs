@@ -136,7 +136,7 @@ pub fn access_scope(prefix: Option<&str>, resource: Option<&str>) -> Result<Reso
     }
 }
 
-/// The limits of one caller. For a limit that is left out, the policy's applies.
+/// The limits of one caller. Where a limit is left out, the one in the cluster's policy applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct LimitsBody {
@@ -205,7 +205,7 @@ fn note(text: Option<&str>) -> Result<Option<AccessNote>, Invalid> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RoleRequest {
-    /// The `accessRevision` that this change is based on, as for a caller.
+    /// The `accessRevision` that this change is based on. If access has changed since, the request is refused.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_if_there")]
     #[schema(nullable = false)]
     pub replaces: Option<u64>,
@@ -327,7 +327,7 @@ pub struct ModeRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AdminTokenRequest {
-    /// Its id: the 16 hexadecimal digits in its text.
+    /// Its id: the 16 hexadecimal digits after `kunci_` in the token.
     #[schema(min_length = 16, max_length = 16)]
     pub id: String,
     /// The SHA-256 of its text, as 64 hexadecimal digits.

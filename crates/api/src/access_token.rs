@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(format!("{token:?}"), "AccessToken(abababababababab..)");
     }
 
-    /// As `printf %s "$TOKEN" | sha256sum` gives it.
+    /// The hash equals the output of `printf %s "$TOKEN" | sha256sum`.
     #[test]
     fn the_hash_is_of_the_whole_text() {
         let token =

@@ -52,7 +52,7 @@ pub struct RoleBody {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessTokenBody {
-    /// Its id, as in its text.
+    /// Its id: the 16 hexadecimal digits after `kunci_` in the token.
     pub id: String,
     /// The caller that it authenticates.
     pub caller: String,
@@ -68,11 +68,11 @@ pub struct AccessTokenBody {
     pub note: Option<String>,
 }
 
-/// Access was changed, or was as asked for already.
+/// The response to a change of access control, also if there was nothing to change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AccessChangeBody {
-    /// The revision of the state of access that is in force now.
+    /// The revision of the last change of access control.
     pub access_revision: u64,
     /// Warnings about likely mistakes: a prefix without a `/` at its end also covers longer names.
     pub warnings: Vec<String>,

@@ -13,7 +13,7 @@ use utoipa::ToSchema;
 pub struct AcquireArguments {
     /// What to lock, and in which mode.
     pub locks: LockSet,
-    /// Who asks.
+    /// The name that the client gives itself.
     pub owner: Owner,
     /// The request id, when the caller chose one.
     pub request_id: Option<RequestId>,
@@ -21,9 +21,9 @@ pub struct AcquireArguments {
     pub ttl: Option<Ttl>,
     /// What to do when the resource isn't free.
     pub wait: Wait,
-    /// The lock-delay.
+    /// How long the resource gets no new lease after this one expires or an operator ends it.
     pub lock_delay: LockDelay,
-    /// What is shown with the lock.
+    /// Free text that the lock's status shows.
     pub metadata: Option<Metadata>,
 }
 
@@ -35,7 +35,7 @@ macro_rules! acquire_request {
         #[serde(deny_unknown_fields, rename_all = "camelCase")]
         pub struct $name {
             $($(#[$($about)+])+ $names: Vec<String>,)?
-            /// Who asks, for people to read: 1 to 128 bytes of UTF-8 in NFC.
+            /// The name that the client gives itself, for people to read: 1 to 128 bytes of UTF-8 in NFC.
             #[schema(min_length = 1, max_length = 128, example = "worker-7")]
             client_id: String,
             /// Names the request, so that a retry applies once: 1 to 128 bytes, 128 random bits for each acquire. Made by

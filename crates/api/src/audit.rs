@@ -4,7 +4,7 @@ use kunci_types::AuditKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The kind of the record of a backup that a leader has begun to send. [`AuditKind`] has the other kinds.
+/// The `kind` of the record that a leader writes when it begins to send a backup. [`AuditKind`] has the other kinds.
 pub const AUDIT_BACKUP: &str = "backup";
 
 /// Every kind of record that this release writes.
@@ -14,7 +14,7 @@ pub fn audit_kinds() -> Vec<&'static str> {
 
 macro_rules! record {
     ($($(#[doc = $doc:literal])+ $field:ident: $type:ty;)*) => {
-        /// One line of the audit log. What doesn't belong to a kind, or isn't known, is left out.
+        /// One line of the audit log. A field is left out if it doesn't apply to the record's kind, or isn't known.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
         #[serde(rename_all = "camelCase")]
         pub struct AuditRecord {
@@ -41,8 +41,8 @@ macro_rules! record {
 }
 
 record! {
-    /// Where in the log's order: log index and number in the entry. The same on every node. Not there when the log had no
-    /// part in it.
+    /// The position in the replicated log: the index of the entry, and the number in that entry. The same on every node.
+    /// Left out if the record doesn't come from a log entry.
     at: String;
     /// Cluster time at which it took effect, in ms since the cluster's first log entry.
     cluster_time_ms: u64;
@@ -51,7 +51,7 @@ record! {
     /// What was denied: `acquire`, `renew`, `release`, `cancel`, `transfer`, `force_release`, `close`, `open`, `policy`,
     /// `members`, `access` or `read`.
     action: String;
-    /// How it ended: `done`, or the error code (docs/errors.md), or `dropped` for a waiter that stayed away.
+    /// How it ended: `done`, or the error code (docs/errors.md), or `dropped` for a waiter whose client stayed disconnected.
     outcome: String;
     /// The resource's name.
     resource: String;
@@ -83,24 +83,24 @@ record! {
     fence_epoch: u64;
     /// The owner that the lease was transferred to.
     to: String;
-    /// How long the release or the closure keeps it closed from here on, in ms.
+    /// How long the release or the closure blocks new grants from now on, in ms.
     closed_ms: u64;
     /// The id of the closure (a maintenance block).
     closure: String;
     /// In place of `resource`: the closure covers all resources whose names begin with this.
     prefix: String;
-    /// Why the operator did it, why the proof was refused, or why there is a gap; `trial` for a call that was let through and
-    /// will be denied once access is required.
+    /// Why the operator did it, why the proof of holding a lease was refused, or why there is a gap. `trial` for a call
+    /// that was allowed, and will be denied once the access mode is `required`.
     reason: String;
-    /// The members that vote; two groups while a change is made.
+    /// The members that vote; two groups, old and new, while the members change.
     voters: Vec<Vec<u64>>;
     /// The members that don't vote.
     learners: Vec<u64>;
     /// The feature level in force from here on.
     feature_level: u64;
-    /// The first log entry of which something isn't recorded.
+    /// For `gap`: the first log entry whose records may be missing.
     from_index: u64;
-    /// The last log entry of which something isn't recorded; or of those that are covered.
+    /// For `gap`: the last log entry whose records may be missing. For `covered`: the last log entry that is recorded.
     to_index: u64;
     /// How many records are missing at most, as far as that is known.
     missing: u64;
@@ -120,7 +120,7 @@ pub struct AuditBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub next: Option<String>,
-    /// How many bytes were looked through.
+    /// How many bytes of the audit log were searched.
     pub scanned_bytes: u64,
     /// The revision of this node's state.
     pub revision: u64,

@@ -27,7 +27,7 @@ pub fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Invalid> {
     Ok(body)
 }
 
-/// The path of the value at fault; `.` is the whole body, and `?` a place that the parser didn't name.
+/// The field that a parser's error path names. `None` for `.`, the whole body, and for a path that ends in `?`, an unknown place.
 fn field(path: &str) -> Option<String> {
     (path != "." && !path.ends_with('?')).then(|| path.to_owned())
 }

@@ -40,7 +40,7 @@ pub struct CloseRequest {
     for_ms: Option<u64>,
 }
 
-/// A close in kunci's types.
+/// A request to create a closure, in kunci's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CloseArguments {
     /// What to close.

@@ -10,7 +10,8 @@ use utoipa::ToSchema;
 pub struct ClusterBody {
     /// The cluster's id: 32 hexadecimal digits. `null` for a node that belongs to no cluster yet.
     pub cluster_id: Option<String>,
-    /// The replication mode, by this node's settings: `quorum`, or `priority`, which is best effort.
+    /// The replication mode, by this node's settings: `quorum`, or `priority`, in which a crash or a partition can give a
+    /// lock two holders.
     #[serde(default = "crate::agreement::unnamed")]
     #[schema(value_type = String, required = true)]
     pub agreement: Cow<'static, str>,
@@ -45,18 +46,18 @@ impl ClusterBody {
 pub struct NodeBody {
     /// Its number, from 1; 0 for a node of no cluster.
     pub id: u64,
-    /// By the membership that is committed: `leader`, `follower`, `candidate`, `learner`, or `new`: a node of no cluster.
+    /// Its role in the committed membership: `leader`, `follower`, `candidate`, `learner`, or `new` for a node of no cluster.
     #[schema(value_type = String)]
     pub role: Cow<'static, str>,
-    /// What a change of the members that isn't committed yet does to it: `joins`, `becomes_voter` or `leaves`. Until then it
-    /// counts as before, and the change may come to nothing. Left out when there is none.
+    /// What an uncommitted change of the members would do to this one: `joins`, `becomes_voter` or `leaves`. It keeps its
+    /// role until the change is committed, which may never happen. Left out when there is no such change.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, value_type = Option<String>)]
     pub pending: Option<Cow<'static, str>>,
     /// `host:port` at which the other members reach it.
     pub peer: String,
-    /// `host:port` where clients reach it, with any protocol. In a priority cluster it is empty until the member
-    /// was heard.
+    /// `host:port` where clients reach it, with any protocol. In a priority cluster it is empty until this node has heard
+    /// from the member.
     pub address: String,
     /// The failure zone that its operator named.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -68,7 +69,8 @@ pub struct NodeBody {
     pub tls: bool,
     /// Whether it requires clients to authenticate even while the cluster's access mode is `open`.
     pub must_prove: bool,
-    /// The version of kunci that it ran when it was last heard. In a priority cluster it is left out until then.
+    /// The version of kunci that it last reported. In a priority cluster it is left out until this node has heard from
+    /// the member.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub version: Option<String>,
@@ -78,8 +80,8 @@ pub struct NodeBody {
     pub feature_level: Option<u32>,
     /// Whether it answered lately and its disk works.
     pub healthy: bool,
-    /// The state of its disk: `ok`; `low`, with so little room that new acquires are refused while it leads; or
-    /// `stuck`, when it doesn't answer. Left out while that isn't known.
+    /// The state of its disk: `ok`; `low`, with so little free space that new acquires are refused while it leads; or
+    /// `stuck`, when the disk doesn't respond. Left out while that isn't known.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, value_type = Option<String>)]
     pub disk: Option<Cow<'static, str>>,

@@ -1,4 +1,5 @@
-//! The stable error codes, each with its HTTP status, its meaning and advice.
+//! The stable error codes, each with its HTTP status, its meaning and advice. A request is "proposed" once the leader has
+//! passed it to the replicated log; one that wasn't can't take effect.
 //!
 //! Programs rely on the code. The title and the detail are for people.
 
@@ -165,7 +166,7 @@ codes! {
     OutcomeUnknown = "outcome_unknown", 503, "the outcome is unknown", "Repeat it with the same request id: the answer then says what became of it.";
 }
 
-/// The words on the wire, which a derived schema doesn't see.
+/// Lists the codes as they are sent, such as `not_found`; a derived schema wouldn't see those texts.
 impl PartialSchema for Code {
     fn schema() -> RefOr<Schema> {
         let words = Self::ALL.iter().map(|code| code.as_str());
@@ -184,7 +185,7 @@ impl Code {
 
     /// Whether the request took effect.
     ///
-    /// A superseded call is unknown too: its request goes on under the newer call.
+    /// For a superseded call it is unknown too: a newer call with the same request id has taken the request over.
     pub const fn applied(self) -> Applied {
         match self {
             Self::OutcomeUnknown | Self::Superseded => Applied::Unknown,
@@ -195,10 +196,10 @@ impl Code {
     /// When to ask again, in ms, for transient errors. `Retry-After` is this, rounded up to whole seconds.
     pub const fn retry_after_ms(self) -> Option<u64> {
         match self {
-            // About an election, or a batch.
+            // About the time that an election takes.
             Self::NoQuorum | Self::NoLeader => Some(500),
             Self::Overloaded | Self::PeerUnreachable => Some(1_000),
-            // An operator has to do something about it.
+            // Long, because an operator has to free disk space first.
             Self::StorageLow => Some(5_000),
             Self::OutcomeUnknown => Some(200),
             Self::OverLimit => Some(2_000),

@@ -57,7 +57,7 @@ pub struct EventBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub to: Option<String>,
-    /// How long the release or the closure keeps it closed from here on, in ms.
+    /// How long the release or the closure blocks new grants from now on, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub closed_ms: Option<u64>,
@@ -83,9 +83,8 @@ pub struct HistoryBody {
     pub resource: String,
     /// The events, oldest first.
     pub events: Vec<EventBody>,
-    /// The cluster time of the answer, in ms since the cluster's first log entry: how long ago an event was is the
-    /// difference.
+    /// The cluster time of this response, in ms since the cluster's first log entry. Subtract an event's time to get its age.
     pub cluster_time_ms: u64,
-    /// The revision up to which it goes.
+    /// The newest revision that this history covers.
     pub revision: u64,
 }

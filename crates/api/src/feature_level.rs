@@ -1,4 +1,4 @@
-//! Raising the feature level of a cluster.
+//! Raises the feature level of a cluster: the number that selects which commands, rules and formats are in force.
 
 use crate::invalid::Invalid;
 use crate::number::whole;
@@ -16,7 +16,7 @@ pub struct RaiseLevelRequest {
 }
 
 impl RaiseLevelRequest {
-    /// Raises it to this level.
+    /// A request to raise the cluster to `feature_level`.
     pub fn new(feature_level: u32) -> Self {
         Self { feature_level: feature_level.into() }
     }

@@ -1,4 +1,4 @@
-//! The responses to successful lock requests, the same for both protocols.
+//! The responses to successful lock requests, the same for HTTP and the native protocol.
 //!
 //! Fields that the native protocol doesn't carry are empty in a response that came over it.
 
@@ -26,8 +26,8 @@ pub struct GrantBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub mode: Option<String>,
-    /// With `mode`, what the protected resource compares: the token of the first lease in the unbroken run of holders that
-    /// this one joined.
+    /// With `mode`: the number to send to the protected resource in place of `fencingToken`. All leases that overlap in
+    /// time without a gap have the same one, the token of the first of them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub fence_epoch: Option<u64>,
@@ -58,7 +58,7 @@ impl fmt::Debug for GrantBody {
     }
 }
 
-/// The request still waits; the call was held open for as long as a call may be.
+/// The request is still in the queue. The HTTP call has reached its time limit, so the client has to call again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct QueuedBody {
@@ -86,7 +86,7 @@ pub struct RenewBody {
     pub new_expires_at: Option<String>,
     /// How long the lease lasts, in ms.
     pub remaining_ms: u64,
-    /// How many requests wait; of several resources, the most that wait for one.
+    /// How many requests wait for the resource. For a lease on several resources, the length of the longest queue.
     #[serde(default)]
     #[schema(required)]
     pub queue_length: u64,
@@ -124,7 +124,7 @@ pub struct RenewResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub remaining_ms: Option<u64>,
-    /// How many requests wait; of several resources, the most that wait for one.
+    /// How many requests wait for the resource. For a lease on several resources, the length of the longest queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub queue_length: Option<u64>,
@@ -156,7 +156,7 @@ pub struct ReleaseBody {
 pub struct CancelBody {
     /// `true`.
     pub cancelled: bool,
-    /// `true` when it had ended without a grant before.
+    /// `true` when the request had already ended without a grant.
     #[serde(default, skip_serializing_if = "is_false")]
     pub repeated: bool,
     /// The cluster's revision after the request took effect.
@@ -171,7 +171,7 @@ pub struct CancelBody {
 pub enum CancelAnswer {
     /// No grant follows.
     Cancelled(CancelBody),
-    /// The grant came first: the caller releases it.
+    /// The request was granted before the cancel arrived, so the caller has to release the lease.
     Granted(GrantBody),
 }
 

@@ -16,7 +16,7 @@ pub enum Invalid {
         /// What was found and what was expected.
         text: String,
     },
-    /// A text breaks the rules of names.
+    /// A text, such as a name or an id, has a wrong length or a character that isn't allowed.
     #[error("{field}: {cause}")]
     Text {
         /// The field at fault.
@@ -24,7 +24,7 @@ pub enum Invalid {
         /// What is wrong with it, and at which byte.
         cause: InvalidText,
     },
-    /// A number is out of its range.
+    /// A number is outside the range of fencing tokens.
     #[error("{field}: {cause}")]
     Token {
         /// The field at fault.
@@ -70,7 +70,7 @@ impl Invalid {
         }
     }
 
-    /// The same fault inside a larger body, such as `leases[3].resource`.
+    /// The same error with `outer` before its field's name: `resource` becomes `leases[3].resource`.
     #[must_use]
     pub(crate) fn inside(self, outer: &str) -> Self {
         let inside = |field: String| format!("{outer}.{field}");

@@ -76,7 +76,7 @@ impl InitRequest {
         self.admin_token.as_ref().map(AdminTokenRequest::read).transpose()
     }
 
-    /// The floor, when there is one.
+    /// The number that all fencing tokens of the new cluster must be above, if the request has one.
     ///
     /// # Errors
     /// [`Invalid::Value`] if it is above [`Revision::FLOOR_MAX`].
@@ -129,7 +129,7 @@ impl AddRequest {
     }
 }
 
-/// The node is a member: a learner first, and a voter by itself once it has caught up.
+/// The node is a member. It begins as a learner, without a vote, and becomes a voter once it has caught up with the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AddBody {
@@ -169,7 +169,7 @@ impl ReplaceRequest {
     }
 }
 
-/// The new node is a learner; once it has caught up it takes the other one's place in one step.
+/// The new node is a learner, without a vote. Once it has caught up with the log, it replaces the old member in one step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReplaceBody {
@@ -188,7 +188,7 @@ pub struct RemoveRequest {
     /// The member.
     #[serde(deserialize_with = "whole")]
     node_id: u64,
-    /// `true`: also when the rest would be close to losing its quorum. Default `false`.
+    /// `true` removes the member even if the others would be close to losing their quorum. Default `false`.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false)]
     force: Option<bool>,
@@ -289,7 +289,7 @@ mod tests {
         assert!(address("peer", &long).is_err());
     }
 
-    /// Tokens stay what JSON carries exactly. S2: no floor is accepted that the table would refuse.
+    /// A floor above 2^52 is refused, so that tokens can grow and stay exact in JSON (guarantee S2: no token exceeds 2^53 − 1).
     #[test]
     fn a_token_floor_leaves_room_for_tokens() {
         let floor = |json: &str| parse::<InitRequest>(json.as_bytes()).and_then(|request| request.read());

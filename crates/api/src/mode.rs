@@ -47,7 +47,7 @@ pub(crate) fn mode_of_fields(
     lock_mode(word, permits).map_err(|text| at("mode", text))
 }
 
-/// The mode that a word and permits name together, or what is wrong with the word.
+/// The lock mode for a mode's name and permits, either of which may be missing. The error is a message about the name.
 pub(crate) fn lock_mode(word: Option<&str>, permits: Option<Permits>) -> Result<LockMode, String> {
     let Some(word) = word else { return Ok(permits.map_or(LockMode::Exclusive, LockMode::Permits)) };
     match (ModeName::parse(word), permits) {

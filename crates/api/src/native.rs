@@ -18,7 +18,7 @@ pub use fault::{BadLine, CodingFault, LineFault};
 pub use read::BadAnswer;
 pub use request::{Acquire, Hello, Line, Op, Request, Secret, Subject, Tag, WaitFor};
 
-/// The most bytes of a line, its end not counted. Answers keep to it too.
+/// The most bytes of a request or response line, without its line break.
 pub const LINE_BYTES_MAX: usize = 4_096;
 
 /// The version of the protocol that this release speaks.

@@ -72,7 +72,7 @@ policy! {
     ttl_ms_min;
     /// Longest lease, in ms; at least `ttlMsMin`.
     ttl_ms_max;
-    /// The lease given when a caller names none, in ms; between the two.
+    /// The lease given when a caller names none, in ms; from `ttlMsMin` to `ttlMsMax`.
     ttl_ms_default;
     /// How long one lease may be renewed, counted from its grant, in ms; at least `ttlMsMax`.
     total_hold_ms_max;
@@ -84,7 +84,7 @@ policy! {
     close_ms_max;
     /// How long the outcome of an ended request is remembered, in ms; at least 10,000.
     retry_window_ms;
-    /// The bytes of all leases, delays, waiters, keys and outcomes of ended requests: 1 to 256 GiB.
+    /// The most bytes of all leases, lock-delays, waiters, keys and outcomes of ended requests: 1 to 256 GiB.
     state_bytes_max;
     /// Holders of one resource, shared or with permits: 1 to 16,384.
     holders_per_resource_max;
@@ -104,12 +104,12 @@ policy! {
     waiters_per_caller_max;
     /// Acquires and reads of one caller in a second, unless it has a limit of its own; 0 is no limit.
     requests_per_second_per_caller_max;
-    /// How long a waiter without an open call keeps its place, and an undelivered grant its lease, in ms; at
-    /// least 1.
+    /// How long a waiter whose client is disconnected keeps its place in the queue, and how long a lease lasts whose
+    /// grant reached no client, in ms; at least 1.
     waiter_grace_ms;
-    /// The least time that a new leader gives a lease, in ms, or the lease's TTL when that is smaller.
+    /// How long each lease lasts at least after a leader change, in ms, or the lease's TTL when that is smaller.
     failover_grace_ms;
-    /// Longest life of a key from its last put, and longest TTL of a session, in ms; at least 1.
+    /// Longest TTL of a Redis or etcd key, counted from its last write, and of a session (an etcd lease), in ms; at least 1.
     key_life_ms_max;
     /// How long one key or session may be extended, counted from its beginning, in ms; 0 is no limit.
     key_hold_ms_max;
@@ -142,7 +142,7 @@ pub struct PolicyChangeRequest {
 }
 
 impl PolicyChangeRequest {
-    /// Changes these limits, each by its name in the JSON, of the policy that was set at revision `replaces`.
+    /// A request to change `limits`, named as in the JSON, in the policy that was set at revision `replaces`.
     ///
     /// # Errors
     /// [`Invalid::Body`] if a limit is unknown, or its value has the wrong type.
@@ -162,7 +162,7 @@ impl PolicyChangeRequest {
         })
     }
 
-    /// The whole policy as it would be, given the one that is replaced.
+    /// A copy of `policy` with this request's changes applied.
     pub fn over(&self, policy: &Policy) -> Policy {
         self.policy.over(policy)
     }

@@ -47,11 +47,11 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub request_id: Option<String>,
-    /// `true` when the answer comes from the record of an earlier one.
+    /// `true` when the request is a retry, and this repeats the response to an earlier call.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub repeated: Option<bool>,
-    /// Of several resources, the one that is in the way.
+    /// For a request for several resources: the one that caused the refusal.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub resource: Option<String>,
@@ -67,7 +67,7 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub holders: Option<u64>,
-    /// The owner of the current lease; of many, of the oldest.
+    /// The owner of the current lease. If there are several leases, the owner of the oldest.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub holder: Option<String>,
@@ -83,7 +83,7 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub queue_length: Option<u64>,
-    /// How the lease ended, why the proof was refused, or why the resource is closed.
+    /// How the lease ended, why the proof of holding it was refused, or why the resource is closed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reason: Option<String>,
@@ -95,7 +95,7 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub right: Option<String>,
-    /// The revision of the state of access that is in force.
+    /// The revision of the last change of access control.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub access_revision: Option<u64>,
@@ -119,11 +119,11 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub max_ms: Option<u64>,
-    /// The least that is possible.
+    /// The smallest value that the field may have.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub min: Option<u64>,
-    /// The limit that is reached, or the most that is possible.
+    /// The value of the limit that is reached, or the largest value that the field may have.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub max: Option<u64>,
@@ -184,12 +184,12 @@ impl Problem {
 }
 
 impl Problem {
-    /// The wait of an acquire is over.
+    /// An acquire's time limit passed without a grant.
     pub fn timed_out() -> Self {
         Self::new(Code::TimedOut, "the wait was over before the resource was free")
     }
 
-    /// The cluster has no quorum by design, and the client wants one.
+    /// The cluster is configured to serve without a quorum, and the client requires one.
     pub fn best_effort() -> Self {
         Self::new(Code::BestEffort, crate::BEST_EFFORT)
     }

@@ -72,7 +72,7 @@ pub(crate) fn fields_of(proof: &Proof) -> (Option<String>, Option<String>, Optio
     }
 }
 
-/// Set a lease back to its full time. Either `leaseId`, or `clientId` and `fencingToken` where the policy allows it.
+/// Restart a lease's TTL. Either `leaseId`, or `clientId` and `fencingToken` where the policy allows it.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct RenewRequest {
@@ -189,10 +189,10 @@ impl LeaseToRenew {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct CancelRequest {
-    /// The owner that asked.
+    /// The owner of the acquire to cancel.
     #[schema(min_length = 1, max_length = 128)]
     client_id: String,
-    /// The request id that it asked with.
+    /// The request id of the acquire to cancel.
     #[schema(min_length = 1, max_length = 128)]
     request_id: String,
 }
@@ -200,9 +200,9 @@ pub struct CancelRequest {
 /// A cancel in kunci's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cancelled {
-    /// The owner that asked.
+    /// The owner of the acquire to cancel.
     pub owner: Owner,
-    /// The request.
+    /// The request id of the acquire to cancel.
     pub request_id: RequestId,
 }
 
@@ -227,10 +227,10 @@ impl From<&Cancelled> for CancelRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ForceReleaseRequest {
-    /// The token of the lease that is meant, so that a successor can't be hit: 1 to 2^53 − 1.
+    /// The fencing token of the lease to end, so that a later holder's lease isn't ended by mistake: 1 to 2^53 − 1.
     #[serde(deserialize_with = "whole")]
     fencing_token: u64,
-    /// Why, for the audit: 1 to 256 bytes.
+    /// The operator's reason, for the audit log: 1 to 256 bytes.
     #[schema(min_length = 1, max_length = 256, example = "host worker-7 is gone")]
     reason: String,
 }
@@ -238,7 +238,7 @@ pub struct ForceReleaseRequest {
 /// A forced release in kunci's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Forced {
-    /// The lease that is meant.
+    /// The fencing token of the lease to end.
     pub token: FencingToken,
     /// The operator's reason.
     pub reason: Reason,

@@ -67,7 +67,7 @@ mod tests {
         }
     }
 
-    /// As in `--rule "lock prefix $UNSET"`.
+    /// An unset shell variable, as in `--rule "lock prefix $UNSET"`, must not give rights on all resources.
     #[test]
     fn a_missing_prefix_never_means_everything() {
         for text in ["lock prefix ", "lock prefix", "lock orders/", ""] {

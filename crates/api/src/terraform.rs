@@ -15,7 +15,8 @@ use kunci_types::{
 };
 use serde::{Deserialize, Serialize};
 
-/// The owner where `Who` can't be one. It comes from the names of account and host, which the client's user can't set.
+/// The owner to use if `Who` isn't a valid owner. Terraform makes `Who` from the account and host names, so its user
+/// can't correct it.
 const OWNER_UNNAMED: &str = "terraform";
 
 /// What Terraform calls lock info: the body of a lock, of an unlock, and of the response to a refused lock.
@@ -30,7 +31,7 @@ pub struct TerraformLock {
     info: String,
     who: String,
     version: String,
-    /// Terraform can't read a body where this is anything but a time.
+    /// Terraform fails to parse a body in which this isn't a timestamp.
     #[serde(skip_serializing_if = "String::is_empty")]
     created: String,
     path: String,
@@ -39,7 +40,7 @@ pub struct TerraformLock {
 /// What an unlock asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TerraformUnlock {
-    /// The end of a run: it names the request that took the lock.
+    /// The unlock at the end of a Terraform run. It names the request that took the lock.
     Own(Cancelled),
     /// OpenTofu's `force-unlock`: it names the `ID` that an error response has shown.
     Force(FencingToken),
@@ -47,7 +48,8 @@ pub enum TerraformUnlock {
     ForceUnnamed,
 }
 
-/// The metadata of a lease that Terraform took. With `Created` in it, two runs that drew the same `ID` aren't taken for one.
+/// The metadata of a lease that Terraform took. It has `Created`, so that a second run with the same `ID` isn't taken for
+/// a retry of the first.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct TerraformRun {
@@ -64,7 +66,7 @@ impl TerraformLock {
     /// [`Invalid`] if `Who` is empty, `ID` isn't a valid request id, or the other fields are too long for metadata.
     pub fn read(self, resource: ResourceName, ttl: Ttl) -> Result<AcquireArguments, Invalid> {
         if self.who.is_empty() {
-            // Its unlock would be taken for a forced one.
+            // An unlock without `Who` is read as a `force-unlock`, so this client couldn't unlock normally.
             return Err(Invalid::Value { field: "Who".to_owned(), text: "expected user@host".to_owned() });
         }
         let Cancelled { owner, request_id } = self.request()?;
@@ -82,7 +84,7 @@ impl TerraformLock {
         })
     }
 
-    /// The response that refuses a lock on `resource`; `status` adds to it where the client may read the lock.
+    /// The response that refuses a lock on `resource`. `status` adds details of the holder, if the client may read the lock.
     ///
     /// Terraform prints all of it. Under `-lock-timeout` it asks again when there is an `ID`, and gives up when there is none.
     pub fn refusing(resource: &ResourceName, problem: &Problem, status: Option<&ListedBody>) -> Self {
@@ -112,7 +114,7 @@ impl TerraformLock {
         !self.id.is_empty()
     }
 
-    /// Whether the holder took its lease as Terraform does.
+    /// Whether the lock's holder is a Terraform run, judged by the lease's metadata.
     pub fn holds(status: &ListedBody) -> bool {
         run_of(status).is_some()
     }
@@ -126,7 +128,7 @@ impl TerraformLock {
 }
 
 impl TerraformUnlock {
-    /// Reads the body of an unlock. Only a run that took the lock says who it is.
+    /// Reads the body of an unlock. A normal unlock has `Who`; a `force-unlock` doesn't.
     ///
     /// # Errors
     /// [`Invalid`] if the body is malformed, or its `ID` is neither a valid request id (with `Who`) nor a fencing

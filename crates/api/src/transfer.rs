@@ -18,7 +18,7 @@ pub struct LeaseTransferRequest {
     /// The owner of the new lease: 1 to 128 bytes of UTF-8 in NFC.
     #[schema(example = "worker-8")]
     to_client_id: String,
-    /// The caller that the new lease counts for; it needs the right `lock`. Default: the caller that asks.
+    /// The authenticated caller that the new lease belongs to; it needs the right `lock`. Default: the caller that asks.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "if_there")]
     #[schema(nullable = false)]
     to_caller: Option<String>,
@@ -41,7 +41,7 @@ pub struct TransferArguments {
     pub lease_id: LeaseId,
     /// The owner of the new lease.
     pub to_owner: Owner,
-    /// The caller that the new lease counts for, when it isn't the one that asks.
+    /// The authenticated caller that the new lease belongs to, when it isn't the one that asks.
     pub to_caller: Option<CallerName>,
     /// The new lease's TTL, when the caller chose one.
     pub ttl: Option<Ttl>,

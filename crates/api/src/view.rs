@@ -19,8 +19,8 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub holder: Option<String>,
-    /// `true` when a key of a Redis or etcd client holds it. The fields of the current lease are then the key's; one without
-    /// end is shown to last 366 days. The native protocol doesn't say.
+    /// `true` when a key of a Redis or etcd client holds it. The fields of the current lease then describe the key; a key
+    /// without expiry is shown to last 366 days. The native protocol doesn't have this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub key: Option<bool>,
@@ -64,7 +64,7 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub holder_count: Option<u64>,
-    /// How many permits are taken, also by the delays that ended leases left.
+    /// How many permits are taken, including those of ended leases whose lock-delay still lasts.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub permits_used: Option<u64>,
@@ -76,7 +76,7 @@ pub struct ListedBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub closure: Option<Box<ClosureBody>>,
-    /// How long a lock-delay or a release still keeps a resource closed that nobody holds, in ms.
+    /// How long a resource that nobody holds still gets no new lease, because of a lock-delay or a release with `closeMs`, in ms.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lock_delay_ms: Option<u64>,
@@ -126,7 +126,7 @@ pub struct HolderBody {
 /// One page of resources, in order of name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ListBody {
-    /// Those that are held, in a delay or waited for.
+    /// The resources that are held, in a lock-delay or waited for.
     pub locks: Vec<ListedBody>,
     /// Pass this as `after` for the next page; left out on the last one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -173,8 +173,8 @@ pub struct WaiterBody {
     pub position: u64,
     /// How long it has waited, in ms.
     pub waited_ms: u64,
-    /// How long it would go on, in ms.
+    /// How much longer it will wait before it times out, in ms.
     pub wait_remaining_ms: u64,
-    /// Whether a call of its request is open; a waiter without one is skipped, and dropped after the waiter grace.
+    /// Whether its client is connected. If not, the waiter is skipped, and leaves the queue after the policy's `waiterGraceMs`.
     pub attached: bool,
 }

@@ -1,4 +1,4 @@
-//! The committed page of error codes says what the code says. `KUNCI_BLESS=1` writes it anew.
+//! Checks that `docs/errors.md` matches the error codes in the source. `KUNCI_BLESS=1` regenerates the page.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 

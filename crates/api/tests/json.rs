@@ -1,4 +1,4 @@
-//! What JSON bodies are taken and refused, and how numbers come through.
+//! Tests which JSON bodies are accepted or refused, and that numbers are read exactly.
 
 #![expect(clippy::panic, reason = "a test fails by panicking")]
 
@@ -83,7 +83,7 @@ fn unknown_repeated_missing_and_broken_fields_are_refused_by_name() {
     );
 }
 
-/// Whatever is an object is written as one: the values of an array would count by an order that nobody promised.
+/// An array in place of an object is refused. Serde would take its values in the order of the struct's fields, which may change.
 #[test]
 fn an_array_is_never_an_object() {
     fn check<T: serde::de::DeserializeOwned>(body: &str, field: Option<&str>) {

@@ -1,4 +1,4 @@
-//! The lines of the native protocol: what is written can be read, and what can't be read says why.
+//! Tests that lines of the native protocol parse back as they were written, and that a malformed line gets a precise error.
 
 #![expect(clippy::unwrap_used, reason = "strategies make values that are right, and fail by panicking")]
 
@@ -76,7 +76,7 @@ fn requests_are_read_as_the_grammar_has_them() {
     assert_eq!(parse("P").unwrap(), Line { request: Request::Ping, tag: None });
 }
 
-/// `0` and `try` are two things.
+/// A wait of `0` lasts as long as is allowed; `try` doesn't wait at all.
 #[test]
 fn a_wait_of_zero_has_no_limit_of_its_own_and_try_means_once() {
     for (text, wait) in [
@@ -94,7 +94,7 @@ fn a_wait_of_zero_has_no_limit_of_its_own_and_try_means_once() {
     }
 }
 
-/// Each line, what is wrong, and what an answer to it echoes.
+/// Each case has a line, its fault, and the parts of the line that the error response echoes.
 #[test]
 fn a_broken_line_says_which_field_is_at_fault_and_keeps_what_can_be_echoed() {
     for (line, field, echoed) in [
@@ -253,7 +253,7 @@ fn a_refusal_has_its_own_result_where_there_is_one_and_is_read_as_http_has_it() 
     }
 }
 
-/// HTTP and this protocol know a field by two names; a code of a later release is an error response all the same.
+/// A parsed error names its field as HTTP does. An unknown error code, as from a later release, still parses as an error.
 #[test]
 fn what_a_refusal_is_about_is_read_by_its_name_over_http() {
     let line =
@@ -268,7 +268,7 @@ fn what_a_refusal_is_about_is_read_by_its_name_over_http() {
     assert_eq!((read.applied, read.reason.as_deref()), (Applied::No, Some("too_pretty")));
 }
 
-/// A later release may say more.
+/// Unknown fields of a response are ignored, because a later release may add some.
 #[test]
 fn a_field_that_is_not_known_is_left_alone_and_one_that_is_missing_is_not() {
     let read = Answer::parse(b"N N a ttl_ms=5 mood=fine at=3.1").unwrap();
@@ -281,7 +281,7 @@ fn a_field_that_is_not_known_is_left_alone_and_one_that_is_missing_is_not() {
 }
 
 fn name(bytes_max: usize) -> impl Strategy<Value = String> {
-    // Any text that the rules of names let through.
+    // Any text that is valid as a name.
     any::<String>().prop_map(move |text| {
         let mut name: String = text.chars().filter(|c| c.is_ascii() && !c.is_control()).collect();
         name.truncate(bytes_max);
@@ -525,13 +525,13 @@ proptest! {
     fn any_answer_can_be_read_back(
         subject in a_subject(), outcome in an_outcome(), index in any::<u64>(), place in any::<u32>(), tag in a_tag()
     ) {
-        // What a line has no room for is lost, and nothing else.
+        // Compares lines, not responses, because a line doesn't carry every field of a response.
         let line = line_of(&Answer { subject, outcome, at: At { index, place }, tag });
         let read = Answer::parse(line.as_bytes()).unwrap();
         prop_assert_eq!(line_of(&read), line);
     }
 
-    /// Nothing that comes from outside panics, and what is taken is taken the same way when it is written again.
+    /// No input makes a parser panic, and an accepted request parses the same after it is written again.
     #[test]
     fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..100)) {
         if let Ok(line) = Line::parse(&bytes) {

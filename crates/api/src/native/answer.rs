@@ -12,22 +12,22 @@ pub struct Answer {
     pub subject: Option<Subject>,
     /// What it says.
     pub outcome: Outcome,
-    /// Where it took effect.
+    /// The position in the cluster's log at which the request took effect.
     pub at: At,
     /// The tag of the request.
     pub tag: Option<Tag>,
 }
 
-/// A place in the order that all answers of a cluster took effect in.
+/// A position in the cluster's log. It orders all responses by when their requests took effect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct At {
     /// The index of the log entry.
     pub index: u64,
-    /// The place in it.
+    /// The position within that entry.
     pub place: u32,
 }
 
-/// What an answer says. Each letter stands for a body that HTTP has too.
+/// What a response says, with the letter that its line begins with. The bodies are the same types as for HTTP.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// `A`: the resource is the caller's.
@@ -45,13 +45,14 @@ pub enum Outcome {
     },
     /// `Q`: the status of the resource.
     Status(Box<StatusBody>),
-    /// `T`, `C` and `H` of an acquire whose wait is over, that was cancelled, or that didn't want to wait; else `E`.
+    /// The request was refused: `T` if an acquire timed out, `C` if it was cancelled, `H` if the resource is held and the
+    /// acquire didn't ask to wait, and `E` for any other error.
     Refused(Box<Problem>),
-    /// `M`: another node leads; nothing was proposed here.
+    /// `M`: another node is the leader. The request had no effect, and the client has to send it there.
     Moved {
         /// `host:port` where the leader serves the native protocol.
         leader: String,
-        /// The request id to ask there with; of an acquire or a transfer only.
+        /// For an acquire or a transfer: the request id to send to the leader.
         request_id: Option<String>,
     },
     /// `W`: the answer to a hello.

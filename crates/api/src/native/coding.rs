@@ -5,12 +5,12 @@ use std::borrow::Cow;
 
 const HEX: &[u8; 16] = b"0123456789ABCDEF";
 
-/// Whether a byte stands for itself. Those from 0x80 up are parts of UTF-8 characters.
+/// Whether a byte needs no percent-encoding. Those from 0x80 up need none: they are parts of UTF-8 characters.
 fn is_plain(byte: u8) -> bool {
     byte > b' ' && byte != 0x7f && !matches!(byte, b'%' | b'=' | b'#' | b',')
 }
 
-/// Appends `text`, with what has a meaning in a line as `%XX`.
+/// Appends `text`, with spaces, control characters and the line's delimiters encoded as `%XX`.
 pub(super) fn encode(text: &str, out: &mut Vec<u8>) {
     for byte in text.bytes() {
         if is_plain(byte) {

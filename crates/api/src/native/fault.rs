@@ -1,4 +1,4 @@
-//! Why a line can't be read.
+//! Why a request line of the native protocol can't be parsed.
 
 use super::request::{Op, Subject, Tag};
 use kunci_types::{InvalidText, InvalidToken};
@@ -24,7 +24,7 @@ pub enum LineFault {
     /// Nothing between two line ends.
     #[error("the line is empty: expected a request such as `A orders/42 30 60`")]
     Empty,
-    /// Bytes that are no text.
+    /// The line isn't valid UTF-8.
     #[error("the line isn't UTF-8: percent-encode what is no text")]
     NotUtf8,
     /// A letter that is no operation.
@@ -38,16 +38,16 @@ pub enum LineFault {
     Missing {
         /// The operation.
         op: Op,
-        /// What should have come.
+        /// The name of the missing field.
         field: &'static str,
     },
-    /// Something that has no place in this request.
+    /// A field that this operation doesn't have.
     #[error("unknown field: expected `{}`, one space between fields, and the tag last", .op.form())]
     Unknown {
         /// The operation.
         op: Op,
     },
-    /// A named field that was there before.
+    /// A named field appears twice.
     #[error("{field} is there twice: expected it once at most")]
     Twice {
         /// Its name.
@@ -61,7 +61,7 @@ pub enum LineFault {
         /// What is wrong.
         cause: CodingFault,
     },
-    /// No number of seconds.
+    /// The field isn't a number of seconds.
     #[error(
         "{field} isn't a number of seconds: expected digits with at most three decimals, such as 30 or 0.5"
     )]
@@ -69,13 +69,13 @@ pub enum LineFault {
         /// The field.
         field: &'static str,
     },
-    /// No whole number.
+    /// The field isn't a whole number.
     #[error("{field} isn't a whole number: expected digits without leading zeros")]
     Number {
         /// The field.
         field: &'static str,
     },
-    /// A text that breaks the rules of names.
+    /// A text, such as a name or an id, has a wrong length or a character that isn't allowed.
     #[error("{field}: {cause}")]
     Text {
         /// The field.
@@ -91,7 +91,7 @@ pub enum LineFault {
         /// What was found and what was expected.
         text: String,
     },
-    /// A number that is no token.
+    /// A number outside the range of fencing tokens.
     #[error("{field}: {cause}")]
     Token {
         /// The field.
@@ -110,13 +110,13 @@ pub enum CodingFault {
         /// The byte offset.
         at: usize,
     },
-    /// A byte that stands for something else.
+    /// A byte that has to be percent-encoded, and isn't.
     #[error("the byte at {at} has to be percent-encoded here")]
     Reserved {
         /// The byte offset.
         at: usize,
     },
-    /// The decoded bytes are no text.
+    /// The decoded bytes aren't valid UTF-8.
     #[error("its decoded bytes aren't UTF-8")]
     NotUtf8,
 }
@@ -128,8 +128,8 @@ impl LineFault {
         !matches!(self, Self::Text { .. } | Self::Value { .. } | Self::Token { .. })
     }
 
-    /// Whether the connection must be closed. A web page can make a browser send HTTP with a body of any lines to
-    /// any port, so nothing of what comes behind such a head is a request.
+    /// Whether the connection must be closed, because the line begins an HTTP request. A web page can make a browser send
+    /// HTTP with any body to any port, so the lines that follow must not be run as requests.
     pub fn ends_connection(&self) -> bool {
         matches!(self, Self::Http)
     }

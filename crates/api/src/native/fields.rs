@@ -6,7 +6,7 @@ use super::request::{Op, Tag};
 use super::seconds;
 use std::borrow::Cow;
 
-/// What is left of a line.
+/// The fields of a line that haven't been read yet.
 pub(super) struct LineFields<'a> {
     op: Op,
     rest: Option<&'a str>,
@@ -36,7 +36,7 @@ impl<'a> LineFields<'a> {
         self.next().filter(|text| !text.is_empty()).ok_or(LineFault::Missing { op: self.op, field })
     }
 
-    /// Nothing may be left.
+    /// Fails if the line has another field.
     pub(super) fn end(mut self) -> Result<(), LineFault> {
         match self.next() {
             None => Ok(()),
@@ -44,7 +44,8 @@ impl<'a> LineFields<'a> {
         }
     }
 
-    /// Reads `name=value` fields to the end, each at most once: `names` with the place for each value.
+    /// Reads the remaining `name=value` fields, and returns their values in the order of `names`. Fails for an unknown or
+    /// repeated name.
     pub(super) fn named<const N: usize>(
         mut self,
         names: [&'static str; N],
@@ -72,14 +73,14 @@ pub(super) fn split(text: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Takes the tag off the end of a line.
+/// Splits off the tag at the end of a line: `#` and the number by which a client matches the response to its request.
 pub(super) fn take_tag(text: &str) -> Result<(&str, Option<Tag>), LineFault> {
     let Some((rest, last)) = text.rsplit_once(' ') else { return Ok((text, None)) };
     let Some(number) = last.strip_prefix('#') else { return Ok((text, None)) };
     Ok((rest, Some(Tag::new(whole("tag", number)?))))
 }
 
-/// The text that a field stands for.
+/// Decodes a percent-encoded field.
 pub(super) fn text<'a>(field: &'static str, raw: &'a str) -> Result<Cow<'a, str>, LineFault> {
     coding::decode(raw).map_err(|cause| LineFault::Coding { field, cause })
 }
@@ -89,7 +90,7 @@ pub(super) fn ms(field: &'static str, raw: &str) -> Result<u64, LineFault> {
     seconds::parse(raw).ok_or(LineFault::Seconds { field })
 }
 
-/// A whole number, written in one way only: it is echoed, and compared as text by some.
+/// Parses a whole number without a sign or leading zeros. Responses echo the number, and some clients compare it as text.
 pub(super) fn whole(field: &'static str, raw: &str) -> Result<u64, LineFault> {
     let is_canonical = raw == "0" || (!raw.starts_with('0') && raw.bytes().all(|byte| byte.is_ascii_digit()));
     raw.parse().ok().filter(|_| is_canonical).ok_or(LineFault::Number { field })

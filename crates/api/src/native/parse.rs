@@ -16,7 +16,7 @@ use kunci_types::{
 };
 
 impl Line {
-    /// Reads a line without its `\n`; a `\r` before that is left out here.
+    /// Parses a line that is passed without its `\n`. A `\r` at its end is ignored.
     ///
     /// # Errors
     /// [`BadLine`] if the line is too long, empty, not UTF-8, or has a missing or malformed field. It holds the
@@ -48,7 +48,7 @@ impl Line {
     }
 }
 
-/// Whether it is a request line of HTTP, or the header that is in every request.
+/// Whether the line is an HTTP request line or a `Host` header.
 fn is_http(line: &str) -> bool {
     let is_host = line.get(..5).is_some_and(|name| name.eq_ignore_ascii_case("host:"));
     is_host || line.rsplit_once(' ').is_some_and(|(_, version)| version.starts_with("HTTP/"))

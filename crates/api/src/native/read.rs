@@ -19,7 +19,7 @@ pub struct BadAnswer {
     pub what: &'static str,
 }
 
-/// Most answers have no more fields.
+/// Most responses have at most this many fields.
 const FIELDS_MOSTLY: usize = 8;
 
 fn bad(what: &'static str) -> BadAnswer {
@@ -27,7 +27,7 @@ fn bad(what: &'static str) -> BadAnswer {
 }
 
 impl Answer {
-    /// Reads a line without its `\n`; a `\r` before that is left out here.
+    /// Parses a line that is passed without its `\n`. A `\r` at its end is ignored.
     ///
     /// # Errors
     /// [`BadAnswer`] if the line is too long or not UTF-8, or a part of it is missing or malformed.
@@ -118,7 +118,7 @@ fn outcome(letter: &str, subject: Option<&Subject>, named: &Named<'_>) -> Result
         "E" => of_operation(op, named.refused()?).into(),
         _ => return Err(bad("the result")),
     };
-    // Each outcome of an operation has one result: for example, a release can't time out.
+    // The line's letter must fit the operation: for example, a release can't time out.
     if outcome.letter(op) == letter { Ok(outcome) } else { Err(bad("the result")) }
 }
 
@@ -212,7 +212,7 @@ impl<'a> Named<'a> {
     fn refused(&self) -> Result<Problem, BadAnswer> {
         let problem = of_code(self.text("code")?, self.text_if("detail")?.unwrap_or_default());
         Ok(Problem {
-            // What isn't known to be undone may have happened.
+            // Unless the line says `applied=no`, the request may have taken effect.
             applied: if self.raw("applied") == Some("no") { Applied::No } else { Applied::Unknown },
             retry_after_ms: self.number_if("retry_ms")?,
             reason: self.text_if("reason")?.or(problem.reason),

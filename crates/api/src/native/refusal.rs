@@ -6,12 +6,12 @@ use crate::code::{Applied, Code};
 use crate::problem::Problem;
 use kunci_types::{LeaseEnd, ProofFault};
 
-/// The most bytes of a detail, before it is coded: a line with it keeps to its limit.
+/// The most bytes of an error's `detail` before percent-encoding, so that the line stays within the protocol's length limit.
 const DETAIL_BYTES_MAX: usize = 512;
-/// The same for detail, reason and resource together.
+/// The most bytes of `detail`, `reason` and `resource` together, before percent-encoding.
 const TEXTS_BYTES_MAX: usize = 768;
 
-/// Fields of requests: their names in the grammar, and in the JSON.
+/// The request fields whose names differ: the name in the native protocol, and the one in JSON.
 const FIELDS: [(&str, &str); 6] = [
     ("lease_s", "leaseDurationMs"),
     ("wait_s", "waitTimeoutMs"),
@@ -51,11 +51,11 @@ fn code_of_reason(reason: &str) -> Option<Code> {
     ended.or_else(|| ProofFault::parse(reason).map(|_| Code::NotHolder))
 }
 
-/// What HTTP adds to an error response of this operation, and a line doesn't need.
+/// Adds the fields that an error of this operation has over HTTP and not in the native protocol, such as `acquired: false`.
 pub(super) fn of_operation(op: Option<Op>, problem: Problem) -> Problem {
     let no = (problem.applied == Applied::No).then_some(false);
     match op {
-        // There is a record only of what ended before.
+        // Only a retry of an acquire can find its lease ended, so this is a repeated response.
         Some(Op::Acquire) if problem.code == Code::LeaseEnded => {
             Problem { acquired: no, repeated: Some(true), ..problem }
         }
@@ -66,17 +66,17 @@ pub(super) fn of_operation(op: Option<Op>, problem: Problem) -> Problem {
     }
 }
 
-/// A field's name in the grammar, for one by which the JSON knows it.
+/// Translates a field's JSON name to its name in the native protocol.
 pub(super) fn field_here(field: &str) -> &str {
     FIELDS.iter().find(|(_, there)| *there == field).map_or(field, |(here, _)| here)
 }
 
-/// A field's name in the JSON, for its name in the grammar.
+/// Translates a field's name in the native protocol to its JSON name.
 pub(super) fn field_there(field: String) -> String {
     FIELDS.iter().find(|(here, _)| *here == field).map_or(field, |(_, there)| (*there).to_owned())
 }
 
-/// As much of a detail as a line has room for.
+/// The error's `detail`, truncated to fit in a line.
 pub(super) fn short_detail(problem: &Problem) -> &str {
     let others: usize = problem.reason.iter().chain(&problem.resource).map(String::len).sum();
     let room = TEXTS_BYTES_MAX.saturating_sub(others).min(DETAIL_BYTES_MAX);

@@ -57,7 +57,7 @@ impl Op {
         }
     }
 
-    /// The whole request, as the grammar has it.
+    /// The syntax of this operation's line, for error messages.
     pub const fn form(self) -> &'static str {
         match self {
             Self::Acquire => {
@@ -123,7 +123,7 @@ pub struct Line {
 pub enum Request {
     /// Take a resource, or queue for it.
     Acquire(Acquire),
-    /// Set a lease back to its full time.
+    /// Restart a lease's TTL.
     Renew {
         /// The resource.
         key: ResourceName,
@@ -145,9 +145,9 @@ pub enum Request {
     Cancel {
         /// The resource.
         key: ResourceName,
-        /// The request that is meant.
+        /// The id of the acquire to cancel.
         request_id: RequestId,
-        /// The owner that asked; `None` means this connection's own name.
+        /// The owner of that acquire; `None` means the random owner that the node gave this connection.
         owner: Option<Owner>,
     },
     /// End a lease, and grant what it holds to another owner.
@@ -176,16 +176,16 @@ pub struct Acquire {
     pub wait: WaitFor,
     /// The request id; with `None` the server generates one.
     pub request_id: Option<RequestId>,
-    /// The owner; `None` means this connection's own name.
+    /// The owner; `None` means the random owner that the node gave this connection.
     pub owner: Option<Owner>,
-    /// How long the resource stays closed when the lease expires or is forced.
+    /// How long the resource gets no new lease after this one expires or an operator ends it.
     pub lock_delay: LockDelay,
 }
 
 /// What an acquire does when it can't have the resource at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitFor {
-    /// Is refused: `try`.
+    /// Doesn't wait, and is refused. Written as `try`.
     Once,
     /// Queues for as long as the policy and the connection allow: `0`.
     AsLongAsAllowed,
@@ -225,7 +225,7 @@ impl fmt::Debug for Secret {
 }
 
 impl Request {
-    /// What it is about.
+    /// The operation and the resource, which the response echoes.
     pub fn subject(&self) -> Subject {
         let (op, key) = match self {
             Self::Acquire(acquire) => (Op::Acquire, Some(&acquire.key)),
@@ -242,8 +242,8 @@ impl Request {
 }
 
 impl Line {
-    /// Appends the line with its end. It has at most [`super::LINE_BYTES_MAX`] bytes before that, but for a hello
-    /// with a secret of more than 1 KiB, and an acquire of several resources with long names.
+    /// Appends the line and its line break. Without the break it has at most [`super::LINE_BYTES_MAX`] bytes, except for
+    /// a hello with a secret of more than 1 KiB, and an acquire of several resources with long names.
     pub fn write(&self, out: &mut Vec<u8>) {
         let mut writer = Writer { out };
         writer.request(&self.request);

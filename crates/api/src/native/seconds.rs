@@ -1,6 +1,6 @@
 //! Converts between decimal seconds, such as `30` and `0.5`, and whole milliseconds.
 
-/// Reads seconds with at most three decimals, as milliseconds. What is too large for any policy stays too large.
+/// Reads seconds with at most three decimals, as milliseconds. A number that overflows saturates at `u64::MAX`.
 pub(super) fn parse(text: &str) -> Option<u64> {
     let (whole, decimals) = match text.split_once('.') {
         Some((whole, decimals)) => (whole, decimals),
@@ -10,7 +10,7 @@ pub(super) fn parse(text: &str) -> Option<u64> {
     if !is_digits(whole) || !is_digits(decimals) || decimals.len() > 3 {
         return None;
     }
-    // Digits only: nothing but the size can be wrong.
+    // The text is all digits, so parsing fails only by overflow.
     let seconds: u64 = whole.parse().unwrap_or(u64::MAX);
     let ms: u64 = format!("{decimals:0<3}").parse().ok()?;
     Some(seconds.saturating_mul(1_000).saturating_add(ms))

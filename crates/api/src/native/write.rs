@@ -9,7 +9,7 @@ use crate::problem::Problem;
 use crate::view::ListedBody;
 
 impl Answer {
-    /// Appends the line with its end.
+    /// Appends the line and its line break.
     pub fn write(&self, out: &mut Vec<u8>) {
         let op = self.subject.as_ref().map(|subject| subject.op);
         out.extend_from_slice(self.outcome.letter(op).as_bytes());
